@@ -1,5 +1,5 @@
-// Builds images from Dockerfiles: reads the file, plans (plan/), builds the stages (solve/, run/, copy/) with the cache (cache/), and
-// exports. All that a build holds is given back here, however it ends.
+// Builds images from Dockerfiles: parses the file, plans the build (plan/), builds the stages (solve/, run/, copy/)
+// using the cache (cache/), and exports the result. Releases all of a build's resources, however it ends.
 
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
@@ -29,7 +29,7 @@ import { Solver } from "./solve/solver.ts";
 import type { BuildRequest, BuildResult, Builder, CachePruning, CacheRecord } from "./types.ts";
 import { together } from "./work.ts";
 
-/** At once; further ones wait. */
+/** Limit on concurrent builds. Further builds wait. */
 const BUILDS_MAX = 16;
 const STEPS_MAX = 8;
 const CLOSE_MS = 10_000;
@@ -60,7 +60,7 @@ export class ImageBuilder implements Builder {
     try {
       return { tags, imageId: await building };
     } catch (error) {
-      // What failed first, and not the clean-up after it.
+      // Report the original failure rather than a failure of the cleanup after it.
       throw diskError(error instanceof SuppressedError ? error.suppressed : error, this.#options.dir);
     } finally {
       stop.release();
@@ -70,10 +70,10 @@ export class ImageBuilder implements Builder {
 
   async close(): Promise<void> {
     const { clock, logger, records } = this.#options;
-    for (const stop of this.#running.keys()) stop.abort(new SwarmError("Unavailable", "the daemon stops"));
+    for (const stop of this.#running.keys()) stop.abort(new SwarmError("Unavailable", "the daemon is shutting down"));
     const ended = Promise.allSettled(this.#running.values());
-    await withDeadline({ clock, ms: CLOSE_MS, what: "the end of builds" }, (signal) => abortable(ended, signal)).catch(
-      () => logger.warn("builds have not ended; the next start clears them away"),
+    await withDeadline({ clock, ms: CLOSE_MS, what: "stopping builds" }, (signal) => abortable(ended, signal)).catch(
+      () => logger.warn("builds did not stop in time and will be cleaned up at the next start"),
     );
     await records.save();
   }
@@ -131,7 +131,7 @@ async function build(job: Job, tags: readonly string[]): Promise<string> {
   return exportBuild(job, { plan, state, results, tags });
 }
 
-/** Refuses what is not allowed before anything runs. Stages without the cache begin with empty cache mounts too. */
+/** Checks entitlements before any step runs, and empties the cache mounts of stages that ignore the cache. */
 async function readyRuns({ cache, request }: Job, { stages }: Plan, blame: Blame): Promise<void> {
   const emptied = new Set<string>();
   for (const { ignoresCache, steps } of stages) {

@@ -1,4 +1,4 @@
-// `commit --change` and `import --change`: applies Dockerfile instructions to an image configuration, as a build would.
+// `commit --change` and `import --change`: applies Dockerfile instructions to an image config, as a build would.
 
 import type { ImageRunConfig } from "../image/image-config.ts";
 import { instructionOf } from "./dockerfile/instruction.ts";
@@ -10,12 +10,12 @@ import { Budget, wordsOf } from "./plan/words.ts";
 const CHANGES_MAX = 500;
 const CHANGING = /^(?:CMD|ENTRYPOINT|ENV|EXPOSE|HEALTHCHECK|LABEL|ONBUILD|STOPSIGNAL|USER|VOLUME|WORKDIR)$/;
 
-/** A change may have several lines. Throws InvalidArgument. */
+/** A change may span several lines. Throws InvalidArgument. */
 export function withChanges(config: ImageRunConfig, changes: readonly string[]): ImageRunConfig {
   const text = changes.join("\n");
   if (text.trim() === "") return config;
   const { escape, statements } = readSyntax(Buffer.from(text));
-  if (statements.length > CHANGES_MAX) throw refusal(`there are more than ${CHANGES_MAX} changes`);
+  if (statements.length > CHANGES_MAX) throw refusal(`too many changes: the limit is ${CHANGES_MAX}`);
   const budget = new Budget();
   return statements.reduce((settings, statement) => {
     if (!CHANGING.test(statement.keyword))

@@ -1,10 +1,10 @@
-// A failure of a build that lines of its Dockerfile are to blame for.
+// Build errors that point to lines of the Dockerfile.
 
 import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
 import type { Written } from "./dockerfile/types.ts";
 import type { SourcePlace } from "./types.ts";
 
-/** Code, message and details are the cause's. Of a RUN that failed, the details have `exitCode` and `command`. */
+/** Has the code, message and details of its cause. For a failed RUN, the details include `exitCode` and `command`. */
 export class BuildError extends SwarmError {
   readonly source: SourcePlace;
 
@@ -14,7 +14,7 @@ export class BuildError extends SwarmError {
   }
 }
 
-/** Does `action`, and blames these lines where it fails and no others are blamed yet. */
+/** Runs `action` and attributes a failure to these lines, unless it already points to other lines. */
 export type Blame = <T>(written: Written, action: () => Promise<T> | T) => Promise<T>;
 
 export function blameIn(file: Omit<SourcePlace, "lines">): Blame {

@@ -1,4 +1,4 @@
-// What the builder is made of, and what the parts of one build share.
+// The builder's dependencies, and the state shared within one build.
 
 import type { FileWorkers } from "../../native/index.ts";
 import type { Random } from "../../proto/base/random.ts";
@@ -33,8 +33,8 @@ export interface Job extends BuilderOptions, Work {
   readonly cache: BuildCache;
   readonly used: CacheUse;
   readonly workers: FileWorkers;
-  /** Bound on the steps and pulls that this build does at once. */
+  /** Limits the concurrent steps and pulls of this build. */
   readonly slots: Slots;
-  /** A new, empty folder that goes with the build. */
+  /** Creates an empty directory that is removed when the build ends. */
   readonly newFolder: () => Promise<string>;
 }

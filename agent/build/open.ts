@@ -1,4 +1,4 @@
-// What builds need of a daemon's start. The builder itself is loaded at its first use: most nodes never build.
+// Sets up building when the daemon starts. The builder itself is loaded on first use, because most nodes never build.
 
 import { errorText } from "../../proto/base/errors.ts";
 import type { ImageBuilder } from "./builder.ts";
@@ -8,14 +8,14 @@ import type { Builder } from "./types.ts";
 
 export interface Builds {
   readonly builder: () => Promise<Builder>;
-  /** Breaks them off, and waits a little for what they give back. Before the images close. */
+  /** Cancels running builds and waits briefly for their cleanup. Must be called before the image store closes. */
   readonly endBuilds: () => Promise<void>;
 }
 
-/** Records, images and engine are open. */
+/** The cache records, the image store and the engine must be open. */
 export function openBuilder(options: BuilderOptions): Builds {
   const swept = sweepBuilds(options).catch((error: unknown) =>
-    options.logger.error("cannot remove what earlier builds left", { error: errorText(error) }),
+    options.logger.error("failed to clean up after earlier builds", { error: errorText(error) }),
   );
   let builder: Promise<ImageBuilder> | undefined;
   return {

@@ -1,4 +1,4 @@
-// Tells who asked for a build how it goes: each step that was started is done or has failed before the build ends.
+// Reports build progress to the client. Every started step is reported as done or failed before the build ends.
 
 import { abortable } from "../../proto/base/abort.ts";
 import { errorText } from "../../proto/base/errors.ts";
@@ -14,7 +14,7 @@ export interface Shown {
 
 export interface StepEnd {
   readonly isCached: boolean;
-  /** Of the state after it. */
+  /** The ID of the state after the step. */
   readonly id: string;
 }
 

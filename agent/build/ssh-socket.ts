@@ -1,4 +1,4 @@
-// A socket on this machine that leads to the client's SSH agent, for a RUN or for git.
+// A local socket that forwards to the client's SSH agent, for RUN steps and git.
 
 import { once } from "node:events";
 import { createServer } from "node:net";
@@ -17,8 +17,7 @@ export async function serveAgent(
 ): Promise<AsyncDisposable> {
   await using held = new AsyncDisposableStack();
   const connections = new Group(work.signal);
-  const broke = (error: unknown): void =>
-    work.logger.debug("a connection to an SSH agent broke", { error: errorText(error) });
+  const broke = (error: unknown): void => work.logger.debug("SSH agent connection failed", { error: errorText(error) });
   const server = createServer({ allowHalfOpen: true }, (socket) => {
     socket.on("error", broke);
     connections.spawn((signal) =>

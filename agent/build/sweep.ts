@@ -1,4 +1,5 @@
-// Takes away the files that builds of an earlier daemon left. The engine does the same for their containers, the image store for layers.
+// Removes files left by the builds of a previous daemon. The engine removes their containers, and the image store their
+// layers.
 
 import { existsSync } from "node:fs";
 import { readdir, rmdir } from "node:fs/promises";

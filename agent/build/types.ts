@@ -1,14 +1,17 @@
-// Builds, as who asks for one sees them, and what the builder asks of contexts and of COPY. Knows nothing of HTTP or BuildKit's messages.
+// The builder's public interface, and the interfaces that it needs for contexts and COPY. Independent of HTTP and
+// BuildKit's messages.
 
 import type { RegistryLogin, Ulimit } from "../../proto/gen/specs.ts";
 import type { Duplex } from "node:stream";
 import type { Lines } from "./dockerfile/types.ts";
 
 export interface Builder {
-  /** Rejects with a SwarmError; a BuildError where lines of the Dockerfile are to blame. Nothing of it runs when it has settled. */
+  /**
+   * Rejects with a SwarmError, or a BuildError if it points to Dockerfile lines. All work has stopped once it settles.
+   */
   build(request: BuildRequest, signal: AbortSignal): Promise<BuildResult>;
   cacheRecords(): Promise<readonly CacheRecord[]>;
-  /** Answers what went. What a build uses stays. */
+  /** Returns the removed records. Records in use by a build are not removed. */
   prune(options: CachePruning): Promise<readonly CacheRecord[]>;
 }
 
@@ -17,29 +20,31 @@ export interface BuildRequest {
   /** `name` is a path in `from`, or in the context. */
   readonly dockerfile: { readonly name: string; readonly from?: ContextSource | undefined };
   readonly output: BuildOutput;
-  /** A step's output waits for what this answers; it does not reject. */
+  /** A step's output waits for the returned promise, which must not reject. */
   readonly progress: (event: BuildEvent) => Promise<void> | undefined;
   readonly namedContexts?: ReadonlyMap<string, ContextSource | { readonly kind: "image"; readonly ref: string }>;
-  /** Empty, as the texts below: the default. */
+  /** Empty means the default, here and in the string fields below. */
   readonly target?: string;
   readonly platform?: string;
   readonly args?: ReadonlyMap<string, string>;
   readonly labels?: ReadonlyMap<string, string>;
-  /** For all stages, or those named. */
+  /** Applies to all stages, or to the named ones. */
   readonly noCache?: boolean | readonly string[];
   readonly pull?: boolean;
-  /** Names of images or caches, here or in registries. */
+  /** References to images or caches, local or in registries. */
   readonly cacheFrom?: readonly string[];
   readonly cacheTo?: readonly CacheExport[];
   readonly run?: RunOptions;
-  /** Undefined: there is none of that id. */
+  /** Resolves to undefined if there is no secret with that ID. */
   readonly secret?: (id: string, signal: AbortSignal) => Promise<Uint8Array | undefined>;
   readonly ssh?: (id: string, signal: AbortSignal) => Promise<SshAgent | undefined>;
-  /** `registry`: "docker.io", "localhost:5000". It is tried before the node's own logins. */
+  /**
+   * `registry` is a host such as "docker.io" or "localhost:5000". These credentials are tried before the node's own.
+   */
   readonly login?: (registry: string, signal: AbortSignal) => Promise<RegistryLogin | undefined>;
 }
 
-/** Leads one connection to the agent, until either end closes. */
+/** Forwards one connection to the agent until either end closes. */
 export type SshAgent = (connection: Duplex, signal: AbortSignal) => Promise<void>;
 
 export type BuildOutput =
@@ -51,12 +56,12 @@ export type BuildOutput =
 
 export type CacheExport =
   | { readonly kind: "inline" }
-  /** `isAll`: mode=max, the steps of other stages too. */
+  /** `isAll` is mode=max, which also exports the steps of other stages. */
   | { readonly kind: "registry"; readonly ref: string; readonly isAll: boolean; readonly ignoresErrors?: boolean };
 
-/** For the containers of RUN. */
+/** Options for the containers of RUN steps. */
 export interface RunOptions {
-  /** "default", "none", "host", or a network of this machine. */
+  /** "default", "none", "host", or a network on this node. */
   readonly network?: string;
   /** `address` may be "host-gateway". */
   readonly hosts?: readonly { readonly name: string; readonly address: string }[];
@@ -69,24 +74,24 @@ export interface RunOptions {
 }
 
 export interface BuildResult {
-  /** Empty where the output is no image. */
+  /** Empty if the output is not an image. */
   readonly imageId: string;
   /** In familiar form: "app:latest". */
   readonly tags: readonly string[];
 }
 
-/** The same object in all its events. Steps of several stages come mixed. */
+/** All events of a step share the same object. Steps of different stages are interleaved. */
 export interface BuildStep {
-  /** "sha256:<hex>", unique in its build. */
+  /** "sha256:<hex>", unique within the build. */
   readonly id: string;
-  /** "[web 2/4] RUN make", "[internal] load build context". Empty for ENV and the like, which BuildKit does not show. */
+  /** For example "[web 2/4] RUN make". Empty for instructions such as ENV, which BuildKit does not show. */
   readonly name: string;
-  /** For "Step 2/7 : RUN make"; absent for what is internal. */
+  /** For "Step 2/7 : RUN make". Absent for internal steps. */
   readonly instruction?: { readonly number: number; readonly count: number; readonly text: string };
 }
 
 export interface StepStatus {
-  /** "transferring context:", "naming to docker.io/library/app"; the same text is the same line. */
+  /** For example "transferring context:". Statuses with the same text update the same line. */
   readonly text: string;
   readonly doneBytes?: number;
   readonly totalBytes?: number;
@@ -99,9 +104,9 @@ export type BuildEvent = { readonly step: BuildStep } & (
   | { readonly kind: "running"; readonly containerId: string }
   | { readonly kind: "log"; readonly stream: "stdout" | "stderr"; readonly bytes: Uint8Array }
   | { readonly kind: "warning"; readonly text: string; readonly source?: SourcePlace }
-  /** `resultId`: "sha256:<hex>" of the state after it, which is no image's id; empty for what is internal. */
+  /** `resultId` is the "sha256:<hex>" of the state after the step, not an image ID. It is empty for internal steps. */
   | { readonly kind: "done"; readonly isCached: boolean; readonly resultId: string }
-  /** "context canceled" where it was broken off. */
+  /** The message is "context canceled" if the step was canceled. */
   | { readonly kind: "failed"; readonly message: string }
 );
 
@@ -117,7 +122,7 @@ export interface CacheRecord {
   readonly description: string;
   readonly sizeBytes: number;
   readonly isInUse: boolean;
-  /** An image has its layer too: removing it frees nothing. */
+  /** An image also uses the layer, so removing the record frees no space. */
   readonly isShared: boolean;
   readonly createdAtMs: number;
   readonly lastUsedAtMs: number;
@@ -125,20 +130,20 @@ export interface CacheRecord {
 }
 
 export interface CachePruning {
-  /** What is shared goes too. */
+  /** Also removes shared records. */
   readonly all: boolean;
-  /** The latest used stay, up to this. */
+  /** Retains the most recently used records, up to this size. */
   readonly keepBytes?: number;
   readonly unusedForMs?: number;
   readonly matches?: (record: CacheRecord) => boolean;
 }
 
 export type ContextSource =
-  /** Plain or compressed; read once. */
+  /** Plain or compressed. Read only once. */
   | { readonly kind: "tar"; readonly stream: AsyncIterable<Uint8Array> }
-  /** A git repository, or an archive by HTTP. */
+  /** A git repository, or an archive served over HTTP. */
   | { readonly kind: "url"; readonly url: string }
-  /** At the client, who sends what is asked for. `sharedKey` is the same for the same folder; may be empty. */
+  /** A directory on the client, which sends files on request. `sharedKey` identifies the directory and may be empty. */
   | {
       readonly kind: "remote";
       readonly sharedKey: string;
@@ -146,39 +151,41 @@ export type ContextSource =
     };
 
 export interface Selection {
-  /** With wildcards; what their links lead to comes too. None: all. */
+  /** May contain wildcards. Symlink targets are included. An empty list selects everything. */
   readonly paths: readonly string[];
   /** Lines of .dockerignore. */
   readonly excludes: readonly string[];
 }
 
 export interface FolderTransfer extends AsyncDisposable {
-  /** A folder before what is in it. Nothing of it is checked but their number. */
+  /** Each directory precedes its contents. Only the number of entries has been validated. */
   readonly entries: readonly RemoteEntry[];
-  /** Once, of places in `entries`. Files come mixed; empty `data` ends one. */
+  /**
+   * Call once, with indexes into `entries`. Chunks of different files are interleaved, and empty `data` ends a file.
+   */
   fetch(indexes: readonly number[]): AsyncIterable<{ readonly index: number; readonly data: Uint8Array }>;
 }
 
 export interface RemoteEntry {
   readonly path: string;
-  /** As st_mode, with the type. */
+  /** As in st_mode, including the file type. */
   readonly mode: number;
   readonly sizeBytes: number;
   readonly mtimeNs: bigint;
-  /** Of a symbolic link; of a regular file, the earlier path that it is a hard link to. */
+  /** The target of a symlink. For a regular file, the earlier path that it is a hard link to. */
   readonly linkPath: string;
   readonly xattrs: Readonly<Record<string, Uint8Array>>;
 }
 
-/** The files of one build. Disposing removes all that it has fetched or made. */
+/** The files of one build. Disposing of it removes everything it has fetched or created. */
 export interface BuildFiles extends AsyncDisposable {
-  /** Fetches nothing yet. */
+  /** Does not fetch anything yet. */
   context(source: ContextSource): BuildContext;
-  /** Finds the sources, fetches URLs. Rejects where one is missing. */
+  /** Finds the sources and fetches URLs. Rejects if a source is missing. */
   prepare(copy: Copy, tell: Tell, signal: AbortSignal): Promise<PreparedCopy>;
-  /** A file or folder of a tree, for RUN --mount=type=bind. */
+  /** Selects a file or directory of a tree, for RUN --mount=type=bind. */
   select(tree: Tree, path: string, signal: AbortSignal): Promise<Selected>;
-  /** WORKDIR: the layer that makes it, for `user` as in USER; undefined where it is there. */
+  /** Returns the layer that creates a WORKDIR, owned by `user` (as in USER), or undefined if the directory exists. */
   makeFolder(
     folder: { readonly path: string; readonly user: string },
     onto: Onto,
@@ -189,25 +196,25 @@ export interface BuildFiles extends AsyncDisposable {
 export type Tell = (status: StepStatus) => void;
 
 export interface BuildContext {
-  /** Small files by their paths, ignored or not; those that are not there are left out. */
+  /** Reads small files, even ignored ones. Missing files are omitted. */
   read(paths: readonly string[], tell: Tell, signal: AbortSignal): Promise<ReadonlyMap<string, Uint8Array>>;
-  /** Once, before it is used as a tree. */
+  /** Call once, before the context is used as a tree. */
   load(selection: Selection, tell: Tell, signal: AbortSignal): Promise<void>;
 }
 
 export type Tree =
   | { readonly kind: "context"; readonly context: BuildContext }
-  /** Of a stage or image: folders in overlayfs' form, topmost first, perhaps none. A folder's content never changes. */
+  /** The overlayfs directories of a stage or image, topmost first. There may be none. Their contents never change. */
   | { readonly kind: "layers"; readonly layers: readonly string[] };
 
-/** With its variables filled in. Flags are as written; empty: not given. */
+/** A COPY or ADD with its variables expanded. Flags are unparsed, and empty if not set. */
 export interface Copy {
   readonly isAdd: boolean;
   readonly from: Tree;
-  /** Paths with wildcards, and URLs. */
+  /** URLs, and paths that may contain wildcards. */
   readonly sources: readonly string[];
   readonly heredocs: readonly { readonly name: string; readonly content: string }[];
-  /** Absolute; ends in a slash where it is meant as a folder. */
+  /** Absolute. A trailing slash means a directory. */
   readonly destination: string;
   readonly chown: string;
   readonly chmod: string;
@@ -220,24 +227,27 @@ export interface Copy {
 }
 
 export interface PreparedCopy {
-  /** Of names, contents, modes and owners of what is copied, not of times. The builder adds flags, destination and what is below. */
+  /**
+   * Hashes the sources' names, contents, modes and owners, but not their timestamps. The builder adds the flags, the
+   * destination and the previous state.
+   */
   readonly key: string;
   layer(onto: Onto, signal: AbortSignal): LayerTar;
 }
 
 export interface Onto {
-  /** As of a Tree. */
+  /** Layer directories, as in Tree. */
   readonly layers: readonly string[];
-  /** SOURCE_DATE_EPOCH: no time in the layer is later, and what is made anew has this one. */
+  /** SOURCE_DATE_EPOCH. Timestamps in the layer are clamped to it, and newly created files get it. */
   readonly epochS: number | undefined;
 }
 
-/** Plain, with whiteouts. A piece need be valid only until the next is asked for. */
+/** An uncompressed tar with whiteouts. Each chunk need only be valid until the next one is read. */
 export type LayerTar = AsyncIterable<Uint8Array>;
 
 export interface Selected {
-  /** As of a PreparedCopy. */
+  /** A content hash, as in PreparedCopy. */
   readonly key: string;
-  /** Answers a path on this machine without links, to be bound. What is written to a writable one shows nowhere else. */
+  /** Returns a symlink-free host path to bind-mount. Writes to a writable copy are not visible anywhere else. */
   place(options: { readonly isWritable: boolean }, signal: AbortSignal): Promise<string>;
 }

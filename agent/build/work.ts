@@ -1,13 +1,14 @@
-// What one build does side by side. The first failure is the build's and stops the rest; the build ends when all of it has.
+// Runs the concurrent tasks of one build. The first failure fails the build and cancels the rest. The build ends when
+// all tasks have finished.
 
 import { setMaxListeners } from "node:events";
 import { Group } from "../../proto/base/group.ts";
 
 export interface Work {
   readonly signal: AbortSignal;
-  /** Nobody need wait for the answer. */
+  /** The caller does not have to await the result. */
   spawn<Value>(make: () => Promise<Value>): Promise<Value>;
-  /** The same, once for each key, however many ask. */
+  /** Like spawn, but runs only once per key. */
   once<Key, Value>(make: (key: Key) => Promise<Value>): (key: Key) => Promise<Value>;
 }
 
@@ -16,7 +17,7 @@ export async function together<T>(parent: AbortSignal, main: (work: Work) => Pro
   const { signal } = group;
   setMaxListeners(0, signal);
   const spawn = <Value>(make: () => Promise<Value>): Promise<Value> => {
-    // Off the caller's stack, which a long chain of stages would overflow.
+    // Run outside the caller's stack, which a long chain of stages would overflow.
     const promise = Promise.resolve()
       .then(() => signal.throwIfAborted())
       .then(make);

@@ -1,4 +1,4 @@
-// One image of an archive, whichever way the archive names its parts, and the archive as somebody who has them.
+// An image in an archive, independent of the archive's format, and the archive as an origin of blobs.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { familiarReference, parseImageReference } from "../../proto/model/image-reference.ts";
@@ -9,7 +9,7 @@ import { bad, digestHex, sha256 } from "./image-config.ts";
 
 export interface ArchiveImage {
   readonly chosen: ChosenImage;
-  /** What else the archive has below what the image's names stand for: other platforms, statements about it. */
+  /** The archive's other content under the image's index: other platforms and attestations. */
   readonly beside: readonly Descriptor[];
   /** Names in familiar form: "web:1". */
   readonly tags: readonly string[];
@@ -17,9 +17,9 @@ export interface ArchiveImage {
 
 const TAGS_MAX = 1_000;
 
-/** Names as archives have them, in familiar form. Throws InvalidArgument. */
+/** Converts the image names in an archive to familiar form. Throws InvalidArgument. */
 export function familiarTags(names: readonly string[]): readonly string[] {
-  if (names.length > TAGS_MAX) throw bad(`it has more than ${TAGS_MAX} names`);
+  if (names.length > TAGS_MAX) throw bad(`it has more than ${TAGS_MAX} tags`);
   const tags = names.map((name) => {
     const reference = parseImageReference(name);
     return familiarReference({ ...reference, digest: undefined, tag: reference.tag ?? "latest" });
@@ -27,12 +27,12 @@ export function familiarTags(names: readonly string[]): readonly string[] {
   return [...new Set(tags)];
 }
 
-/** The archive's parts by digest. */
+/** Serves the archive's members by digest. */
 export class ArchiveContent implements Origin {
   readonly name = "the archive";
   readonly repository = undefined;
   readonly archive: Archive;
-  /** Of what is not called by its digest there. */
+  /** Members whose path in the archive is not their digest. */
   readonly #parts = new Map<string, ArchivePart>();
 
   constructor(archive: Archive) {
@@ -51,15 +51,15 @@ export class ArchiveContent implements Origin {
     return this.has(digest) ? this.#find(digest).length : undefined;
   }
 
-  /** Rejects with InvalidArgument, since who asks has read in the archive that it is there. */
+  /** Rejects with InvalidArgument rather than NotFound, because the archive itself references the manifest. */
   async manifest(digest: string): Promise<ManifestBytes> {
     const bytes = await this.archive.readPart(this.#find(digest), digest);
-    if (sha256(bytes) !== digest) throw bad(`${blobPath(digest)} in its archive holds other data than its name says`);
+    if (sha256(bytes) !== digest) throw bad(`${blobPath(digest)} in the archive does not match its digest`);
     return { mediaType: "", bytes };
   }
 
   async *blob(blob: Descriptor, range: { readonly from: number }): AsyncGenerator<Uint8Array> {
-    if (!this.has(blob.digest)) throw new SwarmError("NotFound", `The archive lacks ${blob.digest}.`);
+    if (!this.has(blob.digest)) throw new SwarmError("NotFound", `blob ${blob.digest} not found in the archive`);
     const { offset, length } = this.#find(blob.digest);
     yield* this.archive.stream({ offset: offset + range.from, length: length - range.from });
   }

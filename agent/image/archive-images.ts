@@ -1,5 +1,5 @@
-// Which images an archive holds: `docker save`'s manifest.json, or the index.json of an OCI layout. Where both are, the first says all
-// names, and the second what they stand for and what there is for other platforms.
+// Lists the images in an archive, from the manifest.json of `docker save` or the index.json of an OCI layout. If both
+// exist, the first provides the tags, and the second the manifests and other platforms.
 
 import { detectCompression } from "../../native/index.ts";
 import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
@@ -15,14 +15,14 @@ import type { Wanted } from "./platform.ts";
 
 const IMAGES_MAX = 1_000;
 
-/** The images of an archive, for one machine. Throws InvalidArgument when it holds none or damaged ones. */
+/** Returns the archive's images for one platform. Throws InvalidArgument if there are none or they are corrupt. */
 export async function archiveImages(content: ArchiveContent, wanted: Wanted): Promise<readonly ArchiveImage[]> {
   const { archive } = content;
   if (!archive.has("manifest.json")) {
     if (archive.has("index.json")) return ociImages(content, wanted);
     throw new SwarmError(
       "InvalidArgument",
-      'The archive holds neither manifest.json nor index.json, so it is no image; a plain file system goes in with "tsswarm image import".',
+      'not an image archive: it has neither manifest.json nor index.json; use "tsswarm image import" for a plain file system',
     );
   }
   const manifest = parseJson(await archive.read("manifest.json"), "manifest.json");
@@ -37,19 +37,19 @@ export async function archiveImages(content: ArchiveContent, wanted: Wanted): Pr
       continue;
     }
     const same = others.find(({ tags }) => tags.some((tag) => image.tags.includes(tag)));
-    // Of one image without a name there is no doubt either.
+    // A single image is unambiguous even without a tag.
     const other = same ?? (manifest.length === 1 && others.length === 1 ? others[0] : undefined);
     images.push(other === undefined ? image : { ...other, tags: image.tags });
   }
   return images;
 }
 
-/** Images that say no architecture run anywhere as far as one knows. */
+/** An image that specifies no architecture is assumed to run anywhere. */
 function isFor(image: string, machine: string): boolean {
   return image === "" || architectureOf(image) === architectureOf(machine);
 }
 
-/** None where the archive has nothing for this machine: then what was saved is taken as it is. */
+/** Returns nothing if the archive has no image for this platform. The saved image is then loaded as it is. */
 async function othersFor(content: ArchiveContent, wanted: Wanted): Promise<readonly ArchiveImage[]> {
   try {
     return await ociImages(content, wanted);
@@ -70,7 +70,7 @@ async function dockerImage(
   const tags = familiarTags(strings(entry["RepoTags"] ?? [], '"RepoTags" in manifest.json'));
   const { architecture, diffIds } = parseImageDocument(configBytes);
   if (diffIds.length !== layers.length) {
-    throw bad(`it has ${layers.length} layers, but its configuration names ${diffIds.length}`);
+    throw bad(`it has ${layers.length} layers, but its config lists ${diffIds.length}`);
   }
   const config = sha256(configBytes);
   const known = archive.has("index.json") ? await ociImageOf(content, config) : undefined;
@@ -94,12 +94,12 @@ async function layerOf(archive: Archive, part: ArchivePart, diffId: string): Pro
   const head: Uint8Array[] = [];
   for await (const piece of archive.stream({ ...part, length: Math.min(part.length, 6) })) head.push(piece);
   const mediaType = "application/vnd.docker.image.rootfs.diff.tar";
-  // A plain one is called by its diff id; whether it has it is seen when it comes in.
+  // An uncompressed layer's digest is its diff ID, which is verified when the layer is stored.
   if (detectCompression(Buffer.concat(head)) === "none") return { mediaType, digest: diffId, sizeBytes: part.length };
   return { mediaType: `${mediaType}.gzip`, digest: await sha256Of(archive.stream(part)), sizeBytes: part.length };
 }
 
-/** The manifest of an image that came without: always the same for the same configuration and layers. */
+/** Creates a manifest for an image that has none. The same config and layers always yield the same manifest. */
 export function made(config: Pick<Descriptor, "digest" | "sizeBytes">, layers: readonly Descriptor[]): ChosenImage {
   const described = { mediaType: "application/vnd.docker.container.image.v1+json", ...config };
   const json = ({ mediaType, digest, sizeBytes }: Descriptor): object => ({ mediaType, size: sizeBytes, digest });

@@ -1,5 +1,5 @@
-// An image archive as it comes in: written to a file beside the store while its members are noted, so that they can then be
-// read in any order. Compressed archives are stored plain.
+// Receives an image archive: writes it to a file next to the store and indexes its members for random access.
+// Compressed archives are stored uncompressed.
 
 import { open, type FileHandle } from "node:fs/promises";
 import { decompress, PIECE_BYTES, TAR_LIMITS, TarReader, type TarEntry } from "../../native/index.ts";
@@ -7,18 +7,18 @@ import { abortable } from "../../proto/base/abort.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { bad, DOCUMENT_BYTES_MAX } from "./image-config.ts";
 
-/** Members of an image archive: a few per layer. */
+/** Limit on an archive's members. An image has a few per layer. */
 const MEMBERS_MAX = 50_000;
-/** Symlinks followed from one member to another. */
+/** Limit on the links followed from one member to another. */
 const LINKS_MAX = 10;
 
-/** Where a member's content lies in the archive's file, in bytes. */
+/** The byte range of a member's content in the archive file. */
 export interface ArchivePart {
   readonly offset: number;
   readonly length: number;
 }
 
-/** Writes a stream to a new file. Answers its length in bytes. */
+/** Writes a stream to a new file and returns its length in bytes. */
 export async function spool(
   stream: AsyncIterable<Uint8Array>,
   target: { readonly path: string; readonly onBytes?: (bytes: Uint8Array) => void },
@@ -38,7 +38,7 @@ export async function spool(
       length += next.value.length;
     }
   } finally {
-    // A source that waits for its next byte would never settle its end: nobody waits for it.
+    // Not awaited: return() never settles while the source is waiting for its next byte.
     if (!ended) void Promise.resolve(iterator.return?.()).catch(() => undefined);
     await file.close();
   }
@@ -57,13 +57,13 @@ export class Archive {
     this.#members = members;
   }
 
-  /** Stores `stream` at `path`, which must not exist. Rejects with InvalidArgument when it is no whole tar. */
+  /** Stores `stream` at `path`, which must not exist. Rejects with InvalidArgument if it is not a complete tar. */
   static async receive(stream: AsyncIterable<Uint8Array>, path: string, signal: AbortSignal): Promise<Archive> {
     const members = new Map<string, ArchivePart | { readonly link: string }>();
     const note = (entry: TarEntry): void => {
       const name = memberName(entry.path);
       if (entry.kind === "file") {
-        if (entry.sparse) throw bad("its archive holds a sparse member");
+        if (entry.sparse) throw bad("the archive contains a sparse file");
         members.set(name, { offset: entry.dataOffset, length: entry.sizeBytes });
       } else if (entry.kind === "hardlink") {
         members.set(name, { link: memberName(entry.linkPath) });
@@ -75,7 +75,7 @@ export class Archive {
     const reader = new TarReader(sink, { ...TAR_LIMITS, entriesMax: MEMBERS_MAX });
     const length = await spool(decompress(stream), { path, onBytes: (bytes) => reader.push(bytes) }, signal);
     reader.finish();
-    if (length === 0) throw new SwarmError("InvalidArgument", "The image archive is empty.");
+    if (length === 0) throw new SwarmError("InvalidArgument", "the image archive is empty");
     return new Archive(path, members);
   }
 
@@ -83,7 +83,7 @@ export class Archive {
     return this.#members.has(memberName(name));
   }
 
-  /** Where a member lies. Throws InvalidArgument when there is none of that name. */
+  /** Locates a member. Throws InvalidArgument if it does not exist. */
   find(name: string): ArchivePart {
     let at = memberName(name);
     for (let links = 0; links <= LINKS_MAX; links++) {
@@ -92,18 +92,18 @@ export class Archive {
       if (!("link" in member)) return member;
       at = member.link;
     }
-    throw bad(`its archive has no member ${JSON.stringify(name.slice(0, 200))}`);
+    throw bad(`the archive has no member ${JSON.stringify(name.slice(0, 200))}`);
   }
 
-  /** A short member's content. */
+  /** Reads a small member into memory. */
   read(name: string): Promise<Uint8Array> {
     return this.readPart(this.find(name), JSON.stringify(name.slice(0, 200)));
   }
 
-  /** As read(), of a part that is called `name` in errors. */
+  /** Like read(), for a byte range. `name` is used in errors. */
   async readPart(part: ArchivePart, name: string): Promise<Uint8Array> {
     if (part.length > DOCUMENT_BYTES_MAX) {
-      throw bad(`${name} in its archive is longer than ${DOCUMENT_BYTES_MAX} bytes`);
+      throw bad(`${name} in the archive is larger than ${DOCUMENT_BYTES_MAX} bytes`);
     }
     const pieces: Uint8Array[] = [];
     for await (const piece of this.stream(part)) pieces.push(piece);
@@ -116,7 +116,7 @@ export class Archive {
       for (let done = 0; done < part.length;) {
         const buffer = Buffer.allocUnsafe(Math.min(PIECE_BYTES, part.length - done));
         const { bytesRead } = await file.read(buffer, 0, buffer.length, part.offset + done);
-        if (bytesRead === 0) throw new SwarmError("Internal", `${this.path} became shorter while it was read`);
+        if (bytesRead === 0) throw new SwarmError("Internal", `${this.path} was truncated while being read`);
         done += bytesRead;
         yield buffer.subarray(0, bytesRead);
       }
@@ -126,7 +126,7 @@ export class Archive {
   }
 }
 
-/** "./a//b/../c" as "a/c": archives name members in several ways. */
+/** Normalizes "./a//b/../c" to "a/c", because archives spell member names in several ways. */
 function memberName(path: string): string {
   const parts: string[] = [];
   for (const part of path.split("/")) {

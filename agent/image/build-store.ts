@@ -1,5 +1,5 @@
-// The image store as builds use it: layers that no image has yet, and images made of them. Who keeps such a layer beyond its build says so
-// through `keptLayers` of the store's options. Knows nothing of Dockerfiles or cache keys.
+// The builder's view of the image store: layers that belong to no image yet, and images assembled from them. To outlive
+// its build, a layer must be listed in the store's `keptLayers` option. Independent of Dockerfiles and cache keys.
 
 import { decompress, gzip } from "../../native/index.ts";
 import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
@@ -43,20 +43,20 @@ export class BuildStore {
     return new LayerLease(this.#store);
   }
 
-  /** Packed and unpacked. */
+  /** The size of the blob plus that of the unpacked layer. */
   sizeBytes({ blob, chainId }: KeptLayer): number {
     const { content, layers } = this.#store.parts;
     const [packed, files] = [content.sizeBytes(blob.digest), layers.sizeBytes(chainId)];
-    // What its files have more than its plain tar are holes.
+    // If the files are larger than their uncompressed tar, the difference is holes.
     return packed + (blob.mediaType === PLAIN ? Math.min(packed, files) : files);
   }
 
-  /** Chain ids. */
+  /** Returns the chain IDs of all layers that images use. */
   inImages(): ReadonlySet<string> {
     return new Set([...this.#store.parts.images.values()].flatMap(({ layers }) => layers));
   }
 
-  /** Of layers that are kept no longer, removes what nothing else has. */
+  /** Removes these formerly retained layers, unless something else references them. */
   release(layers: readonly KeptLayer[]): Promise<void> {
     return discard(
       this.#store.parts,
@@ -65,7 +65,7 @@ export class BuildStore {
   }
 }
 
-/** Whatever one build has asked for or made stays until this is disposed of, also when its image is removed. */
+/** Pins everything that one build has used or created until it is disposed of, even if the image is removed. */
 export class LayerLease implements AsyncDisposable {
   readonly #store: StoreParts;
   readonly #parts: ImageParts;
@@ -84,7 +84,7 @@ export class LayerLease implements AsyncDisposable {
     if (image === undefined) return undefined;
     const layers = layersOf(image, this.#parts).map((own, index) => {
       const diffId = image.document.diffIds[index] ?? "";
-      // A pull leaves out what is here unpacked, in whatever form that came.
+      // A pull skips layers that are already unpacked, so the blob may be stored in a different form.
       const plain = { mediaType: PLAIN, digest: diffId, sizeBytes: this.#parts.content.sizeBytes(diffId) };
       const blob = [own, plain].find((form) => this.has(form)) ?? blobsByDiffId(this.#parts).get(diffId) ?? own;
       return this.#pin({ blob, diffId, chainId: image.layers[index] ?? "" });
@@ -109,7 +109,7 @@ export class LayerLease implements AsyncDisposable {
     return this.stack(below, { blob, diffId: blob.digest, origins: [] }, signal);
   }
 
-  /** Fetches and unpacks what is missing of it. */
+  /** Adds a layer on top of `below`, fetching and unpacking it if needed. */
   async stack(
     below: Layers,
     { blob, diffId, origins }: Omit<Layer, "chainId"> & { readonly origins: readonly Origin[] },
@@ -121,7 +121,7 @@ export class LayerLease implements AsyncDisposable {
     if (below.length >= LAYERS_MAX)
       throw new SwarmError(
         "InvalidArgument",
-        `max depth exceeded: an image has at most ${LAYERS_MAX} layers; join steps, or copy from this stage into a new one`,
+        `max depth exceeded: an image can have at most ${LAYERS_MAX} layers; combine steps, or copy from this stage into a new one`,
       );
     this.#hasWritten ||= !this.has(blob) || !layers.has(layer.chainId);
     await this.#fetch(blob, origins, signal);
@@ -130,7 +130,10 @@ export class LayerLease implements AsyncDisposable {
     return layer;
   }
 
-  /** Fetches the blobs of base images that were dropped for room. False: other nodes cannot have all of these from here. */
+  /**
+   * Fetches base image blobs that were dropped to free space. Returns false if this node cannot serve them all to other
+   * nodes.
+   */
   async complete(layers: Layers, registryOf: Sender["registryOf"], signal: AbortSignal): Promise<boolean> {
     for (const { blob, chainId } of layers.filter((layer) => !this.has(layer.blob))) {
       const roots = this.#bases.flatMap((base) => (base.layers.includes(chainId) ? base.roots : []));
@@ -148,7 +151,7 @@ export class LayerLease implements AsyncDisposable {
     return true;
   }
 
-  /** Answers the id. `tags`: in familiar form. */
+  /** Adds an image to the store and returns its ID. `tags` are in familiar form. */
   async list(
     {
       config,
@@ -177,7 +180,7 @@ export class LayerLease implements AsyncDisposable {
     return id;
   }
 
-  /** In a form that registries take. */
+  /** Returns the layer in a form that registries accept. */
   async compressed(layer: Layer, signal: AbortSignal): Promise<OutgoingBlob> {
     const { content } = this.#parts;
     const read = ({ digest }: Descriptor): AsyncIterable<Uint8Array> => content.read(digest, { from: 0 }, signal);

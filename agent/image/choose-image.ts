@@ -1,5 +1,4 @@
-// From what a name stands for to the one image of it that runs on a machine: through indexes, which may list indexes. Whoever asks
-// brings the documents.
+// Selects the image for a platform from a manifest or an index, which may be nested. The caller supplies the documents.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Descriptor, ManifestBytes } from "./content.ts";
@@ -13,25 +12,28 @@ export interface Document {
 }
 
 export interface ChosenImage {
-  /** From what the name stands for to the image's own manifest, which is the last. */
+  /** The chain from the root manifest or index to the image's own manifest, which is last. */
   readonly documents: readonly Document[];
   readonly config: Descriptor;
   readonly layers: readonly Descriptor[];
 }
 
 export interface Documents {
-  /** Undefined: there is none. Checked against its digest. */
+  /** Returns a document that was verified against its digest, or undefined if it does not exist. */
   readonly get: (descriptor: Descriptor) => Promise<ManifestBytes | undefined>;
-  /** Of what is referred to without a size. */
+  /** Supplies the size for descriptors that lack one. */
   readonly sizeOf?: (digest: string) => number | undefined;
 }
 
 /** An index may list indexes, which list manifests. */
 const DEPTH_MAX = 3;
-/** Documents looked at for one image: an index of indexes could name millions. */
+/** Limit on the documents read for one image, because nested indexes could reference millions. */
 const DOCUMENTS_MAX = 100;
 
-/** Undefined when `root` is missing or nothing in it runs there. Throws InvalidArgument for documents that are wrong. */
+/**
+ * Returns undefined if `root` is missing or has no image for the platform. Throws InvalidArgument for invalid
+ * documents.
+ */
 export async function chooseImage(
   root: Descriptor,
   wanted: Wanted,
@@ -39,7 +41,7 @@ export async function chooseImage(
 ): Promise<ChosenImage | undefined> {
   let asked = 0;
   const get: Documents["get"] = (descriptor) => {
-    if (++asked > DOCUMENTS_MAX) throw bad(`more than ${DOCUMENTS_MAX} documents would have to be read to find it`);
+    if (++asked > DOCUMENTS_MAX) throw bad(`resolving it requires reading more than ${DOCUMENTS_MAX} manifests`);
     return documents.get(descriptor);
   };
   return choose(root, { wanted, documents: { ...documents, get }, above: [] });
@@ -60,7 +62,7 @@ async function choose(
     case "other":
       return undefined;
     case "index":
-      if (above.length > DEPTH_MAX) throw bad("its indexes are nested too deep");
+      if (above.length > DEPTH_MAX) throw bad("its indexes are nested too deeply");
       for (const entry of fitting(manifest.entries, at.wanted)) {
         const inner = await choose(entry.descriptor, { ...at, above });
         if (inner !== undefined) return inner;
@@ -69,11 +71,12 @@ async function choose(
   }
 }
 
-/** Why chooseImage found nothing in a document, in Docker's words where it has some. */
+/** Returns the error for a document in which chooseImage found nothing, using Docker's text where there is one. */
 export function nothingIn(root: Manifest, wanted: Wanted): SwarmError {
-  if (root.kind === "other") return bad(`it is no image to run, but ${JSON.stringify(root.what.slice(0, 100))}`);
+  if (root.kind === "other")
+    return bad(`it is not a runnable image (its type is ${JSON.stringify(root.what.slice(0, 100))})`);
   const all = root.kind === "image" ? [] : root.entries.flatMap(({ platform }) => platform ?? []);
-  const only = all.length === 0 ? "" : `; there are ${all.slice(0, 20).map(platformText).join(", ")}`;
+  const only = all.length === 0 ? "" : `; available platforms: ${all.slice(0, 20).map(platformText).join(", ")}`;
   return new SwarmError(
     "NotFound",
     `no matching manifest for ${platformText(wanted)} in the manifest list entries${only}`,

@@ -1,5 +1,5 @@
-// Keeps the disk that holds the images from filling up. What can be had again goes first: compressed copies of layers that a registry has,
-// then images that nothing needs, the longest unused first. What somebody brought here by hand is never taken.
+// Keeps the image disk from filling up. It first drops compressed layers that a registry still has, then unneeded
+// images, least recently used first. Images that a user added manually are never removed.
 
 import { statfs } from "node:fs/promises";
 import { errorText, isSwarmError } from "../../proto/base/errors.ts";
@@ -11,7 +11,7 @@ import { RegistryCheck } from "./registry-check.ts";
 import type { Sender } from "./sendable.ts";
 import type { ServiceImages } from "./service-images.ts";
 
-/** From `fromPercent` of the disk in use down to `toPercent`. From 100: never. */
+/** Cleanup starts at `fromPercent` disk usage and stops at `toPercent`. A `fromPercent` of 100 disables it. */
 export interface CleaningLimits {
   readonly fromPercent: number;
   readonly toPercent: number;
@@ -25,10 +25,13 @@ export interface DiskUse extends CleaningLimits {
 export interface CleanerOptions extends Sender {
   readonly limits: CleaningLimits;
   readonly inUse: () => ReadonlyMap<string, number>;
-  /** What specifications that this node knows of call their images: also of tasks that ended, which an update may go back to. */
+  /**
+   * The image references in all specs known to this node, including those of finished tasks, which an update may roll
+   * back to.
+   */
   readonly named: () => Iterable<string>;
   readonly services: Pick<ServiceImages, "irreplaceable">;
-  /** Blocks of the file system; a test has its own. */
+  /** Measures the file system. Tests override it. */
   readonly measure?: () => Promise<Measured>;
 }
 
@@ -38,9 +41,9 @@ export interface Measured {
 }
 
 const EVERY_MS = 5 * 60_000;
-/** None goes that came later. */
+/** Images added more recently than this are never removed. */
 const YOUNG_MS = 3_600_000;
-/** When images were used last is written so often. */
+/** How often the images' last-used times are saved. */
 const NOTE_MS = 10 * 60_000;
 
 export class Cleaner {
@@ -51,7 +54,7 @@ export class Cleaner {
     this.#options = options;
   }
 
-  /** Looks after the disk; settles when `signal` aborts. */
+  /** Cleans up periodically until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.#options.parts;
     for (;;) {
@@ -60,7 +63,7 @@ export class Cleaner {
       } catch (error) {
         if (signal.aborted) return;
         if (!isSwarmError(error) && (error as NodeJS.ErrnoException).code === undefined) throw error;
-        logger.error("cannot make room on the disk of the images", { error: errorText(error) });
+        logger.error("failed to free space on the image disk", { error: errorText(error) });
       }
       try {
         await clock.sleep(EVERY_MS, signal);
@@ -76,7 +79,7 @@ export class Cleaner {
     return { ...this.#options.limits, freeBytes, usedPercent: (100 * usedBytes) / Math.max(1, usedBytes + freeBytes) };
   }
 
-  /** One look, and what follows from it. */
+  /** Checks disk usage once and frees space if needed. */
   async clean(signal: AbortSignal): Promise<void> {
     const { limits, parts } = this.#options;
     await this.#noteUses();
@@ -87,7 +90,7 @@ export class Cleaner {
     await this.#free(usedBytes - ((usedBytes + freeBytes) * limits.toPercent) / 100, signal);
   }
 
-  /** For what is about to come in: so many free bytes, or as many as can be had. Nothing where cleaning is off. */
+  /** Tries to make `bytes` available for incoming data. Does nothing if cleanup is disabled. */
   async makeRoom(bytes: number, signal: AbortSignal): Promise<void> {
     if (this.#options.limits.fromPercent >= 100) return;
     const { freeBytes } = await this.#measure();
@@ -121,8 +124,8 @@ export class Cleaner {
       usedPercent: Math.round(before.usedPercent),
       removed,
     };
-    if (left <= 0) parts.logger.info("made room on the disk of the images", facts);
-    else parts.logger.warn("the disk of the images is nearly full, and nothing more of them can go", facts);
+    if (left <= 0) parts.logger.info("freed space on the image disk", facts);
+    else parts.logger.warn("the image disk is nearly full and no more images can be removed", facts);
   }
 
   #longestUnused(): readonly StoredImage[] {
@@ -130,7 +133,7 @@ export class Cleaner {
     return [...parts.images.values()].sort((one, other) => parts.lastUsedAtMs(one) - parts.lastUsedAtMs(other));
   }
 
-  /** Takes the compressed layers of an image that can be fetched again. Answers the bytes. */
+  /** Removes the compressed layers of an image that can be pulled again. Returns the bytes freed. */
   async #dropCopies(
     image: StoredImage,
     { kept, registries }: { readonly registries: RegistryCheck; readonly kept: ReadonlyMap<string, string> },
@@ -141,7 +144,7 @@ export class Cleaner {
     const roots = await this.#inRegistry(image, registries, signal);
     if (roots.length === 0) return 0;
     const layers = new Set(roots.flatMap((root) => root.layers.map(({ digest }) => digest)));
-    // Images share layers: one that cannot be pulled again keeps all of its own.
+    // Images share layers, and an image that cannot be pulled again must keep all of its layers.
     for (const other of this.#options.parts.images.values()) {
       for (const root of other.roots) {
         if (!root.layers.some(({ digest }) => layers.has(digest))) continue;
@@ -156,7 +159,7 @@ export class Cleaner {
     return content.remove(layers, isOnlyHere);
   }
 
-  /** Undefined: it stays. */
+  /** Returns the bytes freed, or undefined if the image was not removed. */
   async #removeUnneeded(
     image: StoredImage,
     registries: RegistryCheck,
@@ -185,12 +188,13 @@ export class Cleaner {
     return [...named()].some((ref) => findImage(parts.images, ref)?.image.id === image.id);
   }
 
-  /** The forms of it that a registry has now: one that had it may have deleted it since. */
+  /** Returns the image's roots that a registry still has. A registry may have deleted one since it was pulled. */
   async #inRegistry(image: StoredImage, registries: RegistryCheck, signal: AbortSignal): Promise<readonly ImageRoot[]> {
     const found: ImageRoot[] = [];
     for (const root of image.roots) if (await registries.hasRoot(root, signal)) found.push(root);
     if (found.every(({ isInRegistry }) => isInRegistry)) return found;
-    // Other nodes sent it. `save` and `push` must know where to fetch the layers that are about to be removed.
+    // The image came from other nodes. `save` and `push` must know where to fetch the layers that are about to be
+    // removed.
     const digests = new Set(found.map(({ manifests }) => manifests.at(-1)?.digest));
     await this.#options.parts.change((images) => {
       const now = images.get(image.id);
@@ -203,7 +207,7 @@ export class Cleaner {
     return found;
   }
 
-  /** An image in use is used now. */
+  /** Updates the last-used time of the images in use, and saves the times periodically. */
   async #noteUses(): Promise<void> {
     const { inUse, parts } = this.#options;
     const now = parts.clock.now();

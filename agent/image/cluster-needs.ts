@@ -1,4 +1,5 @@
-// Finds out which of this node's images the cluster needs. The answer is never stored: it cannot be stale, and needs no room on the disk.
+// Determines which of this node's images the cluster needs. The result is never stored, so it cannot go stale and needs
+// no disk space.
 
 import { isSwarmError } from "../../proto/base/errors.ts";
 import type { HeldImage, NeededImage } from "../../proto/gen/blobs.ts";
@@ -8,11 +9,14 @@ import type { ClusterNeeds } from "./service-images.ts";
 export interface ClusterNeedsOptions {
   /** Whether this node belongs to a cluster, connected or not. */
   readonly isMember: () => boolean;
-  /** The answer of this node's own manager if it is the only one: on a full disk it may be unable to keep a session. */
+  /**
+   * Queries this node's own manager if it is the only one, because on a full disk it may be unable to maintain a
+   * session.
+   */
   readonly askSoleManager?: (images: readonly HeldImage[]) => readonly NeededImage[] | undefined;
-  /** Rejects with FailedPrecondition if the leader is too old to answer. */
+  /** Rejects with FailedPrecondition if the leader is too old to support the query. */
   readonly askLeader: (images: readonly HeldImage[], signal: AbortSignal) => Promise<readonly NeededImage[]>;
-  /** The images of this node's tasks, including those that have ended: all that is known under an older leader. */
+  /** The images of this node's tasks, including finished ones. This is the fallback under an older leader. */
   readonly tasks: () => Iterable<ImageNeed>;
 }
 

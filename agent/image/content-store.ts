@@ -1,6 +1,6 @@
-// What images came as, byte for byte and by digest: indexes, manifests, configurations, compressed layers. `sha256/<hex>` is whole,
-// right and on the disk; `incoming/<hex>` comes in, or is whole and not synced yet. What lies there after a restart is hashed anew
-// before it counts.
+// The content-addressed store for indexes, manifests, configs and compressed layers, exactly as they were received.
+// `sha256/<hex>` is complete, verified and synced. `incoming/<hex>` is partial or not yet synced, so it is hashed again
+// after a restart before it is used.
 
 import { createHash } from "node:crypto";
 import { mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
@@ -22,7 +22,7 @@ export type Made = Pick<Descriptor, "digest" | "sizeBytes">;
 export class ContentStore {
   readonly #dir: string;
   readonly #lock = new KeyedLock();
-  /** Lengths in bytes, by digest. */
+  /** Sizes in bytes, by digest. */
   readonly #kept = new Map<string, number>();
   readonly #unsynced = new Map<string, number>();
   readonly #incoming = new Map<string, IncomingBlob>();
@@ -46,22 +46,22 @@ export class ContentStore {
     }
   }
 
-  /** Whether all of it is here. */
+  /** Whether the complete blob is stored. */
   has(digest: string): boolean {
     return this.#kept.has(digest) || this.#unsynced.has(digest);
   }
 
-  /** 0 for what is not here. */
+  /** Returns 0 for a missing blob. */
   sizeBytes(digest: string): number {
     return this.#kept.get(digest) ?? this.#unsynced.get(digest) ?? 0;
   }
 
-  /** Where a blob that is here lies, as long as it is pinned. */
+  /** Returns the path of a stored blob. It is valid as long as the blob is pinned. */
   path(digest: string): string {
     return this.#kept.has(digest) ? this.#keptPath(digest) : this.#incomingPath(digest);
   }
 
-  /** Keeps these blobs, here or still to come, from collect() until the answer is called. */
+  /** Protects these blobs, present or future, from collect() until the returned function is called. */
   pin(digests: Iterable<string>): () => void {
     const pinned = [...digests];
     for (const digest of pinned) this.#pins.set(digest, (this.#pins.get(digest) ?? 0) + 1);
@@ -74,7 +74,7 @@ export class ContentStore {
     };
   }
 
-  /** Makes sure that a blob is here: fetches what is missing of it, unless another pull is doing so; then waits for that. */
+  /** Fetches any missing part of a blob. If another pull is already fetching it, waits for that pull. */
   async ensure(blob: Descriptor, fetching: Fetching, signal: AbortSignal): Promise<void> {
     if (this.has(blob.digest)) return;
     const turn = this.#lock.run(blob.digest, async () => {
@@ -94,7 +94,10 @@ export class ContentStore {
     await abortable(turn, signal);
   }
 
-  /** Takes what is made here, whose digest is known at its end. Until an image refers to it, only a sweep takes it away. */
+  /**
+   * Stores locally created data, whose digest is known only at the end. Until an image references it, only a sweep
+   * removes it.
+   */
   async keep(stream: AsyncIterable<Uint8Array> | Iterable<Uint8Array>, signal: AbortSignal): Promise<Made> {
     const path = join(this.#dir, "incoming", `${UNNAMED}${++this.#made}`);
     const hash = createHash("sha256");
@@ -109,7 +112,7 @@ export class ContentStore {
         sizeBytes += piece.length;
       }
       const digest = `sha256:${hash.digest("hex")}`;
-      // Until the caller knows the digest, and can pin it.
+      // Pin it until the caller knows the digest and can pin it itself.
       held.defer(this.pin([digest]));
       await this.#lock.run(digest, async () => {
         if (this.has(digest)) return;
@@ -123,7 +126,10 @@ export class ContentStore {
     }
   }
 
-  /** The bytes from one on, also of a blob that is still coming in. Throws NotFound, and Unavailable when it stops coming. */
+  /**
+   * Streams a blob from an offset, even while it is being downloaded. Throws NotFound, or Unavailable if the download
+   * stops.
+   */
   async *read(digest: string, range: { readonly from: number }, signal: AbortSignal): AsyncGenerator<Uint8Array> {
     const incoming = this.#incoming.get(digest);
     if (incoming === undefined && !this.has(digest)) throw missingContent(digest);
@@ -141,7 +147,7 @@ export class ContentStore {
         } else if (incoming.state === "coming") {
           await incoming.grownBeyond(at, signal);
         } else if (incoming.length <= at) {
-          throw new SwarmError("Unavailable", `${digest} stopped coming in after ${at} bytes`);
+          throw new SwarmError("Unavailable", `download of ${digest} stopped after ${at} bytes`);
         }
       }
     } finally {
@@ -149,7 +155,10 @@ export class ContentStore {
     }
   }
 
-  /** To be called when the file system was synced: `digests`, which were here before that, count after a restart. Pinned ones stay as they are. */
+  /**
+   * Marks blobs as durable, skipping pinned ones. Call it after a file system sync, with digests that were stored
+   * before the sync.
+   */
   async settle(digests: readonly string[]): Promise<void> {
     for (const digest of digests) {
       await this.#lock.run(digest, async () => {
@@ -163,17 +172,17 @@ export class ContentStore {
     if (digests.length > 0) await syncFolder(join(this.#dir, "sha256"));
   }
 
-  /** Blobs that settle() is still to be called for. */
+  /** The blobs that still need settle(). */
   get unsynced(): readonly string[] {
     return [...this.#unsynced.keys()];
   }
 
-  /** Takes away what there is of blobs that nobody pinned or refers to. Answers the bytes that this gives back. */
+  /** Removes those of the blobs that are neither pinned nor referenced. Returns the bytes freed. */
   async remove(digests: Iterable<string>, isReferenced: (digest: string) => boolean): Promise<number> {
     let freed = 0;
     const isKept = (digest: string): boolean => this.#pins.has(digest) || isReferenced(digest);
     for (const digest of digests) {
-      // Who fetches it has the lock until all of it is here.
+      // Check before locking, because a download holds the lock until it completes.
       if (isKept(digest)) continue;
       freed += await this.#lock.run(digest, async () => {
         if (isKept(digest)) return 0;
@@ -188,12 +197,12 @@ export class ContentStore {
     return freed;
   }
 
-  /** The same for all that are on the disk for good. What a broken pull has left stays for the next one. */
+  /** Like remove(), for all durable blobs. Partial downloads are left for the next pull to resume. */
   async collect(isReferenced: (digest: string) => boolean): Promise<void> {
     await this.remove(this.#kept.keys(), isReferenced);
   }
 
-  /** Takes up what an earlier daemon had whole, but not on the disk for good when it ended. */
+  /** Recovers blobs that a previous daemon had downloaded completely but not yet synced. */
   async recover(blobs: Iterable<Descriptor>, fetching: Fetching, signal: AbortSignal): Promise<void> {
     const left = new Set(await readdir(join(this.#dir, "incoming")));
     for (const blob of blobs) {
@@ -201,13 +210,13 @@ export class ContentStore {
       try {
         await this.ensure(blob, { ...fetching, origins: [] }, signal);
       } catch (error) {
-        // It is not whole: the next pull goes on from it.
+        // The blob is incomplete. The next pull resumes it.
         if (!isSwarmError(error, "NotFound")) throw error;
       }
     }
   }
 
-  /** Removes what is left of pulls that nobody went on with, when it was last written before `untilMs`. */
+  /** Removes abandoned downloads that were last written before `untilMs`. */
   async sweep(untilMs: number, isReferenced: (digest: string) => boolean): Promise<void> {
     for (const name of await readdir(join(this.#dir, "incoming"))) {
       const found = await stat(join(this.#dir, "incoming", name)).catch(() => undefined);
@@ -216,7 +225,7 @@ export class ContentStore {
   }
 
   async #open(digest: string): Promise<Awaited<ReturnType<typeof open>>> {
-    // It may move from one folder to the other in between.
+    // The blob may move from one directory to the other in the meantime.
     for (const path of [this.path(digest), this.#keptPath(digest)]) {
       try {
         return await open(path, "r");
@@ -237,5 +246,5 @@ export class ContentStore {
 }
 
 export function missingContent(digest: string): SwarmError {
-  return new SwarmError("NotFound", `This node has no content of digest ${digest}.`);
+  return new SwarmError("NotFound", `content ${digest} not found on this node`);
 }

@@ -1,5 +1,5 @@
-// What images are made of, where their parts come from and where they go: the words that the store, the registry client and other nodes
-// share. Types only.
+// The types shared by the image store, the registry client and transfers between nodes: content, its origins and its
+// destinations.
 
 import type { ImageReference } from "../../proto/model/image-reference.ts";
 import type { RegistryLogin } from "../../proto/gen/specs.ts";
@@ -9,63 +9,74 @@ export interface Descriptor {
   /** "sha256:<hex>" */
   readonly digest: string;
   readonly sizeBytes: number;
-  /** Of layers that no registry may hold: where they are. */
+  /** The download URLs of a non-distributable layer. */
   readonly urls?: readonly string[];
 }
 
-/** A manifest or an index, byte for byte as it came. */
+/** A manifest or an index, exactly as it was received. */
 export interface ManifestBytes {
   readonly mediaType: string;
   readonly bytes: Uint8Array;
 }
 
-/** Somebody who has an image: a registry, or another node. What they send is not trusted: who takes it hashes it. */
+/** A source of an image: a registry or another node. Its data is untrusted, so the receiver must verify digests. */
 export interface Origin {
-  /** For people: "docker.io", "node w2". */
+  /** The display name: "docker.io", "node w2". */
   readonly name: string;
-  /** Where it is kept: "docker.io/library/nginx"; undefined for nodes. */
+  /** For example "docker.io/library/nginx". Undefined for nodes. */
   readonly repository: string | undefined;
-  /** Rejects with NotFound when it has none of this digest. */
+  /** Rejects with NotFound if the origin does not have this digest. */
   manifest(digest: string, signal: AbortSignal): Promise<ManifestBytes>;
   /**
-   * The blob's bytes from `from` on, in pieces that are the taker's. Ends early or throws Unavailable when it is cut off: the taker asks again for the rest. Throws NotFound
-   * when it has not got it.
+   * Streams a blob from offset `from`, in chunks that the caller owns. If the transfer is interrupted, it ends early or
+   * throws Unavailable, and the caller requests the rest. Throws NotFound if the origin does not have the blob.
    */
   blob(blob: Descriptor, range: { readonly from: number }, signal: AbortSignal): AsyncIterable<Uint8Array>;
 }
 
-/** An image on its way out. Everything is sent as it is. */
+/** An image to be pushed or saved. All content is sent unchanged. */
 export interface Outgoing {
-  /** What the tag will stand for: the last of `manifests`. */
+  /** The document that the tag will point to: the last of `manifests`. */
   readonly root: Descriptor;
-  /** What is referred to comes before what refers to it. */
+  /** Each manifest precedes any index that references it. */
   readonly manifests: readonly { readonly descriptor: Descriptor; readonly bytes: Uint8Array }[];
-  /** Configurations and layers, each once. */
+  /** Configs and layers, without duplicates. */
   readonly blobs: readonly OutgoingBlob[];
-  /** Sentences for people before it goes: that layers were packed anew, that one platform of several goes. */
+  /**
+   * Notices to show the user first, such as that layers were repacked or that only one of several platforms is sent.
+   */
   readonly notes?: readonly string[];
 }
 
 export interface OutgoingBlob {
   readonly descriptor: Descriptor;
-  /** Repositories that are known to have it ("docker.io/library/nginx"): one on the same registry can give it. */
+  /**
+   * Repositories known to have the blob ("docker.io/library/nginx"). One on the same registry allows a cross-repository
+   * mount.
+   */
   readonly repositories: readonly string[];
-  /** The bytes anew each time. */
+  /** Each call streams the blob from the start. */
   read(): AsyncIterable<Uint8Array>;
 }
 
-/** One step of a blob's way, for progress bars. */
+/** A progress update for one blob. */
 export interface BlobProgress {
   readonly digest: string;
-  /** Docker's words: "Waiting", "Downloading", "Pushing", "Layer already exists", "Mounted from library/nginx", "Pushed". */
+  /**
+   * Docker's status texts: "Waiting", "Downloading", "Pushing", "Layer already exists", "Mounted from library/nginx",
+   * "Pushed".
+   */
   readonly status: string;
   readonly doneBytes: number;
   readonly totalBytes: number;
 }
 
-/** The registries of the world, as one node reaches them. `login` undefined: as nobody. */
+/** A node's access to registries. An undefined `login` means anonymous access. */
 export interface Registries {
-  /** What a name stands for now: by its digest where it has one, else by its tag. NotFound, PermissionDenied, Unavailable in the registry's words. */
+  /**
+   * Resolves a reference by its digest if it has one, otherwise by its tag. Rejects with NotFound, PermissionDenied or
+   * Unavailable, using the registry's message.
+   */
   resolve(reference: ImageReference, login: RegistryLogin | undefined, signal: AbortSignal): Promise<Descriptor>;
   origin(reference: ImageReference, login: RegistryLogin | undefined): Origin;
   tags(reference: ImageReference, login: RegistryLogin | undefined, signal: AbortSignal): Promise<readonly string[]>;
@@ -75,6 +86,9 @@ export interface Registries {
     onProgress: (progress: BlobProgress) => void,
     signal: AbortSignal,
   ): Promise<Descriptor>;
-  /** Checks a login. Answers the identity token that the registry gives in place of the password, else "". Rejects with Unauthenticated. */
+  /**
+   * Verifies credentials. Returns the identity token that the registry issues to replace the password, or "". Rejects
+   * with Unauthenticated.
+   */
   logIn(login: RegistryLogin, signal: AbortSignal): Promise<{ readonly identityToken: string }>;
 }

@@ -1,4 +1,4 @@
-// An image made of another by one step: a further layer, another configuration, a line of history. Knows nothing of containers.
+// Derives an image from another by adding one layer, a new config and a history entry. Independent of containers.
 
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
@@ -19,18 +19,18 @@ export const PLAIN = "application/vnd.docker.image.rootfs.diff.tar";
 
 export interface Derivation {
   readonly baseId: string;
-  /** A plain tar with whiteouts. */
+  /** An uncompressed tar with whiteouts. */
   readonly layer: AsyncIterable<Uint8Array>;
-  /** In place of the base's. */
+  /** Replaces the base image's config. */
   readonly config: ImageRunConfig;
-  /** "web:1"; "": the image gets no name. */
+  /** For example "web:1". If empty, the image is untagged. */
   readonly reference: string;
   readonly createdBy: string;
   readonly author: string;
   readonly comment: string;
 }
 
-/** Answers the id. */
+/** Returns the new image's ID. */
 export async function deriveImage(
   { intake, parts }: { readonly parts: ImageParts; readonly intake: ImageIntake },
   step: Derivation,
@@ -63,11 +63,11 @@ function documentOf(
   base: StoredImage,
   step: Derivation & { readonly diffId: string; readonly created: string },
 ): Buffer {
-  const what = "the image configuration";
+  const what = "the image config";
   const { history, variant } = record(parseJson(base.configBytes, what), what);
   const { architecture, diffIds, os } = base.document;
   const said = { created: step.created, author: step.author || undefined, comment: step.comment || undefined };
-  // Lines and layers are matched by their order.
+  // History entries are matched to layers by position.
   const before: readonly unknown[] = Array.isArray(history) && history.length > 0 ? history : diffIds.map(() => ({}));
   const rootfs = { type: "layers", diff_ids: [...diffIds, step.diffId] };
   const lines = [...before, { ...said, created_by: step.createdBy }];
@@ -76,13 +76,16 @@ function documentOf(
   );
 }
 
-/** As they came, so that who has the base needs the new layer alone. Those that are gone are packed when the image leaves (sendable.ts). */
+/**
+ * Returns the layers as they were received, so that a peer with the base image needs only the new layer. Missing blobs
+ * are repacked when the image is sent (sendable.ts).
+ */
 export function layersOf(base: StoredImage, { content }: ImageParts): readonly Descriptor[] {
   const forms = base.roots.filter(({ config }) => config.digest === base.id).map(({ layers }) => layers);
   const layers = forms.findLast((form) => form.every(({ digest }) => content.has(digest))) ?? forms[0];
   if (layers === undefined)
     return base.document.diffIds.map((digest) => ({ mediaType: PLAIN, digest, sizeBytes: content.sizeBytes(digest) }));
-  // In the words of a Docker manifest, which has none for zstd.
+  // Use Docker manifest media types, which have none for zstd.
   const typeOf = (mediaType: string): string => (mediaType.endsWith("gzip") ? `${PLAIN}.gzip` : PLAIN);
   return layers.map((layer) => ({ ...layer, mediaType: typeOf(layer.mediaType) }));
 }

@@ -1,5 +1,5 @@
-// Fetches a blob from whoever has it: goes on where a connection broke off, turns to the next when one has not got it or sends what is
-// wrong, and gives up in bounded time. Nobody is trusted.
+// Downloads a blob from any origin that has it. Resumes interrupted transfers, moves to the next origin if one lacks
+// the blob or sends bad data, and gives up in bounded time. No origin is trusted.
 
 import { abortable, childOf } from "../../proto/base/abort.ts";
 import { Backoff } from "../../proto/base/backoff.ts";
@@ -10,10 +10,10 @@ import type { Origin } from "./content.ts";
 import { bad } from "./image-config.ts";
 import type { IncomingBlob } from "./incoming-blob.ts";
 
-/** Tries after each other that brought too little. */
+/** Limit on consecutive attempts that make too little progress. */
 const TRIES_MAX = 5;
 const RETRY = { firstMs: 250, maxMs: 5_000 };
-/** So much has to come in so much time, or it is taken for broken off. */
+/** A transfer slower than this is treated as stalled. */
 const SLOWEST = { bytes: 16 * 1024, ms: 60_000 };
 
 export interface Fetching {
@@ -23,19 +23,22 @@ export interface Fetching {
   readonly onBytes: (doneBytes: number) => void;
 }
 
-/** Rejects with what the last origin said, or with InvalidArgument when all that came was wrong: then nothing of it is left in the file. */
+/**
+ * Rejects with the last origin's error, or with InvalidArgument if all received data was bad. In that case the file is
+ * left empty.
+ */
 export async function fetchBlob(incoming: IncomingBlob, fetching: Fetching, signal: AbortSignal): Promise<void> {
   const { digest, sizeBytes } = incoming.blob;
   if (incoming.length === sizeBytes) {
-    // An earlier daemon had it whole.
+    // A previous daemon had already downloaded all of it.
     if (incoming.finish()) return;
     await incoming.restart();
   }
   const left = new Set(fetching.origins);
   const backoff = new Backoff({ ...RETRY, random: fetching.random });
-  // Whose bytes are in the file; what was there before is nobody's.
+  // The origins whose bytes are in the file. Undefined stands for bytes from an earlier attempt.
   let givers = new Set<Origin | undefined>(incoming.length > 0 ? [undefined] : []);
-  let failure: unknown = new SwarmError("NotFound", `nobody who was asked has ${digest}`);
+  let failure: unknown = new SwarmError("NotFound", `blob ${digest} not found in any source`);
   while (left.size > 0) {
     for (const origin of left) {
       const before = incoming.length;
@@ -60,7 +63,7 @@ export async function fetchBlob(incoming: IncomingBlob, fetching: Fetching, sign
       if (incoming.length === sizeBytes) {
         if (incoming.finish()) return;
         if (givers.size > 1) return fetchFromOne(incoming, { ...fetching, origins: [...left] }, signal);
-        failure = bad(`${digest} holds other data than its name says (from ${namesOf(givers)})`);
+        failure = bad(`the content of ${digest} does not match its digest (from ${namesOf(givers)})`);
         left.delete(origin);
         await incoming.restart();
         givers = new Set();
@@ -75,7 +78,7 @@ export async function fetchBlob(incoming: IncomingBlob, fetching: Fetching, sign
   throw failure;
 }
 
-/** After bytes of several made a wrong whole: one alone has to bring all, and the next has his turn when that one cannot. */
+/** Used after bytes from several origins failed verification. Tries each origin in turn for the entire blob. */
 async function fetchFromOne(incoming: IncomingBlob, fetching: Fetching, signal: AbortSignal): Promise<void> {
   let failure: unknown;
   for (const origin of fetching.origins) {
@@ -92,7 +95,7 @@ async function fetchFromOne(incoming: IncomingBlob, fetching: Fetching, signal: 
   throw failure;
 }
 
-/** One request. Comes back when the origin has no more to say. */
+/** Makes one request and returns when the origin's stream ends. */
 async function receive(
   incoming: IncomingBlob,
   from: { readonly origin: Origin; readonly clock: Clock; readonly onBytes: (doneBytes: number) => void },
@@ -105,7 +108,8 @@ async function receive(
   const watch = (length: number): void => {
     cancel = clock.after(SLOWEST.ms, () => {
       if (done - length >= SLOWEST.bytes) watch(done);
-      else until.abort(new SwarmError("Unavailable", `${origin.name} sends nothing more of ${incoming.blob.digest}`));
+      else
+        until.abort(new SwarmError("Unavailable", `download of ${incoming.blob.digest} from ${origin.name} stalled`));
     });
   };
   watch(done);
@@ -123,7 +127,7 @@ async function receive(
     cancel();
     until.release();
     await incoming.flush();
-    // A source that waits for its next byte would never settle its end: nobody waits for it.
+    // Not awaited: return() never settles while the source is waiting for its next byte.
     if (!ended) void Promise.resolve(chunks.return?.()).catch(() => undefined);
   }
 }
@@ -137,5 +141,5 @@ function cutOff(incoming: IncomingBlob, failure: unknown): SwarmError {
 }
 
 function namesOf(givers: ReadonlySet<Origin | undefined>): string {
-  return [...givers].map((giver) => giver?.name ?? "an earlier try").join(", ");
+  return [...givers].map((giver) => giver?.name ?? "an earlier attempt").join(", ");
 }

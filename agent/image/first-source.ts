@@ -1,5 +1,6 @@
-// Finds the first source that has an image's manifest. Other nodes get a head start, so that a registry sends an image once. But a node
-// that is still fetching may not reach the registry, so no node waits for only one of the two.
+// Finds the first source that has an image's manifest. Other nodes get a head start, so that the registry serves an
+// image only once. A node that is still fetching may be unable to reach the registry, so no node relies on just one of
+// the two.
 
 import { childOf, withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
@@ -9,23 +10,25 @@ import type { Descriptor, Origin } from "./content.ts";
 export interface SourceSearch {
   readonly digest: string;
   readonly registry: Origin;
-  /** Asks the registry for the manifest. */
+  /** Requests the manifest from the registry. */
   readonly resolve: (signal: AbortSignal) => Promise<Descriptor>;
-  /** Asks the leader for the nodes that have the image or are fetching it. */
+  /** Queries the leader for the nodes that have the image or are fetching it. */
   readonly peers: (signal: AbortSignal) => Promise<readonly Origin[]>;
-  /** It was built or loaded on a node: the registry in its name is asked only after the other nodes have failed. */
+  /** The image was built or loaded on a node, so its registry is tried only after the other nodes have failed. */
   readonly isLocal: boolean;
   readonly clock: Clock;
 }
 
 export interface ImageSource {
   readonly root: Descriptor;
-  /** The one that answered comes first. */
+  /** The origin that responded comes first. */
   readonly origins: readonly Origin[];
 }
 
 const HEAD_START_MS = 3_000;
-/** A node passes a manifest on after about three requests to the registry, so a slow registry extends its head start. */
+/**
+ * A node needs about three registry requests before it can serve a manifest, so a slow registry extends the head start.
+ */
 const SLOW_REGISTRY_FACTOR = 2;
 const RECHECK_MS = 2_000;
 
@@ -62,12 +65,12 @@ export async function firstSource(search: SourceSearch, parent: AbortSignal): Pr
   }
 }
 
-/** A node that started later may have the whole image by now. Runs until one does. */
+/** Polls until another node has the image, because a node that started later may finish first. */
 async function fromLaterPeers(search: SourceSearch, parent: AbortSignal): Promise<ImageSource> {
   const { clock, peers } = search;
   for (;;) {
     await clock.sleep(RECHECK_MS, parent);
-    const deadline = { clock, ms: HEAD_START_MS, what: "asking other nodes", parent };
+    const deadline = { clock, ms: HEAD_START_MS, what: "querying other nodes", parent };
     try {
       const found = await withDeadline(deadline, async (signal) => sourceAmong(await peers(signal), search, signal));
       if (found !== undefined) return found;

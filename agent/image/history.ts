@@ -1,15 +1,15 @@
-// `docker history`: what the configuration says of how an image was made, beside what each step's layer takes. Pure.
+// `docker history`: combines the history entries in an image config with the sizes of their layers. Pure.
 
 import type { StoredImage } from "./image-index.ts";
 import { parseJson, record } from "./image-config.ts";
 import type { HistoryLine } from "./store-calls.ts";
 
-/** More steps than any builder writes; the oldest beyond it are left out. */
+/** More steps than any builder writes. The oldest steps beyond this limit are omitted. */
 const LINES_MAX = 10_000;
 
-/** The newest step first. `sizeBytes`: of a layer, by its chain id. */
+/** Returns the newest step first. `sizeBytes` returns a layer's size by its chain ID. */
 export function historyOf(image: StoredImage, sizeBytes: (chainId: string) => number): readonly HistoryLine[] {
-  const told = record(parseJson(image.configBytes, "the image configuration"), "the image configuration")["history"];
+  const told = record(parseJson(image.configBytes, "the image config"), "the image config")["history"];
   const steps = Array.isArray(told) ? told.filter(isStep) : [];
   const lines: HistoryLine[] = [];
   let layer = 0;
@@ -17,7 +17,7 @@ export function historyOf(image: StoredImage, sizeBytes: (chainId: string) => nu
     const chainId = step["empty_layer"] === true ? undefined : image.layers[layer++];
     lines.push({ ...lineOf(step), sizeBytes: chainId === undefined ? 0 : sizeBytes(chainId) });
   }
-  // Some builders say nothing of their layers.
+  // Some builders write no history for their layers.
   for (const chainId of image.layers.slice(layer)) lines.push({ ...lineOf({}), sizeBytes: sizeBytes(chainId) });
   const newest = lines.reverse().slice(0, LINES_MAX);
   return newest.map((line, index) => (index === 0 ? { ...line, id: image.id } : line));

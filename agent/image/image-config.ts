@@ -1,15 +1,15 @@
-// The configuration document of an image (OCI image-spec, and Docker's of the same shape): what is read from it, checked, and
-// how ids follow from it. Knows no store and no file.
+// Parses and validates an image config (OCI image-spec, or Docker's equivalent) and computes the IDs derived from it.
+// Does no I/O.
 
 import { createHash } from "node:crypto";
 import { SwarmError } from "../../proto/base/errors.ts";
 
-/** How an image wants to be run. Builders write null for what is absent. */
+/** An image's runtime defaults. Builders write null for absent fields. */
 export interface ImageRunConfig {
   readonly User?: string | null;
   /** "80/tcp": {} */
   readonly ExposedPorts?: Readonly<Record<string, object>> | null;
-  /** KEY=VALUE each. */
+  /** KEY=VALUE entries. */
   readonly Env?: readonly string[] | null;
   readonly Entrypoint?: readonly string[] | null;
   readonly Cmd?: readonly string[] | null;
@@ -25,7 +25,7 @@ export interface ImageRunConfig {
 export interface ImageHealthcheck {
   /** ["NONE"], ["CMD", ...] or ["CMD-SHELL", command]. */
   readonly Test?: readonly string[] | null;
-  /** Times in nanoseconds, as in Docker's documents; 0: the default. */
+  /** Durations are in nanoseconds, as in Docker. 0 means the default. */
   readonly Interval?: number;
   readonly Timeout?: number;
   readonly StartPeriod?: number;
@@ -36,16 +36,16 @@ export interface ImageHealthcheck {
 export interface ImageDocument {
   readonly architecture: string;
   readonly os: string;
-  /** RFC 3339; "" where the document has none. */
+  /** RFC 3339, or "" if the config has none. */
   readonly created: string;
   readonly config: ImageRunConfig;
   /** "sha256:<hex>" of each layer's uncompressed tar, lowest first. */
   readonly diffIds: readonly string[];
 }
 
-/** Longest configuration or manifest that is read. */
+/** Size limit for a config or manifest. */
 export const DOCUMENT_BYTES_MAX: number = 4 * 1024 * 1024;
-/** Docker's limit; the overlay of the container core takes 500. */
+/** Docker's limit. The container runtime's overlay supports 500. */
 export const LAYERS_MAX = 125;
 
 const SHA256 = /^sha256:[0-9a-f]{64}$/;
@@ -69,7 +69,7 @@ export function digestHex(digest: string): string {
   return digest.slice("sha256:".length);
 }
 
-/** Ids of the stacks up to each layer, lowest first: what a layer is unpacked as depends on nothing else (OCI ChainID). */
+/** Returns the OCI ChainID of each layer, lowest first. A layer's unpacked form depends on nothing else. */
 export function chainIds(diffIds: readonly string[]): readonly string[] {
   const chain: string[] = [];
   for (const diffId of diffIds) {
@@ -79,17 +79,15 @@ export function chainIds(diffIds: readonly string[]): readonly string[] {
   return chain;
 }
 
-/** Reads and checks a configuration. Throws InvalidArgument naming what is wrong with it. */
+/** Parses and validates a config. Throws InvalidArgument with the reason. */
 export function parseImageDocument(bytes: Uint8Array): ImageDocument {
-  const document = record(parseJson(bytes, "the image configuration"), "the image configuration");
-  const rootfs = record(document["rootfs"], '"rootfs" of the image configuration');
+  const document = record(parseJson(bytes, "the image config"), "the image config");
+  const rootfs = record(document["rootfs"], '"rootfs" in the image config');
   const diffIds = strings(rootfs["diff_ids"] ?? [], '"rootfs.diff_ids"');
-  if (!diffIds.every(isSha256))
-    throw bad('"rootfs.diff_ids" of the image configuration holds what is no sha256 digest');
-  if (diffIds.length > LAYERS_MAX)
-    throw bad(`the image has ${diffIds.length} layers; at most ${LAYERS_MAX} can be run`);
+  if (!diffIds.every(isSha256)) throw bad('"rootfs.diff_ids" in the image config contains an invalid sha256 digest');
+  if (diffIds.length > LAYERS_MAX) throw bad(`it has ${diffIds.length} layers, but the limit is ${LAYERS_MAX}`);
   const os = text(document["os"] ?? "linux", '"os"');
-  if (os !== "linux") throw bad(`the image is made for ${JSON.stringify(os)}; only linux images can run here`);
+  if (os !== "linux") throw bad(`it was built for ${JSON.stringify(os)}, but only linux images are supported`);
   return {
     architecture: text(document["architecture"] ?? "", '"architecture"'),
     os,
@@ -100,7 +98,7 @@ export function parseImageDocument(bytes: Uint8Array): ImageDocument {
 }
 
 function runConfig(value: unknown): ImageRunConfig {
-  const config = record(value, '"config" of the image configuration');
+  const config = record(value, '"config" in the image config');
   for (const key of ["Env", "Entrypoint", "Cmd"]) if (isSet(config[key])) strings(config[key], `"config.${key}"`);
   for (const key of ["User", "WorkingDir", "StopSignal"]) if (isSet(config[key])) text(config[key], `"config.${key}"`);
   for (const key of ["ExposedPorts", "Volumes"]) {
@@ -118,7 +116,7 @@ function checkHealthcheck(check: Readonly<Record<string, unknown>>): void {
   for (const key of ["Interval", "Timeout", "StartPeriod", "StartInterval", "Retries"]) {
     const value = check[key] ?? 0;
     if (!Number.isFinite(value) || Number(value) < 0)
-      throw bad(`"config.Healthcheck.${key}" is not a number from 0 up`);
+      throw bad(`"config.Healthcheck.${key}" is not a non-negative number`);
   }
 }
 
@@ -126,12 +124,12 @@ function isSet(value: unknown): boolean {
   return value !== undefined && value !== null;
 }
 
-/** JSON from outside. Throws InvalidArgument when it is none. */
+/** Parses untrusted JSON. Throws InvalidArgument if it is malformed. */
 export function parseJson(bytes: Uint8Array, what: string): unknown {
   try {
     return JSON.parse(Buffer.from(bytes).toString("utf8")) as unknown;
   } catch (error) {
-    throw new SwarmError("InvalidArgument", `The image is damaged: ${what} is not JSON.`, { cause: error });
+    throw new SwarmError("InvalidArgument", `invalid image: ${what} is not valid JSON`, { cause: error });
   }
 }
 
@@ -152,7 +150,7 @@ export function text(value: unknown, what: string): string {
   return value;
 }
 
-/** The error for an image whose documents are not what they should be. */
+/** Returns the error for an image with invalid content. */
 export function bad(what: string): SwarmError {
-  return new SwarmError("InvalidArgument", `The image is refused: ${what}.`);
+  return new SwarmError("InvalidArgument", `invalid image: ${what}`);
 }

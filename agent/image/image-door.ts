@@ -1,4 +1,5 @@
-// The image calls of the Local service, over the store of this node and the registries. Whoever serves Local adds these to its handlers.
+// The handlers for the Local service's image calls, backed by this node's store and the registries. The Local server
+// merges them with its own.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { ImageStep, type ImageUpload, type ImageUploadHeader, type LocalService } from "../../proto/gen/local.ts";
@@ -36,7 +37,7 @@ export interface ImageDoorParts {
   readonly registries: Pick<RegistryClient, "logIn" | "search">;
 }
 
-/** Longest piece of an upload, in bytes, and of a saved image. */
+/** Size limit for one chunk of an upload or a saved image. */
 const CHUNK_BYTES_MAX = 256 * 1024;
 const REFS_MAX = 1_000;
 const TERM_LENGTH_MAX = 1_000;
@@ -68,7 +69,7 @@ export function createImageDoor(
     pushImage: (request, { signal }) => transfers.push(request, signal),
     saveImages: async function* ({ refs }, { signal }) {
       if (refs.length === 0 || refs.length > REFS_MAX)
-        throw new SwarmError("InvalidArgument", `one to ${REFS_MAX} images can be saved at once`);
+        throw new SwarmError("InvalidArgument", `between 1 and ${REFS_MAX} images can be saved at once`);
       for await (const bytes of images.save(refs, signal))
         for (let at = 0; at < bytes.length; at += CHUNK_BYTES_MAX)
           yield { chunk: bytes.subarray(at, at + CHUNK_BYTES_MAX) };
@@ -85,24 +86,24 @@ export function createImageDoor(
     },
     searchImages: async ({ limit, login, term }, { signal }) => {
       if (term === "" || term.length > TERM_LENGTH_MAX)
-        throw new SwarmError("InvalidArgument", `a search term has 1 to ${TERM_LENGTH_MAX} characters`);
+        throw new SwarmError("InvalidArgument", `a search term must have 1 to ${TERM_LENGTH_MAX} characters`);
       return { repositories: await registries.search({ term, limit }, login, signal) };
     },
     checkLogin: ({ login }, { signal }) => {
-      if (login === undefined) throw new SwarmError("InvalidArgument", "a login is checked, and there is none");
+      if (login === undefined) throw new SwarmError("InvalidArgument", "no credentials to check");
       return registries.logIn(login, signal);
     },
   };
 }
 
-/** The header, which comes first, and the bytes after it. */
+/** Splits an upload into its leading header and the data after it. */
 async function openUpload(
   requests: AsyncIterable<ImageUpload>,
 ): Promise<{ readonly header: ImageUploadHeader; readonly chunks: AsyncIterable<Uint8Array> }> {
   const iterator = requests[Symbol.asyncIterator]();
   const first = await iterator.next();
   if (first.done === true || first.value.part?.$case !== "header") {
-    throw new SwarmError("InvalidArgument", "An upload begins with its header.");
+    throw new SwarmError("InvalidArgument", "an upload must begin with a header");
   }
   return { header: first.value.part.value, chunks: chunksOf(iterator) };
 }
@@ -114,9 +115,9 @@ async function* chunksOf(iterator: AsyncIterator<ImageUpload>): AsyncGenerator<U
       if (next.done === true) return;
       const { part } = next.value;
       if (part?.$case !== "chunk")
-        throw new SwarmError("InvalidArgument", "An upload has one header; pieces follow it.");
+        throw new SwarmError("InvalidArgument", "an upload must have only chunks after its header");
       if (part.value.length > CHUNK_BYTES_MAX) {
-        throw new SwarmError("InvalidArgument", `A piece of an upload is longer than ${CHUNK_BYTES_MAX} bytes.`);
+        throw new SwarmError("InvalidArgument", `an upload chunk is larger than ${CHUNK_BYTES_MAX} bytes`);
       }
       yield part.value;
     }

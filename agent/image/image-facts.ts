@@ -1,5 +1,5 @@
-// What a node knows of its images beside their names: what they came as, from where, when each was used last. A file of its own, which
-// releases that know nothing of it leave alone; an image that is missing in it is one that was loaded by such a release.
+// Image metadata other than tags: the original manifests, where they came from, and when each image was last used. It
+// is stored in a separate file that older releases ignore, so an image without an entry was loaded by such a release.
 
 import { readFile } from "node:fs/promises";
 import type { DurableFile } from "../../proto/base/durable.ts";
@@ -10,35 +10,35 @@ import type { InventoryImage } from "../../proto/gen/blobs.ts";
 import type { Descriptor } from "./content.ts";
 import { parseJson, record } from "./image-config.ts";
 
-/** One form that an image came in or was packed in: the same files may have several manifests. */
+/** One form in which an image was received or packed. The same files may have several manifests. */
 export interface ImageRoot {
-  /** From what names stand for (an index, where there is one) to the image's own manifest. */
+  /** The chain from the root document (the index, if there is one) to the image's own manifest. */
   readonly manifests: readonly Descriptor[];
   readonly config: Descriptor;
-  /** Lowest first. Their blobs may be gone (ContentStore.has). */
+  /** Lowest first. Their blobs may have been removed (see ContentStore.has). */
   readonly layers: readonly Descriptor[];
-  /** What else an archive had below the root: other platforms, statements. */
+  /** An archive's other content under the root: other platforms and attestations. */
   readonly beside: readonly Descriptor[];
-  /** "docker.io/library/nginx": where it is called by this digest. */
+  /** The repositories in which the image has this digest, such as "docker.io/library/nginx". */
   readonly repositories: readonly string[];
-  /** Whether one of them was seen to have it; other nodes may have given it all. */
+  /** Whether one of those repositories is known to have it. The image may have come entirely from other nodes. */
   readonly isInRegistry: boolean;
 }
 
 export interface ImageFacts {
-  /** The one that it is called by first. */
+  /** The first root provides the image's digest. */
   readonly roots: readonly ImageRoot[];
-  /** Names whose meaning a registry has told; all others were given here. */
+  /** Tags that were resolved by a registry. All other tags were assigned locally. */
   readonly pulledTags: readonly string[];
   readonly cameAtMs: number;
-  /** When a container last had it. */
+  /** When a container last used the image. */
   readonly lastUsedAtMs: number;
 }
 
 export const NO_FACTS: ImageFacts = { roots: [], pulledTags: [], cameAtMs: 0, lastUsedAtMs: 0 };
 
 const VERSION = 1;
-/** The leader accepts no more for one image. */
+/** The leader's limit per image. */
 const PUBLISHED_IN_MAX = 10;
 
 export class FactsFile {
@@ -50,7 +50,7 @@ export class FactsFile {
     this.#logger = options.logger;
   }
 
-  /** By image id. One that cannot be read costs digests and times, but no image. */
+  /** Returns the metadata by image ID. An unreadable file loses digests and timestamps, but no images. */
   async read(): Promise<ReadonlyMap<string, ImageFacts>> {
     let bytes: Uint8Array;
     try {
@@ -65,15 +65,18 @@ export class FactsFile {
       return new Map(Object.entries(record(document["images"], "images") as Readonly<Record<string, ImageFacts>>));
     } catch (error) {
       if (isSwarmError(error, "FailedPrecondition")) throw error;
-      this.#logger.error("what images came as is forgotten: they can be run, but not pushed as they were", {
-        file: this.path,
-        error: errorText(error),
-      });
+      this.#logger.error(
+        "failed to read image metadata: images can still run, but cannot be pushed with their original digests",
+        {
+          file: this.path,
+          error: errorText(error),
+        },
+      );
       return new Map();
     }
   }
 
-  /** What makes it say this. */
+  /** Serializes the metadata as a file to be written. */
   file(images: Iterable<ImageFacts & { readonly id: string }>): DurableFile {
     const entries = [...images].map(({ id, roots, pulledTags, cameAtMs, lastUsedAtMs }) => {
       return [id, { roots, pulledTags, cameAtMs, lastUsedAtMs }] as const;
@@ -83,7 +86,7 @@ export class FactsFile {
   }
 }
 
-/** All that must be kept for an image to go out as it came. */
+/** Returns all content needed to send an image exactly as it was received. */
 export function contentOf(root: ImageRoot): readonly Descriptor[] {
   return [...root.manifests, root.config, ...root.layers, ...root.beside];
 }
@@ -99,7 +102,7 @@ export function inventoryOf({ roots }: ImageFacts): readonly InventoryImage[] {
   );
 }
 
-/** "sha256:<hex>" that names stand for; "": not known. */
+/** Returns the "sha256:<hex>" that the image's tags point to, or "" if it is unknown. */
 export function digestOf({ roots }: ImageFacts): string {
   return roots[0]?.manifests[0]?.digest ?? "";
 }

@@ -1,6 +1,6 @@
-// Which images a node has and what they are called. Held in memory; on the disk as one small file that is replaced whole, and
-// the configurations as content-addressed blobs, and what else is known of them in a second file. A change is on the disk before
-// anyone sees it.
+// The index of a node's images and their tags, held in memory. On disk it is one small file that is replaced
+// atomically, the configs as content-addressed blobs, and a metadata file. A change is durable before it becomes
+// visible.
 
 import { mkdir, readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -24,17 +24,17 @@ import {
 import { finishSwap, keepSpare, writeOverSpares } from "./spare-files.ts";
 
 export interface StoredImage extends ImageFacts {
-  /** "sha256:<hex>" of the configuration. */
+  /** The "sha256:<hex>" of the config. */
   readonly id: string;
-  /** Familiar names ("web:1"), sorted; none for an image whose last name moved to another. */
+  /** Sorted, in familiar form ("web:1"). Empty if the last tag moved to another image. */
   readonly tags: readonly string[];
   readonly configBytes: Uint8Array;
   readonly document: ImageDocument;
-  /** Chain ids, lowest first. */
+  /** Chain IDs, lowest first. */
   readonly layers: readonly string[];
 }
 
-/** Images by id. A tag belongs to one image at most. */
+/** Images by ID. A tag belongs to at most one image. */
 export type Images = ReadonlyMap<string, StoredImage>;
 
 const VERSION = 1;
@@ -55,7 +55,7 @@ export class ImageIndex {
     return this.#images;
   }
 
-  /** Reads the index; leaves out, with a warning, images of which `hasLayer` or a blob says that a part is gone. */
+  /** Reads the index. Logs and skips images whose layers or config are missing. */
   async open(hasLayer: (chainId: string) => boolean): Promise<void> {
     await mkdir(this.#blobs, { recursive: true, mode: 0o700 });
     await mkdir(join(this.#dir, "content"), { recursive: true, mode: 0o700 });
@@ -66,11 +66,11 @@ export class ImageIndex {
     for (const { id, tags } of listed) {
       try {
         const image = storedImage(await readFile(this.#blob(id)), tags, facts.get(id));
-        if (image.id !== id) throw new SwarmError("Internal", "its configuration was changed");
-        if (!image.layers.every(hasLayer)) throw new SwarmError("Internal", "a layer of it is missing");
+        if (image.id !== id) throw new SwarmError("Internal", "its config does not match its ID");
+        if (!image.layers.every(hasLayer)) throw new SwarmError("Internal", "one of its layers is missing");
         images.set(id, image);
       } catch (error) {
-        this.#logger.error("an image cannot be used; load it again", { image: id, error: errorText(error) });
+        this.#logger.error("image is unusable and must be loaded again", { image: id, error: errorText(error) });
       }
     }
     this.#images = images;
@@ -80,12 +80,12 @@ export class ImageIndex {
     await this.#keepSpares();
   }
 
-  /** Makes `images` the truth, on the disk first. Nothing has changed when it rejects. One at a time (the caller's lock). */
+  /** Replaces the index, writing it to disk first. Nothing changes if it rejects. The caller must serialize calls. */
   async replace(images: Images): Promise<void> {
     const before = this.#images;
     const added = [...images.keys()].filter((id) => !before.has(id));
     const bytes = listOf(images);
-    // The list is the last: what the others say of images that are not listed counts for nothing.
+    // The list is written last, because the other files' entries for unlisted images are ignored.
     const files = [this.#facts.file(images.values()), { path: this.#file, temporary: `${this.#file}.new`, bytes }];
     try {
       await writeAllDurably([
@@ -101,7 +101,7 @@ export class ImageIndex {
         for (const path of [this.#blob(id), `${this.#blob(id)}.new`]) await rm(path, { force: true });
       }
       for (const { temporary } of files) await rm(temporary, { force: true });
-      // The spares are kept for removals.
+      // The spare files are reserved for removals.
       if (!isDiskFull(error) || added.length > 0 || bytes.length > listOf(before).length) throw error;
       await writeOverSpares(files);
     }
@@ -110,7 +110,7 @@ export class ImageIndex {
     await this.#keepSpares();
   }
 
-  /** Writes down when images were used last, of which nothing else depends. */
+  /** Saves the images' last-used times, which nothing else depends on. */
   async noteUses(images: Images): Promise<void> {
     await writeAllDurably([this.#facts.file(images.values())]);
     this.#images = images;
@@ -119,7 +119,7 @@ export class ImageIndex {
 
   async #keepSpares(): Promise<void> {
     await Promise.all([this.#facts.path, this.#file].map(keepSpare)).catch((error: unknown) => {
-      this.#logger.warn("cannot set aside room for removing images from a full disk", { error: errorText(error) });
+      this.#logger.warn("failed to reserve space for removing images from a full disk", { error: errorText(error) });
     });
   }
 
@@ -147,18 +147,18 @@ export class ImageIndex {
       const index = record(parseJson(bytes, this.#file), this.#file);
       if (Number(index["version"]) > VERSION) throw newerFile(this.#file);
       if (index["version"] !== VERSION || !Array.isArray(index["images"])) {
-        throw new SwarmError("Internal", `it is not of version ${VERSION}`);
+        throw new SwarmError("Internal", `its version is not ${VERSION}`);
       }
       return index["images"].map((item: unknown) => {
         const { id, tags } = record(item, "an image");
-        if (!isSha256(id)) throw new SwarmError("Internal", "an image has no id");
+        if (!isSha256(id)) throw new SwarmError("Internal", "an image has no ID");
         return { id, tags: strings(tags, "tags") };
       });
     } catch (error) {
       if (isSwarmError(error, "FailedPrecondition")) throw error;
       throw new SwarmError(
         "FailedPrecondition",
-        `${this.#file} cannot be read (${errorText(error)}); move it away, restart, and load the images again.`,
+        `failed to read ${this.#file} (${errorText(error)}): move it away, restart, and load the images again`,
         { cause: error },
       );
     }
@@ -170,7 +170,7 @@ function listOf(images: Images): Buffer {
   return Buffer.from(JSON.stringify({ version: VERSION, images: list }));
 }
 
-/** An image as the index holds it, from its configuration. */
+/** Creates an index entry from an image config. */
 export function storedImage(
   configBytes: Uint8Array,
   tags: readonly string[],

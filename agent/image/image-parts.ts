@@ -1,5 +1,5 @@
-// Where the parts of a node's images lie, and what keeps them together: the index of images, their unpacked layers, and their content as
-// it came. What an image refers to stays, what is on its way in is pinned, and the rest is swept.
+// Ties together the storage of a node's images: the index, the unpacked layers and the original content. Data that an
+// image references is retained, incoming data is pinned, and everything else is garbage collected.
 
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
@@ -18,9 +18,9 @@ import { contentOf } from "./image-facts.ts";
 import { ImageIndex, type Images, type StoredImage } from "./image-index.ts";
 import { LayerStore } from "./layer-store.ts";
 
-/** How long a thread stays with nothing to do. */
+/** How long an idle worker thread is retained. */
 const WORKER_IDLE_MS = 5_000;
-/** How long what is left of a broken pull waits for the next one. */
+/** How long the data of an interrupted pull is retained for resuming. */
 const LEFTOVERS_MS = 24 * 3_600_000;
 
 export interface Pins {
@@ -34,18 +34,18 @@ export interface KeptLayer {
 }
 
 export interface ImagePartsOptions {
-  /** Layers that stay although no image has them; the same list for as long as they are the same. */
+  /** Layers to retain although no image uses them. Must return the same array until they change. */
   readonly keptLayers?: () => readonly KeptLayer[];
   /** `<state>/images` */
   readonly dir: string;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** Images came or went, or parts of them did. */
+  /** Called when images or their content are added or removed. */
   readonly onChange?: () => void;
 }
 
-/** What is referred to, by the images and kept layers as they were. */
+/** The referenced content, cached for one snapshot of the images and retained layers. */
 interface References {
   readonly images: Images;
   readonly kept: readonly KeptLayer[] | undefined;
@@ -62,15 +62,15 @@ export class ImageParts {
   readonly layers: LayerStore;
   readonly #index: ImageIndex;
   readonly #unpacker: LayerUnpacker;
-  /** A thread of its own: it waits for the disk. */
+  /** A separate thread, because it blocks on the disk. */
   readonly #syncer: LayerUnpacker;
   readonly #lock = new KeyedLock();
-  /** To be called when images or parts of them came or went; changes of the index call it. */
+  /** Call this when images or their content are added or removed. Index changes call it automatically. */
   readonly onChange: () => void;
   readonly #ending = new AbortController();
   #settling: Promise<void> = Promise.resolve();
   #recovered: Promise<void> = Promise.resolve();
-  /** Since they were written down. */
+  /** Last-used times that have not been saved yet. */
   readonly #uses = new Map<string, number>();
   readonly #keptLayers: ImagePartsOptions["keptLayers"];
   #references: References | undefined;
@@ -108,29 +108,30 @@ export class ImageParts {
     await this.noteUses();
     this.#ending.abort();
     await this.#unpacker.close();
-    // A sync that has begun cannot be broken off. What it made last is written down, or the next start of the machine takes it for lost.
+    // A running sync cannot be canceled. Wait until its result is recorded, or the next boot treats the synced data as
+    // lost.
     await this.#settling;
     await this.#syncer.close();
   }
 
-  /** Runs `action` when no other of this key does. */
+  /** Runs `action` exclusively for this key. */
   alone<T>(key: string, action: () => Promise<T>): Promise<T> {
     return this.#lock.run(`alone ${key}`, action);
   }
 
-  /** A path below tmp/ that nobody has. */
+  /** Returns an unused path under tmp/. */
   temporary(): string {
     return join(this.dir, "tmp", Buffer.from(this.random.bytes(8)).toString("hex"));
   }
 
-  /** Removes what only these images had, which are no longer listed. Answers the layers. */
+  /** Removes the data that only these already unlisted images used. Returns the removed layers. */
   async discard(images: readonly StoredImage[]): Promise<readonly string[]> {
     const content = images.flatMap(({ roots }) => roots.flatMap(contentOf)).map(({ digest }) => digest);
     await this.content.remove(new Set(content), (digest) => this.isContent(digest));
     return this.collect();
   }
 
-  /** A container begins, runs or ends with it. */
+  /** Records that a container is starting, running or exiting with this image. */
   used(imageId: string): void {
     if (this.images.has(imageId)) this.#uses.set(imageId, this.clock.now());
   }
@@ -139,7 +140,7 @@ export class ImageParts {
     return Math.max(lastUsedAtMs, this.#uses.get(id) ?? 0);
   }
 
-  /** Writes down when images were used last. */
+  /** Saves the images' last-used times. */
   async noteUses(): Promise<void> {
     if (this.#uses.size === 0) return;
     await this.#lock.run("index", async () => {
@@ -149,7 +150,7 @@ export class ImageParts {
     });
   }
 
-  /** Changes the index, one change at a time. */
+  /** Updates the index. Changes are serialized. */
   async change(update: (images: Images) => Images): Promise<void> {
     try {
       await this.#lock.run("index", () => this.#index.replace(update(this.#index.images)));
@@ -159,7 +160,7 @@ export class ImageParts {
     this.onChange();
   }
 
-  /** Runs `action`, which keeps from the sweep what it pins; what nobody refers to afterwards goes. */
+  /** Runs `action`, which can pin data against garbage collection. Unreferenced data is collected afterwards. */
   async pinned<T>(action: (pins: Pins) => Promise<T>): Promise<T> {
     const unpins: (() => void)[] = [];
     try {
@@ -173,23 +174,23 @@ export class ImageParts {
     }
   }
 
-  /** Removes what no image refers to. Answers the layers. */
+  /** Removes unreferenced content and layers. Returns the removed layers. */
   async collect(): Promise<readonly string[]> {
     await this.content.collect((digest) => this.isContent(digest));
     return this.layers.collect((chainId) => this.#referred().chainIds.has(chainId));
   }
 
-  /** Removes what nobody went on with of pulls that broke off. */
+  /** Removes the data of interrupted pulls that were never resumed. */
   async sweep(): Promise<void> {
     await this.content.sweep(this.clock.now() - LEFTOVERS_MS, (digest) => this.isContent(digest));
   }
 
-  /** Whether an image came with this, or it is kept. */
+  /** Whether an image or a retained layer references this digest. */
   isContent(digest: string): boolean {
     return this.#referred().blobs.has(digest);
   }
 
-  /** Makes all that is there outlast a power cut. */
+  /** Makes everything stored so far durable. */
   async settle(signal: AbortSignal): Promise<void> {
     const blobs = this.content.unsynced.filter((digest) => this.isContent(digest));
     const { unsynced: layers } = this.layers;
@@ -199,12 +200,12 @@ export class ImageParts {
     await this.content.settle(blobs);
   }
 
-  /** The same, without making anybody wait. */
+  /** Like settle(), but in the background. */
   settleSoon(): void {
     this.#inBackground((signal) => this.settle(signal));
   }
 
-  /** Settles when what an earlier daemon left is known again, which takes a moment after the start. */
+  /** Resolves when a previous daemon's unsynced content has been recovered, shortly after startup. */
   recovered(signal: AbortSignal): Promise<void> {
     return abortable(this.#recovered, signal);
   }
@@ -234,8 +235,8 @@ export class ImageParts {
       .then(() => action(signal))
       .catch((error: unknown) => {
         if (error instanceof AssertionError) throw error;
-        // Until it succeeds, a power cut would cost these images, which would be pulled again.
-        if (!signal.aborted) this.logger.warn("images are not on the disk yet", { error: errorText(error) });
+        // Until a sync succeeds, a power failure would lose these images and they would be pulled again.
+        if (!signal.aborted) this.logger.warn("failed to sync images to disk", { error: errorText(error) });
       });
   }
 }

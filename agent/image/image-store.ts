@@ -1,8 +1,12 @@
-// The images of a node: load, import, pull, list, inspect, tag, remove, and what a container needs of one. No network of its own: what
-// comes in comes as streams, or from origins that are handed in. An image appears when all of it is here.
-//
-// On the disk: index.json (ids and names), blobs/sha256/<hex> (configurations), layers/<chain id>/fs (unpacked layers), content/ (what
-// images came as, byte for byte, and what is known of it), tmp/ (archives on their way in; emptied at the start).
+// A node's image store: load, import, pull, list, inspect, tag, remove, and resolve for a container. It does no
+// networking: data arrives as streams or from origins that the caller supplies. An image appears only when it is
+// complete.
+// On disk:
+// - index.json: IDs and tags
+// - blobs/sha256/<hex>: configs
+// - layers/<chain id>/fs: unpacked layers
+// - content/: the original content and its metadata
+// - tmp/: incoming archives, emptied at startup
 
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
@@ -49,31 +53,34 @@ import { bytesOf, type MakeRoom } from "./take-image.ts";
 import { usageOf } from "./usage.ts";
 
 export interface ImageStoreOptions extends Pick<ImagePartsOptions, "keptLayers"> {
-  /** `<state>/images`; this store alone writes there. */
+  /** `<state>/images`. Only this store writes there. */
   readonly dir: string;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** Image ids ("sha256:<hex>") and how many containers of this node use each; those images are not removed. */
+  /** The number of this node's containers that use each image, by ID ("sha256:<hex>"). These images are not removed. */
   readonly inUse: () => ReadonlyMap<string, number>;
-  /** Images came or went, or parts of them did: what `digests` answers may be new. */
+  /** Called when images or their content are added or removed, so `digests` may have changed. */
   readonly onChange?: () => void;
-  /** What the tasks of this node call their images, those that ended included; absent: there are none. */
+  /** The image references of this node's tasks, including finished ones. Defaults to none. */
   readonly named?: () => Iterable<string>;
-  /** Which images the cluster's services need; absent: none. */
+  /** Reports which images the cluster's services need. Defaults to none. */
   readonly needed?: ClusterNeeds;
-  /** Where pulled images are, to fetch again what was removed when the disk was full; absent: nobody is asked. */
+  /**
+   * Returns a repository's registry, to refetch content that was removed to free space. If absent, nothing is
+   * refetched.
+   */
   readonly registryOf?: (repository: string) => Origin | undefined;
-  /** When the disk is cleaned; absent: never. */
+  /** The disk usage thresholds for cleanup. If absent, cleanup is disabled. */
   readonly cleaning?: CleaningLimits;
-  /** What images for several platforms are searched for: "amd64", "arm64". Absent: this machine's. */
+  /** The architecture to select from multi-platform images, such as "amd64". Defaults to the host's. */
   readonly architecture?: string;
 }
 
 export interface ResolvedImage {
   readonly id: string;
   readonly config: ImageDocument;
-  /** Read-only folders, topmost first. */
+  /** Read-only directories, topmost first. */
   readonly layers: readonly string[];
 }
 
@@ -110,7 +117,7 @@ export class ImageStore implements ImageCalls {
     this.building = new BuildStore({ ...this.#sender, intake: this.#intake });
   }
 
-  /** Reads what is there and sweeps what a crash left. Before any other call, once. */
+  /** Loads the store and cleans up after a crash. Call it once, before any other method. */
   async open(signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
     const tmp = join(this.#options.dir, "tmp");
@@ -119,35 +126,35 @@ export class ImageStore implements ImageCalls {
     await this.#parts.open();
   }
 
-  /** Looks after the disk until `signal` aborts: removes what can be had again when it fills up. */
+  /** Monitors disk usage until `signal` aborts, removing data that can be fetched again when the disk fills up. */
   async run(signal: AbortSignal): Promise<void> {
     await this.#cleaner.run(signal);
   }
 
-  /** One such look, now. */
+  /** Runs one cleanup check now. */
   clean(signal: AbortSignal): Promise<void> {
     return this.#cleaner.clean(signal);
   }
 
-  /** How full the disk of the images is, and from when on they are cleaned. */
+  /** Returns the image disk's usage and the cleanup thresholds. */
   disk(): Promise<DiskUse> {
     return this.#cleaner.disk();
   }
 
-  /** Ends the threads. Loads and pulls in work fail. */
+  /** Stops the worker threads. Loads and pulls in progress fail. */
   async close(): Promise<void> {
     await this.#parts.close();
   }
 
   /**
-   * Takes the images of a docker-archive or an OCI layout (tar, also compressed). Each is there when its line comes. Throws
-   * InvalidArgument for what is no sound image, ResourceExhausted for a full disk.
+   * Loads the images of a docker-archive or an OCI layout (a tar, optionally compressed). Each image is available when
+   * its progress line is emitted. Throws InvalidArgument for an invalid image and ResourceExhausted for a full disk.
    */
   load(stream: AsyncIterable<Uint8Array>, signal: AbortSignal): AsyncIterable<ImageProgress> {
     return this.#intake.load(stream, signal);
   }
 
-  /** Makes an image of a root file system's tar (also compressed). The last line is its id. Throws as load does. */
+  /** Creates an image from a root file system tar, optionally compressed. The last line is its ID. Throws like load. */
   importTar(
     options: ImportOptions,
     stream: AsyncIterable<Uint8Array>,
@@ -156,23 +163,23 @@ export class ImageStore implements ImageCalls {
     return this.#intake.importTar(options, stream, signal);
   }
 
-  /** Makes an image of one that is here and a further layer; answers its id. Throws as load does. */
+  /** Creates an image from a stored one plus one layer, and returns its ID. Throws like load. */
   derive(step: Derivation, signal: AbortSignal): Promise<string> {
     return deriveImage({ parts: this.#parts, intake: this.#intake }, step, signal);
   }
 
-  /** Throws as load does; also NotFound when nobody has it or it has nothing for the platform, and what the last origin said. */
+  /** Throws like load, or the last origin's error, or NotFound if no origin has the image for this platform. */
   pull(request: PullRequest, signal: AbortSignal): AsyncIterable<ImageProgress> {
     return pullImage({ parts: this.#parts, intake: this.#intake, machine: this.#machine }, request, signal);
   }
 
-  /** All images, the newest first. Without their configuration documents. */
+  /** Returns all images, newest first, without their configs. */
   list(): Promise<readonly Image[]> {
     const images = [...this.#parts.images.values()].map((image) => this.#describe(image));
     return Promise.resolve(images.map((image) => ({ ...image, configJson: new Uint8Array() })).sort(newestFirst));
   }
 
-  /** What others can have whole from here, by the digest that names stand for; the latest used first. */
+  /** Returns the root digests of the images that this node can serve completely, most recently used first. */
   digests(): readonly string[] {
     const { content, images } = this.#parts;
     return [...images.values()]
@@ -193,7 +200,7 @@ export class ImageStore implements ImageCalls {
     return [...this.#parts.images.values()].flatMap(inventoryTagsOf);
   }
 
-  /** Rejects with NotFound. `ref` is a name, an id or the start of one. */
+  /** Rejects with NotFound. `ref` is a name, an ID or an ID prefix. */
   inspect(ref: string): Promise<Image> {
     return Promise.try(() => this.#describe(needImage(this.#parts.images, ref).image));
   }
@@ -209,7 +216,7 @@ export class ImageStore implements ImageCalls {
     });
   }
 
-  /** Of the images that an index stands for, this machine's where it is here. */
+  /** If the digest is an index, prefers the stored image that matches this node's platform. */
   #byDigest(digest: string): FoundImage | undefined {
     const all = imagesByDigest(this.#parts.images, digest);
     const own = fitting(all.map(withPlatform), this.#machine)[0]?.image;
@@ -221,19 +228,22 @@ export class ImageStore implements ImageCalls {
     return own === undefined && isPulled && !isOnlyOne ? { ...found, isForeign: true } : found;
   }
 
-  /** How it was made, the newest step first. Rejects with NotFound. */
+  /** Returns the image's history, newest step first. Rejects with NotFound. */
   history(ref: string): Promise<readonly HistoryLine[]> {
     return Promise.try(() =>
       historyOf(needImage(this.#parts.images, ref).image, (chainId) => this.#parts.layers.sizeBytes(chainId)),
     );
   }
 
-  /** What a registry needs of it. Layers that are gone, or plain, are packed first, which takes time. Rejects with NotFound. */
+  /**
+   * Prepares an image for a push. Missing or uncompressed layers are packed first, which takes time. Rejects with
+   * NotFound.
+   */
   async outgoing(ref: string, signal: AbortSignal): Promise<Outgoing> {
     return outgoing(this.#sender, needImage(this.#parts.images, ref), signal);
   }
 
-  /** A registry has it now, by this name and digest. */
+  /** Records that a registry now has the image under this name and digest. */
   async pushed(ref: string, reference: ImageReference, digest: string): Promise<void> {
     const repository = `${reference.domain}/${reference.path}`;
     await this.#parts.change((images) => {
@@ -242,18 +252,18 @@ export class ImageStore implements ImageCalls {
     });
   }
 
-  /** A tar as `docker save` writes it, which is an OCI layout too; the same bytes for the same images. Throws NotFound. */
+  /** Writes a `docker save` tar that is also an OCI layout. The same images yield the same bytes. Throws NotFound. */
   save(refs: readonly string[], signal: AbortSignal): AsyncIterable<Uint8Array> {
     return saveImages(this.#sender, refs, signal);
   }
 
-  /** Removes images that no container uses: those without a name, or all. Keeps what services need and no registry has. */
+  /** Removes unused images: untagged ones, or all. Keeps those that services need and no registry has. */
   async prune(options: PruneOptions, signal: AbortSignal): Promise<Pruned> {
     signal.throwIfAborted();
     const containers = (id: string): number => this.#options.inUse().get(id) ?? 0;
     const candidates = prunable(this.#parts.images, { ...options, containers });
     const kept = await this.#services.irreplaceable(candidates, this.#registryCheck(), signal);
-    // An image that arrived or got a name in the meantime was not checked.
+    // An image that was added or tagged in the meantime was not checked.
     const checked = new Map(candidates.filter(({ id }) => !kept.has(id)).map(({ id, tags }) => [id, tags]));
     const isChecked = ({ id, tags }: StoredImage): boolean =>
       checked.has(id) && tags.every((tag) => checked.get(id)?.includes(tag));
@@ -286,23 +296,26 @@ export class ImageStore implements ImageCalls {
     return Promise.resolve(usageOf(sizes));
   }
 
-  /** An index or a manifest, byte for byte. Rejects with NotFound. */
+  /** Returns the exact bytes of an index or a manifest. Rejects with NotFound. */
   async manifest(digest: string): Promise<ManifestBytes> {
     const { content } = this.#parts;
     await this.#parts.recovered(NEVER);
-    // What is longer is a layer.
+    // Anything larger is a layer.
     if (content.sizeBytes(digest) > DOCUMENT_BYTES_MAX) throw missingContent(digest);
     const bytes = await bytesOf(content, digest, NEVER);
     return { mediaType: mediaTypeOf(bytes), bytes };
   }
 
-  /** A configuration or a layer, also one that is still coming in. Throws NotFound, and Unavailable when it stops coming. */
+  /**
+   * Streams a config or a layer, even while it is being downloaded. Throws NotFound, or Unavailable if the download
+   * stops.
+   */
   async *blob(digest: string, range: { readonly from: number }, signal: AbortSignal): AsyncGenerator<Uint8Array> {
     await this.#parts.recovered(signal);
     yield* this.#parts.content.read(digest, range, signal);
   }
 
-  /** What a container needs. Rejects with NotFound. */
+  /** Returns the config and layers needed to run a container. Rejects with NotFound. */
   resolve(ref: string): Promise<ResolvedImage> {
     return Promise.try(() => {
       const { image } = needImage(this.#parts.images, ref);
@@ -312,15 +325,15 @@ export class ImageStore implements ImageCalls {
     });
   }
 
-  /** Gives an image one more name; another image of that name loses it. Rejects with NotFound or InvalidArgument. */
+  /** Adds a tag, moving it from any other image that has it. Rejects with NotFound or InvalidArgument. */
   async tag(ref: string, target: string): Promise<void> {
     const tag = tagToGive(target);
     await this.#parts.change((images) => withTags(images, needImage(images, ref).image, [tag]));
   }
 
   /**
-   * Takes a name away, and the image with its layers when that was its last. Answers names, and digests of the image and its
-   * layers. Rejects with NotFound, or FailedPrecondition while a container uses it or, unless forced, a service needs it.
+   * Removes a tag, and also the image and its layers if that was its last tag. Returns the removed tags and digests.
+   * Rejects with NotFound, or FailedPrecondition if a container uses the image or, unless forced, a service needs it.
    */
   async remove(
     ref: string,

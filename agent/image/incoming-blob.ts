@@ -1,5 +1,5 @@
-// A blob on its way in: a file that grows while its bytes are hashed, and that others may read as it grows. What an earlier try or an
-// earlier daemon left of it is hashed anew and gone on from.
+// A blob that is being downloaded: a file that is hashed as it grows and that others may read meanwhile. Data left by
+// an earlier attempt or daemon is hashed again, and the download resumes after it.
 
 import { createHash, type Hash } from "node:crypto";
 import { type FileHandle, open } from "node:fs/promises";
@@ -9,7 +9,7 @@ import type { Descriptor } from "./content.ts";
 import { bad } from "./image-config.ts";
 
 const READ_BYTES = 1024 * 1024;
-/** So much is written at a time: each call takes its time, however little it writes. */
+/** Writes are batched up to this size, because each call has a fixed cost. */
 const FLUSH_BYTES = 256 * 1024;
 
 export class IncomingBlob {
@@ -18,13 +18,13 @@ export class IncomingBlob {
   readonly #file: FileHandle;
   #hash: Hash = createHash("sha256");
   #length = 0;
-  /** Hashed, and not in the file yet. */
+  /** Hashed but not yet written. */
   #held: Uint8Array[] = [];
   #heldBytes = 0;
   #flushing: Promise<void> = Promise.resolve();
-  /** Somebody reads what comes in, as soon as it does. */
+  /** A reader is waiting for new data, so the next write must be flushed. */
   #isAwaited = false;
-  /** Settles when there are more bytes, or no more will come; then there is a new one. */
+  /** Resolves when data is written or the download ends, and is then replaced. */
   #changed = Promise.withResolvers<undefined>();
   #state: "coming" | "whole" | "stopped" = "coming";
 
@@ -45,7 +45,7 @@ export class IncomingBlob {
     }
   }
 
-  /** Bytes that are in the file. */
+  /** The number of bytes written to the file. */
   get length(): number {
     return this.#length;
   }
@@ -55,12 +55,12 @@ export class IncomingBlob {
   }
 
   /**
-   * Takes the next bytes, which nobody may change any more; flush() sees to it that they are in the file. Throws InvalidArgument as soon as
-   * there are more than there may be.
+   * Appends bytes, which the caller must not modify afterwards. flush() writes them to the file. Throws InvalidArgument
+   * as soon as the blob exceeds its declared size.
    */
   async write(bytes: Uint8Array): Promise<void> {
     if (this.#length + this.#heldBytes + bytes.length > this.blob.sizeBytes) {
-      throw bad(`${this.blob.digest} is longer than the ${this.blob.sizeBytes} bytes that were announced`);
+      throw bad(`${this.blob.digest} is larger than its declared size of ${this.blob.sizeBytes} bytes`);
     }
     this.#hash.update(bytes);
     this.#held.push(bytes);
@@ -71,7 +71,7 @@ export class IncomingBlob {
     await this.flush();
   }
 
-  /** One at a time, so that the bytes keep their order. */
+  /** Flushes are serialized to keep the bytes in order. */
   flush(): Promise<void> {
     this.#flushing = this.#flushing.then(() => this.#writeHeld());
     return this.#flushing;
@@ -85,7 +85,7 @@ export class IncomingBlob {
     if (wanted === 0) return;
     const { bytesWritten } = await this.#file.writev(held);
     if (bytesWritten < wanted) {
-      // The disk took a part: the rest says why it does not take more.
+      // After a short write, writing the rest reveals the error.
       const rest = Buffer.concat(held).subarray(bytesWritten);
       for (let done = 0; done < rest.length;) done += (await this.#file.write(rest, done)).bytesWritten;
     }
@@ -93,7 +93,7 @@ export class IncomingBlob {
     this.#tell();
   }
 
-  /** Forgets all bytes. */
+  /** Discards all data. */
   async restart(): Promise<void> {
     this.#held = [];
     this.#heldBytes = 0;
@@ -103,7 +103,7 @@ export class IncomingBlob {
     this.#length = 0;
   }
 
-  /** Of a blob that has all its bytes: whether they are the right ones. */
+  /** Verifies the digest. Call it when all bytes have been written. */
   finish(): boolean {
     const isRight = `sha256:${this.#hash.digest("hex")}` === this.blob.digest;
     if (isRight) this.#state = "whole";
@@ -111,7 +111,7 @@ export class IncomingBlob {
     return isRight;
   }
 
-  /** Settles when the file is longer than `length`, or will not grow any more. */
+  /** Resolves when the file is longer than `length` or has stopped growing. */
   async grownBeyond(length: number, signal: AbortSignal): Promise<void> {
     while (this.#state === "coming" && this.#length <= length) {
       this.#isAwaited = true;
@@ -120,11 +120,11 @@ export class IncomingBlob {
     }
   }
 
-  /** Lets go of the file, which stays as it is. */
+  /** Closes the file without removing it. */
   async close(): Promise<void> {
     if (this.#state === "coming") this.#state = "stopped";
     this.#tell();
-    // What it says when it fails was said to who wrote.
+    // A flush error has already been reported to the writer.
     await this.#flushing.catch(() => undefined);
     await this.#file.close();
   }

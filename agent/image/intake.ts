@@ -1,5 +1,5 @@
-// How images come in, whoever brings them: archives, root file systems, registries and other nodes. All of an image is here before its
-// name is; what fails leaves nothing that counts.
+// Adds images to the store from any source: archives, root file systems, registries and other nodes. An image is tagged
+// only when it is complete, and a failure leaves nothing visible.
 
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
@@ -23,13 +23,13 @@ import { ProgressFeed } from "./progress-feed.ts";
 import { fetchBeside, type MakeRoom, takeImage } from "./take-image.ts";
 
 export interface ImportOptions {
-  /** "web:1"; "": the image gets no name. */
+  /** For example "web:1". If empty, the image is untagged. */
   readonly reference: string;
   readonly config: ImageRunConfig;
   readonly message: string;
 }
 
-/** Loads and imports at a time; more are refused. Each may fill the disk once over. */
+/** Limit on concurrent loads and imports, because each one can fill the disk. Further ones are rejected. */
 const LOADS_MAX = 8;
 const MESSAGE_LENGTH_MAX = 65_536;
 
@@ -37,23 +37,23 @@ export interface Arrival {
   readonly chosen: ChosenImage;
   readonly beside: readonly Descriptor[];
   readonly origins: readonly Origin[];
-  /** Names in familiar form, and who says what they mean. */
+  /** Tags in familiar form. `from` says whether a registry or a local user assigned them. */
   readonly tags: readonly string[];
   readonly from: "registry" | "here";
-  /** Where it is called by its digest: "docker.io/library/nginx". */
+  /** The repositories in which the image has this digest, such as "docker.io/library/nginx". */
   readonly repositories: readonly string[];
   /** See PullRequest. */
   readonly isReplica?: boolean;
   readonly feed: ProgressFeed;
-  /** The origins need not have the layers that lie here unpacked. */
+  /** The origins may lack the layers that are already unpacked here. */
   readonly lacksBase?: boolean;
-  /** It can be made again: like a pull, it does not wait for the disk. */
+  /** The image can be recreated, so like a pull it does not wait for a disk sync. */
   readonly isRepeatable?: boolean;
 }
 
 export interface Arrived {
   readonly id: string;
-  /** Names that it took from others. */
+  /** The tags that moved from other images. */
   readonly renamed: readonly { readonly tag: string; readonly id: string }[];
 }
 
@@ -81,7 +81,7 @@ export class ImageIntake {
     yield* this.#withFile(signal, (file) => this.#import(options, { stream, file }, signal));
   }
 
-  /** Brings an image here and lists it. */
+  /** Fetches an image and adds it to the index. */
   async arrive(arrival: Arrival, signal: AbortSignal): Promise<Arrived> {
     const parts = this.#parts;
     const { chosen, tags } = arrival;
@@ -110,7 +110,8 @@ export class ImageIntake {
         };
         const { configBytes } = await takeImage(parts, taking, pins.layers, signal);
         await fetchBeside(parts, { blobs: arrival.beside, origins }, signal);
-        // Who brought it goes home: a power cut must not take it back. What a registry has can be pulled again.
+        // The user may not have another copy, so it must survive a power failure. A registry's image can be pulled
+        // again.
         if ((isLocal && arrival.isRepeatable !== true) || arrival.isReplica === true) await parts.settle(signal);
         signal.throwIfAborted();
         const now = parts.clock.now();
@@ -129,7 +130,7 @@ export class ImageIntake {
       parts.settleSoon();
       return arrived;
     } catch (error) {
-      // What is wrong must not stay; what only broke off is gone on from.
+      // Remove invalid data. An interrupted download is left in place to be resumed.
       if (isLocal || isSwarmError(error, "InvalidArgument")) {
         await parts.content.remove(all, (digest) => parts.isContent(digest));
       }
@@ -137,13 +138,13 @@ export class ImageIntake {
     }
   }
 
-  /** What archives share: a place for each, its removal, words for a full disk, a bound on how many. */
+  /** Common handling for archives: a temporary file and its removal, disk-full errors and the concurrency limit. */
   async *#withFile(
     signal: AbortSignal,
     take: (file: string) => AsyncGenerator<ImageProgress>,
   ): AsyncGenerator<ImageProgress> {
     if (this.#loads >= LOADS_MAX) {
-      throw new SwarmError("ResourceExhausted", `${LOADS_MAX} images are on their way in already; try again later.`);
+      throw new SwarmError("ResourceExhausted", `${LOADS_MAX} image loads are already in progress: try again later`);
     }
     this.#loads++;
     const file = this.#parts.temporary();
@@ -161,7 +162,7 @@ export class ImageIntake {
   async *#load(stream: AsyncIterable<Uint8Array>, file: string, signal: AbortSignal): AsyncGenerator<ImageProgress> {
     const content = new ArchiveContent(await Archive.receive(stream, file, signal));
     const images = await archiveImages(content, this.#machine);
-    if (images.length === 0) throw new SwarmError("InvalidArgument", "The image archive holds no image.");
+    if (images.length === 0) throw new SwarmError("InvalidArgument", "the image archive contains no images");
     for (const image of images) {
       const { id, renamed } = await this.#keep(image, content, signal);
       for (const other of renamed) {
@@ -188,12 +189,12 @@ export class ImageIntake {
     const { clock, layers } = this.#parts;
     const tags = options.reference === "" ? [] : [tagToGive(options.reference)];
     if (options.message.length > MESSAGE_LENGTH_MAX) {
-      throw new SwarmError("InvalidArgument", `The message is longer than ${MESSAGE_LENGTH_MAX} characters.`);
+      throw new SwarmError("InvalidArgument", `the message is longer than ${MESSAGE_LENGTH_MAX} characters`);
     }
     const { file } = input;
     const hash = createHash("sha256");
     const length = await spool(input.stream, { path: file, onBytes: (bytes) => void hash.update(bytes) }, signal);
-    if (length === 0) throw new SwarmError("InvalidArgument", "The root file system's archive is empty.");
+    if (length === 0) throw new SwarmError("InvalidArgument", "the root file system archive is empty");
     const digest = `sha256:${hash.digest("hex")}`;
     const id = await this.#parts.pinned(async (pins) => {
       let diffId = "";

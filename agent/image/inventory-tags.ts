@@ -1,10 +1,10 @@
-// The tags that a node reports to the leader, so that other managers know which names were given to local images.
+// The tags that a node reports to the leader, so that other managers know which tags refer to local images.
 
 import type { InventoryTag } from "../../proto/gen/blobs.ts";
 import { digestOf } from "./image-facts.ts";
 import type { StoredImage } from "./image-index.ts";
 
-/** The leader refuses longer ones. */
+/** The leader rejects longer values. */
 const PLATFORM_LENGTH_MAX = 64;
 
 export function inventoryTagsOf(image: StoredImage): readonly InventoryTag[] {

@@ -1,6 +1,6 @@
-// The unpacked layers of a node: `layers/<chain id>/fs` for containers to mount read-only, unpacked once and shared. A layer
-// is there whole or not at all: it is made under a temporary name, then renamed. Until the disk was synced it bears the mark of this
-// run of the kernel: where a power cut came first, the next start takes it for lost.
+// A node's unpacked layers. Each is unpacked once to `layers/<chain id>/fs` and shared read-only by containers. A layer
+// is created under a temporary name and then renamed, so it is never partial. It carries the kernel's boot ID until the
+// disk is synced, so that the next start can discard it after a power failure.
 
 import { chmod, mkdir, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -15,21 +15,23 @@ import { writeAtomic } from "../../proto/base/durable.ts";
 import { digestHex, isSha256, parseJson, record } from "./image-config.ts";
 import { KeyedLock } from "../../proto/base/keyed-lock.ts";
 
-/** A layer's tar in a file, perhaps compressed. */
+/** A layer's tar within a file, optionally compressed. */
 export interface LayerSource extends ArchivePart {
   readonly file: string;
 }
 
 interface LayerFacts {
   readonly diffId: string;
-  /** Sum of the lengths of its files. */
+  /** The total size of the layer's files. */
   readonly sizeBytes: number;
-  /** The run of the kernel that it was made in; absent once it is on the disk. */
+  /** The boot ID at creation. Absent once the layer is synced. */
   readonly boot?: string;
 }
 
 const TEMPORARY = ".tmp-";
-/** How much longer than it came a layer may become, in bytes and in times. Only images of empty disks come near it. */
+/**
+ * Decompression limit: the larger of a fixed size and a multiple of the input. Only images of empty disks come close.
+ */
 const PLAIN = { always: 4 * 1024 ** 3, ratio: 250 };
 const BOOT_ID = "/proc/sys/kernel/random/boot_id";
 
@@ -40,7 +42,7 @@ export class LayerStore {
   readonly #logger: Logger;
   readonly #lock = new KeyedLock();
   readonly #layers = new Map<string, LayerFacts>();
-  /** How many loads in work count on a layer, by chain id. */
+  /** The number of loads in progress that depend on each layer, by chain ID. */
   readonly #pins = new Map<string, number>();
   #boot = "";
 
@@ -57,7 +59,7 @@ export class LayerStore {
     this.#logger = options.logger;
   }
 
-  /** Finds the layers on the disk; removes what a crash left half-made. */
+  /** Loads the layers on disk and removes incomplete ones left by a crash. */
   async open(): Promise<void> {
     this.#boot = (await readFile(BOOT_ID, "utf8")).trim();
     await mkdir(this.#dir, { recursive: true, mode: 0o700 });
@@ -77,12 +79,12 @@ export class LayerStore {
     return this.#layers.get(chainId)?.sizeBytes ?? 0;
   }
 
-  /** The folder to mount. */
+  /** Returns the directory to mount. */
   folder(chainId: string): string {
     return join(this.#dir, digestHex(chainId), "fs");
   }
 
-  /** Keeps these layers, there or still to come, from collect() until the answer is called. */
+  /** Protects these layers, present or future, from collect() until the returned function is called. */
   pin(chainIds: readonly string[]): () => void {
     for (const chainId of chainIds) this.#pins.set(chainId, (this.#pins.get(chainId) ?? 0) + 1);
     return () => {
@@ -94,12 +96,12 @@ export class LayerStore {
     };
   }
 
-  /** Layers that settle() is still to be called for. */
+  /** The layers that still need settle(). */
   get unsynced(): readonly string[] {
     return [...this.#layers].filter(([, { boot }]) => boot !== undefined).map(([chainId]) => chainId);
   }
 
-  /** To be called when the file system was synced: `chainIds`, which were there before that, outlast a power cut. */
+  /** Marks layers as durable. Call it after a file system sync, with layers that existed before the sync. */
   async settle(chainIds: readonly string[]): Promise<void> {
     for (const chainId of chainIds) {
       await this.#lock.run(chainId, async () => {
@@ -113,18 +115,18 @@ export class LayerStore {
     }
   }
 
-  /** Makes sure a pinned layer is there: unpacks it unless it is, or another load has just done so. */
+  /** Unpacks a pinned layer, unless it exists or another load has just unpacked it. */
   ensure(
     layer: {
       readonly chainId: string;
       readonly diffId: string;
       readonly source: LayerSource;
-      /** Chain ids of the layers under it, lowest first; they are there. */
+      /** The chain IDs of the layers below, lowest first. They must exist. */
       readonly below: readonly string[];
     },
     signal: AbortSignal,
   ): Promise<void> {
-    assert(this.#pins.has(layer.chainId), "a layer is pinned before it is made");
+    assert(this.#pins.has(layer.chainId), "a layer is pinned before it is unpacked");
     return this.#lock.run(layer.chainId, async () => {
       signal.throwIfAborted();
       if (this.#layers.has(layer.chainId)) return;
@@ -136,8 +138,8 @@ export class LayerStore {
   }
 
   /**
-   * Unpacks the lowest layer of an image, whose diff id (so its chain id) is not known yet; `whenKnown` is told it, and has to
-   * pin it, before the layer is kept.
+   * Unpacks an image's lowest layer, whose diff ID (and so its chain ID) is not known yet. `whenKnown` receives the ID
+   * and must pin it before the layer is stored.
    */
   async add(source: LayerSource, whenKnown: (diffId: string) => void, signal: AbortSignal): Promise<void> {
     const made = await this.#unpack(source, { name: "new", diffId: undefined, below: [] }, signal);
@@ -149,12 +151,12 @@ export class LayerStore {
     });
   }
 
-  /** Packs a layer that is there as a tar again, which need not be the one that it came from. Answers its diff id. */
+  /** Packs a stored layer into a tar, which may differ from the original. Returns its diff ID. */
   async pack(chainId: string, file: string, signal: AbortSignal): Promise<string> {
     return (await this.#unpacker.pack({ folder: this.folder(chainId), file }, signal)).diffId;
   }
 
-  /** Removes the layers that nobody has pinned or refers to. Answers their chain ids. */
+  /** Removes the layers that are neither pinned nor referenced. Returns their chain IDs. */
   async collect(isReferenced: (chainId: string) => boolean): Promise<readonly string[]> {
     const removed: string[] = [];
     for (const chainId of [...this.#layers.keys()]) {
@@ -163,7 +165,8 @@ export class LayerStore {
         const [folder, name] = [join(this.#dir, digestHex(chainId)), this.#temporary(digestHex(chainId))];
         await rename(folder, name).catch(async (error: unknown) => {
           if (!isDiskFull(error)) throw error;
-          // No room for the longer name. Without its facts, what a crash leaves of it counts as half-made.
+          // There is no space for the longer name. Remove layer.json first, so that a crash leaves a layer that counts
+          // as incomplete.
           await rm(join(folder, "layer.json"), { force: true });
           this.#layers.delete(chainId);
           await removeTree(folder);
@@ -188,7 +191,7 @@ export class LayerStore {
       await mkdir(folder, { mode: 0o700 });
       const root = join(folder, "fs");
       await mkdir(root);
-      // Whatever the umask: this is what the root of a container looks like when the image does not say.
+      // Independent of the umask: this is the mode of a container's root unless the image sets one.
       await chmod(root, 0o755);
       const { below, diffId } = target;
       const plainBytesMax = Math.max(PLAIN.always, source.length * PLAIN.ratio);
@@ -212,10 +215,10 @@ export class LayerStore {
     this.#layers.set(chainId, made.facts);
   }
 
-  /** Removes what an error left; should that fail too, the next start does it. */
+  /** Cleans up after an error. If that fails too, the next start does it. */
   async #discard(folder: string): Promise<void> {
     await removeTree(folder).catch((error: unknown) =>
-      this.#logger.warn("cannot remove a half-made layer", { folder, error: errorText(error) }),
+      this.#logger.warn("failed to remove an incomplete layer", { folder, error: errorText(error) }),
     );
   }
 
@@ -224,12 +227,12 @@ export class LayerStore {
       const facts = record(parseJson(await readFile(join(this.#dir, name, "layer.json")), "layer.json"), "layer.json");
       const { diffId, sizeBytes, boot } = facts as Partial<LayerFacts>;
       if (typeof diffId !== "string" || typeof sizeBytes !== "number")
-        throw new SwarmError("Internal", "they are incomplete");
+        throw new SwarmError("Internal", "its metadata is incomplete");
       if (boot === undefined) return { diffId, sizeBytes };
-      if (boot !== this.#boot) throw new SwarmError("Internal", "it was not yet on the disk when the power went");
+      if (boot !== this.#boot) throw new SwarmError("Internal", "it was not synced to disk before the node rebooted");
       return { diffId, sizeBytes, boot };
     } catch (error) {
-      this.#logger.warn("removing a layer that cannot be relied on", { layer: name, error: errorText(error) });
+      this.#logger.warn("removing an unreliable layer", { layer: name, error: errorText(error) });
       return undefined;
     }
   }

@@ -1,5 +1,5 @@
-// Whether a name that this node does not have was built, loaded or tagged on another manager. Services record that of their own image,
-// which holds while that manager is down; the managers' current tags say the rest.
+// Determines whether a name that this node lacks was built, loaded or tagged on another manager. Services record this
+// for their own image, which works even while that manager is down. The managers' current tags cover the other cases.
 
 import type { TagOnNode } from "../../proto/gen/blobs.ts";
 import type { PinnedImage } from "../../proto/gen/local.ts";
@@ -7,18 +7,27 @@ import { tagOfImage } from "../../proto/model/image-reference.ts";
 import { isSameTag } from "../../proto/model/service-image.ts";
 
 export interface ClusterNames {
-  /** What the cluster's services run under a tag, the most recently updated first. Empty on a node that is not a manager. */
+  /**
+   * Returns the images that services run under a tag, most recently updated first. Empty on a node that is not a
+   * manager.
+   */
   readonly pinnedAs: (tag: string) => readonly PinnedImage[];
   /** What the tag refers to on the other managers, as far as the leader knows. */
   readonly findTag: (tag: string, signal: AbortSignal) => Promise<readonly TagOnNode[]>;
 }
 
 export interface LocalCandidate extends PinnedImage {
-  /** A manager reports that the name means this local image now. Otherwise only a service records it, and it may have been pushed since. */
+  /**
+   * A manager currently reports this local image under the name. Otherwise only a service records it, and it may have
+   * been pushed since.
+   */
   readonly isReported: boolean;
 }
 
-/** The local images that the name may mean, the best first; none: its registry decides. `current` is what the service runs. */
+/**
+ * Returns the local images that the name may refer to, best first. If there are none, its registry decides. `current`
+ * is the image that the service runs.
+ */
 export async function localElsewhere(
   cluster: ClusterNames,
   { current, name }: { readonly name: string; readonly current?: PinnedImage | undefined },
@@ -31,7 +40,7 @@ export async function localElsewhere(
   const published = new Set(found.filter((each) => each.tag?.isLocal === false).map(({ hostname }) => hostname));
   const pinned = isOwn ? [current] : cluster.pinnedAs(tag);
   const held = found.flatMap((each) => localImageAt(name, each));
-  // Services that an older release pinned do not record where their image came from.
+  // Services pinned by an older release do not record where their image came from.
   const recorded = pinned
     .map((image) => {
       const reported = held.find(({ digest }) => digest === image.digest);
@@ -45,7 +54,7 @@ export async function localElsewhere(
         (image) =>
           held.find(({ digest, local }) => local?.node === image.local?.node && digest !== image.digest) ?? image,
       );
-  // A name that a service or a manager has from a registry keeps that meaning.
+  // A name that a service or a manager resolved through a registry keeps referring to the registry.
   if (published.size > 0 || pinned.length > 0) return [];
   return held.sort((a, b) => (b.local?.createdAtMs ?? 0) - (a.local?.createdAtMs ?? 0));
 }

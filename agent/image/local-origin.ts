@@ -1,15 +1,14 @@
-// Origins that are no registry and no other node: what lies on this machine already, and any origin with an eye on whether it gave
-// something.
+// Helper origins: one that serves local data, and a wrapper that reports whether an origin was used.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Origin } from "./content.ts";
 
-/** Gives blobs alone. `read`: all bytes of one. */
+/** Serves blobs only. `read` returns the full content of a blob. */
 export function localOrigin(read: (digest: string) => AsyncIterable<Uint8Array> | Iterable<Uint8Array>): Origin {
   return {
-    name: "this machine",
+    name: "this node",
     repository: undefined,
-    manifest: (digest) => Promise.reject(new SwarmError("NotFound", `There is no manifest ${digest} here.`)),
+    manifest: (digest) => Promise.reject(new SwarmError("NotFound", `manifest ${digest} not found on this node`)),
     blob: async function* ({ digest }, { from }) {
       let skip = from;
       for await (const piece of read(digest)) {
@@ -20,7 +19,7 @@ export function localOrigin(read: (digest: string) => AsyncIterable<Uint8Array> 
   };
 }
 
-/** Calls `onUse` with the first thing that the origin gives. */
+/** Calls `onUse` whenever the origin delivers data. */
 export function noted(origin: Origin, onUse: () => void): Origin {
   return {
     name: origin.name,

@@ -1,4 +1,5 @@
-// What the lookup of an image name tells the user. `failure` says why the registry gave no digest, and comes first.
+// The messages that an image lookup shows to the user. `failure` explains why the registry returned no digest and is
+// printed first.
 
 import type { PinnedImage } from "../../proto/gen/local.ts";
 import { demoHint } from "../../proto/model/no-such-image.ts";
@@ -8,7 +9,7 @@ interface Copy {
   readonly failure: string;
 }
 
-/** Docker's words. */
+/** Docker's text. */
 export function unpinned(name: string, failure: string): string {
   const hint = demoHint(name);
   return `${failure}${hint === undefined ? "" : `\n${hint}`}
@@ -30,12 +31,12 @@ image ${name} could not be looked up: using the copy that this node pulled earli
 
 export function usedInCluster({ digest, image }: PinnedImage, failure: string): string {
   return `${failure}
-image ${image} could not be looked up: using what the cluster already runs under that name (${digest}), which may be out of date.`;
+image ${image} could not be looked up: using the image that the cluster already runs under that name (${digest}), which may be out of date.`;
 }
 
 export function mayBeOlder(name: string, { digest, failure }: Copy): string {
   return `${failure}
-image ${name} could not be looked up, and this node's copy may be older than the image that the service runs. Try again when the registry answers, or name ${name}@${digest} to use the copy`;
+image ${name} could not be looked up, and this node's copy may be older than the image that the service runs. Try again when the registry is reachable, or specify ${name}@${digest} to use the copy`;
 }
 
 export function localElsewhere({ digest, image, local }: PinnedImage): string {
@@ -52,14 +53,14 @@ export function notNewerHere({ image, local }: PinnedImage): string {
 }
 
 export function leavesOtherBuild({ image, local }: PinnedImage): string {
-  return `the service moves from the image ${image} of ${local?.node ?? ""} to this node's image of that name, which is not newer.`;
+  return `the service switches from the image ${image} on ${local?.node ?? ""} to this node's image of that name, which is not newer.`;
 }
 
 export function leavesRegistry({ image }: PinnedImage): string {
-  return `the service moves to the image ${image} that was built, loaded or tagged on this node. To use the registry's, run "tsswarm pull ${image}" first.`;
+  return `the service switches to the image ${image} that was built, loaded or tagged on this node. To use the registry's, run "tsswarm pull ${image}" first.`;
 }
 
 export function withoutDigest(name: string): string {
-  return `${name} was loaded here by an older tsswarm, which kept no digest of it.
-Nodes that lack it look for that name in a registry; load it again to have them run this image.`;
+  return `${name} was loaded on this node by an older tsswarm, which did not record its digest.
+Nodes that lack it will pull that name from a registry. Load it again to make them run this image.`;
 }

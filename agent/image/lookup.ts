@@ -1,7 +1,6 @@
-// Decides which image a service runs when it is given a name. The command, stacks and Docker's API all ask here.
-//
-// A name that was built, loaded or tagged on a node means that image until it is pushed or pulled. Any other name means what its registry
-// says. When the registry cannot say, a service never moves to a copy that may be older than what it runs.
+// Resolves an image name to the image that a service will run, for the CLI, stacks and the Docker API alike. A name
+// that was built, loaded or tagged on a node refers to that image until it is pushed or pulled. Any other name is
+// resolved by its registry. If that fails, a service never switches to a copy that may be older than the image it runs.
 
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import type { PinnedImage, ResolveImageResponse } from "../../proto/gen/local.ts";
@@ -22,7 +21,7 @@ export interface ImageLookupOptions extends RegistryLookupOptions, ClusterNames 
 }
 
 export interface LookupAnswer extends ResolveImageResponse {
-  /** The index or manifest, when a registry has just described it. */
+  /** The index or manifest, if a registry has just resolved it. */
   readonly root?: Descriptor;
 }
 
@@ -37,13 +36,16 @@ export class ImageLookup {
     this.#registry = new RegistryLookup(options);
   }
 
-  /** Throws InvalidArgument for an invalid name, and FailedPrecondition when the only image at hand may be older than the service's. */
+  /**
+   * Throws InvalidArgument for an invalid name, and FailedPrecondition if the only available image may be older than
+   * the service's.
+   */
   async resolve(request: LookupRequest, signal: AbortSignal): Promise<LookupAnswer> {
     const { reference: name, current } = request;
     const { digest: named } = parseImageReference(name);
     const held = await this.#options.images.find(name);
     if (request.onlyIfRebuilt === true) return this.#rebuilt(request, held, signal);
-    // One image may have several digests: the one in the name counts.
+    // An image may have several digests. The one in the name takes precedence.
     if (held?.from === "here") {
       const found = await this.#local(name, named ?? held.digest, signal);
       return { ...found, warning: found.warning || (await this.#surpriseOf(found, request)) };
@@ -68,7 +70,7 @@ export class ImageLookup {
     }
   }
 
-  /** For a digest that a client looked up earlier: where it was made, if the name is a local one. */
+  /** For a digest that a client resolved earlier, returns where the image was created if the name is a local one. */
   async localImageOf(name: string, digest: string, signal: AbortSignal): Promise<LocalImage | undefined> {
     const held = await this.#options.images.find(name);
     if (held?.from === "here" && held.digest === digest) return this.#madeHere(name);
@@ -81,7 +83,7 @@ export class ImageLookup {
     return { digest, platforms, warning: "", local: await this.#madeHere(name) };
   }
 
-  /** `update --force` follows a local name to its new image. A digest that came from a registry stays. */
+  /** `update --force` follows a local name to its new image. A digest from a registry is left unchanged. */
   async #rebuilt(
     { current, reference: name }: LookupRequest,
     held: FoundImage | undefined,
@@ -95,7 +97,10 @@ export class ImageLookup {
     return { ...found, warning: say.followsRebuild(name, held.digest) };
   }
 
-  /** The warning for a service that keeps its name and moves to a local image which may be a leftover on this manager. */
+  /**
+   * Returns a warning if a service keeps its image name but switches to a local image, which may be a leftover on this
+   * manager.
+   */
   async #surpriseOf(found: ResolveImageResponse, { current, reference: name }: LookupRequest): Promise<string> {
     if (current === undefined || !isSameTag(current.image, name) || ["", found.digest].includes(current.digest))
       return "";
@@ -104,7 +109,7 @@ export class ImageLookup {
   }
 
   async #isLocal({ digest, local }: PinnedImage): Promise<boolean> {
-    // Services that an older release pinned do not record where their image came from.
+    // Services pinned by an older release do not record where their image came from.
     return local !== undefined || (await this.#options.images.find(digest))?.from === "here";
   }
 
@@ -119,7 +124,7 @@ export class ImageLookup {
     }
     if (held === undefined || held.digest === "") return unpinned;
     if (current === undefined) {
-      // Older commands do not say what a service runs, and this node's copy must not replace that.
+      // Older CLIs do not send the service's current image, and this node's copy must not replace it.
       const used = this.#options.pinnedAs(tagOfImage(name) ?? "")[0];
       if (used !== undefined && used.digest !== held.digest)
         return { ...answerWith(used), warning: say.usedInCluster(used, failure) };
@@ -149,7 +154,10 @@ function mayBeEarlierBuild({ digest, local: now }: ResolveImageResponse, current
   return now.node !== before.node && now.createdAtMs <= before.createdAtMs;
 }
 
-/** The answer for an image that was local once, when neither a manager nor the registry says whether it has been pushed since. */
+/**
+ * Returns the result for a formerly local image when neither a manager nor the registry can confirm whether it was
+ * pushed since.
+ */
 function unconfirmed(
   image: PinnedImage,
   { current, reference: name }: LookupRequest,
@@ -157,7 +165,7 @@ function unconfirmed(
 ): ResolveImageResponse {
   const answer = { ...answerWith(image), failure };
   const isOwn = current?.digest === image.digest && isSameTag(current.image, name);
-  // Docker Hub refuses names that it does not have, and offline clusters never reach it: neither fails a deploy.
+  // Docker Hub denies access to unknown names, and offline clusters never reach it. Neither may fail a deploy.
   if (isOwn && registryOfImage(name) !== "docker.io")
     return { ...answer, warning: say.kept(image, failure), kept: true };
   return { ...answer, warning: `${failure}\n${say.localElsewhere(image)}` };

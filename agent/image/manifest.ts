@@ -1,4 +1,4 @@
-// Manifests and indexes, as registries, archives and other nodes have them: what they refer to, checked. Pure.
+// Parses and validates manifests and indexes from registries, archives and other nodes. Pure.
 
 import { TAR_LIMITS } from "../../native/index.ts";
 import { bad, isSha256, parseJson, record, text } from "./image-config.ts";
@@ -11,12 +11,12 @@ export const DOCKER_INDEX = "application/vnd.docker.distribution.manifest.list.v
 export const DOCKER_MANIFEST = "application/vnd.docker.distribution.manifest.v2+json";
 const TYPES: readonly string[] = [OCI_INDEX, OCI_MANIFEST, DOCKER_INDEX, DOCKER_MANIFEST];
 
-/** Whether it is an index or a manifest, of whatever. */
+/** Whether the media type is that of an index or a manifest. */
 export function isDocument(mediaType: string): boolean {
   return TYPES.includes(mediaType);
 }
 
-/** Of a document that came without a type, as in archives. */
+/** Infers the media type of a document that came without one, as in archives. */
 export function mediaTypeOf(bytes: Uint8Array): string {
   const { mediaType, manifests } = record(parseJson(bytes, "its manifest"), "its manifest");
   if (typeof mediaType === "string" && isDocument(mediaType)) return mediaType;
@@ -32,12 +32,12 @@ export interface IndexEntry {
 export type Manifest =
   | { readonly kind: "index"; readonly entries: readonly IndexEntry[] }
   | { readonly kind: "image"; readonly config: Descriptor; readonly layers: readonly Descriptor[] }
-  /** A signature, a statement, a chart: it has the form of an image and is none. */
+  /** An artifact that is not an image, such as a signature, an attestation or a chart. */
   | { readonly kind: "other"; readonly what: string; readonly parts: readonly Descriptor[] };
 
 const ENTRIES_MAX = 1_000;
 
-/** Throws InvalidArgument. `sizeOf`: of what archives refer to without a size. */
+/** Throws InvalidArgument. `sizeOf` supplies the size for archive descriptors that lack one. */
 export function parseManifest(
   manifest: ManifestBytes,
   sizeOf: (digest: string) => number | undefined = () => undefined,
@@ -45,12 +45,12 @@ export function parseManifest(
   const document = record(parseJson(manifest.bytes, "its manifest"), "its manifest");
   if (document["schemaVersion"] === 1) {
     throw bad(
-      "it is in the form of Docker before 1.10 (schema 1), which is no longer read; push it again with a current docker",
+      "it uses manifest schema 1 (Docker before 1.10), which is no longer supported: push it again with a current Docker",
     );
   }
   if (document["manifests"] !== undefined) return { kind: "index", entries: entriesOf(document["manifests"], sizeOf) };
   const config = descriptorOf(document["config"], sizeOf);
-  const layers = list(document["layers"], '"layers" of its manifest').map((layer) => descriptorOf(layer, sizeOf));
+  const layers = list(document["layers"], '"layers" in its manifest').map((layer) => descriptorOf(layer, sizeOf));
   if (config.mediaType !== "" && !/\.(?:image\.config|container\.image)\./.test(config.mediaType)) {
     return { kind: "other", what: config.mediaType, parts: [config, ...layers] };
   }
@@ -59,12 +59,15 @@ export function parseManifest(
   return { kind: "image", config, layers };
 }
 
-/** What an index lists, or the index.json of an archive. What is neither index nor manifest, or says that it is about another, is left out. */
+/**
+ * Parses the entries of an index or of an archive's index.json. Skips attestations and entries that are neither an
+ * index nor a manifest.
+ */
 export function entriesOf(
   manifests: unknown,
   sizeOf: (digest: string) => number | undefined = () => undefined,
 ): readonly IndexEntry[] {
-  return list(manifests, '"manifests" of its index')
+  return list(manifests, '"manifests" in its index')
     .map((item) => record(item, "an entry of its index"))
     .filter(({ mediaType }) => !mediaType || (typeof mediaType === "string" && isDocument(mediaType)))
     .map((entry) => ({
@@ -77,7 +80,7 @@ export function entriesOf(
     });
 }
 
-/** All that a document refers to, whatever it is. */
+/** Returns every descriptor that a document references, of any type. */
 export function partsOf(
   manifest: ManifestBytes,
   sizeOf: (digest: string) => number | undefined,
@@ -104,11 +107,11 @@ function descriptorOf(value: unknown, sizeOf: (digest: string) => number | undef
   const entry = record(value, "a descriptor");
   const { digest, urls } = entry;
   if (!isSha256(digest))
-    throw bad(`it refers to ${JSON.stringify(digest ?? "").slice(0, 100)}, which is no sha256 digest`);
+    throw bad(`it references the invalid sha256 digest ${JSON.stringify(digest ?? "").slice(0, 100)}`);
   const sizeBytes = entry["size"] ?? sizeOf(digest);
-  if (!Number.isSafeInteger(sizeBytes) || Number(sizeBytes) < 0) throw bad(`it does not say how long ${digest} is`);
+  if (!Number.isSafeInteger(sizeBytes) || Number(sizeBytes) < 0) throw bad(`it declares no valid size for ${digest}`);
   if (Number(sizeBytes) > TAR_LIMITS.archiveBytesMax) {
-    throw bad(`${digest} is said to be longer than ${TAR_LIMITS.archiveBytesMax} bytes`);
+    throw bad(`the declared size of ${digest} exceeds ${TAR_LIMITS.archiveBytesMax} bytes`);
   }
   return {
     mediaType: text(entry["mediaType"] ?? "", '"mediaType"'),

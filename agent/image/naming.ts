@@ -1,5 +1,5 @@
-// Names and ids of the images of a node: what a text means, what a new name does to an old one, and what may be removed, by
-// Docker's rules and in its words. Pure: images in, images out.
+// Image tags and IDs: resolving a reference, moving a tag and planning a removal, with Docker's rules and error texts.
+// Pure.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { familiarReference, parseImageReference } from "../../proto/model/image-reference.ts";
@@ -9,16 +9,19 @@ import type { Images, StoredImage } from "./image-index.ts";
 
 export type Found =
   | { readonly kind: "tag"; readonly image: StoredImage; readonly tag: string }
-  /** By what an index or a manifest of it is called; `repository` where a name was before it. */
+  /** Found by the digest of an index or a manifest. `repository` is set if the reference included a name. */
   | { readonly kind: "digest"; readonly image: StoredImage; readonly digest: string; readonly repository?: string }
   | { readonly kind: "id"; readonly image: StoredImage };
 
-/** Digests that one image is known by; a tag that is pushed anew each day adds some. */
+/** Limit on the digests recorded for one image. A tag that is pushed again every day keeps adding some. */
 const ROOTS_MAX = 20;
 const ID = /^(?:sha256:)?([0-9a-f]{64})$/;
 const ID_PREFIX = /^(?:sha256:)?([0-9a-f]{1,64})$/;
 
-/** What `ref` names: a whole id or digest, a name, else the start of an id. Throws InvalidArgument for texts that are neither. */
+/**
+ * Resolves `ref` as a full ID or digest, then as a name, then as an ID prefix. Throws InvalidArgument if it is
+ * malformed.
+ */
 export function findImage(images: Images, ref: string): Found | undefined {
   const whole = ID.exec(ref)?.[1];
   if (whole !== undefined) {
@@ -36,15 +39,12 @@ export function findImage(images: Images, ref: string): Found | undefined {
   if (prefix === undefined) return undefined;
   const fitting = [...images.values()].filter((image) => image.id.startsWith(`sha256:${prefix}`));
   if (fitting.length > 1) {
-    throw new SwarmError(
-      "InvalidArgument",
-      `image id prefix ${ref} is ambiguous: ${fitting.length} images begin with it`,
-    );
+    throw new SwarmError("InvalidArgument", `image ID prefix ${ref} is ambiguous: it matches ${fitting.length} images`);
   }
   return fitting[0] === undefined ? undefined : { kind: "id", image: fitting[0] };
 }
 
-/** Whatever the name before it: the same digest is the same image. */
+/** Ignores the repository, because the same digest is the same image. */
 function byDigest(
   images: Images,
   wanted: { readonly digest: string; readonly repository?: string },
@@ -53,20 +53,20 @@ function byDigest(
   return image === undefined ? undefined : { kind: "digest", image, ...wanted };
 }
 
-/** An index stands for several where those of other platforms were pulled too. */
+/** An index matches several images if other platforms were pulled too. */
 export function imagesByDigest(images: Images, digest: string): readonly StoredImage[] {
   const isIt = (each: { readonly digest: string }): boolean => each.digest === digest;
   return [...images.values()].filter(({ roots }) => roots.some(({ manifests }) => manifests.some(isIt)));
 }
 
-/** As findImage, but what is not there is an error. */
+/** Like findImage, but throws if there is no such image. */
 export function needImage(images: Images, ref: string): Found {
   const found = findImage(images, ref);
   if (found === undefined) throw noSuchImage(ref);
   return found;
 }
 
-/** The familiar form of a name to give. Throws InvalidArgument. */
+/** Validates a new tag and returns it in familiar form. Throws InvalidArgument. */
 export function tagToGive(text: string): string {
   const reference = parseImageReference(text);
   if (reference.digest !== undefined) {
@@ -76,8 +76,8 @@ export function tagToGive(text: string): string {
 }
 
 /**
- * `images` with `image` in it under `tags` as well; another image loses them and stays without a name. `from`: who says what they mean,
- * a registry or somebody here.
+ * Returns `images` with `image` added under `tags`. Any other image loses those tags and may become untagged. `from`
+ * says whether a registry or a local user assigned them.
  */
 export function withTags(
   images: Images,
@@ -103,8 +103,8 @@ export function withTags(
 }
 
 /**
- * A registry has the image now, by that digest, which names stand for from now on: others can get it there. What the name means is the
- * registry's to say.
+ * Records that the image was pushed. The pushed digest becomes its primary digest, and the registry resolves the tag
+ * from now on.
  */
 export function withPushed(
   images: Images,
@@ -116,7 +116,7 @@ export function withPushed(
     const at = root.manifests.findIndex(({ digest }) => digest === to.digest);
     if (at < 0) return [];
     const there = { ...root, repositories: [to.repository], isInRegistry: true };
-    // Of an index with other platforms the image went alone: that registry does not have the index.
+    // Only one platform of the index was pushed, so that registry does not have the index.
     return [at === 0 ? there : { ...there, manifests: root.manifests.slice(at), beside: [] }];
   });
   const roots = mergedRoots([...pushed, ...image.roots]);
@@ -124,7 +124,7 @@ export function withPushed(
   return new Map(images).set(image.id, { ...image, roots, pulledTags });
 }
 
-/** Each once, with all that is known of where it is. */
+/** Merges duplicate roots, combining their known locations. */
 function mergedRoots(roots: readonly ImageRoot[]): readonly ImageRoot[] {
   const merged = new Map<string, ImageRoot>();
   for (const root of roots) {
@@ -142,11 +142,11 @@ function mergedRoots(roots: readonly ImageRoot[]): readonly ImageRoot[] {
 export interface Removal {
   readonly images: Images;
   readonly untagged: readonly string[];
-  /** Whether the image itself goes. */
+  /** The image's ID if the image itself is deleted. */
   readonly deleted: string | undefined;
 }
 
-/** What removing `ref` does. Throws FailedPrecondition with Docker's "conflict: ..." when it must not be. */
+/** Plans the removal of `ref`. Throws FailedPrecondition with Docker's "conflict: ..." if it is not allowed. */
 export function planRemoval(
   images: Images,
   options: { readonly ref: string; readonly force: boolean; readonly containers: (id: string) => number },
@@ -155,7 +155,7 @@ export function planRemoval(
   const { image } = found;
   const shortId = image.id.slice("sha256:".length, "sha256:".length + 12);
   const users = options.containers(image.id);
-  const usedBy = users === 1 ? "a container of this node is" : `${users} containers of this node are`;
+  const usedBy = users === 1 ? "a container on this node is" : `${users} containers on this node are`;
   if (found.kind === "id") {
     if (users > 0) {
       throw conflict(`unable to delete ${shortId} (cannot be forced) - ${usedBy} using it`);
@@ -178,7 +178,7 @@ export function planRemoval(
   return { images: without(images, image.id), untagged: [found.tag], deleted: image.id };
 }
 
-/** The name before the digest goes; the image with the last of its names. */
+/** Removes the repository reference, and also the image if that was its last name. */
 function planByDigest(
   images: Images,
   of: {
@@ -200,7 +200,7 @@ function planByDigest(
   const isNamed =
     image.tags.length > 0 || (repository !== undefined && roots.some((root) => root.repositories.length > 0));
   if (isNamed && repository === undefined && !of.force) {
-    throw conflict(`unable to delete ${ref} (must be forced) - the image has names: ${image.tags.join(", ")}`);
+    throw conflict(`unable to delete ${ref} (must be forced) - the image has tags: ${image.tags.join(", ")}`);
   }
   if (isNamed && repository !== undefined) {
     return { images: new Map(images).set(image.id, { ...image, roots }), untagged: [ref], deleted: undefined };

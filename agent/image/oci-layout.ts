@@ -1,5 +1,5 @@
-// The images of an OCI layout that are for this machine: index.json lists manifests, or indexes that list one for each platform, and
-// beside them what is no image, such as signatures and attestations.
+// Finds the images for this platform in an OCI layout. Its index.json lists manifests, multi-platform indexes, and
+// artifacts such as signatures and attestations.
 
 import { type ArchiveContent, type ArchiveImage, familiarTags } from "./archive-image.ts";
 import { type ChosenImage, chooseImage, type Document } from "./choose-image.ts";
@@ -8,15 +8,16 @@ import { bad, parseJson, record } from "./image-config.ts";
 import { entriesOf, type IndexEntry, isDocument, parseManifest, partsOf } from "./manifest.ts";
 import { fitting, platformText, type Wanted } from "./platform.ts";
 
-/** Documents of one archive that are read. */
+/** Limit on the documents read from one archive. */
 const DOCUMENTS_MAX = 10_000;
 
-/** Throws InvalidArgument when there is none for the machine. */
+/** Throws InvalidArgument if there is no image for the platform. */
 export async function ociImages(content: ArchiveContent, wanted: Wanted): Promise<readonly ArchiveImage[]> {
   const top = await listed(content);
   const images: ArchiveImage[] = [];
   for (const { descriptor, annotations } of forMachine(top, wanted)) {
-    // What it lists itself has to be there; an index goes whole into an archive, and what that lists may be left out.
+    // Entries of index.json must exist. The entries of a nested index may be missing, because indexes are archived
+    // unchanged.
     await content.manifest(descriptor.digest);
     const chosen = await chooseImage(descriptor, wanted, {
       get: async ({ digest }) => (content.has(digest) ? await content.manifest(digest) : undefined),
@@ -30,10 +31,10 @@ export async function ociImages(content: ArchiveContent, wanted: Wanted): Promis
   if (images.length > 0) return images;
   const others = top.flatMap(({ platform }) => (platform === undefined ? [] : [platformText(platform)]));
   const only = others.length === 0 ? "" : `, only for ${others.join(", ")}`;
-  throw bad(`its archive has nothing for ${wanted.architecture}${only}`);
+  throw bad(`the archive has no image for ${wanted.architecture}${only}`);
 }
 
-/** The way to the image of that configuration, where the layout has one. */
+/** Returns the chain of documents to the image with that config, if the layout has one. */
 export async function ociImageOf(content: ArchiveContent, configDigest: string): Promise<ChosenImage | undefined> {
   let left = DOCUMENTS_MAX;
   const search = async (descriptor: Descriptor, above: readonly Document[]): Promise<ChosenImage | undefined> => {
@@ -56,7 +57,7 @@ export async function ociImageOf(content: ArchiveContent, configDigest: string):
   return undefined;
 }
 
-/** All that the archive has below the root of an image and that is not the image's own. */
+/** Returns the archive's content under an image's root that does not belong to the image itself. */
 export async function besides(content: ArchiveContent, chosen: ChosenImage): Promise<readonly Descriptor[]> {
   const own = new Set(
     [...chosen.documents.map(({ descriptor }) => descriptor), chosen.config, ...chosen.layers].map(
@@ -82,7 +83,7 @@ async function listed(content: ArchiveContent): Promise<readonly IndexEntry[]> {
   return entriesOf(index["manifests"], (digest) => content.sizeOf(digest) ?? 0);
 }
 
-/** Of several manifests of one name the one for this machine; all that say no platform. */
+/** Picks the best entry for this platform among those with the same name, plus all entries without a platform. */
 function forMachine(all: readonly IndexEntry[], wanted: Wanted): readonly IndexEntry[] {
   return all.filter((one) => {
     if (one.platform === undefined) return true;
@@ -91,7 +92,10 @@ function forMachine(all: readonly IndexEntry[], wanted: Wanted): readonly IndexE
   });
 }
 
-/** containerd's and Docker's annotation holds the whole name; the standard's often only a tag, which names nothing. */
+/**
+ * containerd's and Docker's annotation holds the full name. The OCI annotation often holds only a tag, which is not
+ * usable as a name.
+ */
 function annotatedName(annotations: Readonly<Record<string, unknown>>): string | undefined {
   const whole = annotations["io.containerd.image.name"];
   if (typeof whole === "string") return whole;

@@ -1,5 +1,5 @@
-// An image on its way to a registry: all documents and blobs that its digest stands for, or this machine's image alone where the others
-// were never here.
+// Collects an image for a push: all manifests and blobs under its digest, or only this platform's image if the other
+// platforms were never stored.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Descriptor, Outgoing, OutgoingBlob } from "./content.ts";
@@ -20,12 +20,12 @@ export async function outgoing(sender: Sender, found: Found, signal: AbortSignal
   if (all !== undefined) return { root: top, ...all, notes };
   const alone = await everything(sender, { root, top: own }, signal);
   if (alone === undefined)
-    throw new SwarmError("NotFound", `Content of image ${found.image.id} is missing; pull or load it again.`);
+    throw new SwarmError("NotFound", `content of image ${found.image.id} is missing: pull or load it again`);
   const note = `Not all multiplatform-content is present and only the available single-platform image was pushed: ${top.digest} -> ${own.digest}`;
   return { root: own, ...alone, notes: [...notes, note] };
 }
 
-/** All below `top`, what is referred to first. Undefined: something of it was never here. */
+/** Collects everything under `top`, children first. Returns undefined if any of it was never stored. */
 async function everything(
   sender: Sender,
   from: { readonly root: ImageRoot; readonly top: Descriptor },
@@ -51,7 +51,7 @@ async function everything(
   return (await visit(from.top)) ? { manifests: [...documents.values()], blobs: [...blobs.values()] } : undefined;
 }
 
-/** Undefined: nobody has it. What this node dropped when its disk was full is fetched again as it is read. */
+/** Returns undefined if the blob is unavailable. A blob that was dropped to free space is refetched as it is read. */
 export function blobOf(sender: Sender, root: ImageRoot, descriptor: Descriptor): OutgoingBlob | undefined {
   const { content, images } = sender.parts;
   const isHere = content.has(descriptor.digest);

@@ -1,4 +1,5 @@
-// Which of an image's platforms a machine runs, and which of them best: by the standard's words for them and containerd's order. Pure.
+// Matches and ranks an image's platforms for a host, using OCI platform names and containerd's order of preference.
+// Pure.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { architectureOf } from "../../proto/model/architecture.ts";
@@ -7,16 +8,16 @@ export interface Platform {
   readonly os: string;
   /** "amd64", "arm64", "arm", "386", ... */
   readonly architecture: string;
-  /** "v7" of arm, "v3" of amd64 for processors that have more than every one; "": the first. */
+  /** For example "v7" for arm or "v3" for amd64. "" means the default variant. */
   readonly variant: string;
 }
 
 export interface Wanted extends Platform {
-  /** What else the machine runs will not do: somebody named the platform. */
+  /** The user specified the platform, so other compatible platforms are not accepted. */
   readonly isExact: boolean;
 }
 
-/** "arm64", "linux/arm64" or "linux/arm/v7". Throws InvalidArgument. */
+/** Parses "arm64", "linux/arm64" or "linux/arm/v7". Throws InvalidArgument. */
 export function parsePlatform(text: string): Wanted {
   const parts = text.toLowerCase().split("/");
   const [os, architecture, variant = ""] = parts.length === 1 ? ["linux", ...parts] : parts;
@@ -28,7 +29,7 @@ export function parsePlatform(text: string): Wanted {
   ) {
     throw new SwarmError(
       "InvalidArgument",
-      `${JSON.stringify(text.slice(0, 80))} is no platform; write it as linux/amd64 or linux/arm/v7`,
+      `invalid platform ${JSON.stringify(text.slice(0, 80))}: expected a form such as linux/amd64 or linux/arm/v7`,
     );
   }
   return { os, architecture: architectureOf(architecture), variant, isExact: true };
@@ -39,7 +40,7 @@ export function platformText({ os, architecture, variant }: Platform): string {
   return [os, architecture, variant].filter((part) => part !== "").join("/");
 }
 
-/** Those that run on it, the best first; what says no platform fits too, but comes last. */
+/** Returns the compatible entries, best first. Entries without a platform match too, but come last. */
 export function fitting<T extends { readonly platform: Platform | undefined }>(
   entries: readonly T[],
   wanted: Wanted,
@@ -52,10 +53,10 @@ export function fitting<T extends { readonly platform: Platform | undefined }>(
 }
 
 const LAST = 1_000;
-/** Of another architecture that the machine runs as well. */
+/** The rank of a different architecture that the host can also run. */
 const FOREIGN = 100;
 
-/** The lower the better; undefined: it does not run there. */
+/** Lower is better. Undefined means incompatible. */
 function rankOf(platform: Platform, wanted: Wanted): number | undefined {
   const architecture = architectureOf(platform.architecture);
   if ((platform.os || "linux") !== wanted.os) return undefined;
@@ -63,7 +64,7 @@ function rankOf(platform: Platform, wanted: Wanted): number | undefined {
   const best = levelOf(wanted.architecture, wanted.variant);
   if (architecture === wanted.architecture) {
     if (wanted.isExact && wanted.variant !== "") return level === best ? 0 : undefined;
-    // What needs more than every processor has may run here all the same, and is better than nothing.
+    // A variant above the baseline may still run on this CPU, and is better than nothing.
     return level <= best ? best - level : 10 + level;
   }
   if (wanted.isExact) return undefined;
@@ -72,7 +73,7 @@ function rankOf(platform: Platform, wanted: Wanted): number | undefined {
   return undefined;
 }
 
-/** Variants as numbers, what stands for no variant included. */
+/** Converts a variant to a number, applying the architecture's default if it is empty. */
 function levelOf(architecture: string, variant: string): number {
   const number = /^v?([0-9]{1,2})(?:\.[0-9]+)?$/.exec(variant)?.[1];
   if (number !== undefined) return Number(number);

@@ -1,5 +1,4 @@
-// Which machines an image is for, by its index, or by its configuration where it has none, and which volumes it declares. Nothing
-// of it is kept.
+// Reads an image's platforms, from its index or else its config, and the volumes that it declares. Nothing is stored.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { ImageVolumes, Platform } from "../../proto/gen/specs.ts";
@@ -10,12 +9,13 @@ import type { ImageCalls } from "./store-calls.ts";
 
 type Document = Readonly<Record<string, unknown>>;
 
-/** Of an index, attestations too; more are no image for people. */
+/** Limit on the index entries read, including attestations. Real images have fewer. */
 const ENTRIES_MAX = 200;
 
 /**
- * Without what is no image, such as attestations; empty where it may run anywhere, or nothing is said. `has` says which manifests of an index count; absent: all.
- * Throws as the origin does, or InvalidArgument.
+ * Returns the image's platforms, ignoring artifacts such as attestations. Empty if it may run anywhere or specifies
+ * none. `has` selects which manifests of an index count, by default all. Throws the origin's errors, or
+ * InvalidArgument.
  */
 export async function platformsOf(
   root: Pick<Descriptor, "digest">,
@@ -29,13 +29,13 @@ export async function platformsOf(
     const entries = document["manifests"].slice(0, ENTRIES_MAX).map((entry) => record(entry, "an entry of an index"));
     const counts = await Promise.all(entries.map(({ digest }) => has(String(digest))));
     const here = entries.filter((_entry, index) => counts[index] === true);
-    // One that says no platform fits every machine as far as one knows.
+    // An entry without a platform is assumed to run anywhere.
     return here.every(({ platform }) => platform !== undefined) ? distinct(here.map(platformIn)) : [];
   }
   return distinct([platformOf(await configurationOf(document, origin, signal))]);
 }
 
-/** Of an index, those of its first Linux image. Throws as the origin does, or InvalidArgument. */
+/** For an index, uses its first Linux image. Throws the origin's errors, or InvalidArgument. */
 export async function volumesOf(
   root: Pick<Descriptor, "digest">,
   origin: Pick<Origin, "manifest" | "blob">,
@@ -54,13 +54,13 @@ export async function volumesOf(
   return declaredVolumes(await configurationOf(await read(digest), origin, signal));
 }
 
-/** Empty if the manifest does not describe one. */
+/** Empty if the manifest references no config. */
 async function configurationOf(
   manifest: Document,
   origin: Pick<Origin, "blob">,
   signal: AbortSignal,
 ): Promise<Document> {
-  const { digest, mediaType, size } = record(manifest["config"], '"config" of a manifest');
+  const { digest, mediaType, size } = record(manifest["config"], '"config" in a manifest');
   if (typeof digest !== "string" || typeof mediaType !== "string" || typeof size !== "number") return {};
   return checked(await wholeBlob({ digest, mediaType, sizeBytes: size }, origin, signal), digest);
 }
@@ -72,17 +72,14 @@ async function wholeBlob(blob: Descriptor, origin: Pick<Origin, "blob">, signal:
     pieces.push(piece);
     length += piece.length;
     if (length > DOCUMENT_BYTES_MAX)
-      throw new SwarmError(
-        "InvalidArgument",
-        `The configuration of an image is longer than ${DOCUMENT_BYTES_MAX} bytes.`,
-      );
+      throw new SwarmError("InvalidArgument", `the image config is larger than ${DOCUMENT_BYTES_MAX} bytes`);
   }
   return Buffer.concat(pieces);
 }
 
 function checked(bytes: Uint8Array, digest: string): Document {
   if (digest.startsWith("sha256:") && sha256(bytes) !== digest)
-    throw new SwarmError("InvalidArgument", `What was sent for ${digest} is other data than that.`);
+    throw new SwarmError("InvalidArgument", `the content of ${digest} does not match its digest`);
   return record(parseJson(bytes, digest), digest);
 }
 
@@ -100,7 +97,10 @@ function distinct(all: readonly (Platform | undefined)[]): readonly Platform[] {
   return [...new Map(known.map((each) => [`${each.os}/${each.architecture}`, each])).values()];
 }
 
-/** Of an image on this node. An archive may have brought it for several, and other nodes can fetch each of them from here. */
+/**
+ * Returns the platforms of an image on this node. An archive may have provided several, and other nodes can fetch each
+ * of them.
+ */
 export async function heldPlatforms(
   images: Pick<ImageCalls, "manifest" | "blob"> & { inspect(ref: string): Promise<Platform> },
   { digest, ref }: { readonly ref: string; readonly digest: string },
@@ -122,7 +122,7 @@ export async function heldPlatforms(
     const all = await platformsOf({ digest }, origin, signal, has);
     return all.length === 0 ? [own] : all;
   } catch {
-    // Its manifests are gone: it runs on machines like this one at least.
+    // Its manifests are gone, but it runs at least on this node's platform.
     signal.throwIfAborted();
     return [own];
   }

@@ -1,15 +1,15 @@
-// Lines about work that goes on in several places at once, for one reader. Bounded without holding the work back: of a line that nobody
-// has read yet only the newest form is kept.
+// Merges progress lines from concurrent work for one reader. Only the latest version of an unread line is retained,
+// which limits memory without blocking the work.
 
 import { Notice } from "../../proto/base/notice.ts";
 import { ImageProgress } from "../../proto/gen/local.ts";
 
 export class ProgressFeed {
-  /** By layer and status, in the order of their first saying. */
+  /** Keyed by layer and status, in order of first appearance. */
   readonly #unread = new Map<string, ImageProgress>();
   readonly #notice = new Notice();
 
-  /** `layer`: a digest, or "" for what is said of the image. */
+  /** `layer` is a digest, or "" for a line about the image. */
   say(line: {
     readonly layer?: string;
     readonly status: string;
@@ -21,7 +21,10 @@ export class ProgressFeed {
     this.#notice.raise();
   }
 
-  /** What is said until `work` has settled; then its failure, if any. When the reader leaves, `stop` is called and the work waited for. */
+  /**
+   * Yields lines until `work` settles, then throws its error, if any. If the reader stops early, calls `stop` and waits
+   * for the work.
+   */
   async *until(work: Promise<void>, stop: () => void): AsyncGenerator<ImageProgress> {
     const state = { isDone: false };
     const settled = work.then(

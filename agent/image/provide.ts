@@ -1,5 +1,5 @@
-// The image that a task wants, on this node: the one that is here, else one that other nodes or a registry have. A registry's tag without a
-// digest is pulled for each task. Tasks that want the same image at the same time wait for one fetch.
+// Provides a task's image on this node: the local copy, or else one from other nodes or a registry. A registry tag
+// without a digest is pulled for each task. Concurrent tasks that need the same image share one fetch.
 
 import { withDeadline } from "../../proto/base/abort.ts";
 import { defined } from "../../proto/base/assert.ts";
@@ -27,19 +27,19 @@ import { RegistryOutages } from "./registry-outages.ts";
 import { SharedWork, type Work } from "./shared-work.ts";
 import type { FoundImage, ImageCalls } from "./store-calls.ts";
 
-/** As a service has it. */
+/** The image as specified in a service. */
 export type WantedImage = Pick<ContainerSpec, "image" | "imageDigest" | "localImage"> & {
-  /** Whose logins apply. */
+  /** The service whose credentials apply. */
   readonly serviceId?: string;
 };
 
 /** Other nodes of the cluster. */
 export interface PeerOrigins {
-  /** They may have the image from here while it still comes in, until the answer is called. */
+  /** Lets other nodes read the image while it is being fetched, until the returned function is called. */
   begin(digest: string): () => void;
-  /** None where no other node has it. */
+  /** Empty if no other node has the image. */
   origins(digest: string, signal: AbortSignal): Promise<readonly Origin[]>;
-  /** Why `origins` found none: "only m1 has it, and m1 is down". Empty: not known. */
+  /** Why `origins` found none, such as "only m1 has it, and m1 is down". Empty if unknown. */
   whyNoSource(digest: string): string;
 }
 
@@ -47,24 +47,24 @@ export interface ImageProviderOptions {
   readonly images: Pick<ImageCalls, "find" | "pull"> & Pick<ImageStore, "resolve">;
   readonly registries: Pick<Registries, "resolve" | "origin">;
   readonly peers: PeerOrigins;
-  /** What to log in with at a registry ("docker.io"), the best first; none: as nobody. */
+  /** Returns the credentials for a registry ("docker.io"), best first. Empty means anonymous access. */
   readonly loginsFor: (registry: string, signal: AbortSignal, serviceId?: string) => Promise<readonly RegistryLogin[]>;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-/** More would only share the same line and the same disk. */
+/** More concurrent pulls would only compete for the same network link and disk. */
 const PULLS_MAX = 8;
-/** It is in no registry under that. */
+/** An image ID cannot be pulled from a registry. */
 const ID = /^sha256:[0-9a-f]+$/;
-/** How long a task that has a local copy waits to hear what its tag means. */
+/** How long a task that has a local copy waits for its tag to be resolved. */
 const LOOKUP_MS = 10_000;
 
 interface Pull {
   readonly reference: ImageReference;
   readonly serviceId: string | undefined;
   readonly isLocal: boolean;
-  /** What the tag means, if it was looked up already. */
+  /** The tag's root descriptor, if it was already resolved. */
   readonly root?: Descriptor;
 }
 
@@ -80,7 +80,10 @@ export class ImageProvider {
     this.#outages = new RegistryOutages(options.clock);
   }
 
-  /** `say` gets messages for the task's status. Rejects in the words of the registry, with Unavailable where another try may do. */
+  /**
+   * `say` receives messages for the task's status. Rejects with the registry's message, as Unavailable if a retry may
+   * succeed.
+   */
   async provide(wanted: WantedImage, say: (message: string) => void, signal: AbortSignal): Promise<ResolvedImage> {
     const { images } = this.#options;
     const digest = imageDigestOf(wanted);
@@ -88,7 +91,7 @@ export class ImageProvider {
     if (here === undefined && ID.test(wanted.image)) throw noSuchImage(wanted.image);
     const mayHaveMoved = digest === undefined && !ID.test(wanted.image) && here?.from === "registry";
     if (here !== undefined && !mayHaveMoved) return images.resolve(here.id);
-    // A name that has its digest moves no tag.
+    // Pulling by digest moves no tag.
     const reference = { ...parseImageReference(wanted.image), digest };
     const pull = { reference, serviceId: wanted.serviceId, isLocal: wanted.localImage !== undefined };
     try {
@@ -99,11 +102,11 @@ export class ImageProvider {
     }
     const fetched = await this.#find(wanted);
     if (fetched === undefined)
-      throw new SwarmError("Unavailable", `image ${wanted.image} was removed as soon as it was here`);
+      throw new SwarmError("Unavailable", `image ${wanted.image} was removed right after it was pulled`);
     return images.resolve(fetched.id);
   }
 
-  /** Pulls a tag if it has moved. After a failure the local copy stays. */
+  /** Pulls a tag if it has moved. On failure, the local copy is used. */
   async #refresh(
     pull: Pull & { readonly here: FoundImage },
     say: (message: string) => void,
@@ -123,14 +126,14 @@ export class ImageProvider {
       if (!isSwarmError(error)) throw error;
       this.#outages.failed(domain, { error, startMs });
       const image = familiarReference(pull.reference);
-      logger.warn("cannot pull the image; the task uses the local copy", { image, error: errorText(error) });
+      logger.warn("failed to pull the image, so the task uses the local copy", { image, error: errorText(error) });
     }
   }
 
   /** Tasks of one service that start together share a request. */
   async #lookUp(pull: Pull, signal: AbortSignal): Promise<Descriptor> {
     const { reference, serviceId = "" } = pull;
-    const deadline = { clock: this.#options.clock, ms: LOOKUP_MS, what: `the answer of ${reference.domain}` };
+    const deadline = { clock: this.#options.clock, ms: LOOKUP_MS, what: `the request to ${reference.domain}` };
     let root: Descriptor | undefined;
     const work: Work<Descriptor> = (tell, parent) =>
       withDeadline({ ...deadline, parent }, async (until) => {
@@ -139,7 +142,7 @@ export class ImageProvider {
       });
     const key = `${serviceId} ${fullReference(reference)}`;
     await this.#lookups.join(key, { work, onNews: (found) => (root = found) }, signal);
-    return defined(root, "the answer of a lookup");
+    return defined(root, "the result of a lookup");
   }
 
   #pull(pull: Pull, say: (message: string) => void, signal: AbortSignal): Promise<void> {
@@ -155,7 +158,7 @@ export class ImageProvider {
     return new RegistryAccess({ registries, reference, logins: await loginsFor(reference.domain, signal, serviceId) });
   }
 
-  /** By its digest alone, where there is one. An image that was loaded before digests were kept is taken for what its name says. */
+  /** Looks up by digest only, if there is one. An image loaded before digests were recorded is matched by name. */
   async #find(wanted: WantedImage): Promise<FoundImage | undefined> {
     const { images } = this.#options;
     const digest = imageDigestOf(wanted);
@@ -167,15 +170,15 @@ export class ImageProvider {
     return named?.digest === "" ? named : undefined;
   }
 
-  /** People who see the name on the node wonder why it does not do. */
+  /** Explains why an image with the same name on this node was not used. */
   async #explained(wanted: WantedImage, error: unknown): Promise<unknown> {
     const named = wanted.image.includes("@") ? undefined : await this.#options.images.find(wanted.image);
     if (named === undefined || !isSwarmError(error)) return error;
-    const other = `this node has another image of that name (${named.digest})`;
+    const other = `this node has a different image with that name (${named.digest})`;
     return new SwarmError(error.code, `${error.message}; ${other}`, { cause: error, details: error.details });
   }
 
-  /** Other nodes are asked first, the registry for what they have not got. */
+  /** Tries other nodes first, and the registry for anything they lack. */
   async #fetch(pull: Pull, tell: (bytes: Bytes) => void, signal: AbortSignal): Promise<void> {
     const { clock, images, peers } = this.#options;
     const { isLocal, reference } = pull;

@@ -1,4 +1,4 @@
-// Which images `image prune` takes, by Docker's rules. Pure.
+// Selects the images that `image prune` removes, following Docker's rules. Pure.
 
 import type { Images, StoredImage } from "./image-index.ts";
 import type { PruneOptions } from "./store-calls.ts";
@@ -16,7 +16,7 @@ export function prunable(
   );
 }
 
-/** What does not say when it was made is as old as can be. */
+/** An image without a creation time counts as older than any cutoff. */
 function isOlder({ document }: StoredImage, untilMs: number): boolean {
   const createdAtMs = Date.parse(document.created);
   return !Number.isFinite(createdAtMs) || createdAtMs < untilMs;

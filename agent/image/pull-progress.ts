@@ -1,4 +1,4 @@
-// How far a pull is in all, from what is told of its layers one by one.
+// Sums per-layer progress lines into the overall progress of a pull.
 
 import type { ImageProgress } from "../../proto/gen/local.ts";
 
@@ -8,14 +8,14 @@ export interface Bytes {
 }
 
 export class PullProgress {
-  /** By layer: bytes that travel. */
+  /** The download progress of each layer. */
   readonly #layers = new Map<string, Bytes>();
 
-  /** What is done after this line. */
+  /** Applies a progress line and returns the new totals. */
   add({ doneBytes, layer, status, totalBytes }: ImageProgress): Bytes {
     const before = this.#layers.get(layer);
     if (layer !== "" && status === "Downloading") this.#layers.set(layer, { done: doneBytes, total: totalBytes });
-    // Unpacking counts bytes of its own.
+    // The download is complete. Later lines count unpacked bytes instead.
     else if (before !== undefined) this.#layers.set(layer, { ...before, done: before.total });
     const all = [...this.#layers.values()];
     return { done: sum(all.map(({ done }) => done)), total: sum(all.map(({ total }) => total)) };

@@ -1,4 +1,4 @@
-// Pulls an image from whoever has it: finds what its name stands for on this machine, and brings it here.
+// Pulls an image from any origin: selects the manifest for this platform and ingests it.
 
 import { childOf } from "../../proto/base/abort.ts";
 import { isSwarmError, SwarmError } from "../../proto/base/errors.ts";
@@ -30,7 +30,7 @@ export async function* pullImage(
   const until = childOf(signal);
   try {
     yield* feed.until(pull(puller, { ...request, feed }, until.signal), () =>
-      until.abort(new Error("nobody waits for it")),
+      until.abort(new Error("the pull is no longer needed")),
     );
   } finally {
     until.release();
@@ -66,7 +66,7 @@ function nameOf(reference: ImageReference): string {
   return familiarReference(reference);
 }
 
-/** From here, else from the first that has it. Undefined: nobody has. */
+/** Reads a manifest from the store, or else from the first origin that has it. Returns undefined if none does. */
 async function manifestOf(
   parts: ImageParts,
   of: { readonly descriptor: Descriptor; readonly origins: readonly Origin[] },
@@ -78,9 +78,9 @@ async function manifestOf(
   for (const origin of of.origins) {
     try {
       const found = await origin.manifest(digest, signal);
-      if (found.bytes.length > DOCUMENT_BYTES_MAX) throw bad(`${digest} is longer than ${DOCUMENT_BYTES_MAX} bytes`);
+      if (found.bytes.length > DOCUMENT_BYTES_MAX) throw bad(`${digest} is larger than ${DOCUMENT_BYTES_MAX} bytes`);
       if (sha256(found.bytes) === digest) return found;
-      throw bad(`${digest} holds other data than its name says (from ${origin.name})`);
+      throw bad(`the content of ${digest} does not match its digest (from ${origin.name})`);
     } catch (error) {
       signal.throwIfAborted();
       if (!isSwarmError(error)) throw error;

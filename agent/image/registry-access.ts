@@ -1,4 +1,5 @@
-// An image in its registry, for a node that has several logins there: the first one that is let in is used from then on.
+// Accesses an image in its registry with several candidate credentials. The first that is accepted is used from then
+// on.
 
 import { isSwarmError } from "../../proto/base/errors.ts";
 import type { RegistryLogin } from "../../proto/gen/specs.ts";
@@ -8,11 +9,11 @@ import type { Descriptor, ManifestBytes, Origin, Registries } from "./content.ts
 export interface RegistryAccessOptions {
   readonly registries: Pick<Registries, "resolve" | "origin">;
   readonly reference: ImageReference;
-  /** None: as nobody. */
+  /** Empty means anonymous access. */
   readonly logins: readonly RegistryLogin[];
 }
 
-/** The registry itself, asked with the logins that there are when it is asked. */
+/** Returns the registry as an origin that looks up credentials on each request. */
 export function registryOrigin(options: {
   readonly registries: RegistryAccessOptions["registries"];
   readonly reference: ImageReference;
@@ -36,7 +37,7 @@ export class RegistryAccess implements Origin {
   readonly name: string;
   readonly repository: string;
   readonly #options: RegistryAccessOptions;
-  /** Place of the login in use. Only rises. */
+  /** The index of the credentials in use. It only increases. */
   #place = 0;
 
   constructor(options: RegistryAccessOptions) {
@@ -46,7 +47,7 @@ export class RegistryAccess implements Origin {
     this.#options = options;
   }
 
-  /** What the name stands for now, in the words of the registry where it says nothing. */
+  /** Resolves the reference. Rejects with the registry's message. */
   resolve(signal: AbortSignal): Promise<Descriptor> {
     const { reference, registries } = this.#options;
     return this.#withLogin((login) => registries.resolve(reference, login, signal));
@@ -72,7 +73,7 @@ export class RegistryAccess implements Origin {
     return this.#options.registries.origin(this.#options.reference, login);
   }
 
-  /** What is public is had without a login as well, when all that there are have grown old. */
+  /** If all credentials are rejected, falls back to anonymous access, which works for public images. */
   async #withLogin<T>(ask: (login: RegistryLogin | undefined) => Promise<T>): Promise<T> {
     const { logins } = this.#options;
     let refusal: unknown;
@@ -83,7 +84,7 @@ export class RegistryAccess implements Origin {
       } catch (error) {
         if (place > 0 && place === logins.length) throw refusal ?? error;
         refusal = error;
-        // Registries deny that there is what somebody may not see.
+        // Registries report NotFound for content that the caller may not see.
         const mayOther = isSwarmError(error, "Unauthenticated", "PermissionDenied", "NotFound");
         const isLast = place + 1 >= logins.length;
         if (!mayOther || (isLast && (logins.length === 0 || isSwarmError(error, "NotFound")))) throw error;

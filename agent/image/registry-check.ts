@@ -1,5 +1,5 @@
-// Asks registries whether they have an image now, before this node gives up its copy. One instance serves one prune or cleaning: each
-// question is asked once, and a registry that does not answer is not asked again. Any failure counts as "no".
+// Checks that a registry still has an image before this node removes its copy. One instance serves one prune or
+// cleanup: results are cached, and an unreachable registry is not queried again. Any failure counts as "no".
 
 import { withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
@@ -23,7 +23,7 @@ export class RegistryCheck {
     this.#options = options;
   }
 
-  /** Whether the repository that this form of an image came from, or was pushed to, has it. */
+  /** Whether the repository that this root was pulled from or pushed to still has it. */
   async hasRoot({ manifests, repositories: [repository] }: ImageRoot, signal: AbortSignal): Promise<boolean> {
     const digest = manifests.at(-1)?.digest;
     return repository !== undefined && digest !== undefined && this.has({ repository, digest }, signal);
@@ -37,7 +37,7 @@ export class RegistryCheck {
     const origin = registryOf(image.repository);
     if (origin === undefined || this.#unreachable.has(origin.name)) return false;
     try {
-      const deadline = { clock, ms: ANSWER_MS, what: `asking ${origin.name}`, parent: signal };
+      const deadline = { clock, ms: ANSWER_MS, what: `the request to ${origin.name}`, parent: signal };
       await withDeadline(deadline, (until) => origin.manifest(image.digest, until));
     } catch (error) {
       signal.throwIfAborted();

@@ -1,4 +1,4 @@
-// Asks a registry what a name refers to, with every login that may serve, within one time limit.
+// Resolves a name at its registry, trying all applicable credentials within one timeout.
 
 import { withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
@@ -15,31 +15,40 @@ import { loginFor } from "./transfers.ts";
 export interface RegistryLookupOptions {
   readonly registries: Pick<Registries, "resolve" | "origin">;
   readonly clock: Clock;
-  /** The logins to try after the caller's own, the best first. `serviceId` is empty for a new service. */
+  /** Returns the credentials to try after the caller's own, best first. `serviceId` is empty for a new service. */
   readonly loginsFor: (registry: string, serviceId: string, signal: AbortSignal) => Promise<readonly RegistryLogin[]>;
 }
 
 export interface LookupRequest extends ResolveImageRequest {
-  /** Sends no request to a registry. The answer has no digest then, unless the name is local or its lookup has just failed. */
+  /**
+   * Sends no request to a registry. The result then has no digest, unless the name is local or its lookup has just
+   * failed.
+   */
   readonly isOffline?: boolean;
 }
 
-/** As in Docker. A refused connection, an unknown host and a registry's refusal end a lookup at once. */
+/**
+ * The same as Docker's. A refused connection, an unknown host or a rejection by the registry ends a lookup immediately.
+ */
 const LOOKUP_MS = 20_000;
-/** Docker's command looks a name up in one request and updates the service in the next, which must know of the failure. */
+/**
+ * The Docker CLI resolves a name in one request and updates the service in the next, which must know about the failure.
+ */
 const FAILURE_MS = 60_000;
 const FAILURES_MAX = 1_000;
 
 export class RegistryLookup {
   readonly #options: RegistryLookupOptions;
-  /** The latest lookup of each name, if it failed; the oldest first. */
+  /** The latest lookup of each name, if it failed, oldest first. */
   readonly #failures = new Map<string, { readonly error: unknown; readonly untilMs: number }>();
 
   constructor(options: RegistryLookupOptions) {
     this.#options = options;
   }
 
-  /** Rejects in the registry's words. An offline question repeats a recent failure, and otherwise has no answer. */
+  /**
+   * Rejects with the registry's message. An offline request repeats a recent failure, and otherwise returns undefined.
+   */
   async ask(
     question: LookupRequest,
     { heldDigest }: { readonly heldDigest: string | undefined },
@@ -73,7 +82,9 @@ export class RegistryLookup {
     }
   }
 
-  /** Whether the image with this digest has been pushed to the name's repository. `failure`: the registry did not say. */
+  /**
+   * Checks whether the image with this digest was pushed to the name's repository. `failure` is set if that is unknown.
+   */
   async check(
     question: LookupRequest,
     digest: string,
@@ -82,7 +93,7 @@ export class RegistryLookup {
     if (question.isOffline === true) return { isPublished: false };
     const reference = { ...parseImageReference(question.reference), tag: undefined, digest };
     try {
-      // The manifest is read and verified: a registry's word that it has the digest is not enough.
+      // Read and verify the manifest, because the registry's claim to have the digest is not enough.
       await this.#within(question, { reference, parent }, (registry, signal) => registry.manifest(digest, signal));
       return { isPublished: true };
     } catch (error) {
@@ -98,7 +109,7 @@ export class RegistryLookup {
     action: (registry: RegistryAccess, signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
     const { clock, loginsFor, registries } = this.#options;
-    const limit = { clock, ms: LOOKUP_MS, what: `the answer of ${reference.domain}`, parent };
+    const limit = { clock, ms: LOOKUP_MS, what: `the request to ${reference.domain}`, parent };
     return withDeadline(limit, async (signal) => {
       const own = loginFor(reference, login);
       const others = await loginsFor(reference.domain, current?.serviceId ?? "", signal);

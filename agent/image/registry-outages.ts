@@ -1,9 +1,10 @@
-// Registries that recently failed to update a tag. Tasks that have a local copy do not wait for them again until a pause has passed.
+// Tracks registries that recently failed to refresh a tag. Tasks that have a local copy skip them until a backoff
+// period has passed.
 
 import type { Clock } from "../../proto/base/clock.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
 
-/** A quicker failure delays no task, so the next one may as well see whether the registry is back. */
+/** A faster failure delays no task, so the next task may as well retry the registry. */
 const DELAY_MS_MIN = 500;
 const FIRST_PAUSE_MS = 30_000;
 const PAUSE_MS_MAX = 300_000;
@@ -26,7 +27,7 @@ export class RegistryOutages {
     this.#outages.delete(registry);
   }
 
-  /** A refusal is no outage: it concerns one repository, and a new login must take effect at once. */
+  /** A rejection is not an outage: it concerns one repository, and new credentials must take effect immediately. */
   failed(registry: string, { error, startMs }: { readonly error: unknown; readonly startMs: number }): void {
     if (isSwarmError(error, "Unauthenticated", "PermissionDenied", "NotFound", "InvalidArgument")) return;
     if (this.isDown(registry) || this.#clock.monotonicMs() - startMs < DELAY_MS_MIN) return;

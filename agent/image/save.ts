@@ -1,5 +1,5 @@
-// `docker save`: one tar that is a docker archive and an OCI layout at once, the same bytes for the same images. Each blob is in it once,
-// as it came, so that a load elsewhere has the same digests.
+// `docker save`: writes one tar that is both a docker-archive and an OCI layout. The same images yield the same bytes.
+// Each blob is included once and unchanged, so loading the tar elsewhere preserves the digests.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { memberBlocks, memberHeader, padded, TAR_END } from "../../proto/base/tar-blocks.ts";
@@ -33,7 +33,7 @@ export async function* saveImages(
     for (const descriptor of contentOf(root)) {
       const blob = blobOf(sender, root, descriptor);
       if (blob === undefined)
-        throw new SwarmError("NotFound", `${descriptor.digest} of ${image.id} is missing; pull it again.`);
+        throw new SwarmError("NotFound", `content ${descriptor.digest} of image ${image.id} is missing: pull it again`);
       blobs.set(descriptor.digest, blob);
     }
     const layers = root.layers.map(({ digest }) => pathOf(digest));
@@ -50,7 +50,7 @@ export async function* saveImages(
   yield TAR_END;
 }
 
-/** A name without a tag means all tags that it has, as with docker; each image comes once. */
+/** As in Docker, a name without a tag selects all of its tags. Each image is returned once. */
 function chosenOf(images: Images, refs: readonly string[]): readonly Chosen[] {
   const chosen = new Map<string, Chosen>();
   for (const ref of refs) {

@@ -1,5 +1,5 @@
-// Finds the form of an image that can leave this node: as it came where that is still here, or still in its registry; else its layers are
-// packed, and the new form is kept, so that it leaves the same way the next time.
+// Finds a form of an image that can be pushed or saved. Uses the original blobs if this node or their registry still
+// has them. Otherwise it repacks the layers and stores the result, so that the image is sent identically next time.
 
 import { createReadStream } from "node:fs";
 import { decompress, gzip, removeTree } from "../../native/index.ts";
@@ -13,19 +13,19 @@ import { withTags } from "./naming.ts";
 
 export interface Sender {
   readonly parts: ImageParts;
-  /** Who has what is no longer here; undefined: nobody is asked. */
+  /** Returns the origin for content that is no longer stored, or undefined if it cannot be refetched. */
   readonly registryOf: (repository: string) => Origin | undefined;
 }
 
 export interface Sendable {
   readonly root: ImageRoot;
-  /** Said to people before it goes. */
+  /** Notices to show the user first. */
   readonly notes: readonly string[];
 }
 
 const GZIP = "application/vnd.docker.image.rootfs.diff.tar.gzip";
 
-/** `to`: registries take no layer that is plain as `docker save` has it. */
+/** The destination matters because registries do not accept the uncompressed layers of `docker save`. */
 export async function sendable(
   sender: Sender,
   image: StoredImage,
@@ -53,12 +53,12 @@ export async function sendable(
     });
     parts.settleSoon();
     const why =
-      "The layers of this image are no longer here as they came: they were packed anew, so it has another id and digest elsewhere.";
+      "The original layers of this image are no longer on this node. They were repacked, so the image will have a different ID and digest elsewhere.";
     return { root, notes: plain === undefined ? [why] : [] };
   });
 }
 
-/** Whether a part of an image is here, or where it came from. */
+/** Whether content is stored on this node or can be refetched from its registry. */
 export function canBeRead(sender: Sender, root: ImageRoot, digest: string): boolean {
   return sender.parts.content.has(digest) || originOf(sender, root) !== undefined;
 }
@@ -76,7 +76,7 @@ function isForRegistries(mediaType: string): boolean {
   return mediaType === "" || mediaType.startsWith("application/vnd.oci.") || mediaType.endsWith(".gzip");
 }
 
-/** The layers that are here as some image came with them. */
+/** Returns the stored layer blobs of all images. */
 export function blobsByDiffId(parts: ImageParts): ReadonlyMap<string, Descriptor> {
   const here = new Map<string, Descriptor>();
   for (const other of parts.images.values()) {
@@ -90,7 +90,9 @@ export function blobsByDiffId(parts: ImageParts): ReadonlyMap<string, Descriptor
   return here;
 }
 
-/** Of layers that other images came with in another form: the same files under the same id, with another digest. */
+/**
+ * Assembles a root from other images' blobs for the same layers. The image keeps its ID but gets a different digest.
+ */
 async function borrowed(parts: ImageParts, image: StoredImage, signal: AbortSignal): Promise<ImageRoot | undefined> {
   const here = blobsByDiffId(parts);
   const layers = image.document.diffIds.flatMap((diffId) => here.get(diffId) ?? []);
@@ -98,7 +100,7 @@ async function borrowed(parts: ImageParts, image: StoredImage, signal: AbortSign
   return formOf(parts, { config: await parts.content.keep([image.configBytes], signal), layers }, signal);
 }
 
-/** The same layers, compressed. */
+/** Returns a root with the same layers, compressed. */
 async function compressed(parts: ImageParts, root: ImageRoot, signal: AbortSignal): Promise<ImageRoot> {
   const anew = new Map<string, Descriptor>();
   for (const { digest, mediaType } of root.layers) {
@@ -110,7 +112,7 @@ async function compressed(parts: ImageParts, root: ImageRoot, signal: AbortSigna
   return formOf(parts, { config: root.config, layers }, signal);
 }
 
-/** Layers made of the unpacked folders, and a configuration that names them. */
+/** Repacks the layers from their unpacked directories and creates a config that lists them. */
 async function packed(parts: ImageParts, image: StoredImage, signal: AbortSignal): Promise<ImageRoot> {
   return parts.pinned(async (pins) => {
     pins.layers(image.layers);
@@ -125,7 +127,7 @@ async function packed(parts: ImageParts, image: StoredImage, signal: AbortSignal
         await removeTree(file);
       }
     }
-    const document = record(parseJson(image.configBytes, "the image configuration"), "the image configuration");
+    const document = record(parseJson(image.configBytes, "the image config"), "the image config");
     const rootfs = { type: "layers", diff_ids: diffIds };
     const config = await parts.content.keep([Buffer.from(JSON.stringify({ ...document, rootfs }))], signal);
     return formOf(parts, { config, layers }, signal);

@@ -1,5 +1,5 @@
-// Decides which images must stay on this node: those that a service needs, now or for a rollback, and that no registry has. While no
-// manager can say what services need, every image that no registry has stays.
+// Decides which images must stay on this node: those that a service needs, now or for a rollback, and that no registry
+// has. While no manager is reachable, every image that no registry has is retained.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { HeldImage, NeededImage } from "../../proto/gen/blobs.ts";
@@ -8,13 +8,13 @@ import type { StoredImage } from "./image-index.ts";
 import type { Removal } from "./naming.ts";
 import type { RegistryCheck } from "./registry-check.ts";
 
-/** "unknown": this node is in a cluster and no manager answers. */
+/** Resolves to "unknown" if this node is in a cluster and no manager responds. */
 export type ClusterNeeds = (
   images: readonly HeldImage[],
   signal: AbortSignal,
 ) => Promise<readonly NeededImage[] | "unknown">;
 
-const UNKNOWN = "no manager is reachable to say whether a service needs it";
+const UNKNOWN = "no manager is reachable to check whether a service needs it";
 const NO_REGISTRY = "no registry is known to have it";
 
 export class ServiceImages {
@@ -24,7 +24,7 @@ export class ServiceImages {
     this.#needed = needed;
   }
 
-  /** The images that must stay, by id, each with a sentence for the user. */
+  /** Returns the images that must stay, by ID, each with a message for the user. */
   async irreplaceable(
     images: readonly StoredImage[],
     registries: RegistryCheck,
@@ -32,7 +32,8 @@ export class ServiceImages {
   ): Promise<ReadonlyMap<string, string>> {
     const kept = new Map<string, string>();
     let rest = images;
-    // Registries can take seconds to answer, and a service may have been created since: the second round uses their cached answers.
+    // Registries can take seconds to respond, and a service may have been created meanwhile. The second round uses
+    // their cached responses.
     for (let round = 0; round < 2 && rest.length > 0; round++) {
       const needs = await this.#needed(rest.map(heldImage), signal);
       for (const image of rest) {
@@ -45,14 +46,17 @@ export class ServiceImages {
     return kept;
   }
 
-  /** Throws FailedPrecondition if the removal deletes an image that must stay, or takes away the tag that a service finds it by. */
+  /**
+   * Throws FailedPrecondition if the removal deletes an image that must stay, or removes the tag by which a service
+   * finds it.
+   */
   async checkRemoval(
     image: StoredImage,
     { registries, removal }: { readonly removal: Removal; readonly registries: RegistryCheck },
     signal: AbortSignal,
   ): Promise<void> {
     const all = await this.#needed([heldImage(image)], signal);
-    // Removing a tag alone can be undone.
+    // Removing only a tag can be undone.
     if (all === "unknown" && removal.deleted === undefined) return;
     const isAffected = (need: NeededImage): boolean =>
       removal.deleted !== undefined || (need.digest === "" && removal.untagged.includes(tagOfImage(need.image) ?? ""));
@@ -80,21 +84,21 @@ async function reasonToKeep(
   return undefined;
 }
 
-/** Whether a task gets this image from the registry that its service names. */
+/** Whether a task could pull this image from the registry that its service names. */
 async function canBePulled(
   image: StoredImage,
   { need, registries }: { readonly need: NeededImage; readonly registries: RegistryCheck },
   signal: AbortSignal,
 ): Promise<boolean> {
   const repository = repositoryOfImage(need.image);
-  // A name that was given on this node is not sent to a registry that never saw it.
+  // A locally assigned name is never sent to a registry that has not seen it.
   const root = image.roots.find(({ repositories }) => repositories.includes(repository ?? ""));
   if (repository === undefined || root === undefined) return false;
   if (need.digest === "" && !image.pulledTags.includes(tagOfImage(need.image) ?? "")) return false;
   return registries.has({ repository, digest: need.digest || (root.manifests[0]?.digest ?? "") }, signal);
 }
 
-/** Whether the image has no name but those of a registry, and a registry still has it. */
+/** Whether all of the image's tags came from a registry, and a registry still has the image. */
 async function isPulled(image: StoredImage, registries: RegistryCheck, signal: AbortSignal): Promise<boolean> {
   if (!image.tags.every((tag) => image.pulledTags.includes(tag))) return false;
   for (const root of image.roots) if (await registries.hasRoot(root, signal)) return true;

@@ -1,5 +1,5 @@
-// One piece of work for all who need what comes of it: who asks while it is under way waits with the others and hears how far it is. It is
-// broken off when the last of them has left.
+// Deduplicates concurrent work by key. Callers that join while it runs share its result and progress. It is canceled
+// when the last caller leaves.
 
 import { abortable } from "../../proto/base/abort.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -16,7 +16,7 @@ interface Running<News> {
 export class SharedWork<News> {
   readonly #running = new Map<string, Running<News>>();
 
-  /** Settles with the work of that key, which is begun when there is none. Rejects with its failure, or when `signal` aborts. */
+  /** Waits for the work with this key, starting it if needed. Rejects if it fails or `signal` aborts. */
   async join(
     key: string,
     options: { readonly work: Work<News>; readonly onNews: (news: News) => void },
@@ -24,7 +24,7 @@ export class SharedWork<News> {
   ): Promise<void> {
     signal.throwIfAborted();
     const running = this.#running.get(key) ?? this.#begin(key, options.work);
-    // Of its own, since several may listen with the same function.
+    // Wrap the callback, because several callers may pass the same function.
     const listener = (news: News): void => options.onNews(news);
     running.listeners.add(listener);
     if (running.news !== undefined) listener(running.news);
@@ -34,7 +34,7 @@ export class SharedWork<News> {
       running.listeners.delete(listener);
       if (running.listeners.size === 0) {
         this.#end(key, running);
-        running.abort.abort(new SwarmError("Cancelled", "nobody waits for it any more"));
+        running.abort.abort(new SwarmError("Cancelled", "the result is no longer needed"));
       }
     }
   }
@@ -48,7 +48,7 @@ export class SharedWork<News> {
     };
     const done = Promise.try(() => work(tell, abort.signal)).finally(() => this.#end(key, running));
     const running: Running<News> = { done, abort, listeners, news: undefined };
-    // Each who waits has the failure; without anybody left it is nobody's.
+    // Each waiting caller receives the failure. If none is left, it is ignored.
     void done.catch(() => undefined);
     this.#running.set(key, running);
     return running;

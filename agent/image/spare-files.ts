@@ -1,6 +1,6 @@
-// Replaces a JSON file when the disk has no free block and no free inode, so that images can be removed just then. Beside the file lies a
-// spare of at least its size. The new content overwrites the spare in place and the two swap names, so nothing is ever given back to the
-// file system, where another program could take it.
+// Replaces a JSON file when the disk has no free blocks or inodes, so that images can still be removed. A spare file of
+// at least the same size sits next to it. The new content overwrites the spare in place and the two swap names, so no
+// space is ever released that another process could take.
 
 import { constants, existsSync } from "node:fs";
 import { open, rename, stat } from "node:fs/promises";
@@ -13,7 +13,7 @@ const spareOf = (path: string): string => `${path}.spare`;
 /** The file's name between the renames of a swap. */
 const formerOf = (path: string): string => `${path}.former`;
 
-/** Makes the spare as large as the file. */
+/** Grows the spare to the size of the file. */
 export async function keepSpare(path: string): Promise<void> {
   if (!existsSync(path)) return;
   const wanted = Math.ceil((await stat(path)).size / BLOCK_BYTES) * BLOCK_BYTES;
@@ -22,11 +22,11 @@ export async function keepSpare(path: string): Promise<void> {
   if (size < wanted) await spare.appendFile(Buffer.alloc(wanted - size, " "));
 }
 
-/** As `writeAllDurably`, for files that do not grow. */
+/** Like `writeAllDurably`, for files that do not grow. */
 export async function writeOverSpares(files: readonly DurableFile[]): Promise<void> {
   for (const { bytes, path } of files) {
     await using spare = await open(spareOf(path), constants.O_WRONLY | constants.O_CREAT, 0o600);
-    // Spaces at the end mean nothing in JSON, and keep the blocks.
+    // Trailing spaces are valid in JSON and keep the blocks allocated.
     const padded = Buffer.alloc(Math.max(bytes.length, (await spare.stat()).size), " ");
     padded.set(bytes);
     await spare.writeFile(padded);
@@ -43,7 +43,7 @@ export async function writeOverSpares(files: readonly DurableFile[]): Promise<vo
   }
 }
 
-/** Before the file is read: a swap that was interrupted is taken back or completed. */
+/** Rolls back or completes an interrupted swap. Call it before reading the file. */
 export async function finishSwap(path: string): Promise<void> {
   if (existsSync(formerOf(path))) await rename(formerOf(path), existsSync(path) ? spareOf(path) : path);
 }

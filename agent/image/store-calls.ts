@@ -1,4 +1,4 @@
-// What others ask of the image store beyond loading and listing: the requests and the answers. Types only.
+// The request and result types for image store operations other than loading and listing.
 
 import type { ImageProgress } from "../../proto/gen/local.ts";
 import type { Labels } from "../../proto/model/filters.ts";
@@ -6,93 +6,98 @@ import type { ImageReference } from "../../proto/model/image-reference.ts";
 import type { Descriptor, ManifestBytes, Origin, Outgoing } from "./content.ts";
 
 export interface PullRequest {
-  /** The name that the image gets; one with a digest is kept as such, and no tag moves. */
+  /** The name to store the image under. A reference with a digest is recorded as such and moves no tag. */
   readonly reference: ImageReference;
-  /** What the name stands for: an index or a manifest. */
+  /** The index or manifest that the reference resolves to. */
   readonly root: Descriptor;
-  /** Asked in this order, each for what is still missing. */
+  /** Tried in this order for whatever is still missing. */
   readonly origins: readonly Origin[];
-  /** "linux/arm/v7". Absent: this machine's. */
+  /** For example "linux/arm/v7". Defaults to this node's platform. */
   readonly platform?: string;
   /** Also fetch layers that are here only in unpacked form, so that this node can send the image to others. */
   readonly isReplica?: boolean;
 }
 
 export interface FoundImage {
-  /** "sha256:<hex>" of the configuration. */
+  /** The "sha256:<hex>" of the config. */
   readonly id: string;
-  /** "sha256:<hex>" of its index, or of its manifest where it has none; "": it was loaded before digests were kept. */
+  /** The "sha256:<hex>" of its index, or else of its manifest. "" if it was loaded before digests were recorded. */
   readonly digest: string;
-  /** Who says what the name means: a registry, or somebody who loaded, imported, built or tagged it here. Ids are "here". */
+  /**
+   * "registry" if a registry resolved the name. "here" if it was loaded, imported, built or tagged on this node, or is
+   * an ID.
+   */
   readonly from: "registry" | "here";
-  /** It is for another platform, and a registry may have one for this machine under the same digest. */
+  /** The image is for another platform, and a registry may have one for this node under the same digest. */
   readonly isForeign?: true;
 }
 
-/** A line of `docker history`, the newest first. */
+/** A line of `docker history`. */
 export interface HistoryLine {
-  /** Of the image itself, in the first line alone. */
+  /** The image's ID on the first line, and empty on the others. */
   readonly id: string;
-  /** 0: not said. */
+  /** 0 if unknown. */
   readonly createdAtMs: number;
   readonly createdBy: string;
   readonly comment: string;
-  /** What its layer takes unpacked. */
+  /** The unpacked size of the step's layer. */
   readonly sizeBytes: number;
 }
 
 export interface PruneOptions {
-  /** Every image that no container uses; else those without a name alone. */
+  /** Removes every image that no container uses, not only untagged ones. */
   readonly all: boolean;
-  /** Made before this time only. */
+  /** Only images created before this time. */
   readonly until?: number;
-  /** Only those whose labels pass this test. */
+  /** Only images whose labels pass this test. */
   readonly matchesLabels?: (labels: Labels) => boolean;
 }
 
 export interface Pruned {
-  /** Names that are gone. */
+  /** The removed tags. */
   readonly untagged: readonly string[];
   /** Digests of images and layers. */
   readonly deleted: readonly string[];
   readonly freedBytes: number;
-  /** One sentence for each image that was kept for the cluster's services. */
+  /** One message for each image that was kept for the cluster's services. */
   readonly kept: readonly string[];
 }
 
-/** What an image takes of the disk, its layers unpacked and as they came. */
+/** An image's disk usage, counting both its unpacked layers and its original blobs. */
 export interface ImageUsage {
   readonly id: string;
   readonly sizeBytes: number;
-  /** In layers that other images have too. */
+  /** Bytes shared with other images. */
   readonly sharedBytes: number;
-  /** What goes when the image goes. */
+  /** Bytes freed by removing the image. */
   readonly uniqueBytes: number;
   readonly containers: number;
 }
 
 export interface StoreUsage {
   readonly images: readonly ImageUsage[];
-  /** Of all images, each layer once. */
+  /** The total for all images, counting each layer once. */
   readonly sizeBytes: number;
-  /** What `image prune --all` would give back. */
+  /** The space that `image prune --all` would free. */
   readonly reclaimableBytes: number;
 }
 
 export interface ImageCalls {
-  /** Each layer's steps in Docker's words, at last "Digest: sha256:...". The image is there when it ends. */
+  /**
+   * Yields Docker's progress lines for each layer, then "Digest: sha256:...". The image is stored when the stream ends.
+   */
   pull(request: PullRequest, signal: AbortSignal): AsyncIterable<ImageProgress>;
-  /** What a registry needs of it. Rejects with NotFound. */
+  /** Prepares an image for a push. Rejects with NotFound. */
   outgoing(ref: string, signal: AbortSignal): Promise<Outgoing>;
-  /** A tar as `docker save` writes it, which is an OCI layout too. */
+  /** Writes a `docker save` tar that is also an OCI layout. */
   save(refs: readonly string[], signal: AbortSignal): AsyncIterable<Uint8Array>;
   history(ref: string): Promise<readonly HistoryLine[]>;
   prune(options: PruneOptions, signal: AbortSignal): Promise<Pruned>;
   usage(): Promise<StoreUsage>;
-  /** `ref`: a name, an id, or the digest of an index or manifest, alone or behind a name. */
+  /** `ref` is a name, an ID, or the digest of an index or manifest, with or without a name. */
   find(ref: string): Promise<FoundImage | undefined>;
-  /** For other nodes. Rejects with NotFound. */
+  /** Serves other nodes. Rejects with NotFound. */
   manifest(digest: string): Promise<ManifestBytes>;
-  /** For other nodes, from a byte on; follows one that is still coming in. Throws NotFound. */
+  /** Serves other nodes: streams a blob from an offset, even while it is being downloaded. Throws NotFound. */
   blob(digest: string, range: { readonly from: number }, signal: AbortSignal): AsyncIterable<Uint8Array>;
 }

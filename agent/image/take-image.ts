@@ -1,5 +1,5 @@
-// Brings the parts of one chosen image here: documents, configuration and compressed layers into the content store, several at once,
-// and each layer unpacked while the next ones still come. Nothing of it is an image yet when this ends: the caller names it.
+// Fetches one image's manifests, config and compressed layers into the content store, several at a time, and unpacks
+// each layer while later ones download. The caller adds the image to the index afterwards.
 
 import { statfs } from "node:fs/promises";
 import { abortable, childOf } from "../../proto/base/abort.ts";
@@ -16,12 +16,12 @@ import type { LayerStore } from "./layer-store.ts";
 import { localOrigin } from "./local-origin.ts";
 import type { ProgressFeed } from "./progress-feed.ts";
 
-/** Blobs of one image that come in at a time, as with docker. */
+/** Concurrent blob downloads per image, as in Docker. */
 const FETCHES_MAX = 3;
 const HEAD_START_MS = 100;
-/** An image takes its compressed length, and unpacked about twice that. */
+/** An image needs its compressed size, plus about twice that when unpacked. */
 const ROOM_FACTOR = 3;
-/** Lines about the bytes of one layer. */
+/** Limit on the progress lines for one layer's download. */
 const STEPS = 100;
 
 export interface TakeOptions {
@@ -29,20 +29,20 @@ export interface TakeOptions {
   readonly layers: LayerStore;
   readonly clock: Clock;
   readonly random: Random;
-  /** Of the images. */
+  /** The image store's directory. */
   readonly dir: string;
 }
 
 export interface Taking {
   readonly chosen: ChosenImage;
   readonly origins: readonly Origin[];
-  /** Compressed layers come in also where they lie here unpacked: their origin is at hand, and will be gone. */
+  /** Fetches compressed layers even if they are already unpacked, because their origin will not be available later. */
   readonly isAll: boolean;
   readonly feed: ProgressFeed;
   readonly makeRoom: MakeRoom;
 }
 
-/** Sees to so many free bytes, as far as it can. */
+/** Tries to make this many bytes available. */
 export type MakeRoom = (bytes: number, signal: AbortSignal) => Promise<void>;
 
 export interface Taken {
@@ -50,7 +50,7 @@ export interface Taken {
   readonly document: ImageDocument;
 }
 
-/** All that it is made of has to be pinned by the caller, layers by `pinLayers` as soon as their ids are known. */
+/** The caller must pin all of the image's content. `pinLayers` is called as soon as the layers' IDs are known. */
 export async function takeImage(
   options: TakeOptions,
   taking: Taking,
@@ -65,13 +65,13 @@ export async function takeImage(
     await content.ensure(document.descriptor, { ...fetching, origins }, signal);
   }
   if (chosen.config.sizeBytes > DOCUMENT_BYTES_MAX) {
-    throw bad(`its configuration is longer than ${DOCUMENT_BYTES_MAX} bytes`);
+    throw bad(`its config is larger than ${DOCUMENT_BYTES_MAX} bytes`);
   }
   await content.ensure(chosen.config, fetching, signal);
   const configBytes = await bytesOf(content, chosen.config.digest, signal);
   const document = parseImageDocument(configBytes);
   if (document.diffIds.length !== chosen.layers.length) {
-    throw bad(`it has ${chosen.layers.length} layers, but its configuration names ${document.diffIds.length}`);
+    throw bad(`it has ${chosen.layers.length} layers, but its config lists ${document.diffIds.length}`);
   }
   const chain = chainIds(document.diffIds);
   pinLayers(chain);
@@ -103,7 +103,7 @@ export async function takeImage(
     for (const [index, layer] of chosen.layers.entries()) {
       await abortable(here.get(layer.digest)?.promise ?? Promise.resolve(), until);
       const [chainId, diffId] = [chain[index], document.diffIds[index]];
-      assert(chainId !== undefined && diffId !== undefined, "an image has a diff id per layer");
+      assert(chainId !== undefined && diffId !== undefined, "an image has one diff ID per layer");
       if (layers.has(chainId)) continue;
       feed.say({ layer: layer.digest, status: "Extracting", totalBytes: layer.sizeBytes });
       const source = { file: content.path(layer.digest), offset: 0, length: layer.sizeBytes };
@@ -116,7 +116,7 @@ export async function takeImage(
   return { configBytes, document };
 }
 
-/** Settles when the lowest layer is here, or soon: where the registry is near, it is unpacked while the others come. */
+/** Waits briefly for the lowest layer. With a fast registry, that layer is then unpacked while the others download. */
 async function headStart(lowest: Promise<undefined> | undefined, clock: Clock, signal: AbortSignal): Promise<void> {
   const wait = childOf(signal);
   try {
@@ -127,7 +127,7 @@ async function headStart(lowest: Promise<undefined> | undefined, clock: Clock, s
   }
 }
 
-/** What an image is not made of, but was sent with. */
+/** Fetches content that came with the image but is not part of it. */
 export async function fetchBeside(
   options: TakeOptions,
   from: { readonly blobs: readonly Descriptor[]; readonly origins: readonly Origin[] },
@@ -157,11 +157,11 @@ async function fetchLayer(
   to.feed.say({ layer: layer.digest, status: "Download complete" });
 }
 
-/** Before anything comes in: what cannot fit need not be tried, nor what only says that it is long. */
+/** Fails before downloading if the declared sizes cannot fit, whether or not they are truthful. */
 async function checkSpace(dir: string, neededBytes: number): Promise<void> {
   const { bavail, bsize } = await statfs(dir);
   if (neededBytes <= bavail * bsize) return;
-  throw new SwarmError("ResourceExhausted", "The image is longer than the room that is left", {
+  throw new SwarmError("ResourceExhausted", "the image is larger than the free disk space", {
     details: { errno: "ENOSPC" },
   });
 }

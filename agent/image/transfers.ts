@@ -1,5 +1,4 @@
-// Images between this node and registries: pull and push. It joins the store, which knows no registry, with the
-// registries, which know no store.
+// Pulls and pushes images. Connects the image store and the registry client, which do not depend on each other.
 
 import { childOf } from "../../proto/base/abort.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -30,7 +29,7 @@ export class Transfers {
     this.#options = options;
   }
 
-  /** Fetches an image, or every tag of a repository, and says what came of it in Docker's lines. */
+  /** Pulls an image, or every tag of a repository, and yields Docker's progress lines. */
   async *pull(
     { allTags, login, platform, reference: text }: PullImageRequest,
     signal: AbortSignal,
@@ -59,7 +58,7 @@ export class Transfers {
     yield line(`Status: ${isNewer ? "Downloaded newer image" : "Image is up to date"} for ${name}`);
   }
 
-  /** Sends an image, or every tag that its repository has here. Throws NotFound when there is none. */
+  /** Pushes an image, or every local tag of its repository. Throws NotFound if there is none. */
   async *push(
     { allTags, login, reference: text }: PushImageRequest,
     signal: AbortSignal,
@@ -80,7 +79,7 @@ export class Transfers {
       const layers = new Set(image.blobs.filter(isLayer).map(({ descriptor }) => descriptor.digest));
       const feed = new ProgressFeed();
       const tell = ({ digest, doneBytes, status, totalBytes }: BlobProgress): void => {
-        // Steps without figures are those that also a file gets a line for.
+        // Lines without byte counts are also printed when the output is not a terminal.
         const figures = status === "Pushing" ? { doneBytes, totalBytes } : {};
         if (layers.has(digest)) feed.say({ layer: digest, status, ...figures });
       };
@@ -89,7 +88,7 @@ export class Transfers {
         const work = registries
           .push(target, image, tell, until.signal)
           .then(({ digest }) => images.pushed(name, target.reference, digest));
-        yield* feed.until(work, () => until.abort(new SwarmError("Cancelled", "nobody waits for it")));
+        yield* feed.until(work, () => until.abort(new SwarmError("Cancelled", "the push is no longer needed")));
       } finally {
         until.release();
       }
@@ -97,7 +96,7 @@ export class Transfers {
     }
   }
 
-  /** An image that says nothing of platforms in its registry comes whatever was asked for; docker warns of it as well. */
+  /** An image without a multi-platform index is pulled whatever platform was requested. Docker warns about this too. */
   async #otherPlatform(name: string, wanted: string): Promise<string | undefined> {
     const { architecture, os } = await this.#options.images.inspect(name);
     const { architecture: other, os: otherOs } = parsePlatform(wanted);
@@ -112,17 +111,17 @@ export class Transfers {
   }
 }
 
-/** A password goes to the registry that it is for. Throws InvalidArgument when it is another's. */
+/** Ensures that credentials go only to their own registry. Throws InvalidArgument if they are for another. */
 export function loginFor({ domain }: ImageReference, login: RegistryLogin | undefined): RegistryLogin | undefined {
   if (login === undefined || login.registry === domain) return login;
-  throw new SwarmError("InvalidArgument", `the login is for ${login.registry}, and the image is on ${domain}`);
+  throw new SwarmError("InvalidArgument", `the credentials are for ${login.registry}, but the image is on ${domain}`);
 }
 
 function line(status: string): ImageProgress {
   return ImageProgress.create({ status });
 }
 
-/** Configurations go along unseen. */
+/** Configs are pushed without progress lines. */
 function isLayer({ descriptor }: { readonly descriptor: { readonly mediaType: string } }): boolean {
   return !/\.config\.|container\.image\./.test(descriptor.mediaType);
 }

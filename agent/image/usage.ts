@@ -1,4 +1,4 @@
-// What images take of the disk: unpacked layers and what they came as, some of it shared. Pure.
+// Computes the disk usage of images: their unpacked layers and original blobs, some of which are shared. Pure.
 
 import { contentOf } from "./image-facts.ts";
 import type { Images, StoredImage } from "./image-index.ts";
@@ -6,9 +6,9 @@ import type { StoreUsage } from "./store-calls.ts";
 
 export interface Sizes {
   readonly images: Images;
-  /** Of an unpacked layer, by chain id. */
+  /** Returns an unpacked layer's size, by chain ID. */
   readonly layerBytes: (chainId: string) => number;
-  /** Of a blob, by digest; 0 for one that is gone. */
+  /** Returns a blob's size by digest, or 0 if it was removed. */
   readonly contentBytes: (digest: string) => number;
   readonly containers: (imageId: string) => number;
 }
@@ -39,7 +39,7 @@ export function usageOf(sizes: Sizes): StoreUsage {
   };
 }
 
-/** Lengths of all that it is made of. */
+/** Returns the sizes of the image's layers and blobs. */
 function partsOfImage(image: StoredImage, sizes: Sizes): ReadonlyMap<string, number> {
   const layers = image.layers.map((chainId) => [`layer ${chainId}`, sizes.layerBytes(chainId)] as const);
   const content = image.roots.flatMap(contentOf).map(({ digest }) => [digest, sizes.contentBytes(digest)] as const);

@@ -1,4 +1,5 @@
-// The build cache of a node: what builds are using of it, how large it is, and what goes when it is pruned or too large.
+// A node's build cache: tracks the records that builds are using, measures its size, and prunes it on request or when
+// it exceeds its limit.
 
 import { statfs } from "node:fs/promises";
 import { join } from "node:path";
@@ -12,19 +13,19 @@ import type { CacheRecords, RecordsOptions, StoredRecord } from "./records.ts";
 
 const RECORDS_MAX = 10_000;
 const DESCRIPTION_MAX = 200;
-/** Of the disk, unless the operator says otherwise. */
+/** Default size limit, as a fraction of the disk. */
 const USUAL_SHARE = 0.1;
 
 export interface CacheOptions extends RecordsOptions {
   readonly records: CacheRecords;
   readonly store: Pick<BuildStore, "inImages" | "release" | "sizeBytes">;
-  /** For what no image shares. */
+  /** Size limit for records that are not shared with an image. */
   readonly cacheBytes: number | undefined;
 }
 
-/** One build's hold on records. */
+/** Protects the records that one build uses from pruning. */
 export interface CacheUse extends AsyncDisposable {
-  /** Keeps it as used now. */
+  /** Stores the record and marks it as used by this build. */
   note(record: Omit<StoredRecord, "lastUsedAtMs" | "uses">): void;
 }
 
@@ -44,7 +45,7 @@ export class BuildCache {
 
   use(): CacheUse {
     const ids = new Set<string>();
-    // One time for all: of a build's steps the later go first, which are useless without the earlier.
+    // All records of a build share one timestamp, so that later steps are evicted before the steps they depend on.
     const lastUsedAtMs = this.#options.clock.now();
     let hasGrown = false;
     this.#uses.add(ids);
@@ -64,7 +65,7 @@ export class BuildCache {
     };
   }
 
-  /** One at a time for each key. Unlike with a KeyedLock, who waits can give up. */
+  /** Runs one action at a time per key. Unlike with KeyedLock, a waiting caller can cancel. */
   async inTurn<T>(key: string, action: () => Promise<T>, signal: AbortSignal): Promise<T> {
     const turn = this.#turns.get(key) ?? { slot: new Slots(1), users: 0 };
     this.#turns.set(key, turn);
@@ -76,18 +77,18 @@ export class BuildCache {
     }
   }
 
-  /** Of a cache mount, once nothing is left there of one that was pruned. */
+  /** Returns a cache mount's directory, after waiting for any prune that is still removing it. */
   async folder(id: string): Promise<string> {
     await this.#removals.get(id);
     return join(this.#options.dir, "mounts", id);
   }
 
-  /** Settles when the sizes of the cache mounts that builds have used are known. */
+  /** Resolves when the cache mounts that builds have used have been measured. */
   measured(): Promise<void> {
     return this.#measuring;
   }
 
-  /** What is most worth keeping comes first. */
+  /** Returns the records in retention order: the last one is evicted first. */
   list(): readonly CacheRecord[] {
     const { store } = this.#options;
     const shared = store.inImages();
@@ -112,7 +113,7 @@ export class BuildCache {
     });
   }
 
-  /** No build waits for it: a compiler's cache has files by the hundred thousand. */
+  /** Measures in the background, because a compiler cache can hold hundreds of thousands of files. */
   #measureSoon(id: string): void {
     if (this.#unmeasured.has(id)) return;
     this.#unmeasured.add(id);
@@ -127,7 +128,7 @@ export class BuildCache {
     this.#measuring = this.#measuring
       .then(measure)
       .catch((error: unknown) =>
-        this.#options.logger.warn("cannot keep the build cache within its size", { error: errorText(error) }),
+        this.#options.logger.warn("failed to enforce the build cache size limit", { error: errorText(error) }),
       );
   }
 
@@ -143,7 +144,7 @@ export class BuildCache {
     const gone = this.list().filter((record, place) => goes(record, place) && !record.isInUse);
     const layers = gone.flatMap(({ id }) => this.records.get(id)?.layer ?? []);
     for (const { id } of gone) this.records.delete(id);
-    // The index first: a folder that is half removed must not be found again.
+    // Save the index first, so that a partly removed directory is never reused.
     const saved = this.records.save();
     const folders = gone
       .filter(({ type }) => type === "exec.cachemount")

@@ -1,5 +1,5 @@
-// The keys of the build cache. A step's key is made of the state before it, its action and its inputs; the state after it, of the state
-// before, that key and the layer that came of it. No time is in either. Pure.
+// Build cache keys. A step's key hashes the previous state, the step's action and its inputs. The next state hashes the
+// previous state, that key and the resulting layer. Neither includes a timestamp. Pure.
 
 import { hash } from "node:crypto";
 import type { MountOf } from "../plan/types.ts";
@@ -12,11 +12,11 @@ export function mountKey({ access, id, input }: MountOf<"cache">): string {
   return keyOf("mount", id, access, input !== undefined);
 }
 
-/** What came of a step. */
+/** The result of a step. */
 export interface Outcome {
   readonly id: string;
   readonly quickKey: string;
-  /** Empty: no layer. */
+  /** Empty if the step produced no layer. */
   readonly diffId: string;
   readonly createdAtMs: number;
 }

@@ -1,5 +1,5 @@
-// The index of the build cache, in memory and in one file. It is a hint: a record counts only while the image store has its layer, which
-// the store checks by itself after a power cut.
+// The build cache index, held in memory and saved to one file. It is only a hint: a record is valid only while the
+// image store has its layer, which the store verifies after a power failure.
 
 import { mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -11,15 +11,15 @@ import type { Logger } from "../../../proto/base/log.ts";
 import type { Layer } from "../../image/build-store.ts";
 import type { CacheRecord } from "../types.ts";
 
-/** A step's result, or the folder of a cache mount. */
+/** A step's result, or the directory of a cache mount. */
 export interface StoredRecord extends Omit<CacheRecord, "isInUse" | "isShared"> {
-  /** A second key, which is known without reading other stages' files; or `id` again. */
+  /** A second key that can be computed without reading other stages' files. Equals `id` if there is none. */
   readonly quickKey: string;
-  /** Absent: the step changed nothing. */
+  /** Absent if the step changed no files. */
   readonly layer?: Layer | undefined;
 }
 
-/** Another form gets another name: a release that cannot read it starts with an empty cache. */
+/** A new format gets a new file name, so a release that cannot read it starts with an empty cache. */
 const FILE = "cache-1.json";
 const SAVE_DELAY_MS = 2_000;
 
@@ -36,21 +36,21 @@ export class CacheRecords {
   readonly #idOfQuickKey = new Map<string, string>();
   #layers: readonly Layer[] | undefined;
   #saving: Promise<void> = Promise.resolve();
-  /** Invariant: set while there are changes that no save has begun with. */
+  /** Invariant: set while there are changes that no save has picked up yet. */
   #cancelSave: (() => void) | undefined;
 
   constructor(options: RecordsOptions) {
     this.#options = options;
   }
 
-  /** Before the image store opens, which removes the layers that nobody keeps. */
+  /** Must be called before the image store opens, because the store removes unreferenced layers. */
   async open(): Promise<void> {
     const { dir, logger } = this.#options;
     try {
       for (const record of JSON.parse(await readFile(join(dir, FILE), "utf8")) as StoredRecord[]) this.#index(record);
     } catch (error) {
       if (diskErrorCode(error) !== "ENOENT")
-        logger.warn("the build cache cannot be read, and starts empty", { error: errorText(error) });
+        logger.warn("failed to read the build cache, starting with an empty one", { error: errorText(error) });
     }
   }
 
@@ -58,7 +58,7 @@ export class CacheRecords {
     return [...this.#byId.values()];
   }
 
-  /** The same list until one comes or goes. */
+  /** Returns the same array until a layer is added or removed. */
   layers(): readonly Layer[] {
     return (this.#layers ??= this.all().flatMap(({ layer }) => layer ?? []));
   }
@@ -77,7 +77,7 @@ export class CacheRecords {
     this.#byId.delete(id);
   }
 
-  /** Changes are saved a moment later by themselves. Never rejects. */
+  /** Saves now. Otherwise changes are saved after a short delay. Never rejects. */
   save(): Promise<void> {
     const { dir, logger } = this.#options;
     const path = join(dir, FILE);
@@ -90,7 +90,7 @@ export class CacheRecords {
     };
     return (this.#saving = this.#saving
       .then(write)
-      .catch((error: unknown) => logger.warn("cannot save the build cache", { error: errorText(error) })));
+      .catch((error: unknown) => logger.warn("failed to save the build cache", { error: errorText(error) })));
   }
 
   #index(record: StoredRecord): void {

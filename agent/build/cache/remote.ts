@@ -1,5 +1,6 @@
-// Caches that travel. The outcomes of steps stand in a field of an image's configuration: of the built image (inline), or of one that has
-// nothing but the steps' layers (a cache in a registry), which every registry takes. What is read is not trusted.
+// Cache import and export. Step outcomes are stored in a field of an image config: that of the built image (inline
+// cache), or that of an image holding only the steps' layers (registry cache), which any registry accepts. Imported
+// data is untrusted.
 
 import { defined } from "../../../proto/base/assert.ts";
 import { isSwarmError, invalid } from "../../../proto/base/errors.ts";
@@ -17,25 +18,25 @@ import type { CacheExport } from "../types.ts";
 import type { Outcome } from "./keys.ts";
 
 export const CACHE_FIELD = "tsswarm.build.cache.v1";
-const WHAT = "the cache in its configuration";
+const WHAT = "the cache metadata in its config";
 const KEY = /^[0-9a-f]{64}$/;
 const TIME_MS_MAX = Date.UTC(9999, 0);
 
 export interface Offer {
   readonly outcome: Outcome;
-  /** Undefined where it has no layer, or that was not exported. */
+  /** Undefined if the step has no layer or the layer was not exported. */
   readonly blob: Descriptor | undefined;
   readonly origins: readonly Origin[];
 }
 
-/** By both keys. A cache that cannot be had costs a warning. */
+/** Returns the imported entries, indexed by both of their keys. An unavailable cache only causes a warning. */
 export async function importCaches(job: Job): Promise<ReadonlyMap<string, Offer>> {
   const offers = new Map<string, Offer>();
   for (const ref of job.request.cacheFrom ?? []) {
     const found = await job.progress.internal(`importing cache manifest from ${ref}`, (shown) =>
       offersOf(job, ref).catch((error: unknown) => {
         if (job.signal.aborted || !isSwarmError(error)) throw error;
-        shown.warn(`the cache ${ref} is not used: ${error.message}`);
+        shown.warn(`ignoring cache ${ref}: ${error.message}`);
         return [];
       }),
     );
@@ -61,15 +62,15 @@ async function offersOf(job: Job, ref: string): Promise<readonly Offer[]> {
     { ...machine, isExact: false },
     { get: ({ digest }) => origin.manifest(digest, signal) },
   );
-  if (chosen === undefined) throw invalid("it is of another builder, or for another platform");
+  if (chosen === undefined) throw invalid("it was created by another builder or for another platform");
   const pieces: Uint8Array[] = [];
   let length = 0;
   for await (const piece of origin.blob(chosen.config, { from: 0 }, signal)) {
-    if ((length += piece.length) > DOCUMENT_BYTES_MAX) throw bad("its configuration is too long");
+    if ((length += piece.length) > DOCUMENT_BYTES_MAX) throw bad("its config is too large");
     pieces.push(piece);
   }
   const bytes = Buffer.concat(pieces);
-  if (sha256(bytes) !== chosen.config.digest) throw bad("its configuration is not what its digest says");
+  if (sha256(bytes) !== chosen.config.digest) throw bad("its config does not match its digest");
   const blobs = chosen.layers.map(({ digest, mediaType, sizeBytes }) => ({
     digest,
     sizeBytes,
@@ -90,7 +91,7 @@ function readOffers(config: Uint8Array, blobs: readonly Descriptor[], origins: r
     const { createdAtMs } = fields;
     const isTime = typeof createdAtMs === "number" && createdAtMs >= 0 && createdAtMs <= TIME_MS_MAX;
     if (!isTime || !KEY.test(id) || !KEY.test(quickKey) || (diffId !== "" && !isSha256(diffId)))
-      throw bad(`${WHAT} is damaged`);
+      throw bad(`${WHAT} is corrupt`);
     return {
       outcome: { id, quickKey, diffId, createdAtMs },
       blob: diffId === "" ? undefined : byDiffId.get(diffId),
@@ -109,7 +110,7 @@ export async function exportCache(
       shown.tell({ text: `writing cache manifest ${(await push(job, to.ref, content)).digest}`, isDone: true });
     } catch (error) {
       if (to.ignoresErrors !== true || job.signal.aborted || !isSwarmError(error)) throw error;
-      shown.warn(`the cache was not written to ${to.ref}: ${error.message}`);
+      shown.warn(`failed to export cache to ${to.ref}: ${error.message}`);
     }
   });
 }

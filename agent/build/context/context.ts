@@ -1,5 +1,5 @@
-// A build's context, from wherever it comes, as a tree of the build's Worker. A client's folder is asked for what is needed; all else
-// comes whole, once.
+// Loads a build context from any source into a tree in the build's Worker. From a client's directory, only the needed
+// files are requested. Other sources are transferred once, in full.
 
 import { defined } from "../../../proto/base/assert.ts";
 import type { BuildContext, ContextSource, Selection, Tell } from "../types.ts";
@@ -22,7 +22,7 @@ export class Context implements BuildContext {
   }
 
   get tree(): number {
-    return defined(this.#loaded, "a context that was loaded");
+    return defined(this.#loaded, "a loaded context");
   }
 
   async read(paths: readonly string[], tell: Tell, signal: AbortSignal): Promise<ReadonlyMap<string, Uint8Array>> {

@@ -1,4 +1,4 @@
-// Fetches a URL for ADD, for import or as a context, with the daemon's proxies and the system's authorities.
+// Downloads a URL for ADD, for import or as a context, using the daemon's proxy settings and the system's CAs.
 
 import { createHash } from "node:crypto";
 import { unescape } from "node:querystring";
@@ -17,7 +17,7 @@ const certificates = new Certificates("");
 
 export interface Download {
   readonly id: number;
-  /** The path of the URL as it was written. */
+  /** The path of the original URL, before any redirect. */
   readonly name: string;
   readonly mtimeS: number;
 }
@@ -30,9 +30,9 @@ export async function download(
   const shown = withoutLogins(asked.url);
   const checksum = asked.checksum.toLowerCase();
   const url = URL.parse(asked.url);
-  if (url === null) throw invalid(`${shown} is no valid URL`);
+  if (url === null) throw invalid(`invalid URL "${shown}"`);
   if (checksum !== "" && !CHECKSUM.test(checksum))
-    throw invalid(`invalid --checksum=${asked.checksum}: write sha256: and 64 hexadecimal digits`);
+    throw invalid(`invalid --checksum=${asked.checksum}: expected sha256: followed by 64 hexadecimal digits`);
   const transport = new Transport({ clock: fetching.clock, environment: process.env });
   try {
     const answer = await follow(transport, url, fetching.signal);
@@ -51,14 +51,14 @@ export async function download(
   }
 }
 
-/** What a URL has, as it comes. */
+/** Streams the content of a URL. */
 export async function* bytesAt(
   text: string,
   { clock, signal }: Pick<Fetching, "clock" | "signal">,
 ): AsyncGenerator<Uint8Array> {
   const url = URL.parse(text);
   if (url === null || !/^https?:$/.test(url.protocol))
-    throw invalid(`${withoutLogins(text)} is no URL of http or https`);
+    throw invalid(`invalid URL "${withoutLogins(text)}": the scheme must be http or https`);
   const transport = new Transport({ clock, environment: process.env });
   try {
     yield* (await follow(transport, url, signal)).body();
@@ -77,7 +77,7 @@ function failure(url: string, error: unknown): unknown {
   });
 }
 
-/** A login in the URL stays with its server. */
+/** Follows redirects. Credentials in the URL are sent only to its own origin. */
 async function follow(transport: Transport, first: URL, signal: AbortSignal): Promise<Answer> {
   const tls = await certificates.verified();
   const authorization = loginOf(first);
@@ -94,7 +94,8 @@ async function follow(transport: Transport, first: URL, signal: AbortSignal): Pr
     if (!REDIRECTS.has(answer.status) || location === undefined)
       throw invalid(`invalid response status ${answer.status}`);
     const next = URL.parse(location, url.href);
-    if (next === null || !/^https?:$/.test(next.protocol)) throw invalid("it redirects to what is no HTTP address");
+    if (next === null || !/^https?:$/.test(next.protocol))
+      throw invalid("redirected to a URL that is not http or https");
     url = next;
   }
   throw invalid(`stopped after ${REDIRECTS_MAX} redirects`);
@@ -108,5 +109,5 @@ async function* checked(stream: AsyncIterable<Uint8Array>, checksum: string): As
     yield piece;
   }
   const found = `${algorithm}:${hash.digest("hex")}`;
-  if (found !== checksum) throw invalid(`digest mismatch: it has ${found}, and --checksum says ${checksum}`);
+  if (found !== checksum) throw invalid(`digest mismatch: got ${found}, but --checksum is ${checksum}`);
 }

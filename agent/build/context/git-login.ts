@@ -1,5 +1,5 @@
-// Who git is at a server: the login of the URL, a secret of the build, or the client's SSH agent. All go by git's environment, so that
-// they are in no file and no command line.
+// Authenticates git with the credentials in the URL, a build secret or the client's SSH agent. They are passed in git's
+// environment, so they never appear in a file or on a command line.
 
 import { open } from "node:fs/promises";
 import { invalid } from "../../../proto/base/errors.ts";
@@ -7,7 +7,7 @@ import { serveAgent } from "../ssh-socket.ts";
 import { loginOf } from "./address.ts";
 import type { Fetching } from "./transfer.ts";
 
-/** The build's folder exists. */
+/** Returns the environment variables for git. The build's directory must exist. */
 export async function gitLogin(
   remote: string,
   held: AsyncDisposableStack,
@@ -17,7 +17,7 @@ export async function gitLogin(
   const { signal, ssh, thread } = fetching;
   const agent = await ssh?.("default", signal);
   if (agent === undefined) throw invalid(`${remote} needs your SSH agent: build with --ssh default`);
-  // The path of a socket is short.
+  // Go through /proc, because socket paths are limited in length.
   const path = `/proc/${process.pid}/fd/${held.use(await open(thread.dir)).fd}/agent-${thread.newId()}`;
   held.use(await serveAgent(agent, path, fetching));
   return { SSH_AUTH_SOCK: path };

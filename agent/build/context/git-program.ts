@@ -1,4 +1,5 @@
-// Runs the machine's git for a build: without the machine's settings and logins, without questions, over network protocols only.
+// Runs the host's git for a build: without the host's config and credentials, without prompts, and over network
+// protocols only.
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -7,7 +8,7 @@ import { withoutLogins } from "./address.ts";
 
 const COMPLAINT_LENGTH_MAX = 2_000;
 const NOT_INSTALLED = 127;
-/** Modes do not depend on the daemon's umask, and git has 4 GiB of memory. */
+/** Makes file modes independent of the daemon's umask, and limits git to 4 GiB of memory. */
 const LAUNCH = 'umask 022; ulimit -d 4194304; exec git "$@"';
 const INHERITED = /^(?:PATH|(?:https?|no|all)_proxy|GIT_SSL_CA(?:INFO|PATH))$/i;
 const SETTINGS = {
@@ -28,7 +29,7 @@ export interface GitPlace {
   readonly signal: AbortSignal;
 }
 
-/** Its output in pieces. Nothing of it runs when this has ended. */
+/** Streams git's output. The process has exited by the time the generator finishes. */
 export async function* gitOutput(args: readonly string[], { dir, env, signal }: GitPlace): AsyncGenerator<string> {
   signal.throwIfAborted();
   const inherited = Object.fromEntries(Object.entries(process.env).filter(([name]) => INHERITED.test(name)));
@@ -60,11 +61,11 @@ export async function* gitOutput(args: readonly string[], { dir, env, signal }: 
   }
   signal.throwIfAborted();
   if (child.exitCode === NOT_INSTALLED)
-    throw new SwarmError("FailedPrecondition", "this node has no git: install the package git");
+    throw new SwarmError("FailedPrecondition", "git is not installed on this node: install the git package");
   if (child.exitCode !== 0) throw invalid(withoutLogins(complaint.trim()) || `git ${args[0]} failed`);
 }
 
-/** For commands that say little. */
+/** For commands with short output. */
 export async function git(args: readonly string[], place: GitPlace): Promise<string> {
   let output = "";
   for await (const piece of gitOutput(args, place)) output += piece;

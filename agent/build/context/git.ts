@@ -1,4 +1,4 @@
-// Checks one commit of a repository out, with its submodules, for ADD or as a context.
+// Checks out one commit of a repository, with its submodules, for ADD or as a context.
 
 import { existsSync } from "node:fs";
 import { mkdir, statfs } from "node:fs/promises";
@@ -13,7 +13,7 @@ import type { Fetching } from "./transfer.ts";
 const CHECKOUT_MS = 30 * 60_000;
 const FILES_MAX = 1_000_000;
 
-/** `checksum`: how the commit's id begins; may be empty. */
+/** `checksum` is a prefix of the commit ID and may be empty. */
 type Wanted = Repository & { readonly checksum: string; readonly keepGitDir: boolean };
 
 export async function checkOut(
@@ -22,7 +22,7 @@ export async function checkOut(
 ): Promise<{ readonly tree: number; readonly commit: string }> {
   const { clock, signal: parent, tell, thread } = fetching;
   if (!/^[\da-f]*$/i.test(wanted.checksum))
-    throw invalid(`invalid --checksum=${wanted.checksum}: for a git repository it is the id of the commit`);
+    throw invalid(`invalid --checksum=${wanted.checksum}: for a git repository, it must be a commit ID`);
   const tree = thread.newId();
   const dir = join(thread.dir, `git-${tree}`);
   const text = `fetching ${withoutLogins(wanted.remote)}`;
@@ -56,7 +56,7 @@ async function fill({ checksum, ref, remote }: Wanted, place: GitPlace): Promise
   return commit;
 }
 
-/** Answers what it is called here. Not every server gives out a commit by its id, or without its history. */
+/** Returns the local name of the fetched ref. Not every server supports fetching by commit ID or shallow fetches. */
 async function fetchRef(ref: string, place: GitPlace): Promise<string> {
   const one = ["--refmap=refs/tags/*:refs/tags/*", "origin", ref || "HEAD"];
   try {
@@ -70,7 +70,7 @@ async function fetchRef(ref: string, place: GitPlace): Promise<string> {
   }
 }
 
-/** A few objects that name each other many times are billions of files. */
+/** Guards against git bombs: a few objects that reference each other repeatedly can expand to billions of files. */
 async function checkSize(commit: string, place: GitPlace): Promise<void> {
   const { bavail, bsize } = await statfs(place.dir);
   let [files, bytes, rest] = [0, 0, ""];
@@ -82,7 +82,7 @@ async function checkSize(commit: string, place: GitPlace): Promise<void> {
     if (files > FILES_MAX || bytes > (bavail * bsize) / 2)
       throw new SwarmError(
         "ResourceExhausted",
-        "it has more than a million files, or would take more than half of the free disk",
+        "the checkout has more than a million files or would use more than half of the free disk space",
       );
   }
 }

@@ -1,5 +1,5 @@
-// What has come for a build from one place: an archive, a single file, or a client's folder. It lies in one file, and is a tree in memory.
-// Blocking: for a Worker.
+// The data that a build has received from one source: an archive, a single file or a client's directory. It is stored
+// in one file and indexed by a tree in memory. Blocking: runs in a Worker.
 
 import { invalid } from "../../../proto/base/errors.ts";
 import { blocking } from "../../../native/index.ts";
@@ -10,7 +10,7 @@ import { ROOT_OWNER, kindOf } from "../tree/node.ts";
 import type { Spool } from "../tree/spool.ts";
 import type { RemoteEntry } from "../types.ts";
 
-/** Of the entry at `index`. */
+/** A chunk of the entry at `index`. */
 export interface Piece {
   readonly index: number;
   readonly length: number;
@@ -25,7 +25,7 @@ export class Received {
     this.spool = spool;
   }
 
-  /** Takes the next entries of a folder, and answers the places of those whose data it needs. */
+  /** Adds the next entries of a directory and returns the indexes of those whose data is needed. */
   list(entries: readonly RemoteEntry[]): number[] {
     const target = contextTarget(this.draft);
     return entries.flatMap(({ linkPath, mode, mtimeNs, path, sizeBytes, xattrs }) => {
@@ -41,7 +41,7 @@ export class Received {
     });
   }
 
-  /** `pieces`: what the bytes consist of, for a folder. A file is as long as what comes of it. */
+  /** For a directory, `pieces` says which files the bytes belong to. A file's size is the number of bytes received. */
   append(bytes: Uint8Array, pieces: readonly Piece[]): void {
     let offset = this.spool.append(bytes);
     for (const { index, length } of pieces) {

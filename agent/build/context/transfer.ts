@@ -1,4 +1,4 @@
-// Hands what arrives to the build's Worker in batches, one at a time: a sender that is faster than the disk waits.
+// Passes incoming data to the build's Worker one batch at a time, so a sender that is faster than the disk has to wait.
 
 import { freePieces } from "../../../native/index.ts";
 import { abortable } from "../../../proto/base/abort.ts";
@@ -13,7 +13,7 @@ const BATCH_ENTRIES = 1_000;
 const TELL_MS = 100;
 export const TRANSFERRING = "transferring context:";
 
-/** What fetching something for a build needs. */
+/** The dependencies for fetching a build's sources. */
 export interface Fetching extends Pick<BuildRequest, "secret" | "ssh"> {
   readonly thread: CopyThread;
   readonly clock: Clock;
@@ -24,7 +24,7 @@ export interface Fetching extends Pick<BuildRequest, "secret" | "ssh"> {
 
 type Arriving = AsyncIterable<Uint8Array | { readonly index: number; readonly data: Uint8Array }>;
 
-/** `text`: of its line in the progress. */
+/** `text` labels the transfer's progress line. */
 export async function transfer(
   { id, stream, text }: { readonly id: number; readonly stream: Arriving; readonly text: string },
   { clock, signal, tell, thread }: Fetching,
@@ -61,7 +61,7 @@ async function* batches(stream: Arriving): AsyncGenerator<{ readonly bytes: Uint
   if (size > 0) yield { bytes: Buffer.concat(held), pieces };
 }
 
-/** Answers its tree. */
+/** Returns the ID of the resulting tree. */
 export async function transferFolder(folder: FolderTransfer, fetching: Fetching): Promise<number> {
   const { signal, thread } = fetching;
   const id = thread.newId();

@@ -1,4 +1,4 @@
-// What --chown and --chmod mean. Names are those of the image that is copied to, never of this machine.
+// Interprets --chown and --chmod. Names are resolved in the destination image, never on the host.
 
 import { invalid } from "../../../proto/base/errors.ts";
 import { headOf } from "../tree/content.ts";
@@ -11,10 +11,13 @@ const WHO: Readonly<Record<string, number>> = { u: 0o4700, g: 0o2070, o: 0o1007,
 const WHAT: Readonly<Record<string, number>> = { r: 0o444, w: 0o222, x: 0o111, s: 0o6000, t: 0o1000 };
 const SHIFTS: Readonly<Record<string, number>> = { u: 6, g: 3, o: 0 };
 
-/** Of user[:group]; or the sentence why there is none. Without a group, a name has its own group and a number the same number. */
+/**
+ * Resolves user[:group], or returns an error message. Without a group, a user name gets its primary group and a numeric
+ * user gets the same number.
+ */
 export function ownerIn(root: Folder, text: string): Owner | string {
   const [user = "", group = "", ...rest] = text.split(":");
-  if (rest.length > 0) return "write user or user:group";
+  if (rest.length > 0) return "expected user or user:group";
   const [uid, ownGid] = idsOf(root, "passwd", user || "0");
   if (uid === undefined) return `no such user in the image's /etc/passwd: ${user}`;
   const [gid] = group === "" ? [ownGid] : idsOf(root, "group", group);
@@ -35,7 +38,7 @@ function idOf(text: string): number | undefined {
 
 export type Chmod = (mode: number, isFolder: boolean) => number;
 
-/** Octal, or as chmod's "u=rwX,go-w". Empty: no change. */
+/** Parses an octal mode or a symbolic one such as "u=rwX,go-w". An empty text leaves modes unchanged. */
 export function readChmod(text: string): Chmod {
   if (/^0*[0-7]{1,4}$/.test(text)) return () => Number.parseInt(text, 8);
   const changes = (text === "" ? [] : text.split(",")).flatMap((clause) => {

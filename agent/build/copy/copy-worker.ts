@@ -1,4 +1,4 @@
-// The Worker that holds the files of one build at a time, and answers the calls of thread.ts.
+// The Worker that holds the files of one build at a time and serves the calls from thread.ts.
 
 import { parentPort } from "node:worker_threads";
 import { defined } from "../../../proto/base/assert.ts";
@@ -23,7 +23,7 @@ async function answer({ args, dir, id, name, stop }: Call): Promise<Answer> {
     const error = diskError(thrown, dir);
     const { code, message } = isSwarmError(error)
       ? error
-      : new SwarmError("Internal", `cannot copy: ${errorText(error)}`);
+      : new SwarmError("Internal", `failed to copy files: ${errorText(error)}`);
     return { id, kind: "failed", code, message };
   }
 }

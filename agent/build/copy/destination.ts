@@ -1,4 +1,4 @@
-// Where what is copied comes to lie, and with which owner and mode, by BuildKit's rules. Blocking: for a Worker.
+// Decides the path, owner and mode of copied files, following BuildKit's rules. Blocking: runs in a Worker.
 
 import { invalid } from "../../../proto/base/errors.ts";
 import { defined } from "../../../proto/base/assert.ts";
@@ -21,14 +21,14 @@ import type { Chmod } from "./access.ts";
 import type { Found } from "./sources.ts";
 
 export interface Placing {
-  /** Ends in a slash where it is meant as a folder. */
+  /** A trailing slash means a directory. */
   readonly path: string;
   readonly owner: Owner | undefined;
   readonly chmod: Chmod;
-  /** Of the folders that are made on the way. */
+  /** The modification time of newly created parent directories. */
   readonly nowS: number;
   readonly hasSeveral: boolean;
-  /** Folders on the way that the image has stay as they are. */
+  /** With --parents, parent directories that already exist in the image are left unchanged. */
   readonly parents: boolean;
 }
 
@@ -36,7 +36,7 @@ export class Destination {
   readonly #draft: Draft;
   readonly #placing: Placing;
   readonly #made: Facts;
-  /** Hard links stay within one source. */
+  /** Hard links are preserved only within one source. */
   readonly #inodes = new Map<unknown, symbol>();
 
   constructor(draft: Draft, placing: Placing) {
@@ -51,7 +51,7 @@ export class Destination {
     return { draft: this.#draft, into, owner, implied: this.#made, isStrict: false };
   }
 
-  /** Of a folder, what is in it. */
+  /** Copies a file, or the contents of a directory. */
   take({ name, node }: Found): void {
     const draft = this.#draft;
     const { chmod, hasSeveral, path } = this.#placing;

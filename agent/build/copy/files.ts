@@ -1,4 +1,5 @@
-// The files of one build, as the solver asks for them. Fetches what comes over the network; all work on files is the Worker's.
+// The solver's interface to the files of one build. Network fetches happen here, and all file operations run in the
+// Worker.
 
 import { invalid } from "../../../proto/base/errors.ts";
 import { freePieces, removeTree } from "../../../native/index.ts";
@@ -13,7 +14,7 @@ import { CopyThread, type CopyWorkers } from "./thread.ts";
 import type { Source, TreeRef } from "./workspace.ts";
 
 export interface FilesOptions extends Pick<Fetching, "clock" | "logger" | "secret" | "ssh"> {
-  /** The build's own; made when it is needed. */
+  /** Private to the build, and created on demand. */
   readonly dir: string;
   readonly workers: CopyWorkers;
 }
@@ -67,7 +68,7 @@ export function openBuildFiles(options: FilesOptions): BuildFiles {
 
 async function sourcesOf(copy: Copy, fetching: Fetching): Promise<Source[]> {
   if (copy.checksum !== "" && (copy.sources.length !== 1 || !copy.sources.every(isUrl)))
-    throw invalid("--checksum needs exactly one source, which is a URL or a git repository");
+    throw invalid("--checksum requires exactly one source, which must be a URL or a git repository");
   const sources: Source[] = [];
   for (const source of copy.sources) sources.push(await sourceOf(source, copy, fetching));
   for (const { content, name } of copy.heredocs) {
@@ -97,7 +98,7 @@ async function sourceOf(path: string, copy: Copy, fetching: Fetching): Promise<S
 
 function refOf(tree: Tree): TreeRef {
   if (tree.kind === "layers") return tree.layers;
-  assert(tree.context instanceof Context, "a context is one of this build");
+  assert(tree.context instanceof Context, "the context belongs to this build");
   return tree.context.tree;
 }
 

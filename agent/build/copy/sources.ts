@@ -1,4 +1,5 @@
-// What a source of COPY names in a tree: wildcards, --exclude and --parents, by BuildKit's rules. Blocking: for a Worker.
+// Resolves a COPY source in a tree, following BuildKit's rules for wildcards, --exclude and --parents. Blocking: runs
+// in a Worker.
 
 import { invalid } from "../../../proto/base/errors.ts";
 import { blocking } from "../../../native/index.ts";
@@ -9,7 +10,7 @@ import { type Folder, type Node, childrenOf, partsOf, resolve, shown } from "../
 import { filtered } from "../tree/select.ts";
 
 export interface Found {
-  /** What a file is called in a folder that it is copied to. */
+  /** The name that a file gets when it is copied into a directory. */
   readonly name: string;
   readonly node: Node;
 }
@@ -20,7 +21,10 @@ export interface Search {
   readonly parents: boolean;
 }
 
-/** Links that it names are followed; those inside a folder stay links. A wildcard may fit nothing. `draft` bounds the memory. */
+/**
+ * Follows symlinks in the source path, but not those inside a copied directory. A wildcard may match nothing. `draft`
+ * limits memory use.
+ */
 export function* findSources(root: Folder, search: Search, draft: Draft): Generator<Found> {
   if (search.parents) {
     yield* withParents(root, search, draft);
@@ -43,7 +47,7 @@ export function need(root: Folder, path: readonly string[]): Node {
   return node;
 }
 
-/** From the first wildcard on, no link is followed on the way. */
+/** Expands wildcards. From the first wildcard on, symlinks in intermediate components are not followed. */
 function matches(root: Folder, parts: readonly string[]): Iterable<readonly string[]> {
   const first = parts.findIndex(hasWildcards);
   if (first < 0) return [parts];
@@ -59,7 +63,7 @@ function matches(root: Folder, parts: readonly string[]): Iterable<readonly stri
   return walk(resolve(root, base).node, base);
 }
 
-/** The folders after "/./" are kept, or all. */
+/** Preserves the parent directories after "/./", or all of them if the path has no such marker. */
 function* withParents(root: Folder, { excludes, path }: Search, draft: Draft): Generator<Found> {
   const pivot = Math.max(0, path.indexOf("/./"));
   const pattern = blocking.toText(partsOf(path.slice(pivot)).join("/"));
@@ -70,7 +74,7 @@ function* withParents(root: Folder, { excludes, path }: Search, draft: Draft): G
     if (node?.kind !== "directory") continue;
     const kept = filtered(node, filters, draft);
     if (kept.children.size === 0 && pattern !== "" && excludes.length === 0 && !hasWildcards(path))
-      throw invalid(`${shown(partsOf(path))} lies behind a link, which --parents does not follow: name its real path`);
+      throw invalid(`${shown(partsOf(path))} is behind a symlink, which --parents does not follow: use its real path`);
     yield { name: "", node: kept };
   }
 }

@@ -1,5 +1,5 @@
-// The main thread's side of a build's Worker. Each build has one to itself, so none waits for another's files; one is kept for a while
-// for the next build, since starting it takes longer than a build from the cache.
+// The main thread's side of a build's Worker. Each build has its own Worker, so builds never wait for each other's
+// files. One idle Worker is retained briefly, because starting one takes longer than a fully cached build.
 
 import { Worker } from "node:worker_threads";
 import { abortable } from "../../../proto/base/abort.ts";
@@ -39,7 +39,7 @@ export class CopyWorkers {
     this.#idle = undefined;
     idle?.stayAwake();
     idle?.worker.ref();
-    // The bundle keeps the Worker beside the programs, compiled.
+    // In the bundle, the Worker is a compiled file next to the entry points.
     const file = import.meta.url.endsWith(".ts") ? "./copy-worker.ts" : "./copy-worker.js";
     const options = { name: "copy", execArgv: [], resourceLimits: { maxOldGenerationSizeMb: HEAP_MB_MAX } };
     return idle?.worker ?? new Worker(new URL(file, import.meta.url), options);
@@ -75,7 +75,7 @@ export class CopyThread implements AsyncDisposable {
     return this.#ids++;
   }
 
-  /** What is broken off goes on in the Worker until this is disposed of. */
+  /** An aborted call keeps running in the Worker until this object is disposed of. */
   async call<Method extends Name>(
     name: Method,
     args: Parameters<Workspace[Method]>,
@@ -111,7 +111,7 @@ export class CopyThread implements AsyncDisposable {
   };
 
   readonly #fail = (cause: unknown): void => {
-    this.#failure = new SwarmError("Internal", `the thread that copies files ended: ${errorText(cause)}`, { cause });
+    this.#failure = new SwarmError("Internal", `the file copy thread exited: ${errorText(cause)}`, { cause });
     for (const waiting of this.#waiting.values()) waiting.reject(this.#failure);
   };
 }

@@ -1,5 +1,5 @@
-// The files of one build, as its Worker has them: each method is a call that the main thread can make. Things are known by numbers that
-// the caller chooses. Blocking: for a Worker.
+// The files of one build, inside its Worker. Each method is a call that the main thread can make. Objects are
+// identified by numbers that the caller chooses. Blocking: runs in a Worker.
 
 import { createHash } from "node:crypto";
 import { mkdirSync } from "node:fs";
@@ -24,14 +24,14 @@ import { type Found, type Search, findSources, need } from "./sources.ts";
 
 const SMALL_FILE_BYTES_MAX = 16 * 1024 * 1024;
 
-/** A number, or the folders of layers. */
+/** A tree ID, or a list of layer directories. */
 export type TreeRef = number | readonly string[];
 
 export type Source = { readonly unpacks: boolean } &
-  /** `key` stands for the files, where they differ from one time to the next. */
+  /** `key` replaces the content hash for files that differ from one fetch to the next. */
   (
     | (Search & { readonly kind: "path"; readonly tree: TreeRef; readonly key?: string | undefined })
-    /** All that was appended to `id`. Without a time, it is new. */
+    /** All data that was appended to `id`. `mtimeS` defaults to the current time. */
     | {
         readonly kind: "file";
         readonly id: number;
@@ -64,7 +64,10 @@ export class Workspace {
     this.#arrival(id).append(bytes, pieces);
   }
 
-  /** Makes a tree of what was appended. What is no archive becomes the file `plainName`, where that is given. */
+  /**
+   * Turns the appended data into a tree. If it is not an archive and `plainName` is set, it becomes a file of that
+   * name.
+   */
   async openArchive(id: number, plainName: string | undefined): Promise<void> {
     const { draft, spool } = this.#arrival(id);
     if (plainName === undefined || (await isArchive(spool.content)))
@@ -73,7 +76,7 @@ export class Workspace {
     draft.put(draft.root, file.name, file.node);
   }
 
-  /** Makes a tree of a folder in a checkout. */
+  /** Creates a tree from a directory in a git checkout. */
   openCheckout(id: number, { dir, subdir }: { readonly dir: string; readonly subdir: string }): void {
     const { node } = resolve(rootOf([dir]), partsOf(subdir));
     if (node?.kind !== "directory") throw invalid(`the repository has no directory ${JSON.stringify(subdir)}`);
@@ -90,7 +93,7 @@ export class Workspace {
       const { node } = resolve(this.#root(id), partsOf(path));
       if (node?.kind !== "file") continue;
       if (node.content.size > SMALL_FILE_BYTES_MAX)
-        throw invalid(`${path} is larger than 16 MiB: is it the right file?`);
+        throw invalid(`${path} is larger than 16 MiB: check that it is the right file`);
       found.set(path, headOf(node.content, SMALL_FILE_BYTES_MAX));
     }
     return found;
@@ -117,7 +120,7 @@ export class Workspace {
     return hash.digest("hex");
   }
 
-  /** Begins the layer `id`. */
+  /** Starts the layer `id`. */
   async copy(
     id: number,
     sources: readonly Source[],
@@ -146,12 +149,15 @@ export class Workspace {
         else destination.take({ name, node });
       }
     }
-    // Once as a tar, and once unpacked.
+    // The data is stored twice: as a tar and unpacked.
     needRoom(this.#dir, 2 * dataBytes(draft.root));
     this.#layers.set(id, blocking.gathered(packed(draft.root, to.epochS)));
   }
 
-  /** Begins the layer `id`, unless the folder is there. A user whom the image does not have yet is left for RUN to refuse. */
+  /**
+   * Starts the layer `id`, unless the directory exists. A user that the image does not have yet is left for RUN to
+   * reject.
+   */
   makeFolder(id: number, { path, user }: { readonly path: string; readonly user: string }, onto: Base): boolean {
     const draft = new Draft(onto.layers);
     if (resolve(draft.root, partsOf(path)).node?.kind === "directory") return false;
@@ -165,15 +171,15 @@ export class Workspace {
     return true;
   }
 
-  /** Of a layer's tar; undefined at its end. */
+  /** Returns the next chunk of a layer's tar, or undefined at the end. */
   nextPiece(id: number): Uint8Array | undefined {
-    const next = defined(this.#layers.get(id), "a layer that was begun").next();
+    const next = defined(this.#layers.get(id), "a started layer").next();
     if (next.done !== true) return next.value;
     this.#layers.delete(id);
     return undefined;
   }
 
-  /** A copy on the disk. */
+  /** Writes a copy to disk and returns its path. */
   place(tree: TreeRef, path: string, isWritable: boolean): string {
     const key = JSON.stringify([tree, path]);
     const known = isWritable ? undefined : this.#placed.get(key);

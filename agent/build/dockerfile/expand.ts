@@ -1,28 +1,28 @@
-// Fills in variables and takes quotes and escapes away, as BuildKit does. A value is never read a second time.
+// Expands variables and removes quotes and escapes, as BuildKit does. Expanded values are never expanded again.
 
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { quoted, refusal, shortened } from "./refusal.ts";
 import { aroundMatches, trimmed } from "./trim.ts";
 import type { Scope } from "./types.ts";
 
-/** Characters that variables may add to one text: twice what Linux passes to a program as one variable. */
+/** Limit on the characters that variables may add to one text: twice Linux's limit for one environment variable. */
 const ADDED_MAX = 262_144;
-/** So many comparisons of a pattern count as one character added. */
+/** This many pattern comparisons count as one added character. */
 const COMPARISONS_PER_CHARACTER = 8;
 const DEPTH_MAX = 50;
 const NAME = /\p{Nd}+|[@*#?$!-]|[\p{L}\p{Nd}_]+/uy;
 const SIGN = /##?|%%?|\/\/?|:?./suy;
 const ORDINARY = /.[^$"'\\`/}]*/sy;
 
-/** `isQuoted`: its spaces divide no words. */
+/** Spaces in quoted text do not split words. */
 type Take = (text: string, isQuoted: boolean) => void;
 
-/** Throws InvalidArgument, as the two below do. */
+/** Throws InvalidArgument, as do the next two functions. */
 export function expandWord(text: string, scope: Scope): string {
   return gathered((take) => new Expansion(text, scope, true).run(take));
 }
 
-/** Divided at the spaces outside quotes, those in values too. No word is empty. */
+/** Splits at unquoted whitespace, including whitespace in variable values. Empty words are dropped. */
 export function expandWords(text: string, scope: Scope): string[] {
   const words: string[] = [];
   new Expansion(text, scope, true).run((piece, isQuoted) => {
@@ -32,7 +32,7 @@ export function expandWords(text: string, scope: Scope): string[] {
   return words.filter((word) => word !== "");
 }
 
-/** Quotes are ordinary characters there. */
+/** Quotes are ordinary characters in a here-document. */
 export function expandHeredoc(text: string, scope: Scope): string {
   return gathered((take) => new Expansion(text, { ...scope, escape: "\\" }, false).run(take));
 }
@@ -67,7 +67,7 @@ class Expansion {
     }
   }
 
-  /** An empty `stop` is the end of the text. */
+  /** An empty `stop` means the end of the text. */
   #until(stop: string, take: Take, keepsEscapes: boolean): void {
     while (!this.#skips(stop)) {
       if (this.#skips("")) throw refusal(`syntax error: missing '${stop}'`);
@@ -139,7 +139,7 @@ class Expansion {
   #add(characters: number): void {
     this.#added += characters;
     if (this.#added > ADDED_MAX)
-      throw refusal(`it is too long with its variables filled in (${ADDED_MAX} characters at most)`);
+      throw refusal(`it is too long after variable expansion (the limit is ${ADDED_MAX} characters)`);
   }
 
   #skips(char: string): boolean {

@@ -1,11 +1,11 @@
-// The flags of an instruction, checked against those that it takes.
+// Parses an instruction's flags and checks them against the flags that it accepts.
 
 import { refusal, shortened, withHint } from "./refusal.ts";
 
 export interface Flags<Name extends string> {
-  /** Empty where it is not given. */
+  /** Empty if the flag is not set. */
   readonly text: (name: Name) => string;
-  /** Of a flag that may be repeated. */
+  /** For a flag that may be repeated. */
   readonly list: (name: Name) => readonly string[];
   readonly isOn: (name: Name) => boolean | undefined;
 }
@@ -20,7 +20,7 @@ export function readFlags<Name extends string>(words: readonly string[], known: 
   }
   const all = (name: Name, alone?: string): readonly string[] =>
     (given.get(`--${name}`) ?? []).map((value = alone) => {
-      if (value === undefined) throw refusal(`missing a value on flag: --${name}; write --${name}=VALUE`);
+      if (value === undefined) throw refusal(`missing a value on flag: --${name}; use --${name}=VALUE`);
       return value;
     });
   const one = (name: Name, alone?: string): string | undefined => {
@@ -38,7 +38,7 @@ export function readFlags<Name extends string>(words: readonly string[], known: 
   return { text: (name) => one(name) ?? "", list: all, isOn };
 }
 
-/** Of NAME=VALUE, or of a name alone. */
+/** Splits NAME=VALUE. A bare name has no value. */
 export function nameAndValue(word: string): { readonly name: string; readonly value: string | undefined } {
   const equals = word.indexOf("=");
   return equals < 0 ? { name: word, value: undefined } : { name: word.slice(0, equals), value: word.slice(equals + 1) };

@@ -1,4 +1,4 @@
-// HEALTHCHECK as an image keeps it.
+// Converts HEALTHCHECK to the form stored in an image config.
 
 import { parseDuration } from "../../../proto/base/units.ts";
 import type { ImageHealthcheck } from "../../image/image-config.ts";
@@ -33,7 +33,6 @@ export function healthcheckOf({ args: [written = "", ...command], flags, isJson 
 }
 
 function retries(text: string): number {
-  if (!/^\d{1,9}$/.test(text))
-    throw refusal(`--retries must be a whole number that is not negative, not ${quoted(text)}`);
+  if (!/^\d{1,9}$/.test(text)) throw refusal(`--retries must be a non-negative integer, not ${quoted(text)}`);
   return Number(text);
 }

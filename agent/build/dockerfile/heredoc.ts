@@ -1,4 +1,4 @@
-// Here-documents: which ones an instruction opens, and their lines.
+// Finds the here-documents that an instruction opens and reads their lines.
 
 import { quoted, refusal } from "./refusal.ts";
 import type { Statement } from "./statement.ts";
@@ -9,7 +9,7 @@ export interface Opening {
   readonly name: string;
   readonly expands: boolean;
   readonly dropsTabs: boolean;
-  /** Where it stands in the statement's `rest`. */
+  /** The position in the statement's `rest`. */
   readonly start: number;
   readonly end: number;
 }
@@ -17,7 +17,7 @@ export interface Opening {
 export function openingsOf({ keyword, isJson, rest }: Statement): readonly Opening[] {
   if (isJson || !["RUN", "COPY", "ADD"].includes(keyword) || !rest.includes("<<")) return [];
   const words = [...quotedWords(rest, "\\")];
-  // There `<<` shifts bits.
+  // In shell arithmetic, `<<` is a bit shift.
   let isInArithmetic = false;
   return words.flatMap((word, index) => {
     const opens = word.written.lastIndexOf("((") - word.written.lastIndexOf("))");
@@ -39,5 +39,5 @@ export function readHeredoc({ name, expands, dropsTabs }: Opening, nextLine: () 
     if (line === name) return { name, content, expands };
     content += `${line}\n`;
   }
-  throw refusal(`unterminated heredoc: no line has ${quoted(name)} and nothing else`);
+  throw refusal(`unterminated heredoc: missing a line with only ${quoted(name)}`);
 }

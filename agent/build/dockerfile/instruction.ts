@@ -1,4 +1,4 @@
-// A statement as an instruction of a stage: what each keyword takes, and what it does not.
+// Converts a statement into an instruction of a stage, validating the arguments of each keyword.
 
 import { never } from "../../../proto/base/assert.ts";
 import { nameAndValue, readFlags } from "./flags.ts";
@@ -17,7 +17,7 @@ export function instructionOf(statement: PlacedStatement): Instruction {
   const { text, lines, rest } = statement;
   const kind = KEYWORDS.find((keyword) => keyword === statement.keyword);
   if (kind === undefined) throw refusal(`unknown instruction: ${unknown(firstAndRest(text)[0])}`);
-  if (kind === "FROM") throw refusal("FROM can stand in a Dockerfile only");
+  if (kind === "FROM") throw refusal("FROM is only allowed in a Dockerfile");
   if (kind === "RUN") return runOf(statement);
   if (kind === "COPY" || kind === "ADD") return copyOf(kind, statement);
   if (kind === "HEALTHCHECK") return { kind, text, lines, check: healthcheckOf(statement) };
@@ -31,7 +31,9 @@ export function instructionOf(statement: PlacedStatement): Instruction {
 
 function unknown(word: string): string {
   const hinted = withHint(word, KEYWORDS);
-  return word.includes("\u00A0") ? `${hinted} (it has a no-break space in it: type an ordinary one)` : hinted;
+  return word.includes("\u00A0")
+    ? `${hinted} (it contains a non-breaking space: replace it with a regular one)`
+    : hinted;
 }
 
 function listOf(kind: (typeof WITH_SOME)[number], statement: PlacedStatement): Instruction {

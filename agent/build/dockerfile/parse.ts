@@ -1,4 +1,4 @@
-// Reads a Dockerfile into stages, by BuildKit's rules. Fills in no variables and knows no images.
+// Parses a Dockerfile into stages, following BuildKit's rules. Does not expand variables or look up images.
 
 import { BuildError } from "../error.ts";
 import { readFlags } from "./flags.ts";
@@ -9,7 +9,7 @@ import type { Dockerfile, Instruction, InstructionOf, Stage } from "./types.ts";
 
 type OpenStage = Stage & { readonly instructions: Instruction[] };
 
-/** Throws InvalidArgument; a BuildError where lines are to blame. */
+/** Throws InvalidArgument, as a BuildError if the error points to specific lines. */
 export function parseDockerfile(bytes: Uint8Array, name: string): Dockerfile {
   try {
     return inStages(readSyntax(bytes));
@@ -20,7 +20,7 @@ export function parseDockerfile(bytes: Uint8Array, name: string): Dockerfile {
   }
 }
 
-/** One that stands alone, such as a trigger of ONBUILD. Throws InvalidArgument. */
+/** Parses a standalone instruction, such as an ONBUILD trigger. Throws InvalidArgument. */
 export function parseInstruction(text: string): Instruction {
   const [statement, ...more] = readSyntax(Buffer.from(text)).statements;
   if (statement === undefined || more.length > 0) throw refusal(`${quoted(text)} is not a single instruction`);

@@ -1,4 +1,4 @@
-// How the parts of the parser refuse. They say what is wrong; where it stands is added on the way out.
+// Parser errors. Each part of the parser says what is wrong, and the line numbers are added as the error propagates.
 
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Lines } from "./types.ts";
@@ -18,7 +18,7 @@ export function refusal(message: string): SwarmError {
   return new SwarmError("InvalidArgument", message);
 }
 
-/** Blames the lines for what `read` refuses, unless it has named others. */
+/** Attributes errors from `read` to these lines, unless they already name other lines. */
 export function atLines<T>(lines: Lines, read: () => T): T {
   try {
     return read();
@@ -35,7 +35,7 @@ export function quoted(text: string): string {
   return JSON.stringify(shortened(text));
 }
 
-/** The word, with " (did you mean X?)" where one of `known` is a slip of the finger away. */
+/** Returns the word, followed by " (did you mean X?)" if it is one typo away from an entry of `known`. */
 export function withHint(word: string, known: readonly string[]): string {
   const shown = shortened(word);
   const variants = new Set(withOneLess(shown));

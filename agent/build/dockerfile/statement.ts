@@ -1,20 +1,20 @@
-// One instruction taken apart into keyword, flags and arguments. Whether they make sense is not asked here.
+// Splits one instruction into its keyword, flags and arguments, without validating them.
 
 import { quoted, refusal } from "./refusal.ts";
 import { fields, firstAndRest, jsonList, quotedWords } from "./words.ts";
 
 interface Arguments {
-  /** Of ENV and LABEL: names and values in turn. */
+  /** For ENV and LABEL, names and values alternate. */
   readonly args: readonly string[];
   readonly isJson: boolean;
 }
 
 export interface Statement extends Arguments {
-  /** In upper case. */
+  /** Uppercase. */
   readonly keyword: string;
-  /** With their dashes, without quotes. */
+  /** Including the dashes, with quotes removed. */
   readonly flags: readonly string[];
-  /** What follows the flags. */
+  /** The text after the flags. */
   readonly rest: string;
 }
 
@@ -73,7 +73,7 @@ function json(text: string): Arguments | undefined {
   return args === undefined ? undefined : { args, isJson: true };
 }
 
-/** NAME=VALUE words, or the old form in which all behind the name is the value. */
+/** Parses NAME=VALUE words, or the legacy form in which everything after the name is the value. */
 function namesAndValues({ keyword, rest, escape }: Unread): readonly string[] {
   const words = [...quotedWords(rest, escape)];
   if (words[0]?.written.includes("=") !== true) {

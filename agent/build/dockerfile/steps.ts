@@ -1,4 +1,4 @@
-// The form of the instructions that change files: RUN, COPY and ADD.
+// Parses the instructions that change files: RUN, COPY and ADD.
 
 import { csvFields } from "../../../proto/base/csv.ts";
 import { readFlags } from "./flags.ts";
@@ -21,7 +21,7 @@ export function commandOf({ args, isJson, rest }: Statement): Command {
 export function runOf(statement: PlacedStatement): Instruction {
   const { text, lines, heredocs } = statement;
   const flags = readFlags(statement.flags, ["mount", "network", "security", "device"]);
-  if (flags.list("device").length > 0) throw refusal("RUN --device is not supported: builds get no devices");
+  if (flags.list("device").length > 0) throw refusal("RUN --device is not supported: builds have no access to devices");
   const network = flags.text("network") || "default";
   if (network !== "default" && network !== "none" && network !== "host")
     throw refusal(`invalid network mode ${quoted(network)}: use default, none or host`);
@@ -61,7 +61,7 @@ export function copyOf(kind: "COPY" | "ADD", statement: PlacedStatement): Instru
   };
 }
 
-/** The arguments that open no here-document. */
+/** Returns the arguments that are not here-document markers. */
 function pathsOf(statement: Statement): string[] {
   const { keyword, args, rest } = statement;
   const openings = openingsOf(statement);

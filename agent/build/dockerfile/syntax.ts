@@ -1,4 +1,5 @@
-// A Dockerfile's lines as statements: directives at its head, comments, continued lines, here-documents.
+// Groups a Dockerfile's lines into statements, handling parser directives, comments, line continuations and
+// here-documents.
 
 import { type SavedText, savedText } from "../../../proto/base/saved-text.ts";
 import { openingsOf, readHeredoc } from "./heredoc.ts";
@@ -13,20 +14,20 @@ const WARNINGS_MAX = 100;
 
 export interface PlacedStatement extends Statement, Written {
   readonly heredocs: readonly Heredoc[];
-  /** Of ONBUILD. */
+  /** Set for ONBUILD. */
   readonly trigger: Statement | undefined;
 }
 
 export interface Syntax extends Pick<Dockerfile, "escape" | "warnings"> {
-  /** One at least. */
+  /** Never empty. */
   readonly statements: readonly PlacedStatement[];
 }
 
-/** Throws InvalidArgument; a LinesError where lines are to blame. */
+/** Throws InvalidArgument, as a LinesError if the error points to specific lines. */
 export function readSyntax(bytes: Uint8Array): Syntax {
   if (bytes.length === 0) throw refusal("the Dockerfile cannot be empty");
   if (bytes.length > FILE_BYTES_MAX)
-    throw refusal("the Dockerfile is larger than 2 MiB: keep data in files, and COPY them");
+    throw refusal("the Dockerfile is larger than 2 MiB: move data into files and COPY them");
   return new Reader(savedText(bytes)).read();
 }
 
@@ -34,7 +35,7 @@ class Reader {
   readonly #text: SavedText;
   readonly #warnings: Dockerfile["warnings"][number][] = [];
   #escape = "\\";
-  /** The number of the line that was read last. */
+  /** The number of the last line read. */
   #line = 0;
 
   constructor(text: SavedText) {
@@ -49,14 +50,14 @@ class Reader {
       const text = this.#joined(line);
       if (text === "") continue;
       if (statements.length === STATEMENTS_MAX)
-        throw this.#refusal(`there are more than ${STATEMENTS_MAX} instructions`);
+        throw this.#refusal(`too many instructions: the limit is ${STATEMENTS_MAX}`);
       statements.push(atLines({ first, last: this.#line }, () => this.#statement(text, first)));
     }
     if (statements.length === 0) throw refusal("file with no instructions");
     return { escape: this.#escape, warnings: this.#warnings, statements };
   }
 
-  /** They end at the first line that is anything else. */
+  /** Parser directives end at the first line that is not one. */
   #directives(): void {
     const seen = new Set<string>();
     for (const line of this.#text.lines) {
@@ -71,7 +72,7 @@ class Reader {
           throw this.#refusal(`invalid escape token '${shortened(value)}' does not match \` or \\`);
         this.#escape = value;
       } else if (name === "syntax" && !/(?:^|\/)docker\/dockerfile(?:-upstream)?(?:[:@\s]|$)/.test(value)) {
-        this.#warn(`The frontend ${quoted(value)} is not run: the file is read as a standard Dockerfile`);
+        this.#warn(`Ignoring the frontend ${quoted(value)}: the file is parsed as a standard Dockerfile`);
       }
     }
   }

@@ -1,4 +1,5 @@
-// The patterns of ${NAME#pattern}, ${NAME%pattern} and ${NAME/pattern/text}: `*` and `?`, and no brackets.
+// Matches the patterns of ${NAME#pattern}, ${NAME%pattern} and ${NAME/pattern/text}. Supports `*` and `?`, but not
+// brackets.
 
 import { type Piece, matchEnds, widthAt } from "../../../proto/model/wildcards.ts";
 
@@ -18,7 +19,7 @@ export function trimmed({ value, pattern }: Match, sign: string): string {
   return isAtEnd ? value.slice(0, value.length - length) : value.slice(length);
 }
 
-/** What stands before, between and behind the first match or all, each as long as it can be. */
+/** Returns the text before, between and after the first match or all matches. Matches are greedy. */
 export function aroundMatches({ value, pattern }: Match, isAll: boolean): readonly string[] {
   const pieces = piecesOf(pattern);
   const star = pieces.findIndex(({ kind }) => kind === "any");
@@ -32,13 +33,13 @@ export function aroundMatches({ value, pattern }: Match, isAll: boolean): readon
       parts.push(value.slice(kept, at));
       kept = end;
     }
-    // A star has reached all that a later beginning could.
+    // A star has already covered everything that a later start could match.
     if (!isAll || star >= 0) break;
   }
   return [...parts, value.slice(kept)];
 }
 
-/** A piece for each character, so that they can be turned round. */
+/** Returns one piece per character, so that the pattern can be reversed. */
 function piecesOf(pattern: string): readonly Piece[] {
   return Array.from(pattern.matchAll(/\\?(.)/gsu), ([word, text = ""]): Piece => {
     if (word === "*") return { kind: "any" };

@@ -1,9 +1,9 @@
-// A Dockerfile as it was read: stages and instructions whose form is checked. Texts are as written, with quotes and variables, unless
-// it says otherwise; a flag that is not given is empty.
+// A parsed Dockerfile: stages and instructions with validated syntax. Unless noted, texts are as written, including
+// quotes and variables. A flag that is not set is empty.
 
 import type { ImageHealthcheck } from "../../image/image-config.ts";
 
-/** From 1, both included. */
+/** 1-based and inclusive. */
 export interface Lines {
   readonly first: number;
   readonly last: number;
@@ -11,22 +11,22 @@ export interface Lines {
 
 export interface Dockerfile {
   readonly escape: string;
-  /** Before the first FROM. */
+  /** The ARGs before the first FROM. */
   readonly args: readonly InstructionOf<"ARG">[];
-  /** One at least. */
+  /** Never empty. */
   readonly stages: readonly Stage[];
   readonly warnings: readonly { readonly text: string; readonly lines: Lines }[];
 }
 
 export interface Written {
   readonly lines: Lines;
-  /** With continued lines joined, without the bodies of here-documents. */
+  /** With continuation lines joined, and without here-document bodies. */
   readonly text: string;
 }
 
 export interface Stage extends Written {
   readonly base: string;
-  /** In lower case; empty: none. */
+  /** Lowercase. Empty for an unnamed stage. */
   readonly name: string;
   readonly platform: string;
   readonly instructions: readonly Instruction[];
@@ -37,11 +37,11 @@ export type Command =
   | { readonly form: "shell"; readonly line: string };
 
 export interface Heredoc {
-  /** Without quotes. */
+  /** With quotes removed. */
   readonly name: string;
-  /** With its last newline; after `<<-` without the tabs that began its lines. */
+  /** Includes the final newline. With `<<-`, leading tabs are removed. */
   readonly content: string;
-  /** Its name was not quoted. */
+  /** True if the delimiter was not quoted. */
   readonly expands: boolean;
 }
 
@@ -53,22 +53,22 @@ export type Instruction = Written &
     | { readonly kind: "ENV" | "LABEL"; readonly pairs: readonly { readonly name: string; readonly value: string }[] }
     | { readonly kind: "CMD" | "ENTRYPOINT"; readonly command: Command }
     | { readonly kind: "EXPOSE" | "VOLUME" | "SHELL"; readonly words: readonly string[] }
-    /** Of ONBUILD: the instruction with its here-documents, as an image keeps it. */
+    /** For ONBUILD, `value` is the trigger with its here-documents, as stored in an image. */
     | { readonly kind: "USER" | "WORKDIR" | "STOPSIGNAL" | "MAINTAINER" | "ONBUILD"; readonly value: string }
     | { readonly kind: "HEALTHCHECK"; readonly check: ImageHealthcheck }
     | {
         readonly kind: "RUN";
-        /** A shell's line still has its `<<EOF`. */
+        /** In shell form, the line still contains its `<<EOF`. */
         readonly command: Command;
         readonly heredocs: readonly Heredoc[];
-        /** The fields of each --mount in their order: keys in lower case and unchecked; a key alone has no value. */
+        /** The fields of each --mount, in order. Keys are lowercase and not validated. A bare key has no value. */
         readonly mounts: readonly (readonly { readonly key: string; readonly value: string | undefined }[])[];
         readonly network: "default" | "none" | "host";
         readonly isInsecure: boolean;
       }
     | {
         readonly kind: "COPY" | "ADD";
-        /** Without the here-documents. */
+        /** Excludes here-documents. */
         readonly sources: readonly string[];
         readonly heredocs: readonly Heredoc[];
         readonly destination: string;
@@ -87,6 +87,9 @@ export type Instruction = Written &
 export interface Scope {
   readonly escape: string;
   readonly variables: ReadonlyMap<string, string>;
-  /** Told of the work of patterns, of which the result shows nothing. Throws when a build has had too much. */
+  /**
+   * Reports the cost of pattern matching, which the result's size does not reflect. Throws when the build's budget is
+   * used up.
+   */
   readonly spend?: (comparisons: number) => void;
 }

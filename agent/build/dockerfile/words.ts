@@ -1,15 +1,15 @@
-// The words of an instruction as they are written. Knows no variables.
+// Splits an instruction into words, without expanding variables.
 
 import { refusal } from "./refusal.ts";
 
-/** A space that does not break is part of its word. */
+/** A non-breaking space is part of its word. */
 const SPACE = /[\t-\r ]+/;
 
 export function fields(text: string): string[] {
   return text === "" ? [] : text.split(SPACE);
 }
 
-/** The first word, and what follows the spaces behind it. */
+/** Returns the first word and the text after the whitespace that follows it. */
 export function firstAndRest(text: string): readonly [string, string] {
   const gap = SPACE.exec(text);
   return gap === null ? [text, ""] : [text.slice(0, gap.index), text.slice(gap.index + gap[0].length)];
@@ -17,12 +17,12 @@ export function firstAndRest(text: string): readonly [string, string] {
 
 export interface Word {
   readonly written: string;
-  /** Without its quotes and escapes. */
+  /** With quotes and escapes removed. */
   readonly bare: string;
   readonly start: number;
 }
 
-/** Divided at spaces that are neither quoted nor escaped. A quote that is not closed lasts to the end. */
+/** Splits at whitespace that is neither quoted nor escaped. An unclosed quote extends to the end. */
 export function* quotedWords(text: string, escape: string): Generator<Word> {
   for (let at = 0; at < text.length; at++) {
     const start = at;
@@ -39,14 +39,14 @@ export function* quotedWords(text: string, escape: string): Generator<Word> {
   }
 }
 
-/** Undefined where the text is no JSON list. */
+/** Returns undefined if the text is not a JSON array. */
 export function jsonList(text: string): string[] | undefined {
   if (!text.startsWith("[")) return undefined;
   let list: unknown[];
   try {
     list = JSON.parse(text) as unknown[];
   } catch {
-    // Such as `[ -f x ] && y`, which is for the shell.
+    // For example `[ -f x ] && y`, which is a shell command.
     return undefined;
   }
   if (list.every((item) => typeof item === "string")) return list;

@@ -1,4 +1,4 @@
-// Build arguments: those that are given, those that every build has, and the value that an ARG gets. Pure.
+// Build arguments: those passed by the user, the predefined ones, and the value that an ARG resolves to. Pure.
 
 import { invalid } from "../../../proto/base/errors.ts";
 import { type Platform, parsePlatform, platformText } from "../../image/platform.ts";
@@ -7,16 +7,16 @@ import { type Budget, wordsOf } from "./words.ts";
 
 export interface Arguments {
   readonly given: ReadonlyMap<string, string>;
-  /** Of the platform, and from before the first FROM. */
+  /** The platform arguments and the ARGs before the first FROM. */
   readonly globals: ReadonlyMap<string, string>;
   readonly escape: string;
   readonly budget: Budget;
 }
 
-/** RUN has them without an ARG, and they are in no cache key or history. */
+/** RUN receives these without an ARG. They are excluded from cache keys and history. */
 export const PROXY_ARG: RegExp = /^(?:http|https|ftp|all|no)_proxy$/i;
 
-/** Sets them in `variables`, and answers them as the history shows them. */
+/** Sets the arguments in `variables` and returns them as shown in the image history. */
 export function declare(
   variables: Map<string, string>,
   { pairs }: InstructionOf<"ARG">,
@@ -40,7 +40,7 @@ export function platformArgs(prefix: "BUILD" | "TARGET", platform: Platform): re
   ]);
 }
 
-/** Throws for that of another kind of machine. */
+/** Parses a platform. Throws unless it matches this node's. */
 export function ownPlatform(text: string, machine: Platform): Platform {
   if (["", "local", machine.os].includes(text)) return machine;
   const wanted = text.includes(",") ? undefined : parsePlatform(text);
@@ -53,6 +53,6 @@ export function ownPlatform(text: string, machine: Platform): Platform {
 export function epochOf({ given, globals }: Arguments): number | undefined {
   const text = given.get("SOURCE_DATE_EPOCH") ?? globals.get("SOURCE_DATE_EPOCH") ?? "";
   if (!/^\d{0,10}$/.test(text))
-    throw invalid(`invalid SOURCE_DATE_EPOCH: ${text}; it is a number of seconds since 1970`);
+    throw invalid(`invalid SOURCE_DATE_EPOCH: ${text}; expected a number of seconds since 1970`);
   return text === "" ? undefined : Number(text);
 }

@@ -1,4 +1,4 @@
-// What instructions do to an image's configuration, in a build and in the changes of a commit. Pure.
+// Applies instructions to an image config, both in builds and for a commit's changes. Pure.
 
 import { posix } from "node:path";
 import { invalid } from "../../../proto/base/errors.ts";
@@ -13,7 +13,7 @@ export type Configuring = InstructionOf<Exclude<Instruction["kind"], "ARG" | "RU
 
 export interface Configured {
   readonly settings: Settings;
-  /** Its arguments, as the history shows them. */
+  /** The instruction's arguments, as shown in the image history. */
   readonly said: string;
 }
 
@@ -103,7 +103,7 @@ function variablesOf({ Env }: ImageRunConfig): ReadonlyMap<string, string> {
   );
 }
 
-/** "80", "8000-8010/udp". What stands before a colon is the machine's side, on which an image has no say. */
+/** Parses "80" or "8000-8010/udp". Anything before a colon is the host side, which an image cannot set. */
 function portsOf(word: string, { budget }: Words): readonly string[] {
   const [range = "", protocol = ""] = word.slice(word.lastIndexOf(":") + 1).split("/");
   if (!/^(?:tcp|udp|sctp|)$/i.test(protocol)) throw invalid(`invalid proto: ${protocol}`);

@@ -1,4 +1,4 @@
-// The --mount flags of a RUN: which type takes which fields, and their defaults. Pure.
+// Parses the --mount flags of a RUN: the fields that each type accepts, and their defaults. Pure.
 
 import { posix } from "node:path";
 import { invalid } from "../../../proto/base/errors.ts";
@@ -33,12 +33,12 @@ interface Mounts {
 }
 
 export function readMounts({ mounts }: InstructionOf<"RUN">, config: ImageRunConfig, words: Words): Mounts {
-  if (mounts.length > MOUNTS_MAX) throw invalid(`a RUN has at most ${MOUNTS_MAX} mounts`);
+  if (mounts.length > MOUNTS_MAX) throw invalid(`too many mounts: the limit is ${MOUNTS_MAX} per RUN`);
   const all: Mounts = { mounts: [], inputs: [] };
   for (const written of mounts) {
     const mount = mountOf(fieldsOf(written, words), all);
     const target = mount.kind === "secret" && mount.target === "" ? "" : absolute(mount.target, config);
-    if (target === "/") throw invalid(`invalid mount target "/": give the ${mount.kind} mount a target=`);
+    if (target === "/") throw invalid(`invalid mount target "/": set target= on the ${mount.kind} mount`);
     all.mounts.push({ ...mount, target });
   }
   return all;
@@ -54,7 +54,7 @@ function fieldsOf(written: InstructionOf<"RUN">["mounts"][number], words: Words)
   }
   const type = (fields.get("type") ?? "bind").toLowerCase();
   const own = KEYS.get(type);
-  if (own === undefined) throw invalid(`unsupported mount type "${type}"; there are ${[...KEYS.keys()].join(", ")}`);
+  if (own === undefined) throw invalid(`unsupported mount type "${type}": use one of ${[...KEYS.keys()].join(", ")}`);
   for (const key of fields.keys())
     if (!COMMON.includes(key) && !own.includes(key)) throw invalid(`unexpected key '${key}' for mount type '${type}'`);
   return fields.set("type", type);

@@ -1,5 +1,5 @@
-// From a Dockerfile to the stages that its target needs. A stage may name only those before it, so that no two wait for each other.
-// Base images are asked for side by side, since their variables and ONBUILD triggers are part of the plan.
+// Plans the stages that a Dockerfile's target needs. A stage may only reference earlier stages, which rules out cycles.
+// Base images are resolved concurrently during planning, because their variables and ONBUILD triggers affect the plan.
 
 import { invalid } from "../../../proto/base/errors.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
@@ -17,7 +17,7 @@ import { planStep } from "./steps.ts";
 import type { BaseImage, Plan, PlannedStage, PlannedStep, Settings, Source } from "./types.ts";
 import { Budget, wordsOf } from "./words.ts";
 
-/** Of the budget, before the daemon's other work gets a turn. */
+/** The budget that planning may spend before it yields to the daemon's other work. */
 const CHARACTERS_AT_ONCE = 500_000;
 
 export interface PlannerOptions {
@@ -139,7 +139,7 @@ export class Planner {
     return earlier === undefined ? this.#outside(name, stage) : this.#stage(earlier);
   }
 
-  /** What --from names. */
+  /** Resolves the value of --from. */
   async #source(name: string, stage: Stage, step: Written): Promise<Source> {
     const { stages } = this.#options.dockerfile;
     if (name === "") return name;
@@ -166,7 +166,7 @@ export class Planner {
     );
   }
 
-  /** A named context, else an image. */
+  /** Resolves a name that is not a stage: a named context if there is one, otherwise an image. */
   async #outside(name: string, from: Written): Promise<Source> {
     const { blame, image, request, work } = this.#options;
     const known = this.#contextName(name) ?? "";

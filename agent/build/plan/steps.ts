@@ -1,4 +1,5 @@
-// One instruction as a step, and the settings after it. Where its files come from is still a name here. Pure.
+// Turns one instruction into a step and the settings that follow it. File sources are still unresolved names here.
+// Pure.
 
 import { posix } from "node:path";
 import { isUrl, withoutLogins } from "../context/address.ts";
@@ -11,7 +12,7 @@ import { ENTRY_COST, type Words, wordsOf } from "./words.ts";
 
 type Effect = Pick<PlannedStep<string>, "action" | "inputs"> & { readonly said: string; readonly settings: Settings };
 
-/** So that a build has some ten thousand at most. */
+/** Limits a build to a few tens of thousands of steps. */
 const STEP_COST = 2_048;
 
 export function planStep(
@@ -21,7 +22,7 @@ export function planStep(
 ): { readonly step: PlannedStep<string>; readonly settings: Settings } {
   const { kind, lines, text } = instruction;
   const { action, inputs, said, settings } = effectOf(before, instruction, args);
-  // Each step has its own copy of these.
+  // Each step has its own copy of the variables.
   for (const [name, value] of settings.variables) args.budget.spend(ENTRY_COST + name.length + value.length);
   args.budget.spend(STEP_COST + text.length + JSON.stringify(settings.config).length);
   return { settings, step: { lines, text, action, inputs, createdBy: `${kind} ${said}` } };
@@ -65,7 +66,7 @@ function runOf(settings: Settings, instruction: InstructionOf<"RUN">, words: Wor
   };
 }
 
-/** One that stands alone is the script itself; others are the shell's matter. */
+/** A here-document on its own is the script. Any others are passed to the shell. */
 function withHeredocs({ command, heredocs }: InstructionOf<"RUN">): {
   readonly command: Command;
   readonly scripts: readonly RunMount[];

@@ -1,28 +1,28 @@
-// What a build is to do, before any step has run: the stages that its target needs, with every variable filled in.
+// A build plan: the stages that the target needs, with all variables expanded, before any step runs.
 
 import type { HeldImage } from "../../image/build-store.ts";
 import type { ImageRunConfig } from "../../image/image-config.ts";
 import type { Written } from "../dockerfile/types.ts";
 import type { Copy } from "../types.ts";
 
-/** What instructions have said so far. */
+/** The accumulated effect of the instructions so far. */
 export interface Settings {
   readonly config: ImageRunConfig;
   readonly author: string;
-  /** Of ENV and ARG; the later wins. */
+  /** From ENV and ARG. The last definition wins. */
   readonly variables: ReadonlyMap<string, string>;
-  /** Names. */
+  /** The names of the declared ARGs. */
   readonly args: readonly string[];
-  /** A CMD of this stage, which ENTRYPOINT spares. */
+  /** This stage has set CMD, so ENTRYPOINT does not reset it. */
   readonly hasCommand: boolean;
 }
 
-/** An image that files are taken from is one too, without steps. */
+/** An image that files are copied from is also a stage, with no steps. */
 export interface PlannedStage {
   readonly name: string;
   readonly from: Written;
   readonly parent: PlannedStage | undefined;
-  /** At the root of its parents; undefined: scratch. */
+  /** The base image at the root of the parent chain. Undefined for scratch. */
   readonly image: BaseImage | undefined;
   readonly steps: readonly PlannedStep[];
   readonly settings: Settings;
@@ -34,7 +34,7 @@ export interface BaseImage extends HeldImage {
   readonly name: string;
 }
 
-/** A stage, or a context by its name: "" is the build's own. */
+/** A stage, or the name of a context. "" is the main build context. */
 export type Source = PlannedStage | string;
 
 export interface Input<From = Source> {
@@ -45,12 +45,12 @@ export interface Input<From = Source> {
 export interface PlannedStep<From = Source> extends Written {
   /** For the image's history. */
   readonly createdBy: string;
-  /** Undefined: it changes no file. */
+  /** Undefined if the step changes no files. */
   readonly action: Action | undefined;
   readonly inputs: readonly Input<From>[];
 }
 
-/** Plain data, all of which is in the step's cache key. */
+/** Plain data. All of it is part of the step's cache key. */
 export type Action =
   | { readonly kind: "folder"; readonly path: string; readonly user: string }
   | ({ readonly kind: "copy" } & Omit<Copy, "from">)
@@ -59,7 +59,7 @@ export type Action =
 export interface Run {
   readonly kind: "run";
   readonly words: readonly string[];
-  /** KEY=VALUE each. */
+  /** KEY=VALUE entries. */
   readonly env: readonly string[];
   readonly user: string;
   readonly dir: string;
@@ -74,7 +74,7 @@ export interface Access {
   readonly gid: number;
 }
 
-/** `input` is a place in the step's inputs. `target` is absolute; empty for a secret that is only a variable. */
+/** `input` is an index into the step's inputs. `target` is absolute, or empty for a secret that is only a variable. */
 export type RunMount = { readonly target: string } & (
   | { readonly kind: "bind"; readonly input: number; readonly isWritable: boolean }
   | {
@@ -101,7 +101,7 @@ export type MountOf<Kind extends RunMount["kind"]> = RunMount & { readonly kind:
 
 export interface Plan {
   readonly target: PlannedStage;
-  /** Those of the Dockerfile, in its order. */
+  /** In Dockerfile order. */
   readonly stages: readonly PlannedStage[];
   readonly epochS: number | undefined;
 }

@@ -1,14 +1,14 @@
-// Fills variables in, and counts what comes of it: a short Dockerfile can multiply its values without end.
+// Expands variables within a size budget, because a short Dockerfile can make its values grow exponentially.
 
 import { invalid } from "../../../proto/base/errors.ts";
 import { expandHeredoc, expandWord, expandWords } from "../dockerfile/expand.ts";
 import type { Scope } from "../dockerfile/types.ts";
 
 const CHARACTERS_MAX = 64 * 1024 * 1024;
-/** What a further entry of a list or a table costs beside its text. */
+/** The cost of one list or map entry, in addition to its text. */
 export const ENTRY_COST = 32;
 
-/** Of one build. */
+/** The expansion budget of one build. */
 export class Budget {
   spent = 0;
 
@@ -16,7 +16,7 @@ export class Budget {
     this.spent += characters;
     if (this.spent > CHARACTERS_MAX)
       throw invalid(
-        "the Dockerfile is too large with its variables, labels and ports filled in; keep long values in files",
+        "the Dockerfile is too large after expanding its variables, labels and ports: move long values into files",
       );
   }
 }

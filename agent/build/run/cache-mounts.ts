@@ -1,4 +1,4 @@
-// The folders of RUN --mount=type=cache, which last from build to build.
+// The directories of RUN --mount=type=cache, which persist between builds.
 
 import { existsSync } from "node:fs";
 import { chmod, chown, lstat, mkdir, rename } from "node:fs/promises";
@@ -9,7 +9,7 @@ import type { Job } from "../job.ts";
 import type { Access, MountOf, RunMount } from "../plan/types.ts";
 import type { Selected } from "../types.ts";
 
-/** Answers its folder. `seed` fills a new one. */
+/** Returns the mount's directory. A new one is populated from `seed`. */
 export async function openCacheMount(job: Job, mount: MountOf<"cache">, seed: Selected | undefined): Promise<string> {
   const { cache, clock, records, signal, used } = job;
   const id = mountKey(mount);
@@ -23,7 +23,7 @@ export async function openCacheMount(job: Job, mount: MountOf<"cache">, seed: Se
     if (existsSync(path)) return;
     const made = await (seed?.place({ isWritable: true }, signal) ?? job.newFolder());
     if (!(await lstat(made)).isDirectory())
-      throw invalid(`the source of the cache mount ${mount.target} is no directory`);
+      throw invalid(`the source of cache mount ${mount.target} is not a directory`);
     if (seed === undefined) await setAccess(made, mount.access);
     await mkdir(dirname(path), { recursive: true, mode: 0o700 });
     await rename(made, path);
@@ -32,7 +32,7 @@ export async function openCacheMount(job: Job, mount: MountOf<"cache">, seed: Se
   return path;
 }
 
-/** Those that are not shared are taken in one order by all, so that no two steps wait for each other. */
+/** Locks the mounts that are not shared. All steps lock in the same order, which prevents deadlocks. */
 export function withCacheLocks(
   { cache, signal }: Job,
   mounts: readonly RunMount[],

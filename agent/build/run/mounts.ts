@@ -1,4 +1,4 @@
-// Readies what a RUN mounts. Secrets and the sockets of SSH agents lie on a tmpfs of the step's own, and reach no disk.
+// Prepares the mounts of a RUN. Secrets and SSH agent sockets live on a per-step tmpfs and never reach the disk.
 
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -16,21 +16,21 @@ import { openCacheMount, setAccess } from "./cache-mounts.ts";
 
 export interface Mounted {
   readonly mounts: readonly Mount[];
-  /** KEY=VALUE each. */
+  /** KEY=VALUE entries. */
   readonly env: readonly string[];
 }
 
 interface Asked {
   readonly mounts: readonly RunMount[];
   readonly inputs: readonly Selected[];
-  /** Until the step's end. */
+  /** Disposed of when the step ends. */
   readonly held: AsyncDisposableStack;
 }
 
 interface Mounting extends Asked {
   readonly job: Job;
   readonly env: string[];
-  /** A free path on the tmpfs. */
+  /** Returns an unused path on the tmpfs. */
   readonly inMemory: () => Promise<string>;
 }
 
@@ -61,10 +61,10 @@ async function fieldsOf(mount: RunMount, mounting: Mounting): Promise<Partial<Mo
     case "tmpfs":
       return { type: Mount_Type.TMPFS, tmpfsSizeBytes: mount.sizeBytes };
     case "bind": {
-      // Mount points inside it have to be made.
+      // The mount must be writable if mount points have to be created inside it.
       const isWritable = mount.isWritable || mounts.some(({ target }) => target.startsWith(`${mount.target}/`));
       return {
-        source: await defined(inputs[mount.input], "a bind's input").place({ isWritable }, job.signal),
+        source: await defined(inputs[mount.input], "the input of a bind mount").place({ isWritable }, job.signal),
         readOnly: !isWritable,
       };
     }
@@ -96,10 +96,10 @@ async function secret(
   const { request, signal } = mounting.job;
   const data = await request.secret?.(id, signal);
   if (data === undefined && isRequired)
-    throw invalid(`secret ${id}: not found; give it with --secret id=${id},src=FILE`);
+    throw invalid(`secret ${id}: not found; pass it with --secret id=${id},src=FILE`);
   if (variable !== "") {
     if (data?.includes(0) === true)
-      throw invalid(`secret ${id} holds a NUL and cannot be a variable; mount it as a file`);
+      throw invalid(`secret ${id} contains a NUL byte and cannot be an environment variable: mount it as a file`);
     mounting.env.push(`${variable}=${new TextDecoder().decode(data)}`);
   }
   return data === undefined || target === "" ? undefined : written(data, access, mounting);
@@ -116,7 +116,7 @@ async function sshSocket(
   const source = await inMemory();
   held.use(await serveAgent(agent, source, job));
   await setAccess(source, access);
-  // The first agent's wins.
+  // The first agent takes precedence.
   env.unshift(`SSH_AUTH_SOCK=${target}`);
   return { source };
 }

@@ -1,4 +1,4 @@
-// A RUN: its command in a container of the engine, on the layers so far, and what it changed there as a layer.
+// Executes a RUN step in a container on top of the current layers, and packs its changes as a new layer.
 
 import { abortable } from "../../../proto/base/abort.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
@@ -15,7 +15,7 @@ import type { BuildRequest, LayerTar, Onto, RunOptions, Selected } from "../type
 import { withCacheLocks } from "./cache-mounts.ts";
 import { type Mounted, mountAll } from "./mounts.ts";
 
-/** The same in every build, as with BuildKit: it ends up in files. */
+/** Fixed, as in BuildKit, because the hostname ends up in files. */
 const HOSTNAME = "buildkitsandbox";
 const COMMAND_SHOWN_MAX = 2_000;
 
@@ -44,7 +44,7 @@ export async function* runStep(job: Job, { inputs, onto, run, shown }: RunReques
     { name: "", owner: "build", config: configOf(job, { run, mounted, image: image.id }) },
     signal,
   );
-  const failed = logged(job, { id: container.id, what: "remove the container of a build" });
+  const failed = logged(job, { id: container.id, what: "remove a build container" });
   held.defer(() => container.remove({ force: true, volumes: true }).catch(failed));
   shown.running(container.id);
   await withCacheLocks(job, run.mounts, () => runToEnd(container, { held, run, shown }, signal));
@@ -52,7 +52,7 @@ export async function* runStep(job: Job, { inputs, onto, run, shown }: RunReques
   yield* workers.run("packStep", { dir: container.view().dir, layers, mountPoints, latestS: onto.epochS });
 }
 
-/** A Dockerfile gets at the machine only where who builds it says so. */
+/** A Dockerfile gets access to the host only if the user grants the entitlement. */
 export function checkAllowed(
   { isInsecure, network }: Run,
   { entitlements = [], network: usual }: RunOptions = {},
@@ -63,7 +63,9 @@ export function checkAllowed(
       throw new SwarmError("PermissionDenied", `${name} is not allowed; build with --allow ${name}`);
 }
 
-/** What of a build's options is in the cache key of a RUN. As with BuildKit, the addresses of added hosts are not. */
+/**
+ * Returns the build options that are part of a RUN's cache key. As in BuildKit, the addresses of extra hosts are not.
+ */
 export function surroundingsOf(run: Run, request: BuildRequest): readonly unknown[] {
   const { hosts = [], network = "", shmBytes = 0, ulimits = [] } = request.run ?? {};
   const mode = run.network === "default" && ["none", "host"].includes(network) ? network : run.network;
@@ -124,14 +126,14 @@ async function runToEnd(
     await container.start().catch((error: unknown) => {
       throw isSwarmError(error) ? failure(run, error.message) : error;
     });
-    // A prune must not take its files between its end and its layer.
+    // Keep a prune from removing the container's files between its exit and the packing of its layer.
     const files = await container.hold(signal);
     held.defer(() => files.release());
     const [{ exitCode }] = await abortable(
       Promise.all([container.wait("not-running", signal), pass("stdout"), pass("stderr")]),
       signal,
     );
-    const why = container.view().state.oomKilled ? " (it ran out of memory)" : "";
+    const why = container.view().state.oomKilled ? " (out of memory)" : "";
     if (exitCode !== 0) throw failure(run, `exit code: ${exitCode}${why}`, exitCode);
   } finally {
     attached.close();

@@ -1,4 +1,5 @@
-// Carries out the action of one step on the layers before it, without a thought of the cache but the keys of its inputs.
+// Executes one step's action on top of the previous layers. Its only part in caching is to compute the keys of its
+// inputs.
 
 import type { Layer, Layers } from "../../image/build-store.ts";
 import type { Job } from "../job.ts";
@@ -8,12 +9,12 @@ import { runStep } from "../run/run.ts";
 import type { LayerTar, Onto, Selected, Tell, Tree } from "../types.ts";
 
 export interface Prepared {
-  /** Of the contents of its inputs. */
+  /** Content hashes of the step's inputs. */
   readonly keys: readonly string[];
   readonly make: (onto: Onto, shown: Shown) => Promise<LayerTar | undefined> | LayerTar;
 }
 
-/** Its layer is the same whatever is below. */
+/** True for COPY --link, whose layer does not depend on the layers below it. */
 export function isLinked(action: Action): boolean {
   return action.kind === "copy" && action.link && /^[\d:]*$/.test(action.chown);
 }
@@ -49,7 +50,7 @@ export async function prepare(
   }
 }
 
-/** Undefined for a tar without entries: it would only use up one of the layers that an image may have. */
+/** Stores a layer. Returns undefined for an empty tar, which would only count against the image's layer limit. */
 export async function keepLayer({ lease, signal }: Job, below: Layers, tar: LayerTar): Promise<Layer | undefined> {
   const pieces = tar[Symbol.asyncIterator]();
   try {

@@ -1,4 +1,4 @@
-// The images that a build starts from or copies from: those that are here, else from their registries.
+// Resolves the images that a build starts from or copies from: locally if present, otherwise from their registries.
 
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import type { RegistryLogin } from "../../../proto/gen/specs.ts";
@@ -47,7 +47,7 @@ export async function registryOf(job: Job, reference: ImageReference): Promise<R
   return new RegistryAccess({ registries: job.registries, reference, logins: await loginsFor(job, reference.domain) });
 }
 
-/** The client's first. */
+/** The client's credentials come first. */
 export async function loginsFor(job: Job, registry: string): Promise<readonly RegistryLogin[]> {
   const own = await job.request.login?.(registry, job.signal);
   return [...(own === undefined ? [] : [own]), ...(await job.loginsFor(registry, job.signal))];

@@ -1,4 +1,4 @@
-// Finds a build's Dockerfile, and asks its contexts for no more than its steps name.
+// Loads a build's Dockerfile, and requests from each context only the paths that the steps use.
 
 import { posix } from "node:path";
 import { invalid } from "../../../proto/base/errors.ts";
@@ -17,7 +17,7 @@ export interface Definition {
   readonly dockerfile: Dockerfile;
   readonly blame: Blame;
   readonly context: BuildContext;
-  /** The one beside the Dockerfile, which has its name. */
+  /** The ignore file next to the Dockerfile that is named after it. */
   readonly ignoreFile: Uint8Array | undefined;
 }
 
@@ -38,7 +38,7 @@ export function loadDefinition({ files, progress, request, signal }: Job): Promi
   });
 }
 
-/** `name` is empty for the build's own. */
+/** `name` is empty for the main build context. */
 export async function loadContext(
   job: Job,
   { definition, plan }: { readonly definition: Definition; readonly plan: Plan },
@@ -47,7 +47,7 @@ export async function loadContext(
   const { files, progress, request, signal } = job;
   const isOwn = name === "";
   const source = isOwn ? request.context : request.namedContexts?.get(name);
-  assert(source !== undefined && source.kind !== "image", "a plan names contexts that there are");
+  assert(source !== undefined && source.kind !== "image", "a plan references only existing contexts");
   const context = isOwn ? definition.context : files.context(source);
   const prefix = isOwn ? "[internal]" : `[context ${name}]`;
   const excludes = await progress.internal(`${prefix} load ${IGNORE_FILE}`, async ({ tell }) => {
@@ -61,7 +61,7 @@ export async function loadContext(
   return { kind: "context", context };
 }
 
-/** They travel in a request's header. */
+/** The paths are sent in a request header. */
 const PATHS_LENGTH_MAX = 8_192;
 
 function pathsIn({ stages }: Plan, name: string): readonly string[] {

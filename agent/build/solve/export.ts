@@ -1,4 +1,4 @@
-// What leaves a build: an image with its configuration and history, or the target's files; and caches for other machines.
+// Exports a build's result: an image with its config and history, or the target's files, plus caches for other hosts.
 
 import { viewStopped } from "../../../native/index.ts";
 import { fullReference, parseImageReference } from "../../../proto/model/image-reference.ts";
@@ -24,7 +24,7 @@ interface Built {
 
 const COMMENT = "tsswarm.dockerfile";
 
-/** Answers the image's id, if it makes one. */
+/** Returns the image ID, or "" if the output is not an image. */
 export async function exportBuild(job: Job, built: Built): Promise<string> {
   const { cacheTo = [], output } = job.request;
   const imageId =
@@ -51,7 +51,7 @@ async function exportImage(job: Job, built: Built, shown: Shown): Promise<string
     registryOrigin({ ...job, reference: parseImageReference(name), loginsFor: (host) => loginsFor(job, host) });
   if (!(await lease.complete(layers, registryOf, signal)))
     shown.warn(
-      "other nodes cannot fetch this image from here: layers of its base are only here unpacked; load the base again, or push the image",
+      "other nodes cannot fetch this image from this node, which has some base layers only in unpacked form: load the base image again, or push this image",
     );
   shown.tell({ text: "exporting layers", isDone: true });
   const id = await lease.list({ config: documentOf(job, built), layers, tags }, signal);
@@ -64,14 +64,14 @@ async function exportImage(job: Job, built: Built, shown: Shown): Promise<string
   return id;
 }
 
-/** Its times are those of its steps' results, so that a build from the cache gives the same id. */
+/** Creates the image config. It uses the timestamps of the step results, so a cached build yields the same image ID. */
 function documentOf({ machine, request }: Job, built: Built): Buffer {
   const {
     plan: { epochS, target },
     state,
   } = built;
   const { image, settings } = target;
-  const what = "the base image's configuration";
+  const what = "the base image config";
   const base = image === undefined ? {} : record(parseJson(image.configBytes, what), what);
   const fixed = epochS === undefined ? undefined : new Date(epochS * 1000).toISOString();
   const firstMs = state.history.find(({ result }) => result !== undefined)?.result?.outcome.createdAtMs;
@@ -80,7 +80,7 @@ function documentOf({ machine, request }: Job, built: Built): Buffer {
     if (result !== undefined) created = fixed ?? new Date(result.outcome.createdAtMs).toISOString();
     return { created, created_by: createdBy, comment: COMMENT, empty_layer: result?.layer === undefined || undefined };
   });
-  // Lines and layers are matched by their order.
+  // History entries are matched to layers by position.
   const before: readonly unknown[] =
     Array.isArray(base["history"]) && base["history"].length > 0
       ? base["history"]
@@ -105,7 +105,7 @@ function documentOf({ machine, request }: Job, built: Built): Buffer {
   return Buffer.from(JSON.stringify(document));
 }
 
-/** In an order that does not depend on which stage was quicker. */
+/** Sorted, so that the order does not depend on which stage finished first. */
 function outcomesOf({ plan: { epochS }, results }: Built): readonly Outcome[] {
   return [...results.outcomes.values()]
     .map((outcome) => (epochS === undefined ? outcome : { ...outcome, createdAtMs: epochS * 1000 }))

@@ -1,4 +1,4 @@
-// The results of one build's steps: found in this node's cache or in imported ones, or new, and then kept.
+// The step results of one build: looks them up in the local and imported caches, and records new ones.
 
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { Layer, Layers } from "../../image/build-store.ts";
@@ -15,7 +15,7 @@ export interface StepResult {
 }
 
 export class Results {
-  /** By key; also of steps that were only looked up. */
+  /** Indexed by key. Includes steps that were only looked up. */
   readonly outcomes: Map<string, Outcome> = new Map();
   readonly layers: Layer[] = [];
   readonly #job: Job;
@@ -30,7 +30,7 @@ export class Results {
     return this.#imported.size > 0;
   }
 
-  /** Whether or not its layer can be had. */
+  /** Returns a cached outcome, even if its layer is unavailable. */
   peek(key: string): Outcome | undefined {
     const outcome = this.#offers(key)[0]?.outcome;
     if (outcome !== undefined) this.outcomes.set(outcome.id, outcome);
@@ -47,7 +47,7 @@ export class Results {
         return { outcome, layer: await lease.stack(below, { blob, diffId, origins }, signal), isCached: true };
       } catch (error) {
         if (signal.aborted || !isSwarmError(error)) throw error;
-        shown.warn(`the cached layer is not used: ${error.message}`);
+        shown.warn(`ignoring cached layer: ${error.message}`);
       }
     }
     return undefined;

@@ -1,5 +1,6 @@
-// Builds the stages of a plan, side by side, each step from the cache where it can. A step that reads other stages has two keys: the
-// quick one, of those stages' states, and the one of the files that it takes, which holds when they were built again to the same effect.
+// Builds the stages of a plan concurrently, using the cache where possible. A step that reads from other stages has two
+// keys. The quick key hashes those stages' states. The content key hashes the files that the step reads, so it still
+// matches after the stages were rebuilt with the same result.
 
 import type { Layers } from "../../image/build-store.ts";
 import { keyOf, stateAfter } from "../cache/keys.ts";
@@ -37,7 +38,7 @@ export class Solver {
   readonly #context: (name: string) => Promise<Tree>;
   readonly #built: (stage: PlannedStage) => Promise<State>;
   readonly #foreseen: (stage: PlannedStage) => Promise<string | undefined>;
-  /** The id of its last state; it is built unless that is foreseen. */
+  /** Returns the ID of a stage's final state. Builds the stage unless the caches can predict the ID. */
   readonly #stateId: (stage: PlannedStage) => Promise<string>;
 
   constructor(job: Job, options: SolverOptions) {
@@ -127,11 +128,14 @@ export class Solver {
         (ignoresCache ? undefined : await results.find(id, layers, shown)) ?? (await slots.run(run, signal));
       return results.keep({ ...result, outcome: { ...result.outcome, quickKey } }, step.text);
     };
-    // Builds that have a step in common run it once.
+    // Concurrent builds that share a step run it only once.
     return ignoresCache ? findOrRun() : cache.inTurn(id, findOrRun, signal);
   }
 
-  /** The id of a stage's last state, where the caches know every step: an imported one need not have the layers. */
+  /**
+   * Predicts the ID of a stage's final state if every step is cached. An imported cache does not need the layers for
+   * this.
+   */
   async #foresee(stage: PlannedStage): Promise<string | undefined> {
     const { definition, results } = this.#options;
     let id = stage.parent === undefined ? firstState(stage).id : await this.#foreseen(stage.parent);
@@ -198,7 +202,7 @@ function firstState({ image }: PlannedStage): State {
   return { id: keyOf(layers.at(-1)?.chainId), layers, history: [] };
 }
 
-/** None where it takes from a context as well: it has no quick key then. */
+/** Returns no stages if the step also reads from a context, because it then has no quick key. */
 function stagesOf({ inputs }: PlannedStep): readonly PlannedStage[] {
   const sources = inputs.map(({ from }) => from);
   return sources.every((from) => typeof from !== "string") ? sources : [];

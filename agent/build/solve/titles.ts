@@ -1,11 +1,11 @@
-// What the steps of a plan are called: "[web 2/4] RUN make" as BuildKit counts, "Step 5/9" as the classic builder does. Pure.
+// Names the steps of a plan: "[web 2/4] RUN make" as in BuildKit, and "Step 5/9" as in the classic builder. Pure.
 
 import { withoutLogins } from "../context/address.ts";
 import type { Written } from "../dockerfile/types.ts";
 import type { Plan } from "../plan/types.ts";
 import type { BuildStep } from "../types.ts";
 
-/** By the global ARGs, the `from` of stages, and their steps. */
+/** The map's keys are the global ARGs, each stage's `from`, and its steps. */
 export function titlesOf(args: readonly Written[], { stages }: Plan): ReadonlyMap<Written, Omit<BuildStep, "id">> {
   const names = new Map(args.map((arg) => [arg, ""]));
   for (const { from, image, name, parent, steps } of stages) {

@@ -1,5 +1,5 @@
-// Reads a tar, plain or compressed, into a draft. Its files are noted by their place in it, so their number costs the disk nothing.
-// Blocking: for a Worker.
+// Reads a plain or compressed tar into a draft. Files are recorded by their offset in the tar, so they are never
+// created on disk. Blocking: runs in a Worker.
 
 import { Readable } from "node:stream";
 import { TarReader, type TarSink, blocking, decompress, detectCompression } from "../../../native/index.ts";
@@ -10,12 +10,12 @@ import { type Target, putEntry } from "./entries.ts";
 import type { Spool } from "./spool.ts";
 import { throwIfStopped } from "./stop.ts";
 
-/** An archive may come to so many times its own size, and so much more. Text and programs stay below 20 times. */
+/** An archive may expand to this many times its size, plus a fixed allowance. Text and binaries stay below 20 times. */
 const GROWTH_MAX = 200;
 const GROWTH_BYTES_FREE = 2 * 1024 ** 3;
 const HEADER_BYTES = 512;
 
-/** By its content, not by its name. */
+/** Decides by content, not by file name. */
 export async function isArchive(content: Content): Promise<boolean> {
   let head = Buffer.alloc(0);
   try {
@@ -29,7 +29,7 @@ export async function isArchive(content: Content): Promise<boolean> {
   return false;
 }
 
-/** `spool`: an empty one, for where the plain archive does not lie in one piece already. */
+/** `spool` must be empty. It receives the uncompressed tar unless that is already stored contiguously. */
 export async function readArchive(archive: Content, target: Target, spool: Spool): Promise<void> {
   const [first] = archive.extents;
   const isInPlace = first?.length === archive.size && detectCompression(headOf(archive, 8)) === "none";
@@ -56,7 +56,7 @@ function sinkOf(
     entry(entry) {
       const { sizeBytes: size, sparse } = entry;
       offset = start + entry.dataOffset;
-      // A list that begins empty takes room for sixteen at its first push.
+      // Start with one element, because an empty array allocates room for sixteen on its first push.
       content = { holder, size, extents: sparse ? [] : [{ position: 0, length: 0, offset }] };
       putEntry(target, entry, content);
     },
@@ -79,7 +79,7 @@ function growthBound({ extents }: Content): (bytes: number) => void {
     if (left >= 0) return;
     throw new SwarmError(
       "ResourceExhausted",
-      `the archive unpacks to more than 2 GiB and ${GROWTH_MAX} times its size; if that is meant, COPY it and unpack it with RUN`,
+      `the archive unpacks to more than 2 GiB and ${GROWTH_MAX} times its size: if that is intended, COPY it and unpack it with RUN`,
     );
   };
 }

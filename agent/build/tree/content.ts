@@ -1,5 +1,4 @@
-// The bytes of a file, which stay where they came to lie: in a layer, or somewhere in an archive that is never unpacked.
-// Blocking: for a Worker.
+// File contents, read in place from a layer or from an archive that is never unpacked. Blocking: runs in a Worker.
 
 import { createHash } from "node:crypto";
 import { type BigIntStats, closeSync, openSync, readSync } from "node:fs";
@@ -11,17 +10,17 @@ const READ_BYTES = 256 * 1024;
 const ZEROS = new Uint8Array(READ_BYTES);
 
 export interface Extent {
-  /** In the content. */
+  /** The position within the content. */
   readonly position: number;
   readonly length: number;
-  /** In the file that holds it. */
+  /** The offset within the backing file. */
   readonly offset: number;
 }
 
 export interface Content {
-  /** A file of this machine, as a byte string. */
+  /** The host path of the backing file, as a byte string. */
   readonly holder: string;
-  /** Rising. What is between them is holes. */
+  /** In ascending order. The gaps between extents are holes. */
   readonly extents: Extent[];
   size: number;
   digest?: string;
@@ -47,13 +46,13 @@ export function extend({ extents }: Content, next: Extent): void {
   else extents.push(next);
 }
 
-/** What a layer holds of it: less than its size where it has large holes. */
+/** Returns the bytes that a layer stores for the content, which is less than its size if it has large holes. */
 export function storedBytes({ extents, size }: Content): number {
   const data = extents.reduce((sum, { length }) => sum + length, 0);
   return size - data < blocking.HOLES_BYTES_MIN ? size : data;
 }
 
-/** Reads one content at a time. A piece is valid until the next is asked for. */
+/** Reads one file at a time. Each chunk is valid only until the next one is read. */
 export class ContentReader implements Disposable {
   readonly #buffer = Buffer.allocUnsafe(READ_BYTES);
   #last: { readonly holder: string; readonly fd: number } | undefined;
@@ -72,7 +71,7 @@ export class ContentReader implements Disposable {
       for (let done = 0; done < length;) {
         throwIfStopped();
         const read = readSync(this.open(holder), this.#buffer, 0, Math.min(READ_BYTES, length - done), offset + done);
-        if (read === 0) throw new SwarmError("Internal", `${holder} became shorter while it was read`);
+        if (read === 0) throw new SwarmError("Internal", `${holder} was truncated while being read`);
         done += read;
         yield this.#buffer.subarray(0, read);
       }
@@ -104,7 +103,7 @@ export function* zeros(length: number): Generator<Uint8Array> {
   }
 }
 
-/** Its first bytes, or all where it is shorter. */
+/** Returns at most the first `bytesMax` bytes. */
 export function headOf(content: Content, bytesMax: number): Buffer {
   using reader = new ContentReader();
   const head = Buffer.alloc(Math.min(content.size, bytesMax));

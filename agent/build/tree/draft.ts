@@ -1,4 +1,4 @@
-// A tree that is being written to, in memory and within a bound. What it holds in `children` is what differs from the layers below.
+// A writable in-memory tree with a memory limit. Its `children` hold only what differs from the layers below.
 
 import { blocking } from "../../../native/index.ts";
 import { SwarmError, invalid } from "../../../proto/base/errors.ts";
@@ -6,7 +6,7 @@ import { type Facts, type Folder, type Node, checkDepth, childOf, newFolder, res
 
 const NAME_BYTES_MAX = 255;
 const MEMORY_BYTES_MAX = 640 * 1024 * 1024;
-/** What these take of memory, roughly. */
+/** Approximate memory costs. */
 const NODE_BYTES = 512;
 export const PART_BYTES = 128;
 
@@ -24,7 +24,7 @@ export class Draft {
     if (this.#leftBytes >= 0) return;
     throw new SwarmError(
       "ResourceExhausted",
-      "too many files: a context or a step holds about a million; leave some out with .dockerignore or --exclude",
+      "too many files: a context or step is limited to about a million; exclude some with .dockerignore or --exclude",
     );
   }
 
@@ -36,7 +36,7 @@ export class Draft {
     return node;
   }
 
-  /** One that is there keeps what is in it. */
+  /** An existing directory keeps its contents. */
   putFolder(folder: Folder, name: string, facts: Facts): Folder {
     const old = childOf(folder, name);
     const made = newFolder(facts);
@@ -47,7 +47,7 @@ export class Draft {
     );
   }
 
-  /** The folder at a path, to be written to. Those that are missing are made with `facts`. No link leads out of `root`. */
+  /** Returns the writable directory at a path, creating missing ones with `facts`. Symlinks cannot escape `root`. */
   folderAt(path: readonly string[], facts: Facts, root: Folder = this.root): Folder {
     const { parts } = resolve(root, path);
     checkDepth(parts.length);

@@ -1,4 +1,4 @@
-// Puts the entries of an archive or of a client's folder into a draft, one by one, as unpacking them in a chroot would.
+// Adds the entries of an archive or a client's directory to a draft, as if unpacking them in a chroot.
 
 import { invalid } from "../../../proto/base/errors.ts";
 import { type TarEntry, blocking } from "../../../native/index.ts";
@@ -14,11 +14,11 @@ export type Entry = Omit<TarEntry, "offset" | "dataOffset" | "sparse" | "sizeByt
 export interface Target {
   readonly draft: Draft;
   readonly into: Folder;
-  /** In place of the entries' own. */
+  /** Overrides the owner of the entries. */
   readonly owner: Owner | undefined;
-  /** Of folders that have no entry. */
+  /** Metadata for directories that have no entry of their own. */
   readonly implied: Facts;
-  /** A name with ".." is refused; otherwise ".." ends at `into`. */
+  /** If true, names containing ".." are rejected. Otherwise ".." stops at `into`. */
   readonly isStrict: boolean;
   readonly excluded?: Ignore;
 }
@@ -27,21 +27,21 @@ export function contextTarget(draft: Draft): Target {
   return { draft, into: draft.root, owner: ROOT_OWNER, implied: draft.root, isStrict: true };
 }
 
-/** `content` counts for files. */
+/** `content` is used only for regular files. */
 export function putEntry(target: Target, entry: Entry, content: Content): void {
   const { draft, implied, into, isStrict, owner } = target;
   const { kind, linkPath, mode, path } = entry;
-  if (Math.max(path.length, linkPath.length) > PATH_BYTES_MAX) throw refused(entry, "has too long a name");
-  if (path.includes("\0") || linkPath.includes("\0")) throw refused(entry, "has a NUL character");
-  if (isStrict && /(?:^|\/)\.\.(?:\/|$)/.test(path)) throw refused(entry, "leads outside the build context");
-  if (kind === "symlink" && linkPath === "") throw refused(entry, "is a link to nothing");
+  if (Math.max(path.length, linkPath.length) > PATH_BYTES_MAX) throw refused(entry, "has a name that is too long");
+  if (path.includes("\0") || linkPath.includes("\0")) throw refused(entry, "contains a NUL character");
+  if (isStrict && /(?:^|\/)\.\.(?:\/|$)/.test(path)) throw refused(entry, "is outside the build context");
+  if (kind === "symlink" && linkPath === "") throw refused(entry, "is a symlink with an empty target");
   draft.spend(path.length + linkPath.length);
   const parts = blocking.cleanPath(path);
   if (target.excluded?.ignores(blocking.toText(parts.join("/"))) === true) return;
   const name = parts.pop();
   if (name === undefined) {
     if (kind === "directory") return;
-    throw refused(entry, "would replace the directory that it goes into");
+    throw refused(entry, "would replace the destination directory");
   }
   const folder = draft.folderAt(parts, implied, into);
   const { gid, uid } = owner ?? entry;
@@ -59,7 +59,7 @@ function linked(root: Folder, entry: Entry): Node {
   const above = resolve(root, parts).node;
   const node = name !== undefined && above?.kind === "directory" ? childOf(above, name) : undefined;
   if (node !== undefined && node.kind !== "directory") return node;
-  throw refused(entry, `is a hard link to ${blocking.shownName(entry.linkPath)}, which is no file before it`);
+  throw refused(entry, `is a hard link to ${blocking.shownName(entry.linkPath)}, which is not an earlier file`);
 }
 
 function refused({ path }: Entry, why: string): Error {

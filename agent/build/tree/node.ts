@@ -1,5 +1,5 @@
-// Trees of files as COPY sees them: entries in memory over the folders of layers, merged as overlayfs would. Links are resolved here and
-// never by the kernel, so none leads out. Names are byte strings. Blocking: for a Worker.
+// File trees as COPY sees them: in-memory entries on top of layer directories, merged as overlayfs would. Symlinks are
+// resolved here, never by the kernel, so they cannot escape. Names are byte strings. Blocking: runs in a Worker.
 
 import { type BigIntStats, constants, lstatSync, readdirSync, readlinkSync } from "node:fs";
 import { invalid } from "../../../proto/base/errors.ts";
@@ -9,7 +9,7 @@ import { type Content, contentAt } from "./content.ts";
 import { throwIfStopped } from "./stop.ts";
 
 const LINKS_MAX = 40;
-/** In one path, with those of the links on its way. */
+/** Limit on the components of one path, including those of the symlinks it follows. */
 const NAMES_MAX = 1_000;
 const DEPTH_MAX = 500;
 
@@ -26,18 +26,18 @@ export interface Facts extends Owner {
 
 export interface Folder extends Facts {
   readonly kind: "directory";
-  /** They hide what `below` has. */
+  /** These shadow the entries in `below`. */
   readonly children: Map<string, Node>;
-  /** Folders of this machine, topmost first. */
+  /** Host directories, topmost first. */
   readonly below: readonly string[];
-  /** Not chosen itself, but on the way to what is. */
+  /** The directory was not selected itself, but contains something that was. */
   readonly isOnlyWay?: boolean;
 }
 
 export interface File extends Facts {
   readonly kind: "file";
   readonly content: Content;
-  /** The same for all names of a file. */
+  /** The same for all hard links to a file. */
   readonly inode: unknown;
 }
 
@@ -58,7 +58,7 @@ const KINDS: ReadonlyMap<number, Exclude<TarEntry["kind"], "hardlink">> = new Ma
   [constants.S_IFIFO, "fifo"],
 ] as const);
 
-/** Undefined for sockets. */
+/** Returns undefined for sockets. */
 export function kindOf(mode: number): Node["kind"] | undefined {
   return KINDS.get(mode & constants.S_IFMT);
 }
@@ -71,7 +71,7 @@ export function rootOf(layers: readonly string[]): Folder {
   return newFolder({ ...ROOT_OWNER, mode: 0o755, mtimeS: 0 }, layers.map(blocking.toBytes));
 }
 
-/** Without those that only mean something where they came from. */
+/** Drops the attributes that are meaningful only on the source file system. */
 export function keptXattrs(all: Iterable<readonly [string, Uint8Array]>): Facts["xattrs"] {
   const kept = [...all].filter(([name]) => /^(?:user|trusted|system|security)\.(?!overlay\.|selinux$)/.test(name));
   if (kept.length === 0) return undefined;
@@ -106,7 +106,7 @@ function nodeAt(path: string, stat: BigIntStats, merged: () => readonly string[]
   return { kind, ...deviceNumbers(stat.rdev), ...facts };
 }
 
-/** Sorted. */
+/** Sorted by name. */
 export function* childrenOf(folder: Folder): Generator<readonly [string, Node]> {
   const lower = folder.below.flatMap((path) => readdirSync(Buffer.from(path, "latin1"), "latin1"));
   for (const name of [...new Set([...folder.children.keys(), ...lower])].sort()) {
@@ -115,7 +115,7 @@ export function* childrenOf(folder: Folder): Generator<readonly [string, Node]> 
   }
 }
 
-/** The path without links, as in a chroot, and what is there. */
+/** Resolves symlinks as in a chroot. Returns the real path and the node at it. */
 export function resolve(
   root: Folder,
   path: readonly string[],
@@ -143,9 +143,9 @@ export function checkDepth(depth: number): void {
   if (depth > DEPTH_MAX) throw invalid(`directories are nested more than ${DEPTH_MAX} deep`);
 }
 
-/** Of a path as people write it. ".." ends at the root. */
+/** Splits a user-supplied path into components. ".." stops at the root. */
 export function partsOf(text: string): string[] {
-  if (text.includes("\0")) throw invalid(`the path ${JSON.stringify(text.slice(0, 200))} has a NUL character`);
+  if (text.includes("\0")) throw invalid(`the path ${JSON.stringify(text.slice(0, 200))} contains a NUL character`);
   return blocking.cleanPath(blocking.toBytes(text));
 }
 

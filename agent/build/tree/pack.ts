@@ -1,4 +1,4 @@
-// Writes what a draft has changed as the tar of a layer, the same bytes for the same tree. Blocking: for a Worker.
+// Packs a draft's changes as a layer tar. The same tree always yields the same bytes. Blocking: runs in a Worker.
 
 import { invalid } from "../../../proto/base/errors.ts";
 import { blocking } from "../../../native/index.ts";
@@ -13,11 +13,11 @@ type Member = Omit<TarMember, "data"> & { readonly size: number };
 interface Change {
   readonly path: string;
   readonly node: Node;
-  /** A new folder in the place of a lower one. */
+  /** True for a new directory that replaces one in a lower layer. */
   readonly isOpaque: boolean;
 }
 
-/** A piece is valid until the next is asked for. Times after `latestS` become that. */
+/** Each chunk is valid only until the next one is read. Timestamps are clamped to `latestS`. */
 export function* packed(root: Folder, latestS: number = Infinity): Generator<Uint8Array, void> {
   using reader = new ContentReader();
   const firstNames = new Map<unknown, string>();
@@ -37,7 +37,7 @@ export function* packed(root: Folder, latestS: number = Infinity): Generator<Uin
   yield TAR_END;
 }
 
-/** Of the files in that tar. */
+/** Returns the total size of the files in the layer tar. */
 export function dataBytes(root: Folder): number {
   const sizes = new Map<unknown, number>();
   for (const { node } of changes(root, "", 0))
@@ -51,7 +51,7 @@ function* changes(folder: Folder, prefix: string, depth: number): Generator<Chan
     const path = prefix + name;
     if (name.startsWith(".wh.") || (node.kind === "character" && node.major + node.minor === 0))
       throw invalid(
-        `${shown([path])} cannot be in an image, where it would mark a file as deleted: rename or exclude it`,
+        `${shown([path])} cannot be stored in an image, where it would be a whiteout that marks a file as deleted: rename or exclude it`,
       );
     const isNew = node.kind === "directory" && node.below.length === 0;
     yield { path, node, isOpaque: isNew && (blocking.lookUp(folder.below, name)?.length ?? 0) > 0 };

@@ -1,4 +1,4 @@
-// Part of a tree as a tree in memory, and its key for the cache. Blocking: for a Worker.
+// Selects part of a tree into memory and computes its cache key. Blocking: runs in a Worker.
 
 import type { Hash } from "node:crypto";
 import { blocking } from "../../../native/index.ts";
@@ -7,7 +7,7 @@ import type { ContentReader } from "./content.ts";
 import { type Draft, PART_BYTES } from "./draft.ts";
 import { type Folder, type Node, checkDepth, childrenOf, newFolder } from "./node.ts";
 
-/** Without what any of `filters` ignores. A folder stays for the sake of what stays in it. */
+/** Drops everything that any of `filters` ignores. An ignored directory is retained if something in it is selected. */
 export function filtered(root: Folder, filters: readonly Ignore[], draft: Draft): Folder {
   const walk = (folder: Folder, prefix: string, depth: number): Folder => {
     checkDepth(depth);
@@ -27,7 +27,10 @@ export function filtered(root: Folder, filters: readonly Ignore[], draft: Draft)
   return walk(root, "", 0);
 }
 
-/** All but times. `draft` bounds the work: links can name one large folder many times. */
+/**
+ * Hashes everything except timestamps. `draft` limits the work, because symlinks can reference a large directory many
+ * times.
+ */
 export function hashTree(top: Node, hash: Hash, reader: ContentReader, draft: Draft): void {
   const inodes = new Map<unknown, number>();
   const detail = (node: Node): unknown => {

@@ -1,4 +1,5 @@
-// A file that takes what arrives for a build, and stops before the disk is full for the node's containers. Blocking: for a Worker.
+// A file that stores a build's incoming data, and fails before it fills the disk that the node's containers need.
+// Blocking: runs in a Worker.
 
 import { appendFileSync, mkdirSync, statfsSync } from "node:fs";
 import { dirname } from "node:path";
@@ -23,7 +24,7 @@ export class Spool {
     return { holder: this.holder, size: this.#size, extents: [{ position: 0, length: this.#size, offset: 0 }] };
   }
 
-  /** Answers where they lie. */
+  /** Returns the offset at which the bytes were written. */
   append(bytes: Uint8Array): number {
     const offset = this.#size;
     if (offset === 0) mkdirSync(dirname(this.#path), { recursive: true, mode: 0o700 });
@@ -43,6 +44,6 @@ export function needRoom(dir: string, bytes: number): void {
   if (bavail * bsize - bytes >= FREE_BYTES_MIN) return;
   throw new SwarmError(
     "ResourceExhausted",
-    "no space left on device for the files of this build: leave some out with .dockerignore, or run tsswarm builder prune",
+    "no space left on device for this build's files: exclude some with .dockerignore, or run tsswarm builder prune",
   );
 }

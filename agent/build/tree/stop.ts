@@ -1,15 +1,16 @@
-// Lets the main thread stop blocking work in the Worker of a build. Ending the thread instead could hit it inside a native call.
+// Lets the main thread cancel blocking work in a build's Worker. Terminating the thread instead could interrupt a
+// native call.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 
 let flag: Int32Array = new Int32Array(1);
 
-/** `shared` is set to 1 to stop. */
+/** The main thread sets `shared` to 1 to cancel. */
 export function stopBy(shared: Int32Array): void {
   flag = shared;
 }
 
-/** For every loop whose length the input decides. */
+/** Call this in every loop whose length depends on the input. */
 export function throwIfStopped(): void {
   if (Atomics.load(flag, 0) !== 0) throw new SwarmError("Cancelled", "context canceled");
 }

@@ -1,5 +1,5 @@
-// Gives parts of images to other nodes of the cluster, also while they are still on their way to this one. Who may have which image is the
-// leader's word; how many are served at a time is this node's.
+// Serves image content to other nodes of the cluster, even while this node is still downloading it. The leader decides
+// who may read an image, and this node limits how many it serves at once.
 
 import { childOf } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
@@ -11,36 +11,39 @@ import type { ManifestBytes } from "../content.ts";
 import { partOf } from "./image-parts.ts";
 import type { Rights } from "./rights.ts";
 
-/** What the store gives. */
+/** Read access to the image store. */
 export interface HeldParts {
   /** Rejects with NotFound. */
   manifest(digest: string): Promise<ManifestBytes>;
-  /** From a byte on; follows one that is still coming in. Throws NotFound. */
+  /** Streams a blob from an offset, even while it is being downloaded. Throws NotFound. */
   blob(digest: string, range: { readonly from: number }, signal: AbortSignal): AsyncIterable<Uint8Array>;
 }
 
 export interface BlobDoorOptions {
   readonly held: HeldParts;
   readonly rights: Pick<Rights, "check">;
-  /** What stands for the fetch that brings the image here: a part that is missing may still come. Undefined: there is none. */
+  /**
+   * Returns a token for the image's fetch in progress, which may still deliver missing content. Undefined if there is
+   * none.
+   */
   readonly fetchOf: (image: string) => object | undefined;
   readonly clock: Clock;
 }
 
-/** More nodes at once would each get less than the next one could give. */
+/** With more nodes at once, each would get less bandwidth than another source could offer. */
 export const NODES_MAX = 6;
 const READS_OF_NODE_MAX = 16;
-/** Between two looks for a part that is still to come. */
+/** How often to poll for content that has not arrived yet. */
 const LOOK_MS = 100;
-/** Between two signs of life to who waits. */
+/** The interval between keepalive messages to a waiting reader. */
 const SIGN_MS = 2_000;
-/** Longest piece of one message. */
+/** Size limit for the data in one message. */
 const CHUNK_BYTES_MAX = 1_048_576;
 
 export class BlobDoor {
   readonly handlers: Handlers<BlobsService>;
   readonly #options: BlobDoorOptions;
-  /** By node, how many reads are under way. */
+  /** The number of reads in progress, by node. */
   readonly #readers = new Map<string, number>();
 
   constructor(options: BlobDoorOptions) {
@@ -49,9 +52,10 @@ export class BlobDoor {
   }
 
   async *#read(request: ReadBlobRequest, { caller, signal }: CallContext): AsyncGenerator<BlobChunk, void, undefined> {
-    if (caller.kind !== "node") throw new SwarmError("PermissionDenied", "only nodes of the cluster get images here");
+    if (caller.kind !== "node")
+      throw new SwarmError("PermissionDenied", "only cluster nodes may fetch images from this node");
     if (request.offset < 0)
-      throw new SwarmError("InvalidArgument", `a part of an image does not begin at ${request.offset}`);
+      throw new SwarmError("InvalidArgument", `invalid offset ${request.offset}: must not be negative`);
     const { nodeId } = caller;
     const { rights } = this.#options;
     const leave = this.#enter(nodeId);
@@ -59,7 +63,7 @@ export class BlobDoor {
       yield SIGN_OF_LIFE;
       await rights.check(nodeId, request.image, signal);
       for await (const chunk of this.#part(request, signal)) {
-        // It may end while a large part is on its way.
+        // Permission may be revoked during a large transfer.
         await rights.check(nodeId, request.image, signal);
         yield chunk;
       }
@@ -71,7 +75,7 @@ export class BlobDoor {
   #enter(nodeId: string): () => void {
     const reads = this.#readers.get(nodeId) ?? 0;
     if (reads === 0 ? this.#readers.size >= NODES_MAX : reads >= READS_OF_NODE_MAX)
-      throw new SwarmError("ResourceExhausted", "this node gives images to as many others as it can; ask the next one");
+      throw new SwarmError("ResourceExhausted", "this node is serving images to too many nodes: try another one");
     this.#readers.set(nodeId, reads + 1);
     return () => {
       const rest = (this.#readers.get(nodeId) ?? 0) - 1;
@@ -80,22 +84,22 @@ export class BlobDoor {
     };
   }
 
-  /** Waits for a part that is still to come. */
+  /** Waits for content that has not arrived yet. */
   async *#part(request: ReadBlobRequest, signal: AbortSignal): AsyncGenerator<BlobChunk, void, undefined> {
     const { clock, fetchOf } = this.#options;
     const { digest, image } = request;
-    // Of one fetch alone: the next one may be sent to who waits here.
+    // Wait for the current fetch only, because the next one may be directed to the node that is waiting here.
     const fetch = fetchOf(image);
     let signMs = clock.monotonicMs();
     for (;;) {
-      // Asked before the look: what comes in between is found by the next one.
+      // Check this before the lookup, so that the next iteration finds content that arrives in between.
       const mayCome = fetch !== undefined && fetchOf(image) === fetch;
       const part = await this.#begin(request, signal);
       if (part !== undefined) {
         yield* part;
         return;
       }
-      if (!mayCome) throw new SwarmError("NotFound", `this node has no part ${digest} of the image ${image}`);
+      if (!mayCome) throw new SwarmError("NotFound", `content ${digest} of image ${image} not found on this node`);
       await clock.sleep(LOOK_MS, signal);
       if (clock.monotonicMs() - signMs < SIGN_MS) continue;
       signMs = clock.monotonicMs();
@@ -103,7 +107,7 @@ export class BlobDoor {
     }
   }
 
-  /** Undefined: it is not here. */
+  /** Returns undefined if this node does not have the content. */
   async #begin(
     { digest, image, offset }: ReadBlobRequest,
     signal: AbortSignal,
@@ -120,7 +124,7 @@ export class BlobDoor {
     return first && this.#chunks(first, pieces, signal);
   }
 
-  /** With signs of life while the next piece is awaited, which may itself be on its way here. */
+  /** Sends keepalives while waiting for the next chunk, which may still be downloading. */
   async *#chunks(
     first: IteratorResult<Uint8Array>,
     pieces: AsyncIterator<Uint8Array>,
@@ -148,7 +152,7 @@ export class BlobDoor {
 
 const SIGN_OF_LIFE: BlobChunk = BlobChunk.create();
 
-/** Undefined: it takes longer than until the next sign of life. */
+/** Returns undefined if the promise is still pending when the next keepalive is due. */
 async function soon<T>(
   promise: Promise<T>,
   { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal },

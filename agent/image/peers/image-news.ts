@@ -1,5 +1,5 @@
-// What this node and the leader tell each other of images: the node what it has and what it is fetching, the leader where it gets more, and
-// who may have some. Without a leader that answers, or with one that is too old for this, nodes go on without each other.
+// Exchanges image information with the leader. The node reports which images it has and is fetching. The leader says
+// where to get an image and who may read one. If the leader is unreachable or too old, nodes work without peers.
 
 import { abortable, aborted, withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
@@ -18,27 +18,27 @@ import type {
 import type { Client } from "../../../proto/rpc/methods.ts";
 
 export interface ImageNewsOptions {
-  /** Digests of images that are whole here, those first that matter most. */
+  /** The digests of this node's complete images, most important first. */
   readonly images: () => readonly string[];
-  /** All images here, in a stable order; absent: none are reported. */
+  /** All of this node's images, in a stable order. If absent, none are reported. */
   readonly inventory?: () => readonly InventoryImage[];
   readonly tags?: () => readonly InventoryTag[];
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-/** Where other nodes get images from this one. */
+/** The endpoint at which other nodes fetch images from this one. */
 export interface OwnGate {
-  /** 0: nowhere. */
+  /** 0 if this node does not serve images. */
   readonly port: number;
-  /** Why nowhere, as a sentence; empty: because nobody wants it. */
+  /** Why this node does not serve images. Empty if serving is disabled on purpose. */
   readonly problem: string;
 }
 
-/** A container waits; but a leader that is busy spares a registry much. */
+/** A container is waiting, but giving a busy leader some time saves the registry a lot of traffic. */
 const ANSWER_MS = 4_000;
 const RETRY_MS = 5_000;
-/** Images that the leader is told of; it remembers no more. */
+/** Limit on the images reported to the leader, which stores no more than this. */
 const IMAGES_MAX = 1_000;
 
 type Told = Map<string, "whole" | "fetching">;
@@ -46,15 +46,15 @@ type Told = Map<string, "whole" | "fetching">;
 export class ImageNews {
   readonly #options: ImageNewsOptions;
   readonly #changed = new Notice();
-  /** By digest: what stands for its fetch. */
+  /** A token for each fetch in progress, by digest. */
   readonly #fetching = new Map<string, { unavailable: string }>();
   #gate: OwnGate = { port: 0, problem: "" };
   #client: Client<typeof ImageSourcesService> | undefined;
-  /** What the leader knows; undefined: nothing, or not for sure. */
+  /** The state last reported to the leader. Undefined if none was reported or it is uncertain. */
   #told: Told | undefined;
   /** The inventory that the leader has, as JSON. */
   #toldInventory = "";
-  /** Settled while there is a session. */
+  /** Resolved while there is a session. */
   #session = Promise.withResolvers<undefined>();
   #isLeaderTooOld = false;
 
@@ -62,7 +62,7 @@ export class ImageNews {
     this.#options = options;
   }
 
-  /** Images came or went. */
+  /** Call this when images are added or removed. */
   changed(): void {
     this.#changed.raise();
   }
@@ -73,7 +73,10 @@ export class ImageNews {
     this.changed();
   }
 
-  /** Others may take the image from here while it still comes in, until the answer is called. The latest fetch of an image counts. */
+  /**
+   * Lets other nodes read the image while it is being fetched, until the returned function is called. Only an image's
+   * latest fetch counts.
+   */
   begin(digest: string): () => void {
     const fetch = { unavailable: "" };
     this.#fetching.set(digest, fetch);
@@ -85,17 +88,17 @@ export class ImageNews {
     };
   }
 
-  /** Undefined: the image is not on its way here. */
+  /** Returns undefined if the image is not being fetched. */
   fetchOf(digest: string): object | undefined {
     return this.#fetching.get(digest);
   }
 
-  /** Why the leader named no source for an image that is being fetched; empty: it did not say. */
+  /** Returns the leader's reason for naming no source for an image that is being fetched, or "" if it gave none. */
   whyNoSource(digest: string): string {
     return this.#fetching.get(digest)?.unavailable ?? "";
   }
 
-  /** Tells one leader, until the signal aborts. What goes wrong here ends no session. */
+  /** Reports to one leader until the signal aborts. Failures here do not end the session. */
   async run(client: Client<typeof ImageSourcesService>, signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.#options;
     this.#client = client;
@@ -111,12 +114,12 @@ export class ImageNews {
           signal.throwIfAborted();
           if (!isSwarmError(error)) throw error;
           if (error.code === "FailedPrecondition") {
-            logger.debug("the leader does not know who has which image", { error: errorText(error) });
+            logger.debug("the leader does not track image locations", { error: errorText(error) });
             this.#isLeaderTooOld = true;
             await aborted(signal);
             signal.throwIfAborted();
           }
-          logger.warn("the leader could not be told which images are here", { error: errorText(error) });
+          logger.warn("failed to report this node's images to the leader", { error: errorText(error) });
           this.#told = undefined;
           await clock.sleep(RETRY_MS, signal);
         }
@@ -129,7 +132,10 @@ export class ImageNews {
     }
   }
 
-  /** Nodes to get the image from, best first. Rejects where nobody can be asked. `failed`: ids of those that could not give it. */
+  /**
+   * Returns the nodes to fetch the image from, best first, excluding the IDs in `failed`. Rejects if the leader is
+   * unavailable.
+   */
   async find(digest: string, failed: readonly string[], signal: AbortSignal): Promise<readonly ImageSource[]> {
     const { sources, unavailable } = await this.#leader().find(
       { digest, failed: [...failed] },
@@ -137,19 +143,19 @@ export class ImageNews {
     );
     const fetch = this.#fetching.get(digest);
     if (fetch !== undefined) fetch.unavailable = unavailable;
-    // The leader counts this node among those that fetch it: it must hear of the end.
+    // The leader now counts this node as fetching the image, so the end of the fetch must be reported.
     this.#told?.set(digest, "fetching");
     this.changed();
     return sources;
   }
 
-  /** Whether another node may have the image from this one. Rejects where nobody can be asked. */
+  /** Whether another node may read the image from this one. Rejects if the leader is unavailable. */
   async mayRead(nodeId: string, digest: string, signal: AbortSignal): Promise<boolean> {
     const { allowed } = await this.#leader().mayRead({ digest, nodeId }, { signal, timeoutMs: ANSWER_MS });
     return allowed;
   }
 
-  /** What the tag refers to on the other managers. Empty when there is no leader to ask, or it is too old to know. */
+  /** Returns what the tag refers to on the other managers. Empty if the leader is unavailable or too old. */
   async findTag(tag: string, signal: AbortSignal): Promise<readonly TagOnNode[]> {
     try {
       return (await this.#leader().findTag({ tag }, { signal, timeoutMs: ANSWER_MS })).found;
@@ -160,7 +166,10 @@ export class ImageNews {
     }
   }
 
-  /** Which of the images services need. Waits briefly for a session; rejects with FailedPrecondition if the leader is too old. */
+  /**
+   * Returns the images that services need. Waits briefly for a session. Rejects with FailedPrecondition if the leader
+   * is too old.
+   */
   async needed(images: readonly HeldImage[], signal: AbortSignal): Promise<readonly NeededImage[]> {
     const wait = { clock: this.#options.clock, ms: ANSWER_MS, what: "connecting to a manager", parent: signal };
     await withDeadline(wait, (until) => abortable(this.#session.promise, until));
@@ -175,7 +184,10 @@ export class ImageNews {
 
   #leader(): Client<typeof ImageSourcesService> {
     if (this.#client === undefined || this.#isLeaderTooOld)
-      throw new SwarmError("Unavailable", "no leader says who has which image: this node has no session with one");
+      throw new SwarmError(
+        "Unavailable",
+        "cannot look up image locations: this node has no session with a leader that tracks them",
+      );
     return this.#client;
   }
 
@@ -192,7 +204,7 @@ export class ImageNews {
     const inventory =
       images !== undefined && (before === undefined || json !== this.#toldInventory) ? { images, tags } : undefined;
     if (before !== undefined && fresh.length + gone.length === 0 && inventory === undefined) return;
-    // Those that are found from now on count as told.
+    // Fetches that find() registers from now on count as reported.
     const told = before ?? new Map<string, "whole" | "fetching">();
     this.#told = told;
     const request = { ...this.#gate, complete: before === undefined, has, fetching, gone, inventory };

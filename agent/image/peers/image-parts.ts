@@ -1,8 +1,9 @@
-// What an image consists of, as far as its manifests are here: who may have the image may have these parts, and nothing else.
+// Determines whether a digest belongs to an image, using the manifests on this node. Permission to read an image covers
+// this content and nothing else.
 
 import type { ManifestBytes } from "../content.ts";
 
-/** Rejects with NotFound for one that is not here (yet). */
+/** Rejects with NotFound if the manifest is not stored yet. */
 export type ManifestReader = (digest: string) => Promise<ManifestBytes>;
 
 export type PartKind = "manifest" | "blob";
@@ -17,12 +18,14 @@ interface Document {
   readonly layers?: readonly Reference[];
 }
 
-/** An index in an index is as deep as they go. */
+/** Real images have at most an index within an index. */
 const DEPTH_MAX = 3;
-/** Manifests of one image that are looked through. */
+/** Limit on the manifests searched for one image. */
 const MANIFESTS_MAX = 200;
 
-/** Undefined: it is none of its parts, as far as is known here. `manifest` answers undefined for what is not here. */
+/**
+ * Returns undefined if the digest is not known to belong to the image. `manifest` returns undefined for a missing one.
+ */
 export async function partOf(
   image: string,
   digest: string,
@@ -47,7 +50,7 @@ export async function partOf(
   return undefined;
 }
 
-/** It was read by who took the image: here it is only looked through. */
+/** The manifest was validated when the image was ingested, so it is only scanned here. */
 function documentOf({ bytes }: ManifestBytes): Document {
   try {
     const document: unknown = JSON.parse(Buffer.from(bytes).toString("utf8"));

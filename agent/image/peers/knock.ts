@@ -1,9 +1,9 @@
-// Whether anybody answers at the port where a node gives images: a firewall that drops connections is found out for many nodes at once.
+// Probes a node's image port, so that a firewall that drops connections can be detected for many nodes at once.
 
 import { connect } from "node:net";
 import type { Clock } from "../../../proto/base/clock.ts";
 
-/** host:port. Answers also when the connection is refused: that costs who tries no time. */
+/** `addr` is host:port. A refused connection also counts as a response, because it causes no delay. */
 export function knock(addr: string, { clock, ms }: { readonly clock: Clock; readonly ms: number }): Promise<boolean> {
   const at = addr.lastIndexOf(":");
   return new Promise((resolve) => {

@@ -1,5 +1,5 @@
-// Other nodes as one origin of an image. A part that breaks off at one node goes on at the next; when none is left, the leader is asked for
-// more, and when it knows none either, the taker goes on with its next origin.
+// Presents other nodes as one origin of an image. An interrupted transfer resumes from the next node. When no node is
+// left, the leader is queried for more. If it knows none, the caller moves on to its next origin.
 
 import { createHash } from "node:crypto";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
@@ -8,21 +8,21 @@ import type { Descriptor, ManifestBytes, Origin } from "../content.ts";
 import { type PartReaderOptions, readPart } from "./read-part.ts";
 
 export interface PeerOriginOptions extends PartReaderOptions {
-  /** Of the image: what this node may have. */
+  /** The image's digest, which this node is authorized to read. */
   readonly image: string;
-  /** As the leader named them, best first. */
+  /** The nodes that the leader named, best first. */
   readonly sources: readonly ImageSource[];
-  /** Asks the leader again, without these nodes. */
+  /** Queries the leader again, excluding these nodes. */
   readonly find: (failed: readonly string[], signal: AbortSignal) => Promise<readonly ImageSource[]>;
-  /** Whether anybody answers at host:port. */
+  /** Whether host:port responds. */
   readonly knock: (addr: string) => Promise<boolean>;
-  /** None of several nodes answered at all: a firewall is closed. */
+  /** Called when none of several nodes responded, which suggests a firewall. */
   readonly onSilence: () => void;
 }
 
-/** As registries' clients take them. */
+/** The same limit as the registry client's. */
 const MANIFEST_BYTES_MAX = 8_388_608;
-/** When all nodes have their hands full. */
+/** The retry delay when all nodes are busy. */
 const BUSY_PAUSE_MS = 500;
 const BUSY_MS_MAX = 30_000;
 
@@ -31,11 +31,11 @@ export class PeerOrigin implements Origin {
   readonly repository = undefined;
   readonly #options: PeerOriginOptions;
   #sources: readonly ImageSource[];
-  /** Ids of nodes that are not asked again for anything. */
+  /** The IDs of nodes that are no longer used for anything. */
   readonly #failed = new Set<string>();
-  /** By digest, nodes that gave all of it: who asks for it again found it wrong. */
+  /** The nodes that delivered each digest in full. A repeated request means that their data was bad. */
   readonly #given = new Map<string, Set<string>>();
-  /** Ids of nodes whose machine has answered. */
+  /** The IDs of nodes whose host has responded. */
   readonly #there = new Set<string>();
   #isAlone = false;
 
@@ -76,14 +76,14 @@ export class PeerOrigin implements Origin {
     this.#given.set(digest, (this.#given.get(digest) ?? new Set()).add(last));
   }
 
-  /** The part from one node after another, each from where the one before it ended. */
+  /** Reads from one node after another, each resuming where the previous one stopped. */
   async *#read(
     part: { readonly digest: string; readonly from: number; readonly sizeBytes?: number },
     signal: AbortSignal,
   ): AsyncGenerator<{ readonly nodeId: string; readonly chunk: BlobChunk }, void, undefined> {
     const { clock, image } = this.#options;
     const { digest, sizeBytes = 0 } = part;
-    /** A node may lack this part and have others. */
+    /** A node may lack this digest and still have others. */
     const lacking = new Set(this.#given.get(digest));
     let offset = part.from;
     let why: unknown;
@@ -117,7 +117,7 @@ export class PeerOrigin implements Origin {
           else if (isSwarmError(error, "NotFound")) lacking.add(nodeId);
           else this.#failed.add(nodeId);
         }
-        // Of a manifest the taker has a part already, which another node's would be put behind.
+        // The caller already has part of the manifest, and another node's data would be appended to it.
         if (part.sizeBytes === undefined && offset > 0) throw why;
       }
       if (candidates.length === 0 || clock.monotonicMs() - movedMs > BUSY_MS_MAX) break;
@@ -125,10 +125,10 @@ export class PeerOrigin implements Origin {
     }
     const code = why === undefined || isSwarmError(why, "NotFound") ? "NotFound" : "Unavailable";
     const reason = why === undefined ? "" : `: ${errorText(why)}`;
-    throw new SwarmError(code, `no other node gives ${digest}${reason}`, { cause: why });
+    throw new SwarmError(code, `no other node can provide ${digest}${reason}`, { cause: why });
   }
 
-  /** A node did not answer: those that are busy and those that cannot be reached are told apart, all together. */
+  /** After a timeout, probes all nodes concurrently to tell busy ones from unreachable ones. */
   async #sift(): Promise<void> {
     const left = this.#sources.filter(({ nodeId }) => !this.#failed.has(nodeId));
     const answers = await Promise.all(left.map(({ addr }) => this.#options.knock(addr)));
@@ -137,7 +137,7 @@ export class PeerOrigin implements Origin {
     if (this.#isAlone) this.#options.onSilence();
   }
 
-  /** Nodes that may still have the part; where none is left, those that the leader names now. */
+  /** Returns the nodes that may still have the content. If none is left, queries the leader for more. */
   async #candidates(lacking: ReadonlySet<string>, signal: AbortSignal): Promise<readonly ImageSource[]> {
     const isLeft = ({ nodeId }: ImageSource): boolean => !lacking.has(nodeId) && !this.#failed.has(nodeId);
     const left = this.#sources.filter(isLeft);
@@ -146,7 +146,7 @@ export class PeerOrigin implements Origin {
       this.#sources = await this.#options.find([...this.#failed, ...lacking], signal);
     } catch (error) {
       signal.throwIfAborted();
-      // Without a leader nobody is asked but who was named before.
+      // Without a leader, only the nodes that it named earlier are used.
       if (!isSwarmError(error)) throw error;
       return [];
     }

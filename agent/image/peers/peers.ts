@@ -1,4 +1,4 @@
-// This node's part in giving images from node to node: where it gets one, and what it gives to others.
+// This node's role in peer-to-peer image distribution: finding sources for an image, and serving images to other nodes.
 
 import type { Clock } from "../../../proto/base/clock.ts";
 import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
@@ -13,25 +13,25 @@ import { PeerOrigin } from "./peer-origin.ts";
 import { ANSWER_MS, type PartReaderOptions } from "./read-part.ts";
 import { Rights } from "./rights.ts";
 
-/** How long nobody is asked after none of several nodes answered. */
+/** How long peers are skipped after none of several nodes responded. */
 const ALONE_MS = 60_000;
 
 export interface ImagePeersOptions extends Pick<ImageNewsOptions, "inventory" | "tags"> {
   readonly held: HeldParts;
-  /** Digests of images that are whole here. */
+  /** The digests of this node's complete images. */
   readonly images: () => readonly string[];
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
 export class ImagePeers {
-  /** What other nodes call. */
+  /** The RPC handlers for other nodes. */
   readonly handlers: Handlers<BlobsService>;
-  /** What the leader is told, and says. */
+  /** Exchanges image information with the leader. */
   readonly news: ImageNews;
   readonly #options: ImagePeersOptions;
   #dial: PartReaderOptions["dial"] | undefined;
-  /** Until then no node is asked. Monotonic. */
+  /** Peers are skipped until this monotonic time. */
   #aloneUntilMs = -Infinity;
 
   constructor(options: ImagePeersOptions) {
@@ -43,7 +43,7 @@ export class ImagePeers {
     this.handlers = new BlobDoor({ held, rights, fetchOf: (image) => news.fetchOf(image), clock }).handlers;
   }
 
-  /** This node is one of a cluster, and `dial` connects to another one of it, until the answer is called. */
+  /** Enables fetching from cluster nodes through `dial`, until the returned function is called. */
   join(dial: PartReaderOptions["dial"]): () => void {
     this.#dial = dial;
     return () => {
@@ -51,17 +51,22 @@ export class ImagePeers {
     };
   }
 
-  /** The image is on its way here, and others may get it from here meanwhile, until the answer is called: also when it failed. */
+  /**
+   * Lets other nodes read the image while it is being fetched. Call the returned function when the fetch ends or fails.
+   */
   begin(image: string): () => void {
     return this.news.begin(image);
   }
 
-  /** Why no other node can send an image that is being fetched; empty: not known. */
+  /** Returns why no other node can send an image that is being fetched, or "" if that is unknown. */
   whyNoSource(image: string): string {
     return this.news.whyNoSource(image);
   }
 
-  /** The nodes that have the image or are fetching it, as one origin; none where the registry has to give it, or nobody can say. */
+  /**
+   * Returns the nodes that have or are fetching the image, as one origin. Empty if there are none or the leader is
+   * unavailable.
+   */
   async origins(image: string, signal: AbortSignal): Promise<readonly Origin[]> {
     const find = (failed: readonly string[], until: AbortSignal): ReturnType<ImageNews["find"]> =>
       this.news.find(image, failed, until);
@@ -70,7 +75,7 @@ export class ImagePeers {
     if (dial === undefined || clock.monotonicMs() < this.#aloneUntilMs) return [];
     const onSilence = (): void => {
       this.#aloneUntilMs = clock.monotonicMs() + ALONE_MS;
-      logger.warn("other nodes do not answer where they give images: does a firewall close that port?");
+      logger.warn("other nodes do not respond on their image port: check whether a firewall blocks it");
     };
     try {
       const sources = await find([], signal);
@@ -90,7 +95,7 @@ export class ImagePeers {
     } catch (error) {
       signal.throwIfAborted();
       if (!isSwarmError(error)) throw error;
-      logger.debug("no other node is asked for an image", { image, reason: errorText(error) });
+      logger.debug("not fetching the image from other nodes", { image, reason: errorText(error) });
       return [];
     }
   }

@@ -1,4 +1,4 @@
-// Reads one part of an image from one node, under bounds: one that does not answer soon is passed over, and so is one that falls silent.
+// Reads one blob or manifest from one node, with timeouts for a node that does not respond or that stops sending.
 
 import { abortable, childOf } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
@@ -12,21 +12,21 @@ export interface PeerLink {
 }
 
 export interface PartReaderOptions {
-  /** Connects when first used. */
+  /** Connects on first use. */
   readonly dial: (source: ImageSource) => PeerLink;
   readonly clock: Clock;
 }
 
-/** For the first message of a node that is not known to be there: there may be a firewall that drops connections. */
+/** Timeout for the first message from a node not yet known to be reachable, because a firewall may drop connections. */
 export const ANSWER_MS = 1_500;
-/** For each later one. A node that waits for the part itself sends empty ones every few seconds. */
+/** Timeout for each later message. A node that is itself waiting for the content sends keepalives every few seconds. */
 export const SILENCE_MS = 10_000;
-/** Without a single byte: the node is there, and gets nothing itself. */
+/** Timeout for receiving only keepalives: the node is up, but its own download has stalled. */
 export const STALL_MS = 60_000;
 
 /**
- * The messages that have something in them. Throws DeadlineExceeded for a node that does not answer at all, Unavailable for one that is not
- * heard any more, else what the node says.
+ * Yields the non-empty messages. Throws DeadlineExceeded if the node never responds, Unavailable if it stops sending,
+ * or the node's own error.
  */
 export async function* readPart(
   { clock, dial }: PartReaderOptions,
@@ -58,7 +58,7 @@ export async function* readPart(
       gotMs = clock.monotonicMs();
     }
   } finally {
-    child.abort(new SwarmError("Cancelled", "no more is wanted of this part"));
+    child.abort(new SwarmError("Cancelled", "the read is no longer needed"));
     child.release();
     void messages.return?.().catch(() => undefined);
     link.close();

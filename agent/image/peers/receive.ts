@@ -1,4 +1,5 @@
-// An image that somebody has sent to this node: got from the others before a task needs it, with a word now and then on how far it is.
+// Receives an image that was sent to this node: fetches it from other nodes before a task needs it, and reports
+// progress.
 
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
@@ -21,7 +22,10 @@ export interface ReceiveOptions {
 
 const STEP_MS = 250;
 
-/** Ends with an exit frame when the image is here under its name, which counts as given here: no registry is asked what it means. */
+/**
+ * Ends with an exit frame once the image is stored under its name. The name counts as local, so no registry resolves
+ * it.
+ */
 export async function* receiveImage(
   options: ReceiveOptions,
   { digest, isReplica, name }: ImageOpen,
@@ -53,7 +57,7 @@ async function* fetch(
     if (others === undefined)
       throw new SwarmError(
         "NotFound",
-        `no other node gives this image (${digest}): the one that has it may just have got it, or its port for images is closed (tsswarm network doctor)`,
+        `no other node can provide image ${digest}: the node that has it may have only just received it, or its image port is blocked (run tsswarm network doctor)`,
       );
     const { bytes, mediaType } = await others.manifest(digest, signal);
     const root = { digest, mediaType, sizeBytes: bytes.length };

@@ -1,30 +1,30 @@
-// Whether another node may have an image from this one: the leader says so, and is asked again after a while.
+// Checks with the leader whether another node may read an image from this one, and caches permission briefly.
 
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 
 export interface RightsOptions {
-  /** Rejects where the leader cannot be asked. */
+  /** Rejects if the leader is unavailable. */
   readonly ask: (nodeId: string, image: string, signal: AbortSignal) => Promise<boolean>;
   readonly clock: Clock;
 }
 
-/** How long a right may outlive its end. */
+/** How long a revoked permission may remain in effect. */
 export const FRESH_MS = 10_000;
-/** The same while there is no leader. */
+/** The same limit while there is no leader. */
 export const STALE_MS = 60_000;
 const REMEMBERED_MAX = 1_000;
 
 export class Rights {
   readonly #options: RightsOptions;
-  /** When the leader last said yes: by "node image", the oldest first. */
+  /** When the leader last granted permission, by "node image", oldest first. */
   readonly #given = new Map<string, number>();
 
   constructor(options: RightsOptions) {
     this.#options = options;
   }
 
-  /** Throws PermissionDenied for who may not have it, Unavailable where nobody can say. */
+  /** Throws PermissionDenied if the node may not read the image, or Unavailable if that cannot be determined. */
   async check(nodeId: string, image: string, signal: AbortSignal): Promise<void> {
     const { ask, clock } = this.#options;
     const key = `${nodeId} ${image}`;
@@ -39,7 +39,7 @@ export class Rights {
       throw error;
     }
     this.#given.delete(key);
-    if (!isAllowed) throw new SwarmError("PermissionDenied", `no task of node ${nodeId} has the image ${image}`);
+    if (!isAllowed) throw new SwarmError("PermissionDenied", `no task on node ${nodeId} uses image ${image}`);
     this.#given.set(key, clock.monotonicMs());
     for (const oldest of this.#given.keys()) if (this.#given.size > REMEMBERED_MAX) this.#given.delete(oldest);
   }

@@ -1,13 +1,13 @@
-// The answer to a call: its head, and a body that is read as a stream, as a whole up to a size, or not at all.
+// An HTTP response: its status and headers, and a body that can be streamed, buffered up to a limit, or discarded.
 
 import type { ClientRequest, IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { connectionFault } from "./connection-fault.ts";
 import { RegistryFault } from "./fault.ts";
 import type { Silence } from "./silence.ts";
 
-/** Between two pieces of a body. */
+/** Timeout between two chunks of a body. */
 const READ_MS = 60_000;
-/** What is read of an unwanted body so that its connection can be used again. */
+/** Up to this much of an unwanted body is drained, so that the connection can be reused. */
 const UNWANTED_BYTES_MAX = 65_536;
 
 export interface AnswerParts {
@@ -16,7 +16,7 @@ export interface AnswerParts {
   readonly url: URL;
   readonly silence: Silence;
   readonly signal: AbortSignal;
-  /** Lets go of the signal and the timer. */
+  /** Releases the abort listener and the timer. */
   readonly release: () => void;
 }
 
@@ -34,16 +34,19 @@ export class Answer {
     parts.silence.end();
   }
 
-  /** Once. Throws a passing RegistryFault when it breaks off; the connection ends with a reader that stops early. */
+  /**
+   * Call only once. Throws a transient RegistryFault if the transfer is interrupted. Stopping early closes the
+   * connection.
+   */
   async *body(): AsyncGenerator<Uint8Array, void, undefined> {
     const { request, response, url, silence, signal, release } = this.#parts;
     let isWhole = false;
     try {
       const pieces = response[Symbol.asyncIterator]() as AsyncIterator<Uint8Array>;
       for (;;) {
-        silence.expect(READ_MS, `${url.host} has stopped in the midst of an answer: nothing came`);
+        silence.expect(READ_MS, `the response from ${url.host} stalled: no data received`);
         const next: IteratorResult<Uint8Array, unknown> = await pieces.next();
-        // How long our reader takes is not the registry's fault.
+        // Time spent by the consumer does not count against the registry.
         silence.end();
         if (next.done === true) break;
         silence.heard(next.value.length);
@@ -59,14 +62,14 @@ export class Answer {
     }
   }
 
-  /** The whole body. Throws RegistryFault when it is longer than `max`. */
+  /** Reads the entire body. Throws RegistryFault if it is longer than `max`. */
   async bytes(max: number): Promise<Buffer> {
     const pieces: Uint8Array[] = [];
     let size = 0;
     for await (const piece of this.body()) {
       size += piece.length;
       if (size > max) {
-        const message = `${this.url.host} sent more than ${max} bytes where a short answer belongs`;
+        const message = `the response from ${this.url.host} exceeds the limit of ${max} bytes`;
         throw new RegistryFault(message, { status: this.status, code: "", isPassing: false });
       }
       pieces.push(piece);
@@ -74,7 +77,7 @@ export class Answer {
     return Buffer.concat(pieces);
   }
 
-  /** Reads no further than is worth it for keeping the connection. */
+  /** Discards the body. A short one is drained so that the connection can be reused. */
   async drop(): Promise<void> {
     let size = 0;
     try {
@@ -83,7 +86,7 @@ export class Answer {
         if (size > UNWANTED_BYTES_MAX) return;
       }
     } catch {
-      // Nobody wanted it; the next call gets another connection. An abort is met there too.
+      // The body was unwanted. The next request uses another connection, and also notices an abort.
       return;
     }
   }

@@ -1,5 +1,5 @@
-// What a registry's certificate is checked with, and what we show it: the system's authorities, and the folder that Docker's users have for
-// each registry (/etc/docker/certs.d/HOST[:PORT]).
+// TLS settings for registries: the system's CAs, plus the CAs and client certificates in Docker's per-registry
+// directory (/etc/docker/certs.d/HOST[:PORT]).
 
 import { createHash } from "node:crypto";
 import { readFile, readdir } from "node:fs/promises";
@@ -8,10 +8,10 @@ import { type SecureContext, createSecureContext, rootCertificates } from "node:
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
 
 export interface TlsSettings {
-  /** The same for the same files. */
+  /** Identical for identical files. */
   readonly id: string;
   readonly context: SecureContext;
-  /** False: whoever answers is believed. */
+  /** If false, the server's certificate is not verified. */
   readonly isVerified: boolean;
 }
 
@@ -27,7 +27,7 @@ interface Folder {
 
 const NOTHING: Folder = { authorities: [], pairs: [] };
 
-/** Where distributions keep them, the first that is there: Debian, Fedora, SUSE, Alpine. */
+/** The CA bundles of Debian, Fedora, SUSE and Alpine. The first one that exists is used. */
 const SYSTEM_FILES = [
   "/etc/ssl/certs/ca-certificates.crt",
   "/etc/pki/tls/certs/ca-bundle.crt",
@@ -39,7 +39,10 @@ const CONTEXTS_MAX = 100;
 export class Certificates {
   readonly #dir: string;
   #system: Promise<string> | undefined;
-  /** Making one takes tens of milliseconds. Invariant: at most CONTEXTS_MAX, the oldest goes first. */
+  /**
+   * Cached, because creating a context takes tens of milliseconds. Invariant: at most CONTEXTS_MAX, the oldest is
+   * evicted first.
+   */
   readonly #made = new Map<string, TlsSettings>();
 
   constructor(dir: string) {
@@ -47,8 +50,8 @@ export class Certificates {
   }
 
   /**
-   * With the system's authorities, and with what the folder of `host` has now, so that a certificate that was just put there counts. Throws
-   * FailedPrecondition for half a pair.
+   * Uses the system's CAs and the directory for `host`, which is reread so that new certificates apply immediately.
+   * Throws FailedPrecondition if a client certificate or its key is missing.
    */
   async verified(host?: string): Promise<TlsSettings> {
     this.#system ??= systemAuthorities();
@@ -61,7 +64,7 @@ export class Certificates {
     }));
   }
 
-  /** Whoever answers is believed, and shown the client's pair that the folder of `host` has. */
+  /** Skips server verification, but still presents the client certificates in the directory for `host`. */
   async unverified(host: string): Promise<TlsSettings> {
     const { pairs } = await this.#read(host);
     return this.#remember(["unverified"], pairs, (own) => ({ isVerified: false, context: createSecureContext(own) }));
@@ -97,7 +100,7 @@ export class Certificates {
     const half = (name: string, other: string): SwarmError =>
       new SwarmError(
         "FailedPrecondition",
-        `missing ${other} for client certificate: ${join(folder, name)} is half a pair. Put ${other} beside it, or name it *.crt if it is an authority's`,
+        `missing ${other} for client certificate ${join(folder, name)}: put ${other} next to it, or rename it to *.crt if it is a CA certificate`,
       );
     const pairs: ClientPair[] = [];
     for (const name of names.filter((each) => each.endsWith(".cert")).sort()) {
@@ -114,7 +117,7 @@ export class Certificates {
   }
 }
 
-/** PEM. Node's own list where the system has none. */
+/** Returns the CAs as PEM. Falls back to Node's built-in list if the system has none. */
 export async function systemAuthorities(): Promise<string> {
   for (const file of SYSTEM_FILES) {
     try {

@@ -1,9 +1,10 @@
-// Reads `WWW-Authenticate`: one or several challenges, in one header or many, with texts in quotes that may hold commas.
+// Parses `WWW-Authenticate`: one or more challenges, in one or more headers, with quoted values that may contain
+// commas.
 
 export interface Challenge {
-  /** "bearer", "basic", in lower case. */
+  /** Lowercase, such as "bearer" or "basic". */
   readonly scheme: string;
-  /** Keys in lower case. */
+  /** The keys are lowercase. */
   readonly parameters: Readonly<Record<string, string>>;
 }
 
@@ -26,7 +27,7 @@ export function parseChallenges(header: string | undefined): readonly Challenge[
   return found;
 }
 
-/** The one that we can answer: a token rather than a password with each call. */
+/** Picks a supported challenge, preferring a token over sending the password with every request. */
 export function chosenChallenge(challenges: readonly Challenge[]): Challenge | undefined {
   const bearer = challenges.find(({ scheme, parameters }) => scheme === "bearer" && parameters["realm"] !== undefined);
   return bearer ?? challenges.find(({ scheme }) => scheme === "basic");

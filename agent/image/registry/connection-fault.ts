@@ -1,9 +1,10 @@
-// What the system and TLS say when a registry cannot be reached, in the words that Docker's users know, with what can be done.
+// Translates system and TLS errors for an unreachable registry into the messages that Docker users know, with a
+// suggested fix.
 
 import { errorText } from "../../../proto/base/errors.ts";
 import { RegistryFault } from "./fault.ts";
 
-/** Certificates that no authority we know stands for. */
+/** Error codes for a certificate that no trusted CA has signed. */
 export const UNKNOWN_AUTHORITY: ReadonlySet<string> = new Set([
   "DEPTH_ZERO_SELF_SIGNED_CERT",
   "SELF_SIGNED_CERT_IN_CHAIN",
@@ -11,17 +12,17 @@ export const UNKNOWN_AUTHORITY: ReadonlySet<string> = new Set([
   "UNABLE_TO_GET_ISSUER_CERT_LOCALLY",
   "UNABLE_TO_VERIFY_LEAF_SIGNATURE",
 ]);
-/** Broken in the midst: another connection may do better. */
+/** Error codes for a connection that broke midway, so a retry may succeed. */
 const BROKEN: ReadonlySet<string> = new Set(["ECONNRESET", "EPIPE", "ECONNABORTED"]);
 
-/** The code where a server without TLS has answered one that began with it. */
+/** The error code for a plain HTTP response to a TLS handshake. */
 export const PLAIN_ANSWER = "PLAIN_ANSWER";
 
-/** `error` came from a connection to `url`. */
+/** Converts an error from a connection to `url`. */
 export function connectionFault(error: unknown, method: string, url: URL): RegistryFault {
   if (error instanceof RegistryFault) return error;
   const code = codeOf(error);
-  // Query parameters of storages are secrets of a kind.
+  // Omit the query, because storage URLs carry secrets in it.
   const called = `${method[0] ?? ""}${method.slice(1).toLowerCase()} "${url.origin}${url.pathname}"`;
   return new RegistryFault(`${called}: ${reasonOf(error, code, url)}`, {
     status: 0,
@@ -35,39 +36,39 @@ function reasonOf(error: unknown, code: string, { host, hostname }: URL): string
   const folder = `/etc/docker/certs.d/${host}`;
   if (code === "ENOTFOUND") return `lookup ${hostname}: no such host`;
   if (code === "EAI_AGAIN") return `lookup ${hostname}: temporary failure in name resolution`;
-  if (code === "ECONNRESET") return "the connection broke off (unexpected EOF)";
+  if (code === "ECONNRESET") return "connection reset (unexpected EOF)";
   if (code === "ECONNREFUSED") return `dial tcp ${dialled(error) ?? host}: connect: connection refused`;
   if (UNKNOWN_AUTHORITY.has(code)) {
     return (
       "tls: failed to verify certificate: x509: certificate signed by unknown authority. " +
-      `Put the authority's certificate into ${folder}/ca.crt, or start tsswarmd with --insecure-registry ${host}`
+      `Put the CA certificate in ${folder}/ca.crt, or start tsswarmd with --insecure-registry ${host}`
     );
   }
   if (code === "ERR_TLS_CERT_ALTNAME_INVALID") {
     return `tls: failed to verify certificate: x509: certificate is not valid for ${hostname}: ${errorText(error)}`;
   }
   if (code === "CERT_HAS_EXPIRED") {
-    return "tls: failed to verify certificate: x509: certificate has expired; the clock of this machine may be wrong";
+    return "tls: failed to verify certificate: x509: certificate has expired; this node's clock may be wrong";
   }
   if (isPlainAnswer(error)) {
     return (
       "http: server gave HTTP response to HTTPS client. " +
-      `If it is to be used without TLS, start tsswarmd with --insecure-registry ${host}`
+      `To use it without TLS, start tsswarmd with --insecure-registry ${host}`
     );
   }
   const alert = /alert (certificate required|bad certificate|handshake failure)/i.exec(errorText(error))?.[1];
   if (alert !== undefined) {
-    return `remote error: tls: ${alert}. If it wants a client's certificate, put client.cert and client.key into ${folder}`;
+    return `remote error: tls: ${alert}. If the registry requires a client certificate, put client.cert and client.key in ${folder}`;
   }
   return errorText(error).trim() || code;
 }
 
-/** OpenSSL took the first bytes of an answer without TLS for a record. */
+/** OpenSSL tried to parse a plain HTTP response as a TLS record. */
 function isPlainAnswer(error: unknown): boolean {
   return /:(?:wrong version number|packet length too long|http request|unknown protocol):/.test(errorText(error));
 }
 
-/** A proxy's address where there is one. */
+/** Returns the address that was dialed, which is the proxy's if there is one. */
 function dialled(error: unknown): string | undefined {
   const last: unknown = error instanceof AggregateError ? error.errors.at(-1) : error;
   if (typeof last !== "object" || last === null || !("address" in last) || !("port" in last)) return undefined;
@@ -75,7 +76,7 @@ function dialled(error: unknown): string | undefined {
   return `${address.includes(":") ? `[${address}]` : address}:${String(last.port)}`;
 }
 
-/** Of several addresses that were tried, the last one's. */
+/** If several addresses were tried, returns the last one's code. */
 function codeOf(error: unknown): string {
   if (error instanceof AggregateError && error.errors.length > 0) return codeOf(error.errors.at(-1));
   const code = typeof error === "object" && error !== null && "code" in error ? error.code : "";

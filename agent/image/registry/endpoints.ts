@@ -1,4 +1,5 @@
-// Where a registry is: its own address, and before it the mirrors of the Hub. Decides whom a node believes without a good certificate.
+// Finds a registry's endpoints: its own address, preceded by any Docker Hub mirrors. Decides which endpoints may be
+// used without a valid certificate.
 
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
@@ -8,12 +9,12 @@ import { type Environment, bare, isIn, isLoopback, proxyFor } from "./proxy.ts";
 import type { RegistrySettings } from "./settings.ts";
 
 export interface Endpoint {
-  /** For people: "docker.io", "mirror.example:5000". */
+  /** The display name: "docker.io", "mirror.example:5000". */
   readonly name: string;
-  /** Each ends in "/". The second is taken when the first does not speak TLS; there is one only where that is allowed. */
+  /** Each ends in "/". The second is the plain HTTP fallback, present only where that is allowed. */
   readonly bases: readonly [URL, URL?];
   readonly tls: TlsSettings;
-  /** It holds copies. No password of the Hub is for it. */
+  /** A mirror never receives Docker Hub credentials. */
   readonly isMirror: boolean;
 }
 
@@ -23,7 +24,7 @@ export interface EndpointsOptions {
   readonly settings: RegistrySettings;
   readonly certificates: Certificates;
   readonly environment: Environment;
-  /** Where the Hub's images are. */
+  /** The URL of Docker Hub's registry. */
   readonly hub: string;
 }
 
@@ -34,14 +35,14 @@ export class Endpoints {
     this.#options = options;
   }
 
-  /** Whom to ask for an image of `domain`, in this order: the registry itself comes last. */
+  /** Returns the endpoints to try for an image of `domain`, in order. The registry itself comes last. */
   async sources(domain: string): Promise<readonly Endpoint[]> {
     const mirrors = domain === HUB ? this.#options.settings.mirrors : [];
     const found = mirrors.map((mirror) => this.#mirror(new URL(mirror)));
     return Promise.all([...found, this.registry(domain)]);
   }
 
-  /** The registry itself: for pushes, and for passwords. Rejects with InvalidArgument for what only looks like an address. */
+  /** Returns the registry itself, for pushes and logins. Rejects with InvalidArgument for a malformed address. */
   async registry(domain: string): Promise<Endpoint> {
     const { certificates, hub } = this.#options;
     if (domain === HUB) {
@@ -50,7 +51,7 @@ export class Endpoints {
       return { name: HUB, bases: [url], tls, isMirror: false };
     }
     if (!URL.canParse(`https://${domain}/`))
-      throw new SwarmError("InvalidArgument", `${domain} is no address of a registry: its host or port cannot be`);
+      throw new SwarmError("InvalidArgument", `invalid registry address "${domain}": bad host or port`);
     const url = new URL(`https://${domain}/`);
     if (!(await this.#isInsecure(url, domain))) {
       return { name: domain, bases: [url], tls: await certificates.verified(domain), isMirror: false };
@@ -70,7 +71,7 @@ export class Endpoints {
     return { name: url.host, bases: [url], tls, isMirror: true };
   }
 
-  /** By its name, or by an address in a block that is insecure. `domain` has the port as people write it. */
+  /** Matches by name, or by an address in an insecure CIDR range. `domain` includes the port as the user wrote it. */
   async #isInsecure(url: URL, domain = url.host): Promise<boolean> {
     const { settings, environment } = this.#options;
     if (settings.insecure.includes(domain.toLowerCase())) return true;
@@ -78,7 +79,7 @@ export class Endpoints {
     const isInsecureAddress = (address: string): boolean =>
       isLoopback(address) || settings.insecure.some((block) => isIn(address, block));
     if (isIP(host) !== 0) return isInsecureAddress(host);
-    // Behind a proxy a name may mean nothing here.
+    // Behind a proxy, the name may not resolve correctly on this host.
     if (proxyFor(url, environment) !== undefined) return false;
     const addresses = await lookup(host, { all: true }).catch(() => []);
     return addresses.some(({ address }) => isInsecureAddress(address));

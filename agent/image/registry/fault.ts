@@ -1,18 +1,18 @@
-// What goes wrong between us and a registry, before anybody says it to a person: the registry's own code and words, or what the connection
-// said. It tells what may pass by itself from what will not.
+// A failed registry request, before it is turned into a message for the user: the registry's code and message, or the
+// connection error. Distinguishes transient failures from permanent ones.
 
 import type { IncomingHttpHeaders } from "node:http";
 
 export interface FaultOptions {
-  /** 0: the registry has not answered. */
+  /** 0 if the registry did not respond. */
   readonly status: number;
   /** The registry's code ("MANIFEST_UNKNOWN"), the system's ("ECONNREFUSED"), or "". */
   readonly code: string;
-  /** Another try may succeed. */
+  /** The failure is transient, so a retry may succeed. */
   readonly isPassing: boolean;
-  /** When the registry wants to be asked again. */
+  /** The retry delay that the registry requested. */
   readonly retryAfterMs?: number;
-  /** Blobs that the registry says it lacks. */
+  /** The blobs that the registry reports as missing. */
   readonly digests?: readonly string[];
   readonly cause?: unknown;
 }
@@ -35,20 +35,23 @@ export class RegistryFault extends Error {
   }
 }
 
-/** Statuses that registries and what stands before them give while they are busy or being changed. */
+/** Statuses that registries and their proxies return while they are overloaded or being updated. */
 const PASSING: ReadonlySet<number> = new Set([408, 429, 499, 500, 502, 503, 504, 522]);
-/** Codes where the answer has none, by status. */
+/** Default codes by status, for responses without one. */
 const USUAL_CODES: Readonly<Record<number, string>> = {
   401: "UNAUTHORIZED",
   403: "DENIED",
   404: "NOT_FOUND",
   429: "TOOMANYREQUESTS",
 };
-/** Words where the answer has none, as to HEAD. */
+/** Default messages, for responses without one, such as those to HEAD. */
 const USUAL_WORDS: Readonly<Record<number, string>> = { 401: "authentication required" };
 const WORDS_MAX = 500;
 
-/** Reads a refusal: JSON as the specification has it, or anything else. `nowMs` is the wall clock's, for dates in `Retry-After`. */
+/**
+ * Parses an error response, whether or not it is JSON as in the distribution spec. `nowMs` is wall-clock time, for
+ * dates in `Retry-After`.
+ */
 export function faultOfAnswer(
   answer: { readonly status: number; readonly headers: IncomingHttpHeaders; readonly body: Buffer },
   nowMs: number,
@@ -61,7 +64,7 @@ export function faultOfAnswer(
   const text = [code.toLowerCase().replaceAll("_", " "), words || (USUAL_WORDS[status] ?? `status ${status}`)].filter(
     (part) => part !== "",
   );
-  // A limit that is used up for hours says so in a header, and no wait of ours helps.
+  // This header signals a rate limit that is exhausted for hours, so retrying does not help.
   const isSpent = /^0\b/.test(String(headers["ratelimit-remaining"] ?? ""));
   return new RegistryFault(text.join(": "), {
     status,
@@ -83,7 +86,7 @@ function errorsIn(body: Buffer): readonly NamedError[] {
   try {
     parsed = JSON.parse(body.toString());
   } catch {
-    // Not every refusal is JSON; its words are shown as they are.
+    // Not every error response is JSON. Its text is then shown as it is.
     return [];
   }
   const { errors, details, message } = objectOf(parsed);
@@ -98,7 +101,7 @@ function errorsIn(body: Buffer): readonly NamedError[] {
       };
     });
   }
-  // Token servers.
+  // The error format of token servers.
   const said = textOf(details) || textOf(message);
   return said === "" ? [] : [{ code: "", message: said, digest: undefined }];
 }
@@ -111,7 +114,7 @@ function textOf(value: unknown): string {
   return typeof value === "string" ? oneLine(value) : "";
 }
 
-/** Of pages for people only their title is worth a line. */
+/** Of an HTML page, only the title is shown. */
 function plainWords(headers: IncomingHttpHeaders, body: Buffer): string {
   const text = body.toString();
   if (!/html/.test(headers["content-type"] ?? "") && !/^\s*</.test(text)) return oneLine(text);
@@ -123,7 +126,7 @@ function oneLine(text: string): string {
   return line.length > WORDS_MAX ? `${line.slice(0, WORDS_MAX)}...` : line;
 }
 
-/** Seconds or a date. */
+/** Parses a number of seconds or a date. */
 export function retryAfter(value: string | undefined, nowMs: number): { readonly retryAfterMs?: number } {
   if (value === undefined) return {};
   const ms = /^\d+$/.test(value) ? Number(value) * 1000 : Date.parse(value) - nowMs;

@@ -1,5 +1,5 @@
-// Calls to one endpoint as one person: what it is spoken to with (TLS or not), its challenge, tokens, redirects. A password or token goes to
-// the endpoint's own address and nowhere else.
+// Sends requests to one endpoint as one user, handling the choice of TLS or plain HTTP, auth challenges, tokens and
+// redirects. Passwords and tokens are sent only to the endpoint's own origin.
 
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { RegistryLogin } from "../../../proto/gen/specs.ts";
@@ -13,17 +13,17 @@ import type { Call, Transport } from "./transport.ts";
 
 export interface LineCall {
   readonly method: Call["method"];
-  /** Below /v2/, or a whole URL that the registry gave. */
+  /** A path under /v2/, or a full URL that the registry returned. */
   readonly to: string | URL;
   readonly scopes: readonly string[];
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Call["body"];
 }
 
-/** How an endpoint is reached. */
+/** The result of pinging an endpoint. */
 interface Door {
   readonly base: URL;
-  /** Of /v2/. Some registries give none with a real call. */
+  /** The challenge from /v2/. Some registries send none with a real request. */
   readonly challenge: Challenge | undefined;
 }
 
@@ -32,18 +32,18 @@ export interface LineParts {
   readonly tokens: Tokens;
   readonly doors: Doors;
   readonly clock: Clock;
-  /** What a registry has to say to people. */
+  /** Receives the warnings that a registry sends for users. */
   readonly onWarning: (text: string) => void;
 }
 
-/** What one meets with TLS where a server has none. Everything else is the word of one that has. */
+/** The errors that a TLS connection gets from a server without TLS. Any other error means that the server has TLS. */
 const WITHOUT_TLS: ReadonlySet<string> = new Set([PLAIN_ANSWER, "ECONNREFUSED", "ECONNRESET", "ETIMEDOUT"]);
 const REFUSAL_BYTES_MAX = 65_536;
 const REDIRECTS_MAX = 10;
 const DOOR_MS = 600_000;
 const DOORS_MAX = 1_000;
 
-/** What is known of endpoints, for some minutes. Invariant: at most DOORS_MAX, the oldest goes first. */
+/** Caches ping results for a few minutes. Invariant: at most DOORS_MAX, the oldest is evicted first. */
 export class Doors {
   readonly #known = new Map<string, { readonly door: Door; readonly untilMs: number }>();
 
@@ -72,12 +72,12 @@ export class Line {
     this.#parts = parts;
   }
 
-  /** An answer of success, its body unread. Throws RegistryFault for every other. */
+  /** Returns a successful response with its body unread. Throws RegistryFault for any other. */
   async call(call: LineCall, signal: AbortSignal): Promise<Answer> {
     try {
       return await this.#call(call, signal);
     } catch (error) {
-      // It may have learned or unlearned TLS meanwhile.
+      // The endpoint may have enabled or disabled TLS since the last ping.
       const isLost = error instanceof RegistryFault && error.status === 0;
       if (isLost) this.#parts.doors.set(this.endpoint, undefined, this.#parts.clock.monotonicMs());
       throw error;
@@ -95,7 +95,7 @@ export class Line {
     if (answer.status < 400) return answer;
     const fault = await this.#fault(answer, door);
     if (fault.status !== 401) throw fault;
-    // The token has ended, or it does not say enough.
+    // The token has expired or lacks a scope.
     const challenge = chosenChallenge(parseChallenges(answer.headers["www-authenticate"])) ?? door.challenge;
     const wanted = (challenge?.parameters["scope"] ?? "").split(" ").filter((scope) => scope !== "");
     const second = { door, challenge, scopes: [...new Set([...scopes, ...wanted])], afterMs: sentMs };
@@ -106,27 +106,27 @@ export class Line {
     throw await this.#fault(next, door);
   }
 
-  /** A URL that the endpoint gave in an answer. */
+  /** Resolves a URL from one of the endpoint's responses. */
   given(location: string | undefined, { url }: Answer): URL {
     if (location === undefined || !URL.canParse(location, url.href)) {
-      const message = `${url.host} answered without a place to go on at`;
+      const message = `${url.host} responded without a valid location`;
       throw new RegistryFault(message, { status: 0, code: "LOCATION", isPassing: false });
     }
     const found = new URL(location, url);
-    // Behind a proxy that ends TLS, registries write http of themselves.
+    // Behind a TLS-terminating proxy, registries return http URLs for themselves.
     return url.protocol === "https:" && found.protocol === "http:" && found.hostname === url.hostname
       ? new URL(found.href.replace(/^http:\/\/[^/]*/, url.origin))
       : found;
   }
 
-  /** Where a list goes on. */
+  /** Returns the URL of a list's next page. */
   next(answer: Answer): URL | undefined {
     const { link } = answer.headers;
     const next = /<([^>]*)>\s*;\s*rel="?next"?/.exec(Array.isArray(link) ? link.join() : (link ?? ""))?.[1];
     return next === undefined ? undefined : this.given(next, answer);
   }
 
-  /** Finds out how the endpoint is spoken to. */
+  /** Pings the endpoint to determine its scheme and auth challenge. */
   async open(signal: AbortSignal): Promise<Door> {
     const { doors, clock } = this.#parts;
     const known = doors.get(this.endpoint, clock.monotonicMs());
@@ -135,7 +135,7 @@ export class Line {
     const door = await this.#knock(first, signal).catch((error: unknown) => {
       if (second === undefined || !(error instanceof RegistryFault) || !WITHOUT_TLS.has(error.code)) throw error;
       return this.#knock(second, signal).catch((other: unknown) => {
-        // So answers one that has TLS after all, and broke off.
+        // A 400 over plain HTTP means that the server does use TLS, and the first attempt was interrupted.
         throw other instanceof RegistryFault && other.status === 400 ? error : other;
       });
     });
@@ -189,7 +189,7 @@ export class Line {
       if (!isRedirect) return answer;
       await answer.drop();
       if (redirects === REDIRECTS_MAX) {
-        const message = `${door.base.host} redirects without end`;
+        const message = `too many redirects from ${door.base.host}`;
         throw new RegistryFault(message, { status: 0, code: "REDIRECTS", isPassing: false });
       }
       url = this.given(answer.headers.location, answer);
@@ -204,14 +204,14 @@ export class Line {
   async #fault(answer: Answer, door: Door): Promise<RegistryFault> {
     const { status, headers, url } = answer;
     const body = await answer.bytes(REFUSAL_BYTES_MAX).catch((error: unknown) => {
-      // What it refused is known by the status; its words may be lost.
+      // The status is enough if the error body cannot be read.
       if (error instanceof RegistryFault) return Buffer.alloc(0);
       throw error;
     });
     const fault = faultOfAnswer({ status, headers, body }, this.#parts.clock.now());
     if (url.origin === door.base.origin) return fault;
-    // A storage that refuses says nothing about what the registry would allow; its address may have been too old.
-    const message = `${url.host}, where ${door.base.host} sent us: ${fault.message}`;
+    // An error from the storage backend says nothing about the registry's permissions. The URL may have expired.
+    const message = `${url.host} (redirected from ${door.base.host}): ${fault.message}`;
     return new RegistryFault(message, { status: 0, code: "STORAGE", isPassing: fault.isPassing || status === 403 });
   }
 }

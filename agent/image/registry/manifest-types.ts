@@ -1,4 +1,4 @@
-// The kinds of manifests that we ask for, and what a manifest says of itself.
+// The manifest media types that the client accepts, and how a manifest's type is determined.
 
 import { RegistryFault } from "./fault.ts";
 
@@ -9,12 +9,15 @@ export const MANIFEST_TYPES: readonly string[] = [
   "application/vnd.docker.distribution.manifest.v2+json",
 ];
 
-/** Layers that registries need not have: `urls` say where they are. */
+/** Non-distributable layers, which a registry need not have. Their `urls` say where to get them. */
 export function isForeign(mediaType: string): boolean {
   return /\.foreign\.|\.nondistributable\./.test(mediaType);
 }
 
-/** The type of a manifest by its answer's header and its own word. Throws RegistryFault where they differ, and for what is no image. */
+/**
+ * Determines a manifest's type from the response header and its own mediaType. Throws RegistryFault if they differ or
+ * the type is unsupported.
+ */
 export function manifestType(header: string | undefined, bytes: Uint8Array): string {
   const sent = (header ?? "").split(";")[0]?.trim().toLowerCase() ?? "";
   const parsed = parse(bytes);
@@ -22,7 +25,7 @@ export function manifestType(header: string | undefined, bytes: Uint8Array): str
   const refused = (why: string): RegistryFault => new RegistryFault(why, { status: 0, code: "TYPE", isPassing: false });
   if (parsed["schemaVersion"] === 1) {
     throw refused(
-      "Docker Image manifest version 2, schema 1 support has been removed: the image has to be pushed anew by a Docker of 2016 or later",
+      "Docker Image manifest version 2, schema 1 support has been removed: push the image again with a Docker from 2016 or later",
     );
   }
   if (own === "" && !MANIFEST_TYPES.includes(sent)) {
@@ -31,7 +34,7 @@ export function manifestType(header: string | undefined, bytes: Uint8Array): str
     throw refused(`unsupported media type ${sent || "of a manifest"}`);
   }
   if (own !== "" && MANIFEST_TYPES.includes(sent) && own !== sent) {
-    throw refused(`a manifest came as ${sent} and says that it is ${own}`);
+    throw refused(`a manifest was served as ${sent}, but its mediaType is ${own}`);
   }
   if (own !== "" && !MANIFEST_TYPES.includes(own)) throw refused(`unsupported media type ${own}`);
   return own || sent;
@@ -39,7 +42,7 @@ export function manifestType(header: string | undefined, bytes: Uint8Array): str
 
 function parse(bytes: Uint8Array): Readonly<Record<string, unknown>> {
   const refused = (cause?: unknown): RegistryFault =>
-    new RegistryFault("what came for a manifest is no JSON object", {
+    new RegistryFault("the manifest is not a JSON object", {
       status: 0,
       code: "TYPE",
       isPassing: false,

@@ -1,12 +1,14 @@
-// Which proxy leads to a server, by the environment variables that other programs go by: HTTPS_PROXY, HTTP_PROXY, NO_PROXY, also in lower
-// case. The rules are those of Go's programs, Docker among them.
+// Selects the proxy for a server from HTTPS_PROXY, HTTP_PROXY and NO_PROXY, or their lowercase forms. Follows the rules
+// of Go programs such as Docker.
 
 import { BlockList, isIP } from "node:net";
 import { SwarmError } from "../../../proto/base/errors.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-/** The proxy's URL, or undefined where none is between us and `url`. Throws FailedPrecondition for one that is no URL. */
+/**
+ * Returns the proxy's URL, or undefined for a direct connection. Throws FailedPrecondition if the proxy URL is invalid.
+ */
 export function proxyFor(url: URL, environment: Environment): string | undefined {
   const given = (name: string): string => environment[name] || environment[name.toLowerCase()] || "";
   const variable = url.protocol === "https:" ? "HTTPS_PROXY" : "HTTP_PROXY";
@@ -14,7 +16,10 @@ export function proxyFor(url: URL, environment: Environment): string | undefined
   if (proxy === "" || isExcepted(url, given("NO_PROXY"))) return undefined;
   const full = proxy.includes("://") ? proxy : `http://${proxy}`;
   if (!URL.canParse(full) || !/^https?:/.test(full)) {
-    throw new SwarmError("FailedPrecondition", `${variable} of tsswarmd's environment is no URL of an HTTP proxy`);
+    throw new SwarmError(
+      "FailedPrecondition",
+      `invalid ${variable} in tsswarmd's environment: expected the URL of an HTTP proxy`,
+    );
   }
   return full;
 }
@@ -35,12 +40,12 @@ function matches(entry: string, host: string, port: string): boolean {
   const isAddress = isIP(bare(entry)) !== 0;
   if (!isAddress && wantedPort !== undefined && wantedPort !== port) return false;
   const wanted = isAddress ? bare(entry) : bare(name);
-  // ".corp" and "*.corp" are names below it, "corp" is itself too.
+  // ".corp" and "*.corp" match only subdomains. "corp" also matches itself.
   const suffix = wanted.replace(/^\*?\./, "");
   return wanted === suffix ? host === wanted || host.endsWith(`.${wanted}`) : host.endsWith(`.${suffix}`);
 }
 
-/** Whether an address is in a block such as "10.0.0.0/8". Names are in none. */
+/** Whether an address is in a CIDR range such as "10.0.0.0/8". Host names never match. */
 export function isIn(host: string, block: string): boolean {
   const [network = "", bits = ""] = block.split("/");
   const kinds = { 0: undefined, 4: "ipv4", 6: "ipv6" } as const;
@@ -63,7 +68,7 @@ export function isLoopback(host: string): boolean {
   return isIn(host, "127.0.0.0/8") || isIn(host, "::1/128");
 }
 
-/** An address without the brackets that it has in a URL. */
+/** Removes the brackets that an IPv6 address has in a URL. */
 export function bare(hostname: string): string {
   return hostname.replace(/^\[(.*)\]$/, "$1").toLowerCase();
 }

@@ -1,5 +1,5 @@
-// Brings an image to a registry: what it lacks of the blobs, several at once, then the manifests, and last the one that the tag will stand
-// for. Everything is sent as it is.
+// Pushes an image to a registry: first the missing blobs, several at a time, then the manifests, ending with the one
+// that the tag will point to. All content is sent unchanged.
 
 import { Group } from "../../../proto/base/group.ts";
 import { Slots } from "../../../proto/base/slots.ts";
@@ -10,17 +10,17 @@ import type { Line, LineCall } from "./line.ts";
 import { isForeign } from "./manifest-types.ts";
 import { type Trying, withRetries } from "./retries.ts";
 
-/** As many as Docker sends at once. */
+/** The same concurrency as Docker's. */
 const BLOBS_AT_ONCE = 5;
-/** Progress is told for each so many bytes. */
+/** Progress is reported at this interval. */
 const PROGRESS_BYTES = 262_144;
 
 export interface PushOptions {
   readonly line: Line;
-  /** host[:port], as names have it. */
+  /** host[:port], as in image references. */
   readonly domain: string;
   readonly path: string;
-  /** Undefined: the image gets no tag and is there by its digest. */
+  /** If undefined, the image is pushed by digest only. */
   readonly tag: string | undefined;
   readonly trying: Omit<Trying, "signal">;
   readonly onProgress: (progress: BlobProgress) => void;
@@ -36,13 +36,13 @@ export class Push {
   async run(image: Outgoing, signal: AbortSignal): Promise<Descriptor> {
     const blobs = image.blobs.filter(({ descriptor }) => !isForeign(descriptor.mediaType));
     for (const { descriptor } of blobs) this.#tell(descriptor, "Waiting", 0);
-    await this.#blobs(blobs, "what is missing", signal);
+    await this.#blobs(blobs, "missing", signal);
     for (const manifest of image.manifests) {
       const isRoot = manifest.descriptor.digest === image.root.digest;
       const name = isRoot ? (this.#options.tag ?? image.root.digest) : manifest.descriptor.digest;
       await this.#manifest(name, manifest, signal).catch(async (error: unknown) => {
         if (!(error instanceof RegistryFault) || !/^(MANIFEST_)?BLOB_UNKNOWN$/.test(error.code)) throw error;
-        // It said before that it had them.
+        // The registry reported earlier that it had these blobs.
         const { digests } = error;
         const lost = blobs.filter(({ descriptor }) => digests.length === 0 || digests.includes(descriptor.digest));
         await this.#blobs(lost, "all", signal);
@@ -52,7 +52,7 @@ export class Push {
     return image.root;
   }
 
-  async #blobs(blobs: readonly OutgoingBlob[], which: "what is missing" | "all", signal: AbortSignal): Promise<void> {
+  async #blobs(blobs: readonly OutgoingBlob[], which: "missing" | "all", signal: AbortSignal): Promise<void> {
     const slots = new Slots(BLOBS_AT_ONCE);
     const group = new Group(signal);
     for (const blob of blobs) {
@@ -67,9 +67,9 @@ export class Push {
     signal.throwIfAborted();
   }
 
-  async #blob(blob: OutgoingBlob, which: "what is missing" | "all", signal: AbortSignal): Promise<void> {
+  async #blob(blob: OutgoingBlob, which: "missing" | "all", signal: AbortSignal): Promise<void> {
     const { descriptor } = blob;
-    if (which === "what is missing" && (await this.#isThere(descriptor, signal))) {
+    if (which === "missing" && (await this.#isThere(descriptor, signal))) {
       this.#tell(descriptor, "Layer already exists", descriptor.sizeBytes);
       return;
     }
@@ -85,7 +85,7 @@ export class Push {
     const headers = { "content-type": "application/octet-stream" };
     const body = { sizeBytes: descriptor.sizeBytes, read: () => this.#counted(blob) };
     const answer = await this.#call({ method: "PUT", to, headers, body }, signal).catch((error: unknown) => {
-      // An upload that was cut off is gone; the blob is sent anew from its beginning.
+      // An interrupted upload session is gone, so the blob is sent again from the start.
       const isGone = error instanceof RegistryFault && (error.status === 404 || error.status === 416);
       if (!isGone) throw error;
       throw new RegistryFault(error.message, { status: error.status, code: error.code, isPassing: true, cause: error });
@@ -105,7 +105,7 @@ export class Push {
     }
   }
 
-  /** Begins an upload, or has the registry take the blob from another of its repositories. */
+  /** Starts an upload, or mounts the blob from another repository of the registry. */
   async #begin({ digest }: Descriptor, source: string | undefined, signal: AbortSignal): Promise<Answer> {
     const to = `${this.#options.path}/blobs/uploads/`;
     if (source !== undefined) {
@@ -113,14 +113,14 @@ export class Push {
       try {
         return await this.#call({ method: "POST", to: to + mount }, signal, [`repository:${source}:pull`]);
       } catch (error) {
-        // It may be forbidden to read there, or unknown to the registry what a mount is.
+        // Read access to the source may be denied, or the registry may not support mounts.
         if (!(error instanceof RegistryFault) || error.status === 0) throw error;
       }
     }
     return this.#call({ method: "POST", to }, signal);
   }
 
-  /** A repository on the same registry that has the blob, the nearest one by its name. */
+  /** Returns the repository on the same registry that has the blob and the most similar name. */
   #sourceOf({ repositories }: OutgoingBlob): string | undefined {
     const { domain, path } = this.#options;
     const own = path.split("/");

@@ -1,25 +1,27 @@
-// Which token server may be asked in a registry's name. The registry names it, and a hostile one would collect passwords, or have us call
-// what only this machine reaches and send the answer on.
+// Validates the token server that a registry names. A hostile registry could otherwise collect passwords, or make this
+// node call an address that only it can reach and forward the response.
 
 import { bare, isIn, isLoopback } from "./proxy.ts";
 import { RegistryFault } from "./fault.ts";
 
-/** The registry's own address, or any by https, but no loopback or link-local address that is not the registry's. Throws RegistryFault. */
+/**
+ * Accepts the registry's own origin, or any https URL that is not another loopback or link-local address. Throws
+ * RegistryFault.
+ */
 export function checkRealm(realm: string, registry: URL): URL {
   const refused = (why: string): RegistryFault =>
-    new RegistryFault(`${registry.host} names ${JSON.stringify(realm.slice(0, 200))} as its token server: ${why}`, {
+    new RegistryFault(`invalid token server ${JSON.stringify(realm.slice(0, 200))} for ${registry.host}: ${why}`, {
       status: 0,
       code: "REALM",
       isPassing: false,
     });
-  if (!URL.canParse(realm)) throw refused("it is no URL");
+  if (!URL.canParse(realm)) throw refused("not a URL");
   const url = new URL(realm);
   if (url.origin === registry.origin) return url;
-  if (url.protocol !== "https:") throw refused("no password is sent there without TLS");
+  if (url.protocol !== "https:") throw refused("credentials are not sent to it without TLS");
   const [host, own] = [bare(url.hostname), bare(registry.hostname)];
   const isNear = isHere(host) || isLinkLocal(host);
-  if (isNear && host !== own && !(isHere(host) && isHere(own)))
-    throw refused("it is an address of this machine or its link");
+  if (isNear && host !== own && !(isHere(host) && isHere(own))) throw refused("it is a loopback or link-local address");
   return url;
 }
 

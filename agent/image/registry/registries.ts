@@ -1,5 +1,4 @@
-// The registries of the world, as this node reaches them. Joins what the files beside it know: where a registry is, how it is spoken to, and
-// what is said when it refuses.
+// The registry client. Combines the other modules of this directory: endpoint selection, requests and error messages.
 
 import { abortable } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
@@ -26,16 +25,16 @@ import { Transport } from "./transport.ts";
 
 export interface RegistryClientOptions {
   readonly settings: RegistrySettings;
-  /** For the proxies that it names. */
+  /** Provides the proxy settings. */
   readonly environment: Environment;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** Absent: Docker's, /etc/docker/certs.d. */
+  /** Defaults to Docker's, /etc/docker/certs.d. */
   readonly certificatesDir?: string;
-  /** Where docker.io's images are. Absent: https://registry-1.docker.io/. */
+  /** Docker Hub's registry. Defaults to https://registry-1.docker.io/. */
   readonly hub?: string;
-  /** Where its search is. Absent: https://index.docker.io/. */
+  /** Docker Hub's search index. Defaults to https://index.docker.io/. */
   readonly hubIndex?: string;
 }
 
@@ -49,7 +48,7 @@ export class RegistryClient implements Registries {
   readonly #tokens: Tokens;
   readonly #doors = new Doors();
   readonly #troubles: Troubles = new Map();
-  /** What registries had to say and was said. Invariant: at most WARNINGS_MAX. */
+  /** The registry warnings that were already logged. Invariant: at most WARNINGS_MAX. */
   readonly #warnings = new Set<string>();
 
   constructor(options: RegistryClientOptions) {
@@ -110,7 +109,7 @@ export class RegistryClient implements Registries {
         await (await line.call({ method: "GET", to: "", scopes: [] }, signal)).drop();
         return { identityToken: "" };
       }
-      // Not every registry takes a token without a scope for /v2/: that one was given says enough.
+      // Not every registry accepts a token without a scope for /v2/, so being issued a token is proof enough.
       const request = { challenge, login, scopes: [], registry: base, tls: endpoint.tls };
       return { identityToken: (await this.#tokens.ask(request, true, signal)).refreshToken };
     } catch (error) {
@@ -123,7 +122,7 @@ export class RegistryClient implements Registries {
     }
   }
 
-  /** Repositories with the term in their name: of the Hub, or of the registry that the term begins with ("registry.example/web"). */
+  /** Searches repository names on Docker Hub, or on the registry that the term starts with ("registry.example/web"). */
   async search(
     search: Search,
     login: RegistryLogin | undefined,
@@ -146,7 +145,7 @@ export class RegistryClient implements Registries {
     }
   }
 
-  /** Ends the connections that wait for another call. */
+  /** Closes idle connections. */
   close(): void {
     this.#transport.close();
   }
@@ -164,10 +163,10 @@ export class RegistryClient implements Registries {
     });
   }
 
-  /** Throws InvalidArgument for a login of another registry: nobody is shown a password that is not for him. */
+  /** Throws InvalidArgument for another registry's credentials, so that a password never reaches the wrong host. */
   #line(endpoint: Endpoint, login: RegistryLogin | undefined): Line {
     if (login !== undefined && login.registry !== endpoint.name) {
-      throw new SwarmError("InvalidArgument", `the login is for ${login.registry}, and not for ${endpoint.name}`);
+      throw new SwarmError("InvalidArgument", `the credentials are for ${login.registry}, not for ${endpoint.name}`);
     }
     const { clock } = this.options;
     const onWarning = (text: string): void => this.#warn(text);

@@ -1,5 +1,5 @@
-// One repository as one person reads it: what a tag stands for, manifests, blobs from any byte on, tags. What comes is checked here; who is
-// asked is decided in sources.ts.
+// Reads one repository as one user: resolves tags, and fetches manifests, blob ranges and tag lists. Responses are
+// validated here. sources.ts chooses the endpoint.
 
 import { createHash } from "node:crypto";
 import type { Descriptor, ManifestBytes } from "../content.ts";
@@ -11,7 +11,7 @@ import type { Sources } from "./sources.ts";
 import type { TlsSettings } from "./certificates.ts";
 import type { Transport } from "./transport.ts";
 
-/** A manifest that is larger is nobody's image. */
+/** No real image has a larger manifest. */
 export const MANIFEST_BYTES_MAX = 8_388_608;
 const TAG_PAGES_MAX = 1_000;
 const TAGS_MAX = 100_000;
@@ -21,7 +21,7 @@ export interface RepositoryOptions {
   /** "library/web" */
   readonly path: string;
   readonly sources: Sources;
-  /** For layers that lie elsewhere. */
+  /** For non-distributable layers, which are hosted elsewhere. */
   readonly transport: Transport;
   readonly publicTls: () => Promise<TlsSettings>;
 }
@@ -35,11 +35,11 @@ export class Repository {
     this.#scopes = [`repository:${options.path}:pull`];
   }
 
-  /** What a tag or digest stands for. */
+  /** Resolves a tag or digest to a descriptor. */
   resolve(name: string, parent: AbortSignal): Promise<Descriptor> {
     return this.#options.sources.any(name.includes(":") ? "copies" : "tag", parent, async (line, signal) => {
       const head = await line.call(this.#read("HEAD", `manifests/${name}`, ACCEPT), signal).catch((error: unknown) => {
-        // Refusals of a HEAD have no words, and some servers know none.
+        // Fall back to GET: error responses to HEAD have no message, and some servers do not support HEAD.
         if (error instanceof RegistryFault && error.status >= 400 && error.status < 500 && error.status !== 429) {
           return undefined;
         }
@@ -64,7 +64,7 @@ export class Repository {
     return this.#options.sources.any("copies", signal, (line) => this.#manifest(line, digest, signal));
   }
 
-  /** The rest of a blob from `from` on. It may end early; it never is longer than it should be. */
+  /** Streams a blob from offset `from`. It may end early, but never exceeds the declared size. */
   async *blob(blob: Descriptor, from: number, signal: AbortSignal): AsyncGenerator<Uint8Array, void, undefined> {
     if (from >= blob.sizeBytes) return;
     const headers: Readonly<Record<string, string>> = from === 0 ? {} : { range: `bytes=${from}-` };
@@ -87,7 +87,7 @@ export class Repository {
     }
   }
 
-  /** All tags, a page at a time as the registry wants it. */
+  /** Lists all tags, following the registry's pagination. */
   tags(signal: AbortSignal): Promise<readonly string[]> {
     return this.#options.sources.any("copies", signal, async (line) => {
       const tags: string[] = [];
@@ -99,7 +99,7 @@ export class Repository {
         if (next === undefined) return tags;
         call = { ...call, to: next };
       }
-      throw new RegistryFault(`the list of tags has no end`, { status: 0, code: "TAGS", isPassing: false });
+      throw new RegistryFault("the tag list is too long", { status: 0, code: "TAGS", isPassing: false });
     });
   }
 
@@ -113,13 +113,13 @@ export class Repository {
     const [algorithm = "", hash] = name.split(":");
     const isRight = hash === undefined || (/^sha(256|384|512)$/.test(algorithm) && digestOf(algorithm, bytes) === name);
     if (!isRight) {
-      const message = `${line.endpoint.name} sent another manifest than ${name}`;
+      const message = `the manifest from ${line.endpoint.name} does not match ${name}`;
       throw new RegistryFault(message, { status: 0, code: "DIGEST_INVALID", isPassing: false });
     }
     return { mediaType: manifestType(answer.headers["content-type"], bytes), bytes };
   }
 
-  /** A layer that no registry may hold, from where its manifest says it is; nobody is told who we are. */
+  /** Fetches a non-distributable layer from the URLs in its manifest, without credentials. */
   async #elsewhere(
     { mediaType, urls = [] }: Descriptor,
     headers: Readonly<Record<string, string>>,
@@ -134,7 +134,7 @@ export class Repository {
         if (answer.status === 200 || answer.status === 206) return answer;
         await answer.drop();
       } catch (error) {
-        // The next place, or the registry after all, may have it.
+        // The next URL or the registry itself may have it.
         if (!(error instanceof RegistryFault)) throw error;
       }
     }
@@ -142,12 +142,12 @@ export class Repository {
   }
 }
 
-/** Where the bytes of an answer begin, at `from` or before it: servers may ignore a range. */
+/** Returns the offset at which the response starts. It may be before `from`, because servers may ignore a range. */
 function startOf({ status, headers, url }: Answer, from: number): number {
   if (status !== 206) return 0;
   const start = Number(/^bytes (\d+)-/.exec(headers["content-range"] ?? "")?.[1]);
   if (start <= from) return start;
-  const message = `${url.host} sent another part than bytes ${from}-`;
+  const message = `${url.host} sent a different range than bytes ${from}-`;
   throw new RegistryFault(message, { status: 0, code: "RANGE_INVALID", isPassing: true });
 }
 
@@ -156,7 +156,7 @@ function tagsIn(body: Buffer): readonly string[] {
     const { tags } = JSON.parse(body.toString()) as { readonly tags?: unknown };
     return Array.isArray(tags) ? tags.filter((tag): tag is string => typeof tag === "string") : [];
   } catch (error) {
-    throw new RegistryFault("what came for a list of tags is no JSON", {
+    throw new RegistryFault("the tag list is not valid JSON", {
       status: 0,
       code: "TYPE",
       isPassing: false,

@@ -1,4 +1,5 @@
-// The one place where calls to registries are tried again: what may pass by itself, with growing pauses, or when the registry says.
+// The only place where registry requests are retried. Transient failures are retried with backoff, honoring
+// Retry-After.
 
 import { Backoff } from "../../../proto/base/backoff.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
@@ -9,14 +10,14 @@ import { RegistryFault } from "./fault.ts";
 const TRIES = 5;
 const FIRST_MS = 500;
 const PAUSE_MS_MAX = 10_000;
-/** Nobody waits longer because a registry asks for it. */
+/** A request fails instead of waiting for a longer Retry-After. */
 const RETRY_AFTER_MS_MAX = 60_000;
 
 export interface Trying {
   readonly clock: Clock;
   readonly random: Random;
   readonly signal: AbortSignal;
-  /** Absent: TRIES. */
+  /** Defaults to TRIES. */
   readonly tries?: number;
 }
 
@@ -32,7 +33,7 @@ export async function withRetries<T>(trying: Trying, action: () => Promise<T>): 
       if (retryAfterMs > RETRY_AFTER_MS_MAX) throw error;
       const pauseMs = Math.max(backoff.nextMs(), retryAfterMs);
       await clock.sleep(pauseMs, signal).catch((reason: unknown) => {
-        // Whoever has no more time learns what the registry said.
+        // If the caller's deadline expires, report the registry's error instead.
         throw isSwarmError(reason, "DeadlineExceeded") ? error : reason;
       });
     }

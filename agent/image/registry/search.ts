@@ -1,4 +1,4 @@
-// Finding repositories by a part of their name: the Hub has a search for it, and what other registries have is a list of all.
+// Searches for repositories by part of their name, using Docker Hub's search API or another registry's catalog.
 
 import type { FoundRepository } from "../../../proto/gen/local.ts";
 import type { Answer } from "./answer.ts";
@@ -9,23 +9,23 @@ import type { Transport } from "./transport.ts";
 
 const ANSWER_BYTES_MAX = 8_388_608;
 const PAGES_MAX = 100;
-/** Docker's bounds. */
+/** Docker's limits. */
 const FOUND_MAX = 100;
 const FOUND = 25;
 
 export interface Search {
   readonly term: string;
-  /** 0: 25. */
+  /** 0 means the default of 25. */
   readonly limit: number;
 }
 
-/** Asks the Hub's own search, as nobody. */
+/** Queries Docker Hub's search API anonymously. */
 export async function searchHub(
   hub: {
     readonly transport: Transport;
     readonly tls: TlsSettings;
     readonly index: string;
-    /** The wall clock's time. */
+    /** Wall-clock time. */
     readonly nowMs: number;
   },
   { term, limit }: Search,
@@ -51,7 +51,7 @@ export async function searchHub(
   });
 }
 
-/** Looks through the list of all repositories, which a registry may keep to itself. */
+/** Searches the registry's catalog, to which the registry may deny access. */
 export async function searchCatalog(
   line: Line,
   search: Search,
@@ -82,7 +82,7 @@ function countOf(limit: number): number {
 async function objectOf(answer: Answer): Promise<Readonly<Record<string, unknown>>> {
   const body = await answer.bytes(ANSWER_BYTES_MAX);
   const refused = (cause?: unknown): RegistryFault =>
-    new RegistryFault(`${answer.url.host} answered a search with no JSON`, {
+    new RegistryFault(`the search response from ${answer.url.host} is not valid JSON`, {
       status: 0,
       code: "TYPE",
       isPassing: false,

@@ -1,4 +1,4 @@
-// What a person reads when a registry refuses: Docker's words, the registry's own, and what can be done.
+// The user-facing messages for registry errors: Docker's text, the registry's own message and a suggested fix.
 
 import { type ErrorCode, SwarmError } from "../../../proto/base/errors.ts";
 import { type ImageReference, familiarReference, familiarRepository } from "../../../proto/model/image-reference.ts";
@@ -7,11 +7,11 @@ import { RegistryFault } from "./fault.ts";
 export interface Attempt {
   readonly what: "pull" | "push";
   readonly reference: ImageReference;
-  /** As whom; undefined: as nobody. */
+  /** Undefined for anonymous access. */
   readonly username: string | undefined;
 }
 
-/** Makes a RegistryFault an error for people; others stay what they are. */
+/** Converts a RegistryFault to a user-facing error. Other errors are returned unchanged. */
 export function said(error: unknown, attempt: Attempt): unknown {
   if (!(error instanceof RegistryFault)) return error;
   const { code, sentence } = sentenceOf(error, attempt);
@@ -27,7 +27,7 @@ function sentenceOf(
   const { domain } = reference;
   const logIn = `tsswarm login${domain === "docker.io" ? "" : ` ${domain}`}`;
   if (status === 401 && username !== undefined) {
-    const sentence = `${what} access denied for ${repository}: ${domain} refused the login of ${username || "a token"}: ${message}. Run '${logIn}' again`;
+    const sentence = `${what} access denied for ${repository}: ${domain} rejected the credentials of ${username || "a token"}: ${message}. Run '${logIn}' again`;
     return { code: "PermissionDenied", sentence };
   }
   if (status === 401 || status === 403 || code === "DENIED") {
@@ -45,8 +45,8 @@ function sentenceOf(
     return { code: "NotFound", sentence };
   }
   if (status === 429) {
-    const fix = username === undefined ? `. Registries allow more to who is logged in: '${logIn}'` : "";
-    return { code: "Unavailable", sentence: `${domain} takes no more calls for ${name} now: ${message}${fix}` };
+    const fix = username === undefined ? `. Authenticated users get a higher limit: run '${logIn}'` : "";
+    return { code: "Unavailable", sentence: `rate limit reached at ${domain} for ${name}: ${message}${fix}` };
   }
   const isRefusal =
     (status >= 400 && status < 500) || ["TYPE", "DIGEST_INVALID", "SIZE_INVALID", "REALM"].includes(code);

@@ -1,19 +1,20 @@
-// What an operator says of registries: mirrors of the Hub, and those that may do without TLS. The checks and words are dockerd's.
+// The operator's registry settings: Docker Hub mirrors and insecure registries. The checks and error texts follow
+// dockerd.
 
 import { isIP } from "node:net";
 import { SwarmError } from "../../../proto/base/errors.ts";
 
 export interface RegistrySettings {
-  /** Asked before the Hub, in this order. Ends in "/". */
+  /** Tried before Docker Hub, in this order. Each ends in "/". */
   readonly mirrors: readonly string[];
-  /** host[:port] or CIDR. Loopback is always among them. */
+  /** host[:port] or CIDR. Loopback addresses are always insecure. */
   readonly insecure: readonly string[];
 }
 
-/** Answers the URL with a slash at its end. Throws InvalidArgument. */
+/** Returns the URL with a trailing slash. Throws InvalidArgument. */
 export function checkMirror(text: string): string {
   const invalid = (why: string): SwarmError => new SwarmError("InvalidArgument", `invalid mirror: ${why}`);
-  if (!URL.canParse(text)) throw invalid(`"${text}" is no URL such as https://mirror.example:5000`);
+  if (!URL.canParse(text)) throw invalid(`"${text}" is not a URL such as https://mirror.example:5000`);
   const url = new URL(text);
   if (url.protocol !== "http:" && url.protocol !== "https:") {
     throw invalid(
@@ -25,17 +26,17 @@ export function checkMirror(text: string): string {
   return url.href.replace(/\/*$/, "/");
 }
 
-/** Answers the host or block. Throws InvalidArgument. */
+/** Returns the host or CIDR range. Throws InvalidArgument. */
 export function checkInsecure(text: string): string {
   const invalid = (why: string): SwarmError =>
     new SwarmError("InvalidArgument", `insecure registry ${text} is not valid: ${why}`);
-  // Docker takes them with a scheme too, and warns.
+  // Docker also accepts a scheme, with a warning.
   const host = text.replace(/^https?:\/\//i, "").toLowerCase();
   const [network = "", bits, more] = host.split("/");
   if (bits !== undefined) {
     const most = isIP(network) === 6 ? 128 : 32;
     const isBlock = isIP(network) !== 0 && more === undefined && /^\d{1,3}$/.test(bits) && Number(bits) <= most;
-    if (!isBlock) throw invalid("must be HOST[:PORT] or a block of addresses such as 10.0.0.0/8");
+    if (!isBlock) throw invalid("must be HOST[:PORT] or a CIDR range such as 10.0.0.0/8");
     return host;
   }
   if (isIP(host) === 6) return `[${host}]`;

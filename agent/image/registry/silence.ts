@@ -1,9 +1,9 @@
-// A bound on waiting for the other side: not on how long something takes, but on how long nothing comes, or next to nothing.
+// An idle timeout for a connection. It limits how long little or no data arrives, not how long a transfer takes.
 
 import type { Clock } from "../../../proto/base/clock.ts";
 import { RegistryFault } from "./fault.ts";
 
-/** While so long was waited, at least so much has to come: a server that gives a byte a minute would keep us for ever. */
+/** The minimum data rate. Without it, a server that sends one byte a minute could stall a transfer forever. */
 const TRICKLE_MS = 300_000;
 const TRICKLE_BYTES = 16_384;
 
@@ -21,12 +21,12 @@ export class Silence {
     this.#onSilent = onSilent;
   }
 
-  /** What did not happen in its time. */
+  /** The timeout error, if the timer has expired. */
   get fault(): RegistryFault | undefined {
     return this.#fault;
   }
 
-  /** From now on something has to happen within `ms`; `what` says what did not. It takes the place of what was expected before. */
+  /** Restarts the timer with a timeout of `ms`. `what` begins the error message. */
   expect(ms: number, what: string, isPassing = true): void {
     this.#cancel?.();
     this.#sinceMs = this.#clock.monotonicMs();
@@ -38,14 +38,14 @@ export class Silence {
     });
   }
 
-  /** What was expected has come, or a part of it. Throws RegistryFault when all together is too little. */
+  /** Records received data and stops the timer. Throws RegistryFault if the data rate is too low. */
   heard(bytes: number): void {
     this.end();
     this.#waitedMs += this.#clock.monotonicMs() - this.#sinceMs;
     this.#heardBytes += bytes;
     if (this.#waitedMs < TRICKLE_MS) return;
     if (this.#heardBytes < TRICKLE_BYTES) {
-      const message = `no more than ${this.#heardBytes} bytes came in ${TRICKLE_MS / 1000} s`;
+      const message = `received only ${this.#heardBytes} bytes in ${TRICKLE_MS / 1000} s`;
       throw new RegistryFault(message, { status: 0, code: "ETIMEDOUT", isPassing: true });
     }
     this.#waitedMs = 0;

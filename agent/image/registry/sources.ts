@@ -1,5 +1,5 @@
-// Who is asked for what: the registry itself, or a mirror of it. The first who can answer does, and who could not be reached lately is asked
-// last.
+// Chooses between a registry and its mirrors. The first endpoint that succeeds is used, and recently unreachable ones
+// are tried last.
 
 import { abortable, withDeadline } from "../../../proto/base/abort.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
@@ -7,11 +7,11 @@ import { RegistryFault } from "./fault.ts";
 import type { Line } from "./line.ts";
 import { type Trying, withRetries } from "./retries.ts";
 
-/** Which endpoints had better not be asked first, and until when, on the monotonic clock. */
+/** The monotonic time until which each recently unreachable endpoint is tried last. */
 export type Troubles = Map<string, number>;
 
 const TROUBLE_MS = 60_000;
-/** How long the registry has to say what a tag means, where a mirror could. */
+/** How long the registry has to resolve a tag before a mirror is tried. */
 const TAG_MS = 1_000;
 
 type Action<T> = (line: Line, signal: AbortSignal) => Promise<T>;
@@ -32,8 +32,9 @@ export class Sources {
   }
 
   /**
-   * The first endpoint that can. Copies come from mirrors where there are any. What a tag means the registry itself knows best, so it is asked
-   * first, for a moment. Its refusal counts, with what its mirrors said.
+   * Runs `action` on the first endpoint that succeeds. Content comes from mirrors first. Tags are resolved at the
+   * registry first, with a short timeout, because it is authoritative. If all fail, throws the registry's error with
+   * the mirrors' errors appended.
    */
   async any<T>(of: "copies" | "tag", signal: AbortSignal, action: Action<T>): Promise<T> {
     const { trying, troubles } = this.#options;
@@ -47,7 +48,7 @@ export class Sources {
     const queue = all.map((line) => ({ line, isBrief: of === "tag" && line !== all.at(-1) }));
     for (const { line, isBrief } of queue) {
       try {
-        // Where somebody else is left to ask, nobody is asked twice.
+        // Do not retry while other endpoints remain.
         const isLast = line === (well.at(-1) ?? all.at(-1)) || queue.length > all.length;
         const attempt = { ...trying, signal, ...(isLast ? {} : { tries: 1 }) };
         if (!isBrief) return await withRetries(attempt, () => action(line, signal));
@@ -55,7 +56,7 @@ export class Sources {
           withRetries({ ...attempt, signal: until }, () => action(line, until)),
         );
       } catch (error) {
-        // What was said so far tells more than that time is up.
+        // The errors collected so far are more useful than the timeout.
         if (faults.length > 0 && isSwarmError(signal.reason, "DeadlineExceeded")) break;
         if (!(error instanceof RegistryFault)) throw error;
         if (error.status === 0 && lines.length > 1) troubles.set(line.endpoint.name, nowMs + TROUBLE_MS);
@@ -64,7 +65,7 @@ export class Sources {
       }
     }
     const own = faults.findLast(({ line }) => !line.endpoint.isMirror) ?? faults[0];
-    if (own === undefined) throw new Error("no endpoint to ask");
+    if (own === undefined) throw new Error("no endpoint to query");
     const mirrors = faults.filter((each) => each !== own && each.line.endpoint.isMirror);
     if (mirrors.length === 0) throw own.fault;
     const said = mirrors.map(({ line, fault }) => `; mirror ${line.endpoint.name}: ${fault.message}`);
@@ -72,7 +73,7 @@ export class Sources {
     throw new RegistryFault(message + said.join(""), { status, code, isPassing, cause: own.fault });
   }
 
-  /** Found once for all calls; what failed is tried anew. */
+  /** Resolved once for all requests. A failure is not cached. */
   #endpoints(): Promise<readonly Line[]> {
     this.#lines ??= this.#options.lines().catch((error: unknown) => {
       this.#lines = undefined;
@@ -81,10 +82,10 @@ export class Sources {
     return this.#lines;
   }
 
-  /** Sites with a mirror may let nobody through to the registry, and say so by silence. */
+  /** Sites with a mirror may block the registry by silently dropping packets. */
   async #briefly<T>(line: Line, parent: AbortSignal, action: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const { clock } = this.#options.trying;
-    const what = `the answer of ${line.endpoint.name}`;
+    const what = `the request to ${line.endpoint.name}`;
     try {
       return await withDeadline({ clock, ms: TAG_MS, what, parent }, action);
     } catch (error) {

@@ -1,4 +1,5 @@
-// Answers challenges: a password, or a token that a token server gives for it. Tokens are kept by what they are for until they end.
+// Responds to auth challenges with a password, or with a token from a token server. Tokens are cached by scope and
+// credentials until they expire.
 
 import { createHash } from "node:crypto";
 import { abortable } from "../../../proto/base/abort.ts";
@@ -16,34 +17,36 @@ export interface TokenRequest {
   readonly login: RegistryLogin | undefined;
   /** "repository:library/web:pull" */
   readonly scopes: readonly string[];
-  /** Who challenged. */
+  /** The registry that sent the challenge. */
   readonly registry: URL;
   readonly tls: TlsSettings;
 }
 
 export interface GivenToken {
   readonly token: string;
-  /** In place of the password from now on; "" where none is given. */
+  /** Replaces the password from now on. "" if none was issued. */
   readonly refreshToken: string;
   readonly lifeS: number;
 }
 
-/** Where the answer does not say, by the specification. */
+/** The specification's default lifetime. */
 const LIFE_S = 60;
-/** A token is renewed when this part of its life is left. */
+/** A token is renewed when this fraction of its lifetime is left. */
 const REST = 0.1;
 const ANSWER_BYTES_MAX = 1_048_576;
 const TOKENS_MAX = 1_000;
 const CLIENT = "tsswarm";
-/** Statuses of token servers that do not know the newer form. */
+/** The statuses returned by token servers that do not support the OAuth2 POST request. */
 const OLD_FORM: ReadonlySet<number> = new Set([400, 401, 404, 405]);
 
 export class Tokens {
   readonly #transport: Transport;
   readonly #clock: Clock;
-  /** By a hash of what it is for, so that no password is a key. Invariant: at most TOKENS_MAX, the oldest goes first. */
+  /**
+   * Keyed by a hash, so that no password is used as a key. Invariant: at most TOKENS_MAX, the oldest is evicted first.
+   */
   readonly #kept = new Map<string, { readonly value: string; readonly fromMs: number; readonly untilMs: number }>();
-  /** Tokens that are being asked for: the layers of an image need the same one at the same time. */
+  /** Token requests in flight. An image's layers all need the same token at the same time. */
   readonly #asking = new Map<string, Promise<void>>();
 
   constructor(options: { readonly transport: Transport; readonly clock: Clock }) {
@@ -52,8 +55,8 @@ export class Tokens {
   }
 
   /**
-   * The value of `Authorization`, or undefined where there is nothing to show. Tokens from before `afterMs`, on the monotonic clock, are not
-   * taken any more.
+   * Returns the `Authorization` value, or undefined if there is nothing to send. Ignores tokens requested before the
+   * monotonic time `afterMs`.
    */
   async authorization(request: TokenRequest, afterMs: number, signal: AbortSignal): Promise<string | undefined> {
     const { challenge, login } = request;
@@ -65,7 +68,7 @@ export class Tokens {
       if (kept !== undefined && kept.fromMs > afterMs && this.#clock.monotonicMs() < kept.untilMs) return kept.value;
       const asking = this.#asking.get(key);
       if (asking === undefined) break;
-      // Who asked first may have been stopped; then it is this one's turn.
+      // If the first caller was canceled, this one makes the request itself.
       await abortable(asking, signal);
     }
     const asked = this.#askAndKeep(key, request, signal);
@@ -92,7 +95,7 @@ export class Tokens {
     return value;
   }
 
-  /** Asks the token server. `isLogin`: for a token that can take the password's place, too. Throws RegistryFault. */
+  /** Requests a token. With `isLogin`, also requests a refresh token to replace the password. Throws RegistryFault. */
   async ask(request: TokenRequest, isLogin: boolean, signal: AbortSignal): Promise<GivenToken> {
     const { login } = request;
     const realm = checkRealm(request.challenge.parameters["realm"] ?? "", request.registry);
@@ -144,7 +147,7 @@ export class Tokens {
     const given = parsed(body);
     const token = given["token"] || given["access_token"];
     if (typeof token !== "string" || /[^\x21-\x7e]/.test(token)) {
-      const message = `${answer.url.host} answered without a token`;
+      const message = `${answer.url.host} responded without a token`;
       throw new RegistryFault(message, { status: 0, code: "TOKEN", isPassing: false });
     }
     const lifeS = Number(given["expires_in"]);
@@ -162,7 +165,7 @@ function parsed(body: Buffer): Readonly<Record<string, unknown>> {
     const value: unknown = JSON.parse(body.toString());
     return typeof value === "object" && value !== null ? (value as Readonly<Record<string, unknown>>) : {};
   } catch {
-    // No token is in it; the caller says so.
+    // The caller reports the missing token.
     return {};
   }
 }

@@ -1,5 +1,5 @@
-// One HTTP call and its answer, over connections that are kept: bounded on connecting and on silence, never on how long a transfer takes.
-// Knows nothing of registries and passwords.
+// Sends one HTTP request over pooled connections, with connect and idle timeouts but no limit on the total transfer
+// time. Independent of registries and credentials.
 
 import { Agent, type ClientRequest, type IncomingMessage, request as httpRequest } from "node:http";
 import { Agent as TlsAgent, request as httpsRequest } from "node:https";
@@ -14,7 +14,7 @@ import { Silence } from "./silence.ts";
 
 export interface CallBody {
   readonly sizeBytes: number;
-  /** The bytes anew each time. */
+  /** Each call streams the body from the start. */
   read(): AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 }
 
@@ -23,31 +23,34 @@ export interface Call {
   readonly url: URL;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: CallBody;
-  /** Of https. */
+  /** Used for https. */
   readonly tls: TlsSettings;
 }
 
-/** Name, connection and TLS. */
+/** Covers DNS, the TCP connection and the TLS handshake. */
 const CONNECT_MS = 15_000;
-/** Each address of a name has this long before the next is tried; the last one has all the time. */
+/** How long each address of a host is tried before the next. The last one gets the remaining time. */
 const ADDRESS_MS = 1_000;
-/** Between two pieces of a body that we send. */
+/** Timeout between two chunks of a request body. */
 const SEND_MS = 60_000;
-/** From the last byte sent to the answer's first. A registry that has taken a large layer moves it to its place first. */
+/**
+ * From the last byte sent to the first byte of the response. After a large upload, a registry first moves the layer
+ * into place.
+ */
 const ANSWER_MS = 60_000;
 const ANSWER_TO_BODY_MS = 300_000;
-/** Connections that wait for another call, per host; servers end them after a minute or two. */
+/** Idle connections per host. Servers close them after a minute or two. */
 const IDLE_CONNECTIONS_MAX = 8;
 const IDLE_MS = 30_000;
 const AGENTS_MAX = 100;
 
-/** A kept connection that the server ended just as it was used again. */
+/** The server closed a pooled connection just as it was reused. */
 class Stale extends RegistryFault {}
 
 export class Transport {
   readonly #clock: Clock;
   readonly #environment: Environment;
-  /** Invariant: at most AGENTS_MAX, the oldest goes first. */
+  /** Invariant: at most AGENTS_MAX, the oldest is evicted first. */
   readonly #agents = new Map<string, Agent>();
 
   constructor(options: { readonly clock: Clock; readonly environment: Environment }) {
@@ -55,7 +58,10 @@ export class Transport {
     this.#environment = options.environment;
   }
 
-  /** The answer's head; whoever takes it reads or drops its body. Throws RegistryFault when there is none, the signal's reason when it aborts. */
+  /**
+   * Resolves when the headers arrive. The caller must read or drop the body. Throws RegistryFault if there is no
+   * response, or the signal's reason if it aborts.
+   */
   async send(call: Call, signal: AbortSignal): Promise<Answer> {
     try {
       return await this.#send(call, signal);
@@ -101,10 +107,10 @@ export class Transport {
   }
 
   async #exchange(request: ClientRequest, { method, url, body }: Call, silence: Silence): Promise<IncomingMessage> {
-    silence.expect(CONNECT_MS, `${url.host} takes no connection`, false);
+    silence.expect(CONNECT_MS, `could not connect to ${url.host}`, false);
     const answered = new Promise<IncomingMessage>((resolve, reject) => {
       request.once("response", resolve);
-      // Stays for the life of the request: an error after the answer is the body's to tell.
+      // Stays attached for the life of the request. An error after the headers is reported by the body.
       request.on("error", (error) => reject(connectionFault(error, method, url)));
       request.once("close", () => reject(connectionFault(new Error("connection closed"), method, url)));
     });
@@ -118,7 +124,7 @@ export class Transport {
     else request.flushHeaders();
     await Promise.race([isConnected, answered]);
     if (body !== undefined) await sendBody({ request, body, silence, answered, host: url.host });
-    silence.expect(body === undefined ? ANSWER_MS : ANSWER_TO_BODY_MS, `${url.host} gives no answer`);
+    silence.expect(body === undefined ? ANSWER_MS : ANSWER_TO_BODY_MS, `no response from ${url.host}`);
     return answered;
   }
 
@@ -148,7 +154,7 @@ export class Transport {
   }
 }
 
-/** Stops when the answer comes before the end: it is a refusal. Throws what reading the body throws. */
+/** Stops if the response arrives early, which means a rejection. Rethrows errors from reading the body. */
 async function sendBody(options: {
   readonly request: ClientRequest;
   readonly body: CallBody;
@@ -168,14 +174,17 @@ async function sendBody(options: {
   for await (const piece of body.read()) {
     if (state.isOver) return;
     sentBytes += piece.length;
-    silence.expect(SEND_MS, `${host} takes no more of what is sent`);
+    silence.expect(SEND_MS, `the upload to ${host} stalled: no data accepted`);
     if (!request.write(piece)) await new Promise<void>((resolve) => (state.goOn = resolve));
     silence.end();
   }
   if (state.isOver) return;
-  // The other side would wait for the rest, or take it from the next call.
+  // Otherwise the server would wait for the rest, or read it from the next request.
   if (sentBytes !== body.sizeBytes) {
-    throw new SwarmError("Internal", `${sentBytes} bytes were there to be sent to ${host}, and not ${body.sizeBytes}`);
+    throw new SwarmError(
+      "Internal",
+      `the request body for ${host} has ${sentBytes} bytes instead of ${body.sizeBytes}`,
+    );
   }
   request.end();
 }
