@@ -99,7 +99,7 @@ export class ImageBuilder implements Builder {
       openBuildFiles({ ...request, dir: join(dir, "files"), workers: this.#copiers, clock, logger }),
     );
     let folders = 0;
-    const newFolder = async (): Promise<string> => {
+    const newDirectory = async (): Promise<string> => {
       const path = join(dir, String(folders++));
       await mkdir(path, { recursive: true, mode: 0o700 });
       return path;
@@ -111,7 +111,7 @@ export class ImageBuilder implements Builder {
       lease,
       files,
       workers,
-      newFolder,
+      newDirectory,
       cache: this.#cache,
       slots: new Slots(STEPS_MAX),
     };

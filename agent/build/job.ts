@@ -36,5 +36,5 @@ export interface Job extends BuilderOptions, Work {
   /** Limits the concurrent steps and pulls of this build. */
   readonly slots: Slots;
   /** Creates an empty directory that is removed when the build ends. */
-  readonly newFolder: () => Promise<string>;
+  readonly newDirectory: () => Promise<string>;
 }

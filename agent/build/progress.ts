@@ -19,13 +19,13 @@ export interface StepEnd {
 }
 
 export class Progress {
-  readonly #say: BuildRequest["progress"];
+  readonly #emit: BuildRequest["progress"];
   readonly #buildId: string;
   readonly #signal: AbortSignal;
   #steps = 0;
 
-  constructor(say: BuildRequest["progress"], buildId: string, signal: AbortSignal) {
-    this.#say = say;
+  constructor(emit: BuildRequest["progress"], buildId: string, signal: AbortSignal) {
+    this.#emit = emit;
     this.#buildId = buildId;
     this.#signal = signal;
   }
@@ -36,21 +36,21 @@ export class Progress {
   }
 
   async step<T extends StepEnd>(title: Omit<BuildStep, "id">, action: (shown: Shown) => Promise<T> | T): Promise<T> {
-    const [say, signal] = [this.#say, this.#signal];
+    const [emit, signal] = [this.#emit, this.#signal];
     const step = { ...title, id: `sha256:${keyOf(this.#buildId, this.#steps++)}` };
     signal.throwIfAborted();
-    void say({ step, kind: "started" });
+    void emit({ step, kind: "started" });
     try {
       const end = await action({
-        tell: (status) => void say({ step, kind: "status", ...status }),
-        warn: (text, source) => void say({ step, kind: "warning", text, ...(source === undefined ? {} : { source }) }),
-        running: (containerId) => void say({ step, kind: "running", containerId }),
-        log: (stream, bytes) => abortable(Promise.resolve(say({ step, kind: "log", stream, bytes })), signal),
+        tell: (status) => void emit({ step, kind: "status", ...status }),
+        warn: (text, source) => void emit({ step, kind: "warning", text, ...(source === undefined ? {} : { source }) }),
+        running: (containerId) => void emit({ step, kind: "running", containerId }),
+        log: (stream, bytes) => abortable(Promise.resolve(emit({ step, kind: "log", stream, bytes })), signal),
       });
-      void say({ step, kind: "done", isCached: end.isCached, resultId: end.id && `sha256:${end.id}` });
+      void emit({ step, kind: "done", isCached: end.isCached, resultId: end.id && `sha256:${end.id}` });
       return end;
     } catch (error) {
-      void say({ step, kind: "failed", message: signal.aborted ? "context canceled" : errorText(error) });
+      void emit({ step, kind: "failed", message: signal.aborted ? "context canceled" : errorText(error) });
       throw error;
     }
   }

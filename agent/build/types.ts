@@ -186,7 +186,7 @@ export interface BuildFiles extends AsyncDisposable {
   /** Selects a file or directory of a tree, for RUN --mount=type=bind. */
   select(tree: Tree, path: string, signal: AbortSignal): Promise<Selected>;
   /** Returns the layer that creates a WORKDIR, owned by `user` (as in USER), or undefined if the directory exists. */
-  makeFolder(
+  makeDirectory(
     folder: { readonly path: string; readonly user: string },
     onto: Onto,
     signal: AbortSignal,

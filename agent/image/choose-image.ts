@@ -39,9 +39,9 @@ export async function chooseImage(
   wanted: Wanted,
   documents: Documents,
 ): Promise<ChosenImage | undefined> {
-  let asked = 0;
+  let reads = 0;
   const get: Documents["get"] = (descriptor) => {
-    if (++asked > DOCUMENTS_MAX) throw bad(`resolving it requires reading more than ${DOCUMENTS_MAX} manifests`);
+    if (++reads > DOCUMENTS_MAX) throw bad(`resolving it requires reading more than ${DOCUMENTS_MAX} manifests`);
     return documents.get(descriptor);
   };
   return choose(root, { wanted, documents: { ...documents, get }, above: [] });

@@ -119,13 +119,13 @@ export class Cleaner {
       left -= freed;
       removed++;
     }
-    const facts = {
+    const fields = {
       freed: printDecimalBytes(Math.max(0, wanted - left)),
       usedPercent: Math.round(before.usedPercent),
       removed,
     };
-    if (left <= 0) parts.logger.info("freed space on the image disk", facts);
-    else parts.logger.warn("the image disk is nearly full and no more images can be removed", facts);
+    if (left <= 0) parts.logger.info("freed space on the image disk", fields);
+    else parts.logger.warn("the image disk is nearly full and no more images can be removed", fields);
   }
 
   #longestUnused(): readonly StoredImage[] {

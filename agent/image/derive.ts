@@ -66,13 +66,13 @@ function documentOf(
   const what = "the image config";
   const { history, variant } = record(parseJson(base.configBytes, what), what);
   const { architecture, diffIds, os } = base.document;
-  const said = { created: step.created, author: step.author || undefined, comment: step.comment || undefined };
+  const metadata = { created: step.created, author: step.author || undefined, comment: step.comment || undefined };
   // History entries are matched to layers by position.
   const before: readonly unknown[] = Array.isArray(history) && history.length > 0 ? history : diffIds.map(() => ({}));
   const rootfs = { type: "layers", diff_ids: [...diffIds, step.diffId] };
-  const lines = [...before, { ...said, created_by: step.createdBy }];
+  const lines = [...before, { ...metadata, created_by: step.createdBy }];
   return Buffer.from(
-    JSON.stringify({ architecture, variant, os, ...said, config: step.config, rootfs, history: lines }),
+    JSON.stringify({ architecture, variant, os, ...metadata, config: step.config, rootfs, history: lines }),
   );
 }
 

@@ -37,13 +37,13 @@ export async function fetchBlob(incoming: IncomingBlob, fetching: Fetching, sign
   const left = new Set(fetching.origins);
   const backoff = new Backoff({ ...RETRY, random: fetching.random });
   // The origins whose bytes are in the file. Undefined stands for bytes from an earlier attempt.
-  let givers = new Set<Origin | undefined>(incoming.length > 0 ? [undefined] : []);
+  let contributors = new Set<Origin | undefined>(incoming.length > 0 ? [undefined] : []);
   let failure: unknown = new SwarmError("NotFound", `blob ${digest} not found in any source`);
   while (left.size > 0) {
     for (const origin of left) {
       const before = incoming.length;
       if (before < sizeBytes) {
-        givers.add(origin);
+        contributors.add(origin);
         try {
           await receive(incoming, { ...fetching, origin }, signal);
         } catch (error) {
@@ -54,7 +54,7 @@ export async function fetchBlob(incoming: IncomingBlob, fetching: Fetching, sign
             left.delete(origin);
             if (isSwarmError(error, "InvalidArgument")) {
               await incoming.restart();
-              givers = new Set();
+              contributors = new Set();
             }
             continue;
           }
@@ -62,11 +62,11 @@ export async function fetchBlob(incoming: IncomingBlob, fetching: Fetching, sign
       }
       if (incoming.length === sizeBytes) {
         if (incoming.finish()) return;
-        if (givers.size > 1) return fetchFromOne(incoming, { ...fetching, origins: [...left] }, signal);
-        failure = bad(`the content of ${digest} does not match its digest (from ${namesOf(givers)})`);
+        if (contributors.size > 1) return fetchFromOne(incoming, { ...fetching, origins: [...left] }, signal);
+        failure = bad(`the content of ${digest} does not match its digest (from ${namesOf(contributors)})`);
         left.delete(origin);
         await incoming.restart();
-        givers = new Set();
+        contributors = new Set();
         continue;
       }
       if (incoming.length - before >= SLOWEST.bytes) backoff.reset();
@@ -140,6 +140,6 @@ function cutOff(incoming: IncomingBlob, failure: unknown): SwarmError {
   });
 }
 
-function namesOf(givers: ReadonlySet<Origin | undefined>): string {
-  return [...givers].map((giver) => giver?.name ?? "an earlier attempt").join(", ");
+function namesOf(contributors: ReadonlySet<Origin | undefined>): string {
+  return [...contributors].map((contributor) => contributor?.name ?? "an earlier attempt").join(", ");
 }

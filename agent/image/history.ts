@@ -9,8 +9,8 @@ const LINES_MAX = 10_000;
 
 /** Returns the newest step first. `sizeBytes` returns a layer's size by its chain ID. */
 export function historyOf(image: StoredImage, sizeBytes: (chainId: string) => number): readonly HistoryLine[] {
-  const told = record(parseJson(image.configBytes, "the image config"), "the image config")["history"];
-  const steps = Array.isArray(told) ? told.filter(isStep) : [];
+  const entries = record(parseJson(image.configBytes, "the image config"), "the image config")["history"];
+  const steps = Array.isArray(entries) ? entries.filter(isStep) : [];
   const lines: HistoryLine[] = [];
   let layer = 0;
   for (const step of steps) {

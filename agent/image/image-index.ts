@@ -42,13 +42,13 @@ const VERSION = 1;
 export class ImageIndex {
   readonly #dir: string;
   readonly #logger: Logger;
-  readonly #facts: FactsFile;
+  readonly #metadata: FactsFile;
   #images: Images = new Map();
 
   constructor(options: { /** `<state>/images` */ readonly dir: string; readonly logger: Logger }) {
     this.#dir = options.dir;
     this.#logger = options.logger;
-    this.#facts = new FactsFile({ path: join(options.dir, "content", "images.json"), logger: options.logger });
+    this.#metadata = new FactsFile({ path: join(options.dir, "content", "images.json"), logger: options.logger });
   }
 
   get images(): Images {
@@ -59,13 +59,13 @@ export class ImageIndex {
   async open(hasLayer: (chainId: string) => boolean): Promise<void> {
     await mkdir(this.#blobs, { recursive: true, mode: 0o700 });
     await mkdir(join(this.#dir, "content"), { recursive: true, mode: 0o700 });
-    for (const path of [this.#facts.path, this.#file]) await finishSwap(path);
+    for (const path of [this.#metadata.path, this.#file]) await finishSwap(path);
     const images = new Map<string, StoredImage>();
     const listed = await this.#readFile();
-    const facts = await this.#facts.read();
+    const metadata = await this.#metadata.read();
     for (const { id, tags } of listed) {
       try {
-        const image = storedImage(await readFile(this.#blob(id)), tags, facts.get(id));
+        const image = storedImage(await readFile(this.#blob(id)), tags, metadata.get(id));
         if (image.id !== id) throw new SwarmError("Internal", "its config does not match its ID");
         if (!image.layers.every(hasLayer)) throw new SwarmError("Internal", "one of its layers is missing");
         images.set(id, image);
@@ -86,7 +86,7 @@ export class ImageIndex {
     const added = [...images.keys()].filter((id) => !before.has(id));
     const bytes = listOf(images);
     // The list is written last, because the other files' entries for unlisted images are ignored.
-    const files = [this.#facts.file(images.values()), { path: this.#file, temporary: `${this.#file}.new`, bytes }];
+    const files = [this.#metadata.file(images.values()), { path: this.#file, temporary: `${this.#file}.new`, bytes }];
     try {
       await writeAllDurably([
         ...added.map((id) => ({
@@ -112,13 +112,13 @@ export class ImageIndex {
 
   /** Saves the images' last-used times, which nothing else depends on. */
   async noteUses(images: Images): Promise<void> {
-    await writeAllDurably([this.#facts.file(images.values())]);
+    await writeAllDurably([this.#metadata.file(images.values())]);
     this.#images = images;
     await this.#keepSpares();
   }
 
   async #keepSpares(): Promise<void> {
-    await Promise.all([this.#facts.path, this.#file].map(keepSpare)).catch((error: unknown) => {
+    await Promise.all([this.#metadata.path, this.#file].map(keepSpare)).catch((error: unknown) => {
       this.#logger.warn("failed to reserve space for removing images from a full disk", { error: errorText(error) });
     });
   }
@@ -174,11 +174,11 @@ function listOf(images: Images): Buffer {
 export function storedImage(
   configBytes: Uint8Array,
   tags: readonly string[],
-  facts: ImageFacts = NO_FACTS,
+  metadata: ImageFacts = NO_FACTS,
 ): StoredImage {
   const document = parseImageDocument(configBytes);
   return {
-    ...facts,
+    ...metadata,
     id: sha256(configBytes),
     tags: [...tags].sort(),
     configBytes,

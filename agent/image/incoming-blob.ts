@@ -37,7 +37,7 @@ export class IncomingBlob {
   static async open(path: string, blob: Descriptor, signal: AbortSignal): Promise<IncomingBlob> {
     const incoming = new IncomingBlob(path, blob, await open(path, "a+", 0o600));
     try {
-      await incoming.#takeUp(signal);
+      await incoming.#resume(signal);
       return incoming;
     } catch (error) {
       await incoming.close();
@@ -90,7 +90,7 @@ export class IncomingBlob {
       for (let done = 0; done < rest.length;) done += (await this.#file.write(rest, done)).bytesWritten;
     }
     this.#length += wanted;
-    this.#tell();
+    this.#notify();
   }
 
   /** Discards all data. */
@@ -107,7 +107,7 @@ export class IncomingBlob {
   finish(): boolean {
     const isRight = `sha256:${this.#hash.digest("hex")}` === this.blob.digest;
     if (isRight) this.#state = "whole";
-    this.#tell();
+    this.#notify();
     return isRight;
   }
 
@@ -123,18 +123,18 @@ export class IncomingBlob {
   /** Closes the file without removing it. */
   async close(): Promise<void> {
     if (this.#state === "coming") this.#state = "stopped";
-    this.#tell();
+    this.#notify();
     // A flush error has already been reported to the writer.
     await this.#flushing.catch(() => undefined);
     await this.#file.close();
   }
 
-  #tell(): void {
+  #notify(): void {
     this.#changed.resolve(undefined);
     this.#changed = Promise.withResolvers<undefined>();
   }
 
-  async #takeUp(signal: AbortSignal): Promise<void> {
+  async #resume(signal: AbortSignal): Promise<void> {
     const { size } = await this.#file.stat();
     if (size > this.blob.sizeBytes) return this.restart();
     const buffer = Buffer.allocUnsafe(Math.min(READ_BYTES, Math.max(1, size)));

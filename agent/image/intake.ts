@@ -116,8 +116,8 @@ export class ImageIntake {
         signal.throwIfAborted();
         const now = parts.clock.now();
         const isInRegistry = [...used].some(({ repository }) => repository !== undefined);
-        const facts = { roots: [{ ...root, isInRegistry }], pulledTags: [], cameAtMs: now, lastUsedAtMs: now };
-        const image = storedImage(configBytes, [], facts);
+        const metadata = { roots: [{ ...root, isInRegistry }], pulledTags: [], cameAtMs: now, lastUsedAtMs: now };
+        const image = storedImage(configBytes, [], metadata);
         let renamed: Arrived["renamed"] = [];
         await parts.change((images) => {
           renamed = [...images.values()]

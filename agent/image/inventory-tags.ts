@@ -12,11 +12,11 @@ export function inventoryTagsOf(image: StoredImage): readonly InventoryTag[] {
   const digest = digestOf(image);
   if (digest === "") return [];
   const isIndex = (roots[0]?.manifests.length ?? 0) > 1;
-  const facts = {
+  const common = {
     digest,
     createdAtMs: Date.parse(document.created) || 0,
     os: isIndex ? "" : document.os.slice(0, PLATFORM_LENGTH_MAX),
     architecture: isIndex ? "" : document.architecture.slice(0, PLATFORM_LENGTH_MAX),
   };
-  return tags.map((tag) => ({ ...facts, tag, isLocal: !pulledTags.includes(tag) }));
+  return tags.map((tag) => ({ ...common, tag, isLocal: !pulledTags.includes(tag) }));
 }

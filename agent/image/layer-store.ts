@@ -65,8 +65,8 @@ export class LayerStore {
     await mkdir(this.#dir, { recursive: true, mode: 0o700 });
     for (const name of await readdir(this.#dir)) {
       const chainId = `sha256:${name}`;
-      const facts = isSha256(chainId) ? await this.#readFacts(name) : undefined;
-      if (facts !== undefined) this.#layers.set(chainId, facts);
+      const metadata = isSha256(chainId) ? await this.#readMetadata(name) : undefined;
+      if (metadata !== undefined) this.#layers.set(chainId, metadata);
       else await removeTree(join(this.#dir, name));
     }
   }
@@ -107,10 +107,10 @@ export class LayerStore {
       await this.#lock.run(chainId, async () => {
         const found = this.#layers.get(chainId);
         if (found?.boot === undefined) return;
-        const facts = { diffId: found.diffId, sizeBytes: found.sizeBytes };
+        const metadata = { diffId: found.diffId, sizeBytes: found.sizeBytes };
         const path = join(this.#dir, digestHex(chainId), "layer.json");
-        await writeAtomic(path, JSON.stringify(facts), { sync: true, temporary: `${path}.new` });
-        this.#layers.set(chainId, facts);
+        await writeAtomic(path, JSON.stringify(metadata), { sync: true, temporary: `${path}.new` });
+        this.#layers.set(chainId, metadata);
       });
     }
   }
@@ -143,7 +143,7 @@ export class LayerStore {
    */
   async add(source: LayerSource, whenKnown: (diffId: string) => void, signal: AbortSignal): Promise<void> {
     const made = await this.#unpack(source, { name: "new", diffId: undefined, below: [] }, signal);
-    const chainId = made.facts.diffId;
+    const chainId = made.metadata.diffId;
     whenKnown(chainId);
     await this.#lock.run(chainId, async () => {
       if (this.#layers.has(chainId)) await removeTree(made.folder);
@@ -185,7 +185,7 @@ export class LayerStore {
     source: LayerSource,
     target: { readonly name: string; readonly diffId: string | undefined; readonly below: readonly string[] },
     signal: AbortSignal,
-  ): Promise<{ readonly folder: string; readonly facts: LayerFacts }> {
+  ): Promise<{ readonly folder: string; readonly metadata: LayerFacts }> {
     const folder = this.#temporary(target.name);
     try {
       await mkdir(folder, { mode: 0o700 });
@@ -196,23 +196,23 @@ export class LayerStore {
       const { below, diffId } = target;
       const plainBytesMax = Math.max(PLAIN.always, source.length * PLAIN.ratio);
       const result = await this.#unpacker.unpack({ ...source, folder: root, below, diffId, plainBytesMax }, signal);
-      const facts = { diffId: result.diffId, sizeBytes: result.fileBytes, boot: this.#boot };
-      await writeFile(join(folder, "layer.json"), JSON.stringify(facts), { mode: 0o600 });
-      return { folder, facts };
+      const metadata = { diffId: result.diffId, sizeBytes: result.fileBytes, boot: this.#boot };
+      await writeFile(join(folder, "layer.json"), JSON.stringify(metadata), { mode: 0o600 });
+      return { folder, metadata };
     } catch (error) {
       await this.#discard(folder);
       throw error;
     }
   }
 
-  async #keep(chainId: string, made: { readonly folder: string; readonly facts: LayerFacts }): Promise<void> {
+  async #keep(chainId: string, made: { readonly folder: string; readonly metadata: LayerFacts }): Promise<void> {
     try {
       await rename(made.folder, join(this.#dir, digestHex(chainId)));
     } catch (error) {
       await this.#discard(made.folder);
       throw error;
     }
-    this.#layers.set(chainId, made.facts);
+    this.#layers.set(chainId, made.metadata);
   }
 
   /** Cleans up after an error. If that fails too, the next start does it. */
@@ -222,10 +222,13 @@ export class LayerStore {
     );
   }
 
-  async #readFacts(name: string): Promise<LayerFacts | undefined> {
+  async #readMetadata(name: string): Promise<LayerFacts | undefined> {
     try {
-      const facts = record(parseJson(await readFile(join(this.#dir, name, "layer.json")), "layer.json"), "layer.json");
-      const { diffId, sizeBytes, boot } = facts as Partial<LayerFacts>;
+      const metadata = record(
+        parseJson(await readFile(join(this.#dir, name, "layer.json")), "layer.json"),
+        "layer.json",
+      );
+      const { diffId, sizeBytes, boot } = metadata as Partial<LayerFacts>;
       if (typeof diffId !== "string" || typeof sizeBytes !== "number")
         throw new SwarmError("Internal", "its metadata is incomplete");
       if (boot === undefined) return { diffId, sizeBytes };

@@ -38,7 +38,7 @@ export class RegistryAccess implements Origin {
   readonly repository: string;
   readonly #options: RegistryAccessOptions;
   /** The index of the credentials in use. It only increases. */
-  #place = 0;
+  #index = 0;
 
   constructor(options: RegistryAccessOptions) {
     const { domain, path } = options.reference;
@@ -74,21 +74,21 @@ export class RegistryAccess implements Origin {
   }
 
   /** If all credentials are rejected, falls back to anonymous access, which works for public images. */
-  async #withLogin<T>(ask: (login: RegistryLogin | undefined) => Promise<T>): Promise<T> {
+  async #withLogin<T>(request: (login: RegistryLogin | undefined) => Promise<T>): Promise<T> {
     const { logins } = this.#options;
-    let refusal: unknown;
+    let rejection: unknown;
     for (;;) {
-      const place = this.#place;
+      const index = this.#index;
       try {
-        return await ask(logins[place]);
+        return await request(logins[index]);
       } catch (error) {
-        if (place > 0 && place === logins.length) throw refusal ?? error;
-        refusal = error;
+        if (index > 0 && index === logins.length) throw rejection ?? error;
+        rejection = error;
         // Registries report NotFound for content that the caller may not see.
         const mayOther = isSwarmError(error, "Unauthenticated", "PermissionDenied", "NotFound");
-        const isLast = place + 1 >= logins.length;
+        const isLast = index + 1 >= logins.length;
         if (!mayOther || (isLast && (logins.length === 0 || isSwarmError(error, "NotFound")))) throw error;
-        this.#place = Math.max(this.#place, place + 1);
+        this.#index = Math.max(this.#index, index + 1);
       }
     }
   }

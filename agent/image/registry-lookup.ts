@@ -50,24 +50,24 @@ export class RegistryLookup {
    * Rejects with the registry's message. An offline request repeats a recent failure, and otherwise returns undefined.
    */
   async ask(
-    question: LookupRequest,
+    request: LookupRequest,
     { heldDigest }: { readonly heldDigest: string | undefined },
     parent: AbortSignal,
   ): Promise<(Omit<ResolveImageResponse, "warning"> & { readonly root: Descriptor }) | undefined> {
-    const reference = parseImageReference(question.reference);
+    const reference = parseImageReference(request.reference);
     const key = fullReference(reference);
-    if (question.isOffline === true) {
+    if (request.isOffline === true) {
       const failure = this.#failures.get(key);
       if (failure !== undefined && failure.untilMs > this.#options.clock.monotonicMs()) throw failure.error;
       return undefined;
     }
     try {
-      const found = await this.#within(question, { reference, parent }, async (registry, signal) => {
+      const found = await this.#within(request, { reference, parent }, async (registry, signal) => {
         const root = await registry.resolve(signal);
         // Neither is needed to run the image: each node checks the platform itself.
         const [platforms = [], volumes] = await Promise.all([
           platformsOf(root, registry, signal).catch(() => undefined),
-          question.withVolumes === true && root.digest !== heldDigest
+          request.withVolumes === true && root.digest !== heldDigest
             ? volumesOf(root, registry, signal).catch(() => undefined)
             : undefined,
         ]);
@@ -86,15 +86,15 @@ export class RegistryLookup {
    * Checks whether the image with this digest was pushed to the name's repository. `failure` is set if that is unknown.
    */
   async check(
-    question: LookupRequest,
+    request: LookupRequest,
     digest: string,
     parent: AbortSignal,
   ): Promise<{ readonly isPublished: boolean; readonly failure?: string }> {
-    if (question.isOffline === true) return { isPublished: false };
-    const reference = { ...parseImageReference(question.reference), tag: undefined, digest };
+    if (request.isOffline === true) return { isPublished: false };
+    const reference = { ...parseImageReference(request.reference), tag: undefined, digest };
     try {
       // Read and verify the manifest, because the registry's claim to have the digest is not enough.
-      await this.#within(question, { reference, parent }, (registry, signal) => registry.manifest(digest, signal));
+      await this.#within(request, { reference, parent }, (registry, signal) => registry.manifest(digest, signal));
       return { isPublished: true };
     } catch (error) {
       parent.throwIfAborted();

@@ -102,13 +102,13 @@ async function borrowed(parts: ImageParts, image: StoredImage, signal: AbortSign
 
 /** Returns a root with the same layers, compressed. */
 async function compressed(parts: ImageParts, root: ImageRoot, signal: AbortSignal): Promise<ImageRoot> {
-  const anew = new Map<string, Descriptor>();
+  const recompressed = new Map<string, Descriptor>();
   for (const { digest, mediaType } of root.layers) {
-    if (anew.has(digest) || isForRegistries(mediaType)) continue;
+    if (recompressed.has(digest) || isForRegistries(mediaType)) continue;
     const plain = decompress(parts.content.read(digest, { from: 0 }, signal));
-    anew.set(digest, { mediaType: GZIP, ...(await parts.content.keep(gzip(plain), signal)) });
+    recompressed.set(digest, { mediaType: GZIP, ...(await parts.content.keep(gzip(plain), signal)) });
   }
-  const layers = root.layers.map((layer) => anew.get(layer.digest) ?? layer);
+  const layers = root.layers.map((layer) => recompressed.get(layer.digest) ?? layer);
   return formOf(parts, { config: root.config, layers }, signal);
 }
 

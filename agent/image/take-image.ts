@@ -147,10 +147,10 @@ async function fetchLayer(
   signal: AbortSignal,
 ): Promise<void> {
   const step = Math.max(256 * 1024, layer.sizeBytes / STEPS);
-  let said = 0;
+  let reportedBytes = 0;
   const onBytes = (doneBytes: number): void => {
-    if (doneBytes - said < step) return;
-    said = doneBytes;
+    if (doneBytes - reportedBytes < step) return;
+    reportedBytes = doneBytes;
     to.feed.say({ layer: layer.digest, status: "Downloading", doneBytes, totalBytes: layer.sizeBytes });
   };
   await to.content.ensure(layer, { ...to.fetching, onBytes }, signal);

@@ -78,15 +78,15 @@ export class Transfers {
       const target = { reference: parseImageReference(name), login: own };
       const layers = new Set(image.blobs.filter(isLayer).map(({ descriptor }) => descriptor.digest));
       const feed = new ProgressFeed();
-      const tell = ({ digest, doneBytes, status, totalBytes }: BlobProgress): void => {
+      const report = ({ digest, doneBytes, status, totalBytes }: BlobProgress): void => {
         // Lines without byte counts are also printed when the output is not a terminal.
-        const figures = status === "Pushing" ? { doneBytes, totalBytes } : {};
-        if (layers.has(digest)) feed.say({ layer: digest, status, ...figures });
+        const counts = status === "Pushing" ? { doneBytes, totalBytes } : {};
+        if (layers.has(digest)) feed.say({ layer: digest, status, ...counts });
       };
       const until = childOf(signal);
       try {
         const work = registries
-          .push(target, image, tell, until.signal)
+          .push(target, image, report, until.signal)
           .then(({ digest }) => images.pushed(name, target.reference, digest));
         yield* feed.until(work, () => until.abort(new SwarmError("Cancelled", "the push is no longer needed")));
       } finally {

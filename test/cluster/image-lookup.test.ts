@@ -134,6 +134,6 @@ test("a built name is not a stranger's image on another manager, and --force fol
   assert.equal(await digestOf("own_web"), two.root.digest, "a registry's digest stays pinned");
   assert.match(
     (await ok("m1", deploying("own", name))).stderr,
-    /moves to the image \S+ that was built, loaded or tagged/,
+    /switches to the image \S+ that was built, loaded or tagged/,
   );
 });

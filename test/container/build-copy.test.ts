@@ -148,19 +148,19 @@ test("a client's folder comes in mixed pieces", async () => {
   const context: ContextSource = { kind: "remote", sharedKey: "", open: () => Promise.resolve(folder) };
   assert.equal(await copied("COPY . /", { context }), "a=02 b=13 c=>a");
   folder.entries.push({ ...file, path: "../d" });
-  await assert.rejects(copy("COPY . /", { context }), /leads outside/);
+  await assert.rejects(copy("COPY . /", { context }), /is outside the build context/);
 });
 
 test("hostile contexts are refused, and leave nothing", async () => {
   const { pax, text: data } = blocking.sparseMap([], 2 ** 30 - 1);
   const refused: readonly (readonly [Files, RegExp])[] = [
-    [{ "a/../../b": "" }, /leads outside the build context/],
+    [{ "a/../../b": "" }, /is outside the build context/],
     [{ ["d/".repeat(600) + "f"]: "" }, /nested more than/],
     [{ ["n".repeat(300)]: "" }, /too long/],
-    [{ a: { type: "1", linkPath: join(scratch, "outside") } }, /no file before it/],
+    [{ a: { type: "1", linkPath: join(scratch, "outside") } }, /not an earlier file/],
     [{ a: "", "a/b": "" }, /not a directory/],
     [{ ".": link("/") }, /would replace/],
-    [{ ".wh.etc": "" }, /mark a file as deleted/],
+    [{ ".wh.etc": "" }, /marks a file as deleted/],
     [{ a: { pax, data }, b: { pax, data }, c: { pax, data } }, /unpacks to more than/],
   ];
   for (const [files, message] of refused) await assert.rejects(copy("COPY . /", { files }), message);

@@ -87,7 +87,7 @@ test("--checksum is checked", async () => {
   assert.equal(await copied(`ADD ${BASE}/a /`, { checksum }), "a=text");
   await assert.rejects(copy(`ADD ${BASE}/a.tgz /`, { checksum }), /digest mismatch/);
   await assert.rejects(copy(`ADD ${BASE}/a /`, { checksum: "md5:1" }), /invalid --checksum/);
-  await assert.rejects(copy("ADD a /", { checksum }), /which is a URL/);
+  await assert.rejects(copy("ADD a /", { checksum }), /which must be a URL/);
   assert.equal(await copied(`ADD ${BASE}/r.git#v1 /`, { checksum: V1.slice(0, 8) }), "a=1");
   await assert.rejects(copy(`ADD ${BASE}/r.git /`, { checksum: V1 }), /expected checksum to match/);
 });
@@ -104,7 +104,7 @@ test("a repository is taken at a branch, tag or commit, whole or a folder of it"
   for (const ref of [V1, V1.slice(0, 10)]) assert.equal(await copied(`ADD ${BASE}/r.git#${ref} /`), "a=1");
   await assert.rejects(copy(`ADD ${BASE}/r.git#none /`), /find remote ref none/);
   await assert.rejects(copy(`ADD ${BASE}/r.git#:out /`), /has no directory "out"/);
-  await assert.rejects(copy(`ADD ${BASE}/r.git#--all /`), /no name of a branch/);
+  await assert.rejects(copy(`ADD ${BASE}/r.git#--all /`), /invalid git ref/);
 });
 
 test("a kept .git has the tag and no login", async () => {
@@ -150,7 +150,7 @@ test("git's ssh is given the client's agent", async () => {
 test("a context is an archive, a Dockerfile or a repository", async () => {
   for (const [path, files] of Object.entries({ "a.tgz": "inner=1", plain: "Dockerfile=text", "r.git#:d": "run=x" }))
     assert.equal(await copied("COPY . /", { context: { kind: "url", url: `${BASE}/${path}` } }), files);
-  await assert.rejects(copy("COPY . /", { context: { kind: "url", url: REPOSITORY } }), /is no URL/);
+  await assert.rejects(copy("COPY . /", { context: { kind: "url", url: REPOSITORY } }), /invalid URL/);
 });
 
 test("a server that stalls can be left", async () => {

@@ -204,7 +204,7 @@ test("a registry that cannot be reached is asked once in a cleaning, not for eac
     repository: "registry.example/web",
     manifest: () => {
       asked += 1;
-      return Promise.reject(new SwarmError("Unavailable", "registry.example takes no connection within 15 s"));
+      return Promise.reject(new SwarmError("Unavailable", "could not connect to registry.example within 15 s"));
     },
     blob: () => assert.fail("nothing is fetched"),
   };

@@ -43,13 +43,19 @@ function lying(change: (parts: { config: Descriptor; layers: Descriptor[]; regis
 
 test("an image that is not what it says is refused, and nothing of it stays", async () => {
   const cases: readonly (readonly [Parameters<typeof lying>[0], RegExp])[] = [
-    [({ layers }) => ({ layers: layers.map((layer) => ({ ...layer, size: 10 })) }), /longer than the 10 bytes/],
-    [({ layers }) => ({ layers: layers.map((layer) => ({ ...layer, size: 1e18 })) }), /how long|longer than/],
-    [({ layers }) => ({ layers: layers.map((layer) => ({ ...layer, size: -1 })) }), /does not say how long/],
-    [({ layers }) => ({ layers: layers.slice(1) }), /1 layers, but its configuration names 2/],
+    [
+      ({ layers }) => ({ layers: layers.map((layer) => ({ ...layer, size: 10 })) }),
+      /larger than its declared size of 10 bytes/,
+    ],
+    [({ layers }) => ({ layers: layers.map((layer) => ({ ...layer, size: 1e18 })) }), /no valid size|declared size/],
+    [({ layers }) => ({ layers: layers.map((layer) => ({ ...layer, size: -1 })) }), /declares no valid size/],
+    [({ layers }) => ({ layers: layers.slice(1) }), /1 layers, but its config lists 2/],
     [({ layers }) => ({ layers: [...layers].reverse() }), /digest mismatch for layer/],
-    [({ config }) => ({ config: { ...config, mediaType: "application/vnd.oci.empty.v1+json" } }), /no image to run/],
-    [({ layers }) => ({ config: { ...layers[0], mediaType: OCI.config } }), /is not JSON/],
+    [
+      ({ config }) => ({ config: { ...config, mediaType: "application/vnd.oci.empty.v1+json" } }),
+      /not a runnable image/,
+    ],
+    [({ layers }) => ({ config: { ...layers[0], mediaType: OCI.config } }), /is not valid JSON/],
     [
       ({ layers, registry }) => {
         // The right length, another byte.
@@ -57,7 +63,7 @@ test("an image that is not what it says is refused, and nothing of it stays", as
         registry.blobs.set(digest, Buffer.from(registry.blobs.get(digest) ?? []).fill(1, 20, 21));
         return {};
       },
-      /holds other data than its name says \(from registry.example\)/,
+      /does not match its digest \(from registry.example\)/,
     ],
     [
       ({ layers, registry }) => {
@@ -66,7 +72,7 @@ test("an image that is not what it says is refused, and nothing of it stays", as
         });
         return {};
       },
-      /longer than the \d+ bytes that were announced/,
+      /larger than its declared size of \d+ bytes/,
     ],
     [
       ({ layers, registry }) => {
@@ -86,7 +92,7 @@ test("an image that is not what it says is refused, and nothing of it stays", as
   const { store } = await openStore();
   const { registry, root } = lying(() => ({}));
   registry.blobs.set(root.digest, Buffer.from("{}"));
-  await refused(pull(store, { root, origins: [registry] }), /holds other data than its name says/);
+  await refused(pull(store, { root, origins: [registry] }), /does not match its digest/);
   const none = { ...root, digest: digestOf(Buffer.from("none")) };
   await refused(pull(store, { root: none, origins: [registry] }), /manifest for .* not found/, "NotFound");
 });

@@ -108,7 +108,10 @@ test("of an index this machine's image is taken, and what is no image passed ove
   );
   await refused(pull(store, { root: old, origins: [registry] }), /schema 1.*push it again/);
   const chart = { schemaVersion: 2, config: registry.add({}, "application/vnd.cncf.helm.config.v1+json"), layers: [] };
-  await refused(pull(store, { root: registry.add(chart, OCI.manifest), origins: [registry] }), /no image to run.*helm/);
+  await refused(
+    pull(store, { root: registry.add(chart, OCI.manifest), origins: [registry] }),
+    /not a runnable image.*helm/,
+  );
 });
 
 test("a layer that is there is not fetched again, and one that an image has twice once", async () => {
@@ -181,7 +184,7 @@ test("what is here, and what is still coming in, is given on by its digest", asy
       }
     } catch (error) {
       // It has not begun to come.
-      assert.match(String(error), /no content of digest/);
+      assert.match(String(error), /content \S+ not found on this node/);
       await new Promise((resolve) => setImmediate(resolve));
     }
   }
@@ -189,8 +192,11 @@ test("what is here, and what is still coming in, is given on by its digest", asy
   await pulling;
   const manifest = await store.manifest(root.digest);
   assert.deepEqual([manifest.mediaType, digestOf(manifest.bytes)], [OCI.manifest, root.digest]);
-  await refused(store.manifest(`sha256:${"0".repeat(64)}`), /no content/, "NotFound");
-  await assert.rejects(store.blob("sha256:../../x", { from: 0 }, signal)[Symbol.asyncIterator]().next(), /no content/);
+  await refused(store.manifest(`sha256:${"0".repeat(64)}`), /content \S+ not found/, "NotFound");
+  await assert.rejects(
+    store.blob("sha256:../../x", { from: 0 }, signal)[Symbol.asyncIterator]().next(),
+    /content \S+ not found/,
+  );
 });
 
 test("pulls of one image at once fetch it once", async () => {

@@ -122,7 +122,7 @@ test("an image that an earlier release loaded is packed anew, which is said, and
   const before = await store.inspect("web:1");
   assert.equal(before.digest, "");
   const out = await store.outgoing("web:1", signal);
-  assert.match(out.notes?.join() ?? "", /packed anew.*another id and digest/);
+  assert.match(out.notes?.join() ?? "", /repacked.*different ID and digest/);
   const registry = await taken(out);
   const elsewhere = await openStore();
   await pull(elsewhere.store, { root: out.root, origins: [registry] });

@@ -108,7 +108,7 @@ test("an OCI layout is loaded, for this machine's platform, with compressed laye
   assert.equal((await store.resolve(id)).layers.length, 2);
   await refused(load(store, layout({}, `sha256:${"0".repeat(64)}`)), /no member/);
   blobs.set(manifest.slice(7), json({ config: {}, layers: [] }));
-  await refused(load(store, layout({})), /other data than its name says/);
+  await refused(load(store, layout({})), /does not match its digest/);
 });
 
 test("images share the layers they have in common, and a layer goes with the last image that has it", async () => {
@@ -152,7 +152,7 @@ test("an image in use is not removed", async () => {
   assert.equal((await store.inspect("web:1")).containers, 2);
   await refused(
     store.remove("web:1", { force: false }, signal),
-    /^conflict: .*2 containers of this node are using/,
+    /^conflict: .*2 containers on this node are using/,
     "FailedPrecondition",
   );
   await refused(store.remove(id, { force: true }, signal), /cannot be forced/, "FailedPrecondition");
@@ -225,7 +225,7 @@ test("the door takes uploads as the Local service brings them", async () => {
     untagged: ["other:1"],
     deleted: [],
   });
-  await refused(statuses(door.loadImage(upload(base, false), context)), /begins with its header/);
+  await refused(statuses(door.loadImage(upload(base, false), context)), /must begin with a header/);
   async function* oversized(): AsyncGenerator<ImageUpload> {
     yield { part: { $case: "header", value: header } };
     yield await Promise.resolve({ part: { $case: "chunk" as const, value: Buffer.alloc(300_000) } });

@@ -136,17 +136,17 @@ export class BuildCache {
     const { blocks, bsize } = await statfs(join(this.#options.dir, ".."));
     let leftBytes = this.#options.cacheBytes ?? USUAL_SHARE * blocks * bsize;
     await this.#remove(
-      ({ isShared, sizeBytes }, place) => place >= RECORDS_MAX || (!isShared && (leftBytes -= sizeBytes) < 0),
+      ({ isShared, sizeBytes }, index) => index >= RECORDS_MAX || (!isShared && (leftBytes -= sizeBytes) < 0),
     );
   }
 
-  async #remove(goes: (record: CacheRecord, place: number) => boolean): Promise<readonly CacheRecord[]> {
-    const gone = this.list().filter((record, place) => goes(record, place) && !record.isInUse);
-    const layers = gone.flatMap(({ id }) => this.records.get(id)?.layer ?? []);
-    for (const { id } of gone) this.records.delete(id);
+  async #remove(shouldRemove: (record: CacheRecord, index: number) => boolean): Promise<readonly CacheRecord[]> {
+    const removed = this.list().filter((record, index) => shouldRemove(record, index) && !record.isInUse);
+    const layers = removed.flatMap(({ id }) => this.records.get(id)?.layer ?? []);
+    for (const { id } of removed) this.records.delete(id);
     // Save the index first, so that a partly removed directory is never reused.
     const saved = this.records.save();
-    const folders = gone
+    const folders = removed
       .filter(({ type }) => type === "exec.cachemount")
       .map(({ id }) => {
         const removal = Promise.all([this.folder(id), saved])
@@ -156,6 +156,6 @@ export class BuildCache {
         return removal;
       });
     await Promise.all([saved, ...folders, ...(layers.length > 0 ? [this.#options.store.release(layers)] : [])]);
-    return gone;
+    return removed;
   }
 }

@@ -24,15 +24,15 @@ export interface Download {
 
 /** `checksum` may be empty. */
 export async function download(
-  asked: { readonly url: string; readonly checksum: string },
+  request: { readonly url: string; readonly checksum: string },
   fetching: Fetching,
 ): Promise<Download> {
-  const shown = withoutLogins(asked.url);
-  const checksum = asked.checksum.toLowerCase();
-  const url = URL.parse(asked.url);
+  const shown = withoutLogins(request.url);
+  const checksum = request.checksum.toLowerCase();
+  const url = URL.parse(request.url);
   if (url === null) throw invalid(`invalid URL "${shown}"`);
   if (checksum !== "" && !CHECKSUM.test(checksum))
-    throw invalid(`invalid --checksum=${asked.checksum}: expected sha256: followed by 64 hexadecimal digits`);
+    throw invalid(`invalid --checksum=${request.checksum}: expected sha256: followed by 64 hexadecimal digits`);
   const transport = new Transport({ clock: fetching.clock, environment: process.env });
   try {
     const answer = await follow(transport, url, fetching.signal);
@@ -45,7 +45,7 @@ export async function download(
       mtimeS: Math.floor(Date.parse(answer.headers["last-modified"] ?? "") / 1000) || 0,
     };
   } catch (error) {
-    throw fetching.signal.aborted ? error : failure(asked.url, error);
+    throw fetching.signal.aborted ? error : failure(request.url, error);
   } finally {
     transport.close();
   }

@@ -45,10 +45,10 @@ export async function* gitOutput(args: readonly string[], { dir, env, signal }: 
     if (child.pid !== undefined && child.exitCode === null && child.signalCode === null)
       process.kill(-child.pid, "SIGKILL");
   };
-  let complaint = "";
+  let stderrText = "";
   child.stderr
     .setEncoding("utf8")
-    .on("data", (text: string) => (complaint = (complaint + text).slice(0, COMPLAINT_LENGTH_MAX)));
+    .on("data", (text: string) => (stderrText = (stderrText + text).slice(0, COMPLAINT_LENGTH_MAX)));
   signal.addEventListener("abort", kill);
   try {
     signal.throwIfAborted();
@@ -62,12 +62,12 @@ export async function* gitOutput(args: readonly string[], { dir, env, signal }: 
   signal.throwIfAborted();
   if (child.exitCode === NOT_INSTALLED)
     throw new SwarmError("FailedPrecondition", "git is not installed on this node: install the git package");
-  if (child.exitCode !== 0) throw invalid(withoutLogins(complaint.trim()) || `git ${args[0]} failed`);
+  if (child.exitCode !== 0) throw invalid(withoutLogins(stderrText.trim()) || `git ${args[0]} failed`);
 }
 
 /** For commands with short output. */
-export async function git(args: readonly string[], place: GitPlace): Promise<string> {
+export async function git(args: readonly string[], options: GitPlace): Promise<string> {
   let output = "";
-  for await (const piece of gitOutput(args, place)) output += piece;
+  for await (const piece of gitOutput(args, options)) output += piece;
   return output.trim();
 }

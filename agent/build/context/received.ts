@@ -35,8 +35,8 @@ export class Received {
       if (type === undefined || type === "character" || type === "block") return [];
       const kind = type === "file" && linkPath !== "" ? "hardlink" : type;
       const names = { path: blocking.toBytes(path), linkPath: blocking.toBytes(linkPath) };
-      const facts = { mode: mode & 0o7777, mtimeNs, xattrs: new Map(Object.entries(xattrs)), ...ROOT_OWNER };
-      putEntry(target, { kind, deviceMajor: 0, deviceMinor: 0, ...names, ...facts }, content);
+      const metadata = { mode: mode & 0o7777, mtimeNs, xattrs: new Map(Object.entries(xattrs)), ...ROOT_OWNER };
+      putEntry(target, { kind, deviceMajor: 0, deviceMinor: 0, ...names, ...metadata }, content);
       return kind === "file" && sizeBytes > 0 ? index : [];
     });
   }

@@ -29,14 +29,14 @@ export async function transfer(
   { id, stream, text }: { readonly id: number; readonly stream: Arriving; readonly text: string },
   { clock, signal, tell, thread }: Fetching,
 ): Promise<void> {
-  let [doneBytes, toldMs] = [0, clock.monotonicMs()];
+  let [doneBytes, reportedMs] = [0, clock.monotonicMs()];
   const pass = async (): Promise<void> => {
     for await (const { bytes, pieces } of batches(stream)) {
       await thread.call("append", [id, bytes, pieces], signal);
       doneBytes += bytes.length;
       freePieces(bytes.length);
-      if (clock.monotonicMs() - toldMs < TELL_MS) continue;
-      toldMs = clock.monotonicMs();
+      if (clock.monotonicMs() - reportedMs < TELL_MS) continue;
+      reportedMs = clock.monotonicMs();
       tell({ text, doneBytes, isDone: false });
     }
   };

@@ -36,7 +36,7 @@ function idOf(text: string): number | undefined {
   return /^\d+$/.test(text) && Number(text) <= ID_MAX ? Number(text) : undefined;
 }
 
-export type Chmod = (mode: number, isFolder: boolean) => number;
+export type Chmod = (mode: number, isDirectory: boolean) => number;
 
 /** Parses an octal mode or a symbolic one such as "u=rwX,go-w". An empty text leaves modes unchanged. */
 export function readChmod(text: string): Chmod {
@@ -49,14 +49,14 @@ export function readChmod(text: string): Chmod {
       );
     return actions.split(/(?=[-+=])/).map((action) => change(bitsOf(who || "a", WHO), action));
   });
-  return (mode, isFolder) => changes.reduce((now, next) => next(now, isFolder), mode);
+  return (mode, isDirectory) => changes.reduce((now, next) => next(now, isDirectory), mode);
 }
 
 function change(mask: number, action: string): Chmod {
   const shift = SHIFTS[action.slice(1)];
   const named = bitsOf(action, WHAT);
-  return (mode, isFolder) => {
-    const searched = action.includes("X") && (isFolder || (mode & 0o111) !== 0) ? 0o111 : 0;
+  return (mode, isDirectory) => {
+    const searched = action.includes("X") && (isDirectory || (mode & 0o111) !== 0) ? 0o111 : 0;
     const bits = mask & (shift === undefined ? named | searched : ((mode >> shift) & 7) * 0o111);
     if (action.startsWith("-")) return mode & ~bits;
     return (action.startsWith("=") ? mode & ~mask : mode) | bits;

@@ -11,7 +11,7 @@ import { Workspace } from "./workspace.ts";
 const port = defined(parentPort, "the port of a Worker");
 let workspace: Workspace | undefined;
 
-port.on("message", (call: Call) => void answer(call).then((said) => port.postMessage(said)));
+port.on("message", (call: Call) => void answer(call).then((reply) => port.postMessage(reply)));
 
 async function answer({ args, dir, id, name, stop }: Call): Promise<Answer> {
   try {

@@ -47,7 +47,7 @@ export class Destination {
 
   forArchive(): Target {
     const { owner, path } = this.#placing;
-    const into = this.#draft.folderAt(partsOf(path), this.#made);
+    const into = this.#draft.directoryAt(partsOf(path), this.#made);
     return { draft: this.#draft, into, owner, implied: this.#made, isStrict: false };
   }
 
@@ -56,12 +56,12 @@ export class Destination {
     const draft = this.#draft;
     const { chmod, hasSeveral, path } = this.#placing;
     const { node: old, parts } = resolve(draft.root, partsOf(path));
-    const above = draft.folderAt(parts.slice(0, -1), this.#made);
+    const above = draft.directoryAt(parts.slice(0, -1), this.#made);
     this.#inodes.clear();
     if (node.kind === "directory")
-      this.#merge(node, draft.folderAt(parts, { ...this.#made, mode: chmod(this.#made.mode, true) }), parts);
+      this.#merge(node, draft.directoryAt(parts, { ...this.#made, mode: chmod(this.#made.mode, true) }), parts);
     else if (path.endsWith("/") || old?.kind === "directory")
-      this.#put(node, draft.folderAt(parts, this.#made), [...parts, name]);
+      this.#put(node, draft.directoryAt(parts, this.#made), [...parts, name]);
     else if (hasSeveral)
       throw invalid(
         "When using COPY or ADD with more than one source file, the destination must be a directory and end with a /",
@@ -77,10 +77,10 @@ export class Destination {
   #put(node: Node, into: Folder, path: readonly string[]): void {
     const name = defined(path.at(-1), "a name below the root");
     const old = childOf(into, name);
-    const isFolder = node.kind === "directory";
-    if (old !== undefined && isFolder !== (old.kind === "directory"))
+    const isDirectory = node.kind === "directory";
+    if (old !== undefined && isDirectory !== (old.kind === "directory"))
       throw invalid(
-        isFolder
+        isDirectory
           ? `cannot copy to non-directory: ${shown(path)}`
           : `cannot replace directory ${shown(path)} with a file`,
       );
@@ -89,15 +89,15 @@ export class Destination {
       ...node,
       uid,
       gid,
-      mode: node.kind === "symlink" ? node.mode : this.#placing.chmod(node.mode, isFolder),
+      mode: node.kind === "symlink" ? node.mode : this.#placing.chmod(node.mode, isDirectory),
     };
     if (copy.kind === "file") {
       const inode = this.#inodes.get(copy.inode) ?? Symbol("inode");
       this.#inodes.set(copy.inode, inode);
       copy.inode = inode;
     }
-    const kept = isFolder && this.#placing.parents && node.isOnlyWay === true ? old : undefined;
-    if (isFolder) this.#merge(node, this.#draft.putFolder(into, name, kept ?? copy), path);
+    const kept = isDirectory && this.#placing.parents && node.isOnlyParent === true ? old : undefined;
+    if (isDirectory) this.#merge(node, this.#draft.putDirectory(into, name, kept ?? copy), path);
     else this.#draft.put(into, name, copy);
   }
 }

@@ -52,9 +52,9 @@ export function openBuildFiles(options: FilesOptions): BuildFiles {
       place: ({ isWritable }, stop) => thread.call("place", [refOf(tree), path, isWritable], stop),
     }),
 
-    async makeFolder(folder, onto, signal) {
+    async makeDirectory(folder, onto, signal) {
       const id = thread.newId();
-      return (await thread.call("makeFolder", [id, folder, base(onto)], signal))
+      return (await thread.call("makeDirectory", [id, folder, base(onto)], signal))
         ? piecesOf(thread, id, signal)
         : undefined;
     },

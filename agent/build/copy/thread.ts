@@ -45,7 +45,7 @@ export class CopyWorkers {
     return idle?.worker ?? new Worker(new URL(file, import.meta.url), options);
   }
 
-  giveBack(worker: Worker): void {
+  release(worker: Worker): void {
     this.#endIdle();
     worker.unref();
     this.#idle = { worker, stayAwake: this.#clock.after(IDLE_MS, () => this.#endIdle()) };
@@ -68,7 +68,7 @@ export class CopyThread implements AsyncDisposable {
   constructor(workers: CopyWorkers, dir: string) {
     this.dir = dir;
     this.#workers = workers;
-    this.#worker = workers.take().on("message", this.#hear).on("error", this.#fail);
+    this.#worker = workers.take().on("message", this.#onReply).on("error", this.#fail);
   }
 
   newId(): number {
@@ -83,18 +83,18 @@ export class CopyThread implements AsyncDisposable {
   ): Result<Method> {
     signal.throwIfAborted();
     if (Atomics.load(this.#stop, 0) !== 0) throw new SwarmError("Cancelled", "context canceled");
-    return await (abortable(this.#ask(name, args), signal) as Result<Method>);
+    return await (abortable(this.#send(name, args), signal) as Result<Method>);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     Atomics.store(this.#stop, 0, 1);
     await Promise.allSettled([...this.#waiting.values()].map(({ promise }) => promise));
     if (this.#failure !== undefined) return;
-    await this.#ask("close", []);
-    this.#workers.giveBack(this.#worker.off("message", this.#hear).off("error", this.#fail));
+    await this.#send("close", []);
+    this.#workers.release(this.#worker.off("message", this.#onReply).off("error", this.#fail));
   }
 
-  #ask(name: Name, args: readonly unknown[]): Promise<unknown> {
+  #send(name: Name, args: readonly unknown[]): Promise<unknown> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     const id = this.newId();
     const answer = Promise.withResolvers<unknown>();
@@ -103,7 +103,7 @@ export class CopyThread implements AsyncDisposable {
     return answer.promise;
   }
 
-  readonly #hear = (answer: Answer): void => {
+  readonly #onReply = (answer: Answer): void => {
     const waiting = this.#waiting.get(answer.id);
     this.#waiting.delete(answer.id);
     if (answer.kind === "done") waiting?.resolve(answer.value);

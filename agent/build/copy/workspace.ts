@@ -158,11 +158,11 @@ export class Workspace {
    * Starts the layer `id`, unless the directory exists. A user that the image does not have yet is left for RUN to
    * reject.
    */
-  makeFolder(id: number, { path, user }: { readonly path: string; readonly user: string }, onto: Base): boolean {
+  makeDirectory(id: number, { path, user }: { readonly path: string; readonly user: string }, onto: Base): boolean {
     const draft = new Draft(onto.layers);
     if (resolve(draft.root, partsOf(path)).node?.kind === "directory") return false;
     const owner = ownerIn(draft.root, user);
-    draft.folderAt(partsOf(path), {
+    draft.directoryAt(partsOf(path), {
       ...(typeof owner === "string" ? ROOT_OWNER : owner),
       mode: 0o755,
       mtimeS: onto.nowS,

@@ -14,7 +14,7 @@ export type Configuring = InstructionOf<Exclude<Instruction["kind"], "ARG" | "RU
 export interface Configured {
   readonly settings: Settings;
   /** The instruction's arguments, as shown in the image history. */
-  readonly said: string;
+  readonly historyText: string;
 }
 
 export function settingsOf(config: ImageRunConfig): Settings {
@@ -23,20 +23,20 @@ export function settingsOf(config: ImageRunConfig): Settings {
 
 export function configure(settings: Settings, instruction: Configuring, words: Words): Configured {
   const { config } = settings;
-  const set = (change: ImageRunConfig, said: string, more: Partial<Settings> = {}): Configured => ({
+  const set = (change: ImageRunConfig, historyText: string, more: Partial<Settings> = {}): Configured => ({
     settings: { ...settings, ...more, config: { ...config, ...change } },
-    said,
+    historyText,
   });
   switch (instruction.kind) {
     case "ENV":
     case "LABEL": {
       const pairs = instruction.pairs.map(({ name, value }) => [words.one(name), words.one(value)] as const);
       if (pairs.some(([name]) => name === "")) throw invalid(`${instruction.kind} names can not be blank`);
-      const said = assignments(pairs).join(" ");
+      const historyText = assignments(pairs).join(" ");
       if (instruction.kind === "LABEL")
-        return set({ Labels: { ...config.Labels, ...Object.fromEntries(pairs) } }, said);
+        return set({ Labels: { ...config.Labels, ...Object.fromEntries(pairs) } }, historyText);
       const Env = assignments(new Map([...variablesOf(config), ...pairs]));
-      return set({ Env }, said, { variables: new Map([...settings.variables, ...pairs]) });
+      return set({ Env }, historyText, { variables: new Map([...settings.variables, ...pairs]) });
     }
     case "CMD": {
       const Cmd = commandOf(instruction.command, config);

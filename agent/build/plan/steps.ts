@@ -10,7 +10,10 @@ import { readMounts } from "./mounts.ts";
 import type { PlannedStep, RunMount, Settings } from "./types.ts";
 import { ENTRY_COST, type Words, wordsOf } from "./words.ts";
 
-type Effect = Pick<PlannedStep<string>, "action" | "inputs"> & { readonly said: string; readonly settings: Settings };
+type Effect = Pick<PlannedStep<string>, "action" | "inputs"> & {
+  readonly historyText: string;
+  readonly settings: Settings;
+};
 
 /** Limits a build to a few tens of thousands of steps. */
 const STEP_COST = 2_048;
@@ -21,11 +24,11 @@ export function planStep(
   args: Arguments,
 ): { readonly step: PlannedStep<string>; readonly settings: Settings } {
   const { kind, lines, text } = instruction;
-  const { action, inputs, said, settings } = effectOf(before, instruction, args);
+  const { action, inputs, historyText, settings } = effectOf(before, instruction, args);
   // Each step has its own copy of the variables.
   for (const [name, value] of settings.variables) args.budget.spend(ENTRY_COST + name.length + value.length);
   args.budget.spend(STEP_COST + text.length + JSON.stringify(settings.config).length);
-  return { settings, step: { lines, text, action, inputs, createdBy: `${kind} ${said}` } };
+  return { settings, step: { lines, text, action, inputs, createdBy: `${kind} ${historyText}` } };
 }
 
 function effectOf(settings: Settings, instruction: Instruction, args: Arguments): Effect {
@@ -34,10 +37,10 @@ function effectOf(settings: Settings, instruction: Instruction, args: Arguments)
   if ("sources" in instruction) return copyOf(settings, instruction, words);
   if (instruction.kind === "ARG") {
     const variables = new Map(settings.variables);
-    const said = declare(variables, instruction, args).join(" ");
+    const historyText = declare(variables, instruction, args).join(" ");
     const names = [...new Set([...settings.args, ...instruction.pairs.map(({ name }) => name)])];
     return {
-      said,
+      historyText,
       settings: { ...settings, variables, args: names.filter((name) => variables.has(name)) },
       action: undefined,
       inputs: [],
@@ -61,7 +64,7 @@ function runOf(settings: Settings, instruction: InstructionOf<"RUN">, words: Wor
   return {
     settings,
     inputs,
-    said: [...(shown.length > 0 ? [`|${shown.length}`] : []), ...shown, ...line].join(" "),
+    historyText: [...(shown.length > 0 ? [`|${shown.length}`] : []), ...shown, ...line].join(" "),
     action: { kind: "run", ...process, mounts: [...mounts, ...scripts], network, isInsecure },
   };
 }
@@ -98,7 +101,7 @@ function copyOf(settings: Settings, instruction: InstructionOf<"COPY" | "ADD">, 
     checksum: words.one(instruction.checksum),
   };
   const paths = sources.filter((source) => kind === "COPY" || !isUrl(source));
-  const said = [
+  const historyText = [
     ...Object.entries(flags).flatMap(([name, value]) => (value === "" ? [] : `--${name}=${value}`)),
     ...sources.map(withoutLogins),
     ...heredocs.map(({ name }) => `<<${name}`),
@@ -107,7 +110,7 @@ function copyOf(settings: Settings, instruction: InstructionOf<"COPY" | "ADD">, 
   const options = { ...flags, keepGitDir, link, parents, unpack, excludes: instruction.excludes.map(words.one) };
   return {
     settings,
-    said: said.join(" "),
+    historyText: historyText.join(" "),
     inputs: paths.length > 0 ? [{ from, paths }] : [],
     action: { kind: "copy", isAdd: kind === "ADD", sources, heredocs, destination, ...options },
   };

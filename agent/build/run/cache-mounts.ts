@@ -21,7 +21,7 @@ export async function openCacheMount(job: Job, mount: MountOf<"cache">, seed: Se
   const path = await cache.folder(id);
   const make = async (): Promise<void> => {
     if (existsSync(path)) return;
-    const made = await (seed?.place({ isWritable: true }, signal) ?? job.newFolder());
+    const made = await (seed?.place({ isWritable: true }, signal) ?? job.newDirectory());
     if (!(await lstat(made)).isDirectory())
       throw invalid(`the source of cache mount ${mount.target} is not a directory`);
     if (seed === undefined) await setAccess(made, mount.access);

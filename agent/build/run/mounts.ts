@@ -34,20 +34,20 @@ interface Mounting extends Asked {
   readonly inMemory: () => Promise<string>;
 }
 
-export async function mountAll(job: Job, asked: Asked): Promise<Mounted> {
+export async function mountAll(job: Job, request: Asked): Promise<Mounted> {
   const dir = join(job.runDir, longId(job.random).slice(0, 8));
   let paths = 0;
   const inMemory = async (): Promise<string> => {
     if (paths === 0) {
       await mkdir(dir, { recursive: true, mode: 0o700 });
-      asked.held.defer(() => removeMemory(dir));
+      request.held.defer(() => removeMemory(dir));
       mountMemory(dir);
     }
     return join(dir, String(paths++));
   };
-  const mounting: Mounting = { ...asked, job, env: [], inMemory };
+  const mounting: Mounting = { ...request, job, env: [], inMemory };
   const mounts = new Map<string, Mount>();
-  for (const mount of asked.mounts) {
+  for (const mount of request.mounts) {
     const fields = await fieldsOf(mount, mounting);
     if (fields !== undefined)
       mounts.set(mount.target, Mount.create({ type: Mount_Type.BIND, target: mount.target, ...fields }));

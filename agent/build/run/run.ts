@@ -30,7 +30,7 @@ export async function* runStep(job: Job, { inputs, onto, run, shown }: RunReques
   const { engine, random, request, signal, workers } = job;
   await using held = new AsyncDisposableStack();
   const mounted = await mountAll(job, { mounts: run.mounts, inputs, held });
-  const layers = onto.layers.length > 0 ? onto.layers : [await job.newFolder()];
+  const layers = onto.layers.length > 0 ? onto.layers : [await job.newDirectory()];
   const proxies = [...(request.args ?? [])]
     .filter(([name]) => PROXY_ARG.test(name))
     .flatMap(([name, value]) => [`${name.toUpperCase()}=${value}`, `${name.toLowerCase()}=${value}`]);

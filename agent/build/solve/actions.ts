@@ -27,7 +27,7 @@ export async function prepare(
   const { files, signal } = job;
   switch (action.kind) {
     case "folder":
-      return { keys: [], make: (onto) => files.makeFolder(action, onto, signal) };
+      return { keys: [], make: (onto) => files.makeDirectory(action, onto, signal) };
     case "copy": {
       const copy = await files.prepare(
         { ...action, from: inputs[0]?.from ?? { kind: "layers", layers: [] } },

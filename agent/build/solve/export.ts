@@ -117,9 +117,9 @@ async function exportFiles(
   { state }: Built,
   { take }: BuildOutput & { readonly kind: "files" },
 ): Promise<void> {
-  const layers = [...job.lease.folders(state.layers), await job.newFolder()];
+  const layers = [...job.lease.folders(state.layers), await job.newDirectory()];
   const view = await viewStopped(
-    { dir: await job.newFolder(), layers, mounts: [], workingDir: "/", isReadOnly: true },
+    { dir: await job.newDirectory(), layers, mounts: [], workingDir: "/", isReadOnly: true },
     job.clock,
     job.signal,
   );

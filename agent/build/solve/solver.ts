@@ -37,7 +37,7 @@ export class Solver {
   readonly #prepared = new Map<PlannedStep, Promise<Prepared>>();
   readonly #context: (name: string) => Promise<Tree>;
   readonly #built: (stage: PlannedStage) => Promise<State>;
-  readonly #foreseen: (stage: PlannedStage) => Promise<string | undefined>;
+  readonly #predicted: (stage: PlannedStage) => Promise<string | undefined>;
   /** Returns the ID of a stage's final state. Builds the stage unless the caches can predict the ID. */
   readonly #stateId: (stage: PlannedStage) => Promise<string>;
 
@@ -47,11 +47,11 @@ export class Solver {
     this.#titles = titlesOf(options.definition.dockerfile.args, options.plan);
     this.#context = job.once((name) => loadContext(job, options, name));
     this.#built = job.once((stage) => this.#build(stage));
-    this.#foreseen = job.once((stage) => this.#foresee(stage));
+    this.#predicted = job.once((stage) => this.#predict(stage));
     const needsAll = job.request.cacheTo?.some((to) => to.kind === "registry" && to.isAll) === true;
     const skips = options.results.hasImports && !needsAll;
     this.#stateId = job.once(
-      async (stage) => (skips ? await this.#foreseen(stage) : undefined) ?? (await this.#built(stage)).id,
+      async (stage) => (skips ? await this.#predicted(stage) : undefined) ?? (await this.#built(stage)).id,
     );
   }
 
@@ -136,15 +136,15 @@ export class Solver {
    * Predicts the ID of a stage's final state if every step is cached. An imported cache does not need the layers for
    * this.
    */
-  async #foresee(stage: PlannedStage): Promise<string | undefined> {
+  async #predict(stage: PlannedStage): Promise<string | undefined> {
     const { definition, results } = this.#options;
-    let id = stage.parent === undefined ? firstState(stage).id : await this.#foreseen(stage.parent);
+    let id = stage.parent === undefined ? firstState(stage).id : await this.#predicted(stage.parent);
     for (const step of stage.steps.filter(acts)) {
       if (id === undefined || stage.ignoresCache) return undefined;
       const stages = stagesOf(step);
       const keys =
         stages.length > 0
-          ? await Promise.all(stages.map(this.#foreseen))
+          ? await Promise.all(stages.map(this.#predicted))
           : (await definition.blame(step, () => this.#prepare(step, () => undefined))).keys;
       const outcome = results.peek(this.#key(id, step, keys));
       id = outcome === undefined ? undefined : stateAfter(id, outcome);

@@ -28,35 +28,35 @@ export class Draft {
     );
   }
 
-  put<Made extends Node>(folder: Folder, name: string, node: Made): Made {
+  put<Made extends Node>(directory: Folder, name: string, node: Made): Made {
     if (name.length > NAME_BYTES_MAX) throw invalid(`${blocking.shownName(name)}: file name too long`);
     this.spend(NODE_BYTES + name.length);
     for (const [key, value] of node.xattrs ?? []) this.spend(NODE_BYTES + key.length + value.length);
-    folder.children.set(name, node);
+    directory.children.set(name, node);
     return node;
   }
 
   /** An existing directory keeps its contents. */
-  putFolder(folder: Folder, name: string, facts: Facts): Folder {
-    const old = childOf(folder, name);
-    const made = newFolder(facts);
+  putDirectory(directory: Folder, name: string, metadata: Facts): Folder {
+    const old = childOf(directory, name);
+    const made = newFolder(metadata);
     return this.put(
-      folder,
+      directory,
       name,
       old?.kind === "directory" ? { ...made, children: old.children, below: old.below } : made,
     );
   }
 
-  /** Returns the writable directory at a path, creating missing ones with `facts`. Symlinks cannot escape `root`. */
-  folderAt(path: readonly string[], facts: Facts, root: Folder = this.root): Folder {
+  /** Returns the writable directory at a path, creating missing ones with `metadata`. Symlinks cannot escape `root`. */
+  directoryAt(path: readonly string[], metadata: Facts, root: Folder = this.root): Folder {
     const { parts } = resolve(root, path);
     checkDepth(parts.length);
-    let folder = root;
+    let directory = root;
     for (const [index, name] of parts.entries()) {
-      const next = childOf(folder, name) ?? newFolder(facts);
+      const next = childOf(directory, name) ?? newFolder(metadata);
       if (next.kind !== "directory") throw invalid(`mkdir ${shown(parts.slice(0, index + 1))}: not a directory`);
-      folder = folder.children.has(name) ? next : this.put(folder, name, next);
+      directory = directory.children.has(name) ? next : this.put(directory, name, next);
     }
-    return folder;
+    return directory;
   }
 }

@@ -43,14 +43,14 @@ export function putEntry(target: Target, entry: Entry, content: Content): void {
     if (kind === "directory") return;
     throw refused(entry, "would replace the destination directory");
   }
-  const folder = draft.folderAt(parts, implied, into);
+  const directory = draft.directoryAt(parts, implied, into);
   const { gid, uid } = owner ?? entry;
-  const facts = { mode, uid, gid, mtimeS: Number(entry.mtimeNs / 1_000_000_000n), xattrs: keptXattrs(entry.xattrs) };
-  if (kind === "directory") draft.putFolder(folder, name, facts);
-  else if (kind === "file") draft.put(folder, name, { kind, content, inode: content, ...facts });
-  else if (kind === "hardlink") draft.put(folder, name, linked(into, entry));
-  else if (kind === "symlink") draft.put(folder, name, { kind, target: linkPath, ...facts, mode: 0o777 });
-  else draft.put(folder, name, { kind, major: entry.deviceMajor, minor: entry.deviceMinor, ...facts });
+  const metadata = { mode, uid, gid, mtimeS: Number(entry.mtimeNs / 1_000_000_000n), xattrs: keptXattrs(entry.xattrs) };
+  if (kind === "directory") draft.putDirectory(directory, name, metadata);
+  else if (kind === "file") draft.put(directory, name, { kind, content, inode: content, ...metadata });
+  else if (kind === "hardlink") draft.put(directory, name, linked(into, entry));
+  else if (kind === "symlink") draft.put(directory, name, { kind, target: linkPath, ...metadata, mode: 0o777 });
+  else draft.put(directory, name, { kind, major: entry.deviceMajor, minor: entry.deviceMinor, ...metadata });
 }
 
 function linked(root: Folder, entry: Entry): Node {

@@ -31,7 +31,7 @@ export interface Folder extends Facts {
   /** Host directories, topmost first. */
   readonly below: readonly string[];
   /** The directory was not selected itself, but contains something that was. */
-  readonly isOnlyWay?: boolean;
+  readonly isOnlyParent?: boolean;
 }
 
 export interface File extends Facts {
@@ -78,14 +78,14 @@ export function keptXattrs(all: Iterable<readonly [string, Uint8Array]>): Facts[
   return kept.sort(([one], [other]) => (one < other ? -1 : 1)).map(([name, value]) => [name, new Uint8Array(value)]);
 }
 
-export function childOf(folder: Folder, name: string): Node | undefined {
+export function childOf(directory: Folder, name: string): Node | undefined {
   throwIfStopped();
-  const own = folder.children.get(name);
+  const own = directory.children.get(name);
   if (own !== undefined) return own;
-  for (const [index, above] of folder.below.entries()) {
+  for (const [index, above] of directory.below.entries()) {
     const path = `${above}/${name}`;
     const stat = lstatSync(Buffer.from(path, "latin1"), { bigint: true, throwIfNoEntry: false });
-    if (stat !== undefined) return nodeAt(path, stat, () => blocking.lookUp(folder.below.slice(index), name));
+    if (stat !== undefined) return nodeAt(path, stat, () => blocking.lookUp(directory.below.slice(index), name));
   }
   return undefined;
 }
@@ -93,24 +93,24 @@ export function childOf(folder: Folder, name: string): Node | undefined {
 function nodeAt(path: string, stat: BigIntStats, merged: () => readonly string[] | undefined): Node | undefined {
   const kind = kindOf(Number(stat.mode));
   if (kind === undefined || blocking.hidesLower(stat)) return undefined;
-  const facts = {
+  const metadata = {
     mode: Number(stat.mode) & 0o7777,
     uid: Number(stat.uid),
     gid: Number(stat.gid),
     mtimeS: Number(stat.mtimeMs / 1000n),
     xattrs: keptXattrs(blocking.xattrsAt(path)),
   };
-  if (kind === "directory") return newFolder(facts, merged());
-  if (kind === "file") return { kind, content: contentAt(path, stat), inode: stat.ino, ...facts };
-  if (kind === "symlink") return { kind, target: readlinkSync(Buffer.from(path, "latin1"), "latin1"), ...facts };
-  return { kind, ...deviceNumbers(stat.rdev), ...facts };
+  if (kind === "directory") return newFolder(metadata, merged());
+  if (kind === "file") return { kind, content: contentAt(path, stat), inode: stat.ino, ...metadata };
+  if (kind === "symlink") return { kind, target: readlinkSync(Buffer.from(path, "latin1"), "latin1"), ...metadata };
+  return { kind, ...deviceNumbers(stat.rdev), ...metadata };
 }
 
 /** Sorted by name. */
-export function* childrenOf(folder: Folder): Generator<readonly [string, Node]> {
-  const lower = folder.below.flatMap((path) => readdirSync(Buffer.from(path, "latin1"), "latin1"));
-  for (const name of [...new Set([...folder.children.keys(), ...lower])].sort()) {
-    const node = childOf(folder, name);
+export function* childrenOf(directory: Folder): Generator<readonly [string, Node]> {
+  const lower = directory.below.flatMap((path) => readdirSync(Buffer.from(path, "latin1"), "latin1"));
+  for (const name of [...new Set([...directory.children.keys(), ...lower])].sort()) {
+    const node = childOf(directory, name);
     if (node !== undefined) yield [name, node];
   }
 }
@@ -120,23 +120,23 @@ export function resolve(
   root: Folder,
   path: readonly string[],
 ): { readonly parts: readonly string[]; readonly node: Node | undefined } {
-  const way: { readonly name: string; readonly node: Node | undefined }[] = [{ name: "", node: root }];
-  const last = (): Node | undefined => defined(way.at(-1), "the root").node;
+  const trail: { readonly name: string; readonly node: Node | undefined }[] = [{ name: "", node: root }];
+  const last = (): Node | undefined => defined(trail.at(-1), "the root").node;
   const left = path.toReversed();
   checkDepth(path.length);
   for (let links = 0, names = 0, name = left.pop(); name !== undefined; name = left.pop()) {
     if (++names > NAMES_MAX || links > LINKS_MAX) throw invalid(`too many links in ${shown(path)}`);
-    if (name === ".." && way.length > 1) way.pop();
+    if (name === ".." && trail.length > 1) trail.pop();
     if (name === ".." || name === "." || name === "") continue;
     const above = last();
     const node = above?.kind === "directory" ? childOf(above, name) : undefined;
     if (node?.kind === "symlink") {
       links++;
-      if (node.target.startsWith("/")) way.length = 1;
+      if (node.target.startsWith("/")) trail.length = 1;
       left.push(...node.target.split("/").reverse());
-    } else way.push({ name, node });
+    } else trail.push({ name, node });
   }
-  return { parts: way.slice(1).map(({ name }) => name), node: last() };
+  return { parts: trail.slice(1).map(({ name }) => name), node: last() };
 }
 
 export function checkDepth(depth: number): void {

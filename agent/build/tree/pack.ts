@@ -45,16 +45,16 @@ export function dataBytes(root: Folder): number {
   return [...sizes.values()].reduce((sum, size) => sum + size, 0);
 }
 
-function* changes(folder: Folder, prefix: string, depth: number): Generator<Change> {
+function* changes(directory: Folder, prefix: string, depth: number): Generator<Change> {
   checkDepth(depth);
-  for (const [name, node] of [...folder.children].sort(([one], [other]) => (one < other ? -1 : 1))) {
+  for (const [name, node] of [...directory.children].sort(([one], [other]) => (one < other ? -1 : 1))) {
     const path = prefix + name;
     if (name.startsWith(".wh.") || (node.kind === "character" && node.major + node.minor === 0))
       throw invalid(
         `${shown([path])} cannot be stored in an image, where it would be a whiteout that marks a file as deleted: rename or exclude it`,
       );
     const isNew = node.kind === "directory" && node.below.length === 0;
-    yield { path, node, isOpaque: isNew && (blocking.lookUp(folder.below, name)?.length ?? 0) > 0 };
+    yield { path, node, isOpaque: isNew && (blocking.lookUp(directory.below, name)?.length ?? 0) > 0 };
     if (node.kind === "directory") yield* changes(node, `${path}/`, depth + 1);
   }
 }

@@ -9,17 +9,17 @@ import { type Folder, type Node, checkDepth, childrenOf, newFolder } from "./nod
 
 /** Drops everything that any of `filters` ignores. An ignored directory is retained if something in it is selected. */
 export function filtered(root: Folder, filters: readonly Ignore[], draft: Draft): Folder {
-  const walk = (folder: Folder, prefix: string, depth: number): Folder => {
+  const walk = (directory: Folder, prefix: string, depth: number): Folder => {
     checkDepth(depth);
-    const kept = newFolder(folder);
-    for (const [name, node] of childrenOf(folder)) {
+    const kept = newFolder(directory);
+    for (const [name, node] of childrenOf(directory)) {
       const path = prefix + blocking.toText(name);
       const isWanted = !filters.some(({ ignores }) => ignores(path));
       if (node.kind !== "directory") {
         if (isWanted) draft.put(kept, name, node);
       } else if (isWanted || !filters.some(({ skipsFolder }) => skipsFolder(path))) {
         const inner = walk(node, `${path}/`, depth + 1);
-        if (isWanted || inner.children.size > 0) draft.put(kept, name, { ...inner, isOnlyWay: !isWanted });
+        if (isWanted || inner.children.size > 0) draft.put(kept, name, { ...inner, isOnlyParent: !isWanted });
       }
     }
     return kept;

@@ -51,9 +51,9 @@ export class ImageNews {
   #gate: OwnGate = { port: 0, problem: "" };
   #client: Client<typeof ImageSourcesService> | undefined;
   /** The state last reported to the leader. Undefined if none was reported or it is uncertain. */
-  #told: Told | undefined;
+  #reported: Told | undefined;
   /** The inventory that the leader has, as JSON. */
-  #toldInventory = "";
+  #reportedInventory = "";
   /** Resolved while there is a session. */
   #session = Promise.withResolvers<undefined>();
   #isLeaderTooOld = false;
@@ -69,7 +69,7 @@ export class ImageNews {
 
   set gate(gate: OwnGate) {
     this.#gate = gate;
-    this.#told = undefined;
+    this.#reported = undefined;
     this.changed();
   }
 
@@ -102,7 +102,7 @@ export class ImageNews {
   async run(client: Client<typeof ImageSourcesService>, signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.#options;
     this.#client = client;
-    this.#told = undefined;
+    this.#reported = undefined;
     this.#isLeaderTooOld = false;
     this.#session.resolve(undefined);
     try {
@@ -120,7 +120,7 @@ export class ImageNews {
             signal.throwIfAborted();
           }
           logger.warn("failed to report this node's images to the leader", { error: errorText(error) });
-          this.#told = undefined;
+          this.#reported = undefined;
           await clock.sleep(RETRY_MS, signal);
         }
       }
@@ -144,7 +144,7 @@ export class ImageNews {
     const fetch = this.#fetching.get(digest);
     if (fetch !== undefined) fetch.unavailable = unavailable;
     // The leader now counts this node as fetching the image, so the end of the fetch must be reported.
-    this.#told?.set(digest, "fetching");
+    this.#reported?.set(digest, "fetching");
     this.changed();
     return sources;
   }
@@ -192,7 +192,7 @@ export class ImageNews {
   }
 
   async #tell(client: Client<typeof ImageSourcesService>, signal: AbortSignal): Promise<void> {
-    const before = this.#told;
+    const before = this.#reported;
     const now = this.#present();
     const fresh = [...now].filter(([digest, kind]) => before?.get(digest) !== kind);
     const has = fresh.filter(([, kind]) => kind === "whole").map(([digest]) => digest);
@@ -202,16 +202,16 @@ export class ImageNews {
     const tags = this.#options.tags?.().slice(0, IMAGES_MAX) ?? [];
     const json = JSON.stringify([images, tags]);
     const inventory =
-      images !== undefined && (before === undefined || json !== this.#toldInventory) ? { images, tags } : undefined;
+      images !== undefined && (before === undefined || json !== this.#reportedInventory) ? { images, tags } : undefined;
     if (before !== undefined && fresh.length + gone.length === 0 && inventory === undefined) return;
     // Fetches that find() registers from now on count as reported.
-    const told = before ?? new Map<string, "whole" | "fetching">();
-    this.#told = told;
+    const reported = before ?? new Map<string, "whole" | "fetching">();
+    this.#reported = reported;
     const request = { ...this.#gate, complete: before === undefined, has, fetching, gone, inventory };
     await client.tell(request, { signal, timeoutMs: ANSWER_MS });
-    this.#toldInventory = json;
-    for (const digest of gone) told.delete(digest);
-    for (const [digest, kind] of fresh) told.set(digest, kind);
+    this.#reportedInventory = json;
+    for (const digest of gone) reported.delete(digest);
+    for (const [digest, kind] of fresh) reported.set(digest, kind);
   }
 
   #present(): Told {

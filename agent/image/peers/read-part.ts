@@ -30,10 +30,10 @@ export const STALL_MS = 60_000;
  */
 export async function* readPart(
   { clock, dial }: PartReaderOptions,
-  asked: { readonly source: ImageSource; readonly request: ReadBlobRequest; readonly isThere: boolean },
+  options: { readonly source: ImageSource; readonly request: ReadBlobRequest; readonly isThere: boolean },
   parent: AbortSignal,
 ): AsyncGenerator<BlobChunk, void, undefined> {
-  const { isThere, request, source } = asked;
+  const { isThere, request, source } = options;
   const child = childOf(parent);
   const link = dial(source);
   const messages = link.client.read(request, { signal: child.signal })[Symbol.asyncIterator]();

@@ -62,11 +62,11 @@ async function* fetch(
     const { bytes, mediaType } = await others.manifest(digest, signal);
     const root = { digest, mediaType, sizeBytes: bytes.length };
     const progress = new PullProgress();
-    let toldMs = -Infinity;
-    for await (const news of store.pull({ reference, root, origins, isReplica }, signal)) {
-      const { done: doneBytes, total: totalBytes } = progress.add(news);
-      if (totalBytes === 0 || clock.monotonicMs() - toldMs < STEP_MS) continue;
-      toldMs = clock.monotonicMs();
+    let reportedMs = -Infinity;
+    for await (const line of store.pull({ reference, root, origins, isReplica }, signal)) {
+      const { done: doneBytes, total: totalBytes } = progress.add(line);
+      if (totalBytes === 0 || clock.monotonicMs() - reportedMs < STEP_MS) continue;
+      reportedMs = clock.monotonicMs();
       yield { frame: { $case: "imageReceived", value: { doneBytes, totalBytes } } };
     }
   } finally {

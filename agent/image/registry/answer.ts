@@ -70,7 +70,7 @@ export class Answer {
       size += piece.length;
       if (size > max) {
         const message = `the response from ${this.url.host} exceeds the limit of ${max} bytes`;
-        throw new RegistryFault(message, { status: this.status, code: "", isPassing: false });
+        throw new RegistryFault(message, { status: this.status, code: "", isTransient: false });
       }
       pieces.push(piece);
     }
@@ -94,5 +94,5 @@ export class Answer {
 
 function broken(error: unknown, url: URL): RegistryFault {
   const { message, code } = connectionFault(error, "GET", url);
-  return new RegistryFault(message, { status: 0, code, isPassing: true, cause: error });
+  return new RegistryFault(message, { status: 0, code, isTransient: true, cause: error });
 }

@@ -88,19 +88,19 @@ export class Certificates {
   }
 
   async #read(host: string): Promise<Folder> {
-    const folder = join(this.#dir, host);
-    const names = await readdir(folder).catch((error: unknown): string[] => {
+    const directory = join(this.#dir, host);
+    const names = await readdir(directory).catch((error: unknown): string[] => {
       if (isMissing(error)) return [];
-      throw unreadable(folder, error);
+      throw unreadable(directory, error);
     });
     const read = (name: string): Promise<string> =>
-      readFile(join(folder, name), "utf8").catch((error: unknown) => {
-        throw unreadable(join(folder, name), error);
+      readFile(join(directory, name), "utf8").catch((error: unknown) => {
+        throw unreadable(join(directory, name), error);
       });
     const half = (name: string, other: string): SwarmError =>
       new SwarmError(
         "FailedPrecondition",
-        `missing ${other} for client certificate ${join(folder, name)}: put ${other} next to it, or rename it to *.crt if it is a CA certificate`,
+        `missing ${other} for client certificate ${join(directory, name)}: put ${other} next to it, or rename it to *.crt if it is a CA certificate`,
       );
     const pairs: ClientPair[] = [];
     for (const name of names.filter((each) => each.endsWith(".cert")).sort()) {

@@ -27,13 +27,13 @@ export function connectionFault(error: unknown, method: string, url: URL): Regis
   return new RegistryFault(`${called}: ${reasonOf(error, code, url)}`, {
     status: 0,
     code: isPlainAnswer(error) ? PLAIN_ANSWER : code,
-    isPassing: BROKEN.has(code),
+    isTransient: BROKEN.has(code),
     cause: error,
   });
 }
 
 function reasonOf(error: unknown, code: string, { host, hostname }: URL): string {
-  const folder = `/etc/docker/certs.d/${host}`;
+  const directory = `/etc/docker/certs.d/${host}`;
   if (code === "ENOTFOUND") return `lookup ${hostname}: no such host`;
   if (code === "EAI_AGAIN") return `lookup ${hostname}: temporary failure in name resolution`;
   if (code === "ECONNRESET") return "connection reset (unexpected EOF)";
@@ -41,7 +41,7 @@ function reasonOf(error: unknown, code: string, { host, hostname }: URL): string
   if (UNKNOWN_AUTHORITY.has(code)) {
     return (
       "tls: failed to verify certificate: x509: certificate signed by unknown authority. " +
-      `Put the CA certificate in ${folder}/ca.crt, or start tsswarmd with --insecure-registry ${host}`
+      `Put the CA certificate in ${directory}/ca.crt, or start tsswarmd with --insecure-registry ${host}`
     );
   }
   if (code === "ERR_TLS_CERT_ALTNAME_INVALID") {
@@ -58,7 +58,7 @@ function reasonOf(error: unknown, code: string, { host, hostname }: URL): string
   }
   const alert = /alert (certificate required|bad certificate|handshake failure)/i.exec(errorText(error))?.[1];
   if (alert !== undefined) {
-    return `remote error: tls: ${alert}. If the registry requires a client certificate, put client.cert and client.key in ${folder}`;
+    return `remote error: tls: ${alert}. If the registry requires a client certificate, put client.cert and client.key in ${directory}`;
   }
   return errorText(error).trim() || code;
 }

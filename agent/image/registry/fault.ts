@@ -9,7 +9,7 @@ export interface FaultOptions {
   /** The registry's code ("MANIFEST_UNKNOWN"), the system's ("ECONNREFUSED"), or "". */
   readonly code: string;
   /** The failure is transient, so a retry may succeed. */
-  readonly isPassing: boolean;
+  readonly isTransient: boolean;
   /** The retry delay that the registry requested. */
   readonly retryAfterMs?: number;
   /** The blobs that the registry reports as missing. */
@@ -21,7 +21,7 @@ export class RegistryFault extends Error {
   override readonly name = "RegistryFault";
   readonly status: number;
   readonly code: string;
-  readonly isPassing: boolean;
+  readonly isTransient: boolean;
   readonly retryAfterMs: number | undefined;
   readonly digests: readonly string[];
 
@@ -29,7 +29,7 @@ export class RegistryFault extends Error {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
     this.status = options.status;
     this.code = options.code;
-    this.isPassing = options.isPassing;
+    this.isTransient = options.isTransient;
     this.retryAfterMs = options.retryAfterMs;
     this.digests = options.digests ?? [];
   }
@@ -60,8 +60,8 @@ export function faultOfAnswer(
   const errors = errorsIn(body);
   const [first] = errors;
   const code = first?.code ?? USUAL_CODES[status] ?? "";
-  const words = first === undefined ? plainWords(headers, body) : first.message;
-  const text = [code.toLowerCase().replaceAll("_", " "), words || (USUAL_WORDS[status] ?? `status ${status}`)].filter(
+  const detail = first === undefined ? plainWords(headers, body) : first.message;
+  const text = [code.toLowerCase().replaceAll("_", " "), detail || (USUAL_WORDS[status] ?? `status ${status}`)].filter(
     (part) => part !== "",
   );
   // This header signals a rate limit that is exhausted for hours, so retrying does not help.
@@ -69,7 +69,7 @@ export function faultOfAnswer(
   return new RegistryFault(text.join(": "), {
     status,
     code,
-    isPassing: PASSING.has(status) && !isSpent,
+    isTransient: PASSING.has(status) && !isSpent,
     ...retryAfter(headers["retry-after"], nowMs),
     digests: errors.flatMap(({ digest }) => (digest === undefined ? [] : [digest])),
   });
@@ -102,8 +102,8 @@ function errorsIn(body: Buffer): readonly NamedError[] {
     });
   }
   // The error format of token servers.
-  const said = textOf(details) || textOf(message);
-  return said === "" ? [] : [{ code: "", message: said, digest: undefined }];
+  const text = textOf(details) || textOf(message);
+  return text === "" ? [] : [{ code: "", message: text, digest: undefined }];
 }
 
 function objectOf(value: unknown): Readonly<Record<string, unknown>> {

@@ -30,7 +30,7 @@ interface Door {
 export interface LineParts {
   readonly transport: Transport;
   readonly tokens: Tokens;
-  readonly doors: Doors;
+  readonly pings: Doors;
   readonly clock: Clock;
   /** Receives the warnings that a registry sends for users. */
   readonly onWarning: (text: string) => void;
@@ -45,17 +45,17 @@ const DOORS_MAX = 1_000;
 
 /** Caches ping results for a few minutes. Invariant: at most DOORS_MAX, the oldest is evicted first. */
 export class Doors {
-  readonly #known = new Map<string, { readonly door: Door; readonly untilMs: number }>();
+  readonly #known = new Map<string, { readonly ping: Door; readonly untilMs: number }>();
 
   get({ bases, tls }: Endpoint, nowMs: number): Door | undefined {
     const known = this.#known.get(`${bases[0].href} ${tls.id}`);
-    return known !== undefined && nowMs < known.untilMs ? known.door : undefined;
+    return known !== undefined && nowMs < known.untilMs ? known.ping : undefined;
   }
 
-  set({ bases, tls }: Endpoint, door: Door | undefined, nowMs: number): void {
+  set({ bases, tls }: Endpoint, ping: Door | undefined, nowMs: number): void {
     const key = `${bases[0].href} ${tls.id}`;
     this.#known.delete(key);
-    if (door !== undefined) this.#known.set(key, { door, untilMs: nowMs + DOOR_MS });
+    if (ping !== undefined) this.#known.set(key, { ping, untilMs: nowMs + DOOR_MS });
     const [oldest] = this.#known.keys();
     if (this.#known.size > DOORS_MAX && oldest !== undefined) this.#known.delete(oldest);
   }
@@ -79,38 +79,38 @@ export class Line {
     } catch (error) {
       // The endpoint may have enabled or disabled TLS since the last ping.
       const isLost = error instanceof RegistryFault && error.status === 0;
-      if (isLost) this.#parts.doors.set(this.endpoint, undefined, this.#parts.clock.monotonicMs());
+      if (isLost) this.#parts.pings.set(this.endpoint, undefined, this.#parts.clock.monotonicMs());
       throw error;
     }
   }
 
   async #call(call: LineCall, signal: AbortSignal): Promise<Answer> {
-    const door = await this.open(signal);
-    const url = call.to instanceof URL ? call.to : new URL(`v2/${call.to}`, door.base);
+    const ping = await this.open(signal);
+    const url = call.to instanceof URL ? call.to : new URL(`v2/${call.to}`, ping.base);
     const { scopes } = call;
-    const first = { door, challenge: door.challenge, scopes, afterMs: -Infinity };
+    const first = { ping, challenge: ping.challenge, scopes, afterMs: -Infinity };
     const authorization = await this.#authorization(first, signal);
     const sentMs = this.#parts.clock.monotonicMs();
-    const answer = await this.#follow({ call, url, door, authorization }, signal);
+    const answer = await this.#follow({ call, url, ping, authorization }, signal);
     if (answer.status < 400) return answer;
-    const fault = await this.#fault(answer, door);
+    const fault = await this.#fault(answer, ping);
     if (fault.status !== 401) throw fault;
     // The token has expired or lacks a scope.
-    const challenge = chosenChallenge(parseChallenges(answer.headers["www-authenticate"])) ?? door.challenge;
+    const challenge = chosenChallenge(parseChallenges(answer.headers["www-authenticate"])) ?? ping.challenge;
     const wanted = (challenge?.parameters["scope"] ?? "").split(" ").filter((scope) => scope !== "");
-    const second = { door, challenge, scopes: [...new Set([...scopes, ...wanted])], afterMs: sentMs };
+    const second = { ping, challenge, scopes: [...new Set([...scopes, ...wanted])], afterMs: sentMs };
     const better = await this.#authorization(second, signal);
     if (better === undefined || better === authorization) throw fault;
-    const next = await this.#follow({ call, url, door, authorization: better }, signal);
+    const next = await this.#follow({ call, url, ping, authorization: better }, signal);
     if (next.status < 400) return next;
-    throw await this.#fault(next, door);
+    throw await this.#fault(next, ping);
   }
 
   /** Resolves a URL from one of the endpoint's responses. */
   given(location: string | undefined, { url }: Answer): URL {
     if (location === undefined || !URL.canParse(location, url.href)) {
       const message = `${url.host} responded without a valid location`;
-      throw new RegistryFault(message, { status: 0, code: "LOCATION", isPassing: false });
+      throw new RegistryFault(message, { status: 0, code: "LOCATION", isTransient: false });
     }
     const found = new URL(location, url);
     // Behind a TLS-terminating proxy, registries return http URLs for themselves.
@@ -128,22 +128,22 @@ export class Line {
 
   /** Pings the endpoint to determine its scheme and auth challenge. */
   async open(signal: AbortSignal): Promise<Door> {
-    const { doors, clock } = this.#parts;
-    const known = doors.get(this.endpoint, clock.monotonicMs());
+    const { pings, clock } = this.#parts;
+    const known = pings.get(this.endpoint, clock.monotonicMs());
     if (known !== undefined) return known;
     const [first, second] = this.endpoint.bases;
-    const door = await this.#knock(first, signal).catch((error: unknown) => {
+    const ping = await this.#ping(first, signal).catch((error: unknown) => {
       if (second === undefined || !(error instanceof RegistryFault) || !WITHOUT_TLS.has(error.code)) throw error;
-      return this.#knock(second, signal).catch((other: unknown) => {
+      return this.#ping(second, signal).catch((other: unknown) => {
         // A 400 over plain HTTP means that the server does use TLS, and the first attempt was interrupted.
         throw other instanceof RegistryFault && other.status === 400 ? error : other;
       });
     });
-    doors.set(this.endpoint, door, clock.monotonicMs());
-    return door;
+    pings.set(this.endpoint, ping, clock.monotonicMs());
+    return ping;
   }
 
-  async #knock(base: URL, signal: AbortSignal): Promise<Door> {
+  async #ping(base: URL, signal: AbortSignal): Promise<Door> {
     const { tls } = this.endpoint;
     const answer = await this.#parts.transport.send({ method: "GET", url: new URL("v2/", base), tls }, signal);
     const isForTls = answer.status === 400 && base.protocol === "http:";
@@ -155,15 +155,15 @@ export class Line {
 
   async #authorization(
     options: Pick<TokenRequest, "scopes"> & {
-      readonly door: Door;
+      readonly ping: Door;
       readonly challenge: Challenge | undefined;
       readonly afterMs: number;
     },
     signal: AbortSignal,
   ): Promise<string | undefined> {
-    const { door, challenge, scopes, afterMs } = options;
+    const { ping, challenge, scopes, afterMs } = options;
     if (challenge === undefined) return undefined;
-    const request = { challenge, login: this.#login, scopes, registry: door.base, tls: this.endpoint.tls };
+    const request = { challenge, login: this.#login, scopes, registry: ping.base, tls: this.endpoint.tls };
     return this.#parts.tokens.authorization(request, afterMs, signal);
   }
 
@@ -171,16 +171,16 @@ export class Line {
     options: {
       readonly call: LineCall;
       readonly url: URL;
-      readonly door: Door;
+      readonly ping: Door;
       readonly authorization: string | undefined;
     },
     signal: AbortSignal,
   ): Promise<Answer> {
-    const { call, door, authorization } = options;
+    const { call, ping, authorization } = options;
     const { method, headers, body } = call;
     let { url } = options;
     for (let redirects = 0; ; redirects += 1) {
-      const own = authorization !== undefined && url.origin === door.base.origin ? { authorization } : {};
+      const own = authorization !== undefined && url.origin === ping.base.origin ? { authorization } : {};
       const sent = { method, url, headers: { ...headers, ...own }, tls: this.endpoint.tls };
       const answer = await this.#parts.transport.send(body === undefined ? sent : { ...sent, body }, signal);
       this.#warn(answer);
@@ -189,8 +189,8 @@ export class Line {
       if (!isRedirect) return answer;
       await answer.drop();
       if (redirects === REDIRECTS_MAX) {
-        const message = `too many redirects from ${door.base.host}`;
-        throw new RegistryFault(message, { status: 0, code: "REDIRECTS", isPassing: false });
+        const message = `too many redirects from ${ping.base.host}`;
+        throw new RegistryFault(message, { status: 0, code: "REDIRECTS", isTransient: false });
       }
       url = this.given(answer.headers.location, answer);
     }
@@ -201,7 +201,7 @@ export class Line {
     if (text !== undefined) this.#parts.onWarning(`${this.endpoint.name}: ${text.replace(/\\(.)/g, "$1")}`);
   }
 
-  async #fault(answer: Answer, door: Door): Promise<RegistryFault> {
+  async #fault(answer: Answer, ping: Door): Promise<RegistryFault> {
     const { status, headers, url } = answer;
     const body = await answer.bytes(REFUSAL_BYTES_MAX).catch((error: unknown) => {
       // The status is enough if the error body cannot be read.
@@ -209,9 +209,9 @@ export class Line {
       throw error;
     });
     const fault = faultOfAnswer({ status, headers, body }, this.#parts.clock.now());
-    if (url.origin === door.base.origin) return fault;
+    if (url.origin === ping.base.origin) return fault;
     // An error from the storage backend says nothing about the registry's permissions. The URL may have expired.
-    const message = `${url.host} (redirected from ${door.base.host}): ${fault.message}`;
-    return new RegistryFault(message, { status: 0, code: "STORAGE", isPassing: fault.isPassing || status === 403 });
+    const message = `${url.host} (redirected from ${ping.base.host}): ${fault.message}`;
+    return new RegistryFault(message, { status: 0, code: "STORAGE", isTransient: fault.isTransient || status === 403 });
   }
 }

@@ -22,7 +22,8 @@ export function manifestType(header: string | undefined, bytes: Uint8Array): str
   const sent = (header ?? "").split(";")[0]?.trim().toLowerCase() ?? "";
   const parsed = parse(bytes);
   const own = typeof parsed["mediaType"] === "string" ? parsed["mediaType"] : "";
-  const refused = (why: string): RegistryFault => new RegistryFault(why, { status: 0, code: "TYPE", isPassing: false });
+  const refused = (why: string): RegistryFault =>
+    new RegistryFault(why, { status: 0, code: "TYPE", isTransient: false });
   if (parsed["schemaVersion"] === 1) {
     throw refused(
       "Docker Image manifest version 2, schema 1 support has been removed: push the image again with a Docker from 2016 or later",
@@ -45,7 +46,7 @@ function parse(bytes: Uint8Array): Readonly<Record<string, unknown>> {
     new RegistryFault("the manifest is not a JSON object", {
       status: 0,
       code: "TYPE",
-      isPassing: false,
+      isTransient: false,
       cause,
     });
   let value: unknown;

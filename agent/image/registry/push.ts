@@ -35,7 +35,7 @@ export class Push {
 
   async run(image: Outgoing, signal: AbortSignal): Promise<Descriptor> {
     const blobs = image.blobs.filter(({ descriptor }) => !isForeign(descriptor.mediaType));
-    for (const { descriptor } of blobs) this.#tell(descriptor, "Waiting", 0);
+    for (const { descriptor } of blobs) this.#report(descriptor, "Waiting", 0);
     await this.#blobs(blobs, "missing", signal);
     for (const manifest of image.manifests) {
       const isRoot = manifest.descriptor.digest === image.root.digest;
@@ -70,28 +70,35 @@ export class Push {
   async #blob(blob: OutgoingBlob, which: "missing" | "all", signal: AbortSignal): Promise<void> {
     const { descriptor } = blob;
     if (which === "missing" && (await this.#isThere(descriptor, signal))) {
-      this.#tell(descriptor, "Layer already exists", descriptor.sizeBytes);
+      this.#report(descriptor, "Layer already exists", descriptor.sizeBytes);
       return;
     }
     const source = which === "all" ? undefined : this.#sourceOf(blob);
     const begun = await this.#begin(descriptor, source, signal);
     await begun.drop();
     if (begun.status === 201) {
-      this.#tell(descriptor, `Mounted from ${source ?? this.#options.path}`, descriptor.sizeBytes);
+      this.#report(descriptor, `Mounted from ${source ?? this.#options.path}`, descriptor.sizeBytes);
       return;
     }
-    const place = this.#options.line.given(begun.headers.location, begun).href;
-    const to = new URL(`${place}${place.includes("?") ? "&" : "?"}digest=${encodeURIComponent(descriptor.digest)}`);
+    const location = this.#options.line.given(begun.headers.location, begun).href;
+    const to = new URL(
+      `${location}${location.includes("?") ? "&" : "?"}digest=${encodeURIComponent(descriptor.digest)}`,
+    );
     const headers = { "content-type": "application/octet-stream" };
     const body = { sizeBytes: descriptor.sizeBytes, read: () => this.#counted(blob) };
     const answer = await this.#call({ method: "PUT", to, headers, body }, signal).catch((error: unknown) => {
       // An interrupted upload session is gone, so the blob is sent again from the start.
       const isGone = error instanceof RegistryFault && (error.status === 404 || error.status === 416);
       if (!isGone) throw error;
-      throw new RegistryFault(error.message, { status: error.status, code: error.code, isPassing: true, cause: error });
+      throw new RegistryFault(error.message, {
+        status: error.status,
+        code: error.code,
+        isTransient: true,
+        cause: error,
+      });
     });
     await answer.drop();
-    this.#tell(descriptor, "Pushed", descriptor.sizeBytes);
+    this.#report(descriptor, "Pushed", descriptor.sizeBytes);
   }
 
   async #isThere({ digest }: Descriptor, signal: AbortSignal): Promise<boolean> {
@@ -139,14 +146,14 @@ export class Push {
   async *#counted(blob: OutgoingBlob): AsyncGenerator<Uint8Array> {
     const { descriptor } = blob;
     let done = 0;
-    let told = 0;
-    this.#tell(descriptor, "Pushing", 0);
+    let reported = 0;
+    this.#report(descriptor, "Pushing", 0);
     for await (const piece of blob.read()) {
       yield piece;
       done += piece.length;
-      if (done - told < PROGRESS_BYTES) continue;
-      told = done;
-      this.#tell(descriptor, "Pushing", done);
+      if (done - reported < PROGRESS_BYTES) continue;
+      reported = done;
+      this.#report(descriptor, "Pushing", done);
     }
   }
 
@@ -166,7 +173,7 @@ export class Push {
     return this.#options.line.call({ ...call, scopes: [own, ...scopes] }, signal);
   }
 
-  #tell({ digest, sizeBytes }: Descriptor, status: string, doneBytes: number): void {
+  #report({ digest, sizeBytes }: Descriptor, status: string, doneBytes: number): void {
     this.#options.onProgress({ digest, status, doneBytes, totalBytes: sizeBytes });
   }
 }

@@ -13,7 +13,7 @@ export function checkRealm(realm: string, registry: URL): URL {
     new RegistryFault(`invalid token server ${JSON.stringify(realm.slice(0, 200))} for ${registry.host}: ${why}`, {
       status: 0,
       code: "REALM",
-      isPassing: false,
+      isTransient: false,
     });
   if (!URL.canParse(realm)) throw refused("not a URL");
   const url = new URL(realm);

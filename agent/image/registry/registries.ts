@@ -46,7 +46,7 @@ export class RegistryClient implements Registries {
   readonly #endpoints: Endpoints;
   readonly #transport: Transport;
   readonly #tokens: Tokens;
-  readonly #doors = new Doors();
+  readonly #pings = new Doors();
   readonly #troubles: Troubles = new Map();
   /** The registry warnings that were already logged. Invariant: at most WARNINGS_MAX. */
   readonly #warnings = new Set<string>();
@@ -115,10 +115,10 @@ export class RegistryClient implements Registries {
     } catch (error) {
       if (!(error instanceof RegistryFault)) throw error;
       const isRefused = error.status === 401 || error.status === 403;
-      const sentence = isRefused
+      const message = isRefused
         ? `login attempt to ${login.registry} failed: ${error.message}`
         : `cannot log in to ${login.registry}: ${error.message}`;
-      throw new SwarmError(isRefused ? "Unauthenticated" : "Unavailable", sentence, { cause: error });
+      throw new SwarmError(isRefused ? "Unauthenticated" : "Unavailable", message, { cause: error });
     }
   }
 
@@ -173,7 +173,7 @@ export class RegistryClient implements Registries {
     return new Line(endpoint, login, {
       transport: this.#transport,
       tokens: this.#tokens,
-      doors: this.#doors,
+      pings: this.#pings,
       clock,
       onWarning,
     });

@@ -49,8 +49,8 @@ export class Repository {
       const mediaType = head?.headers["content-type"] ?? "";
       const digest = String(head?.headers["docker-content-digest"] ?? "");
       const sizeBytes = Number(head?.headers["content-length"] ?? 0);
-      const isTold = MANIFEST_TYPES.includes(mediaType) && /^sha256:[0-9a-f]{64}$/.test(digest) && sizeBytes > 0;
-      if (isTold && (digest === name || !name.includes(":"))) return { mediaType, digest, sizeBytes };
+      const isDescribed = MANIFEST_TYPES.includes(mediaType) && /^sha256:[0-9a-f]{64}$/.test(digest) && sizeBytes > 0;
+      if (isDescribed && (digest === name || !name.includes(":"))) return { mediaType, digest, sizeBytes };
       const { mediaType: type, bytes } = await this.#manifest(line, name, signal);
       return {
         mediaType: type,
@@ -81,7 +81,7 @@ export class Repository {
       left -= wanted.length;
       if (left < 0) {
         const message = `${answer.url.host} sent more than the ${blob.sizeBytes} bytes of ${blob.digest}`;
-        throw new RegistryFault(message, { status: 0, code: "SIZE_INVALID", isPassing: false });
+        throw new RegistryFault(message, { status: 0, code: "SIZE_INVALID", isTransient: false });
       }
       if (wanted.length > 0) yield wanted;
     }
@@ -99,7 +99,7 @@ export class Repository {
         if (next === undefined) return tags;
         call = { ...call, to: next };
       }
-      throw new RegistryFault("the tag list is too long", { status: 0, code: "TAGS", isPassing: false });
+      throw new RegistryFault("the tag list is too long", { status: 0, code: "TAGS", isTransient: false });
     });
   }
 
@@ -114,7 +114,7 @@ export class Repository {
     const isRight = hash === undefined || (/^sha(256|384|512)$/.test(algorithm) && digestOf(algorithm, bytes) === name);
     if (!isRight) {
       const message = `the manifest from ${line.endpoint.name} does not match ${name}`;
-      throw new RegistryFault(message, { status: 0, code: "DIGEST_INVALID", isPassing: false });
+      throw new RegistryFault(message, { status: 0, code: "DIGEST_INVALID", isTransient: false });
     }
     return { mediaType: manifestType(answer.headers["content-type"], bytes), bytes };
   }
@@ -148,7 +148,7 @@ function startOf({ status, headers, url }: Answer, from: number): number {
   const start = Number(/^bytes (\d+)-/.exec(headers["content-range"] ?? "")?.[1]);
   if (start <= from) return start;
   const message = `${url.host} sent a different range than bytes ${from}-`;
-  throw new RegistryFault(message, { status: 0, code: "RANGE_INVALID", isPassing: true });
+  throw new RegistryFault(message, { status: 0, code: "RANGE_INVALID", isTransient: true });
 }
 
 function tagsIn(body: Buffer): readonly string[] {
@@ -159,7 +159,7 @@ function tagsIn(body: Buffer): readonly string[] {
     throw new RegistryFault("the tag list is not valid JSON", {
       status: 0,
       code: "TYPE",
-      isPassing: false,
+      isTransient: false,
       cause: error,
     });
   }

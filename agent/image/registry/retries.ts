@@ -28,7 +28,7 @@ export async function withRetries<T>(trying: Trying, action: () => Promise<T>): 
     try {
       return await action();
     } catch (error) {
-      if (!(error instanceof RegistryFault) || !error.isPassing || backoff.tries + 1 >= tries) throw error;
+      if (!(error instanceof RegistryFault) || !error.isTransient || backoff.tries + 1 >= tries) throw error;
       const { retryAfterMs = 0 } = error;
       if (retryAfterMs > RETRY_AFTER_MS_MAX) throw error;
       const pauseMs = Math.max(backoff.nextMs(), retryAfterMs);

@@ -85,7 +85,7 @@ async function objectOf(answer: Answer): Promise<Readonly<Record<string, unknown
     new RegistryFault(`the search response from ${answer.url.host} is not valid JSON`, {
       status: 0,
       code: "TYPE",
-      isPassing: false,
+      isTransient: false,
       cause,
     });
   let value: unknown;

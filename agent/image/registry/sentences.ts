@@ -14,41 +14,41 @@ export interface Attempt {
 /** Converts a RegistryFault to a user-facing error. Other errors are returned unchanged. */
 export function said(error: unknown, attempt: Attempt): unknown {
   if (!(error instanceof RegistryFault)) return error;
-  const { code, sentence } = sentenceOf(error, attempt);
-  return new SwarmError(code, sentence, { cause: error });
+  const { code, text } = sentenceOf(error, attempt);
+  return new SwarmError(code, text, { cause: error });
 }
 
 function sentenceOf(
   { status, code, message }: RegistryFault,
   { what, reference, username }: Attempt,
-): { readonly code: ErrorCode; readonly sentence: string } {
+): { readonly code: ErrorCode; readonly text: string } {
   const name = familiarReference(reference);
   const repository = familiarRepository(reference);
   const { domain } = reference;
   const logIn = `tsswarm login${domain === "docker.io" ? "" : ` ${domain}`}`;
   if (status === 401 && username !== undefined) {
-    const sentence = `${what} access denied for ${repository}: ${domain} rejected the credentials of ${username || "a token"}: ${message}. Run '${logIn}' again`;
-    return { code: "PermissionDenied", sentence };
+    const text = `${what} access denied for ${repository}: ${domain} rejected the credentials of ${username || "a token"}: ${message}. Run '${logIn}' again`;
+    return { code: "PermissionDenied", text };
   }
   if (status === 401 || status === 403 || code === "DENIED") {
     const why = what === "pull" ? "repository does not exist or may require" : "it may require";
     return {
       code: "PermissionDenied",
-      sentence: `${what} access denied for ${repository}, ${why} '${logIn}': ${message}`,
+      text: `${what} access denied for ${repository}, ${why} '${logIn}': ${message}`,
     };
   }
   if (status === 404 && what === "pull") {
     const isRepository = code === "NAME_UNKNOWN";
-    const sentence = isRepository
+    const text = isRepository
       ? `repository ${repository} not found: ${message}`
       : `manifest for ${name} not found: ${message}`;
-    return { code: "NotFound", sentence };
+    return { code: "NotFound", text };
   }
   if (status === 429) {
     const fix = username === undefined ? `. Authenticated users get a higher limit: run '${logIn}'` : "";
-    return { code: "Unavailable", sentence: `rate limit reached at ${domain} for ${name}: ${message}${fix}` };
+    return { code: "Unavailable", text: `rate limit reached at ${domain} for ${name}: ${message}${fix}` };
   }
   const isRefusal =
     (status >= 400 && status < 500) || ["TYPE", "DIGEST_INVALID", "SIZE_INVALID", "REALM"].includes(code);
-  return { code: isRefusal ? "FailedPrecondition" : "Unavailable", sentence: `cannot ${what} ${name}: ${message}` };
+  return { code: isRefusal ? "FailedPrecondition" : "Unavailable", text: `cannot ${what} ${name}: ${message}` };
 }

@@ -27,13 +27,13 @@ export class Silence {
   }
 
   /** Restarts the timer with a timeout of `ms`. `what` begins the error message. */
-  expect(ms: number, what: string, isPassing = true): void {
+  expect(ms: number, what: string, isTransient = true): void {
     this.#cancel?.();
     this.#sinceMs = this.#clock.monotonicMs();
     this.#cancel = this.#clock.after(ms, () => {
       this.#cancel = undefined;
       const message = `${what} within ${ms / 1000} s`;
-      this.#fault = new RegistryFault(message, { status: 0, code: "ETIMEDOUT", isPassing });
+      this.#fault = new RegistryFault(message, { status: 0, code: "ETIMEDOUT", isTransient });
       this.#onSilent(this.#fault);
     });
   }
@@ -46,7 +46,7 @@ export class Silence {
     if (this.#waitedMs < TRICKLE_MS) return;
     if (this.#heardBytes < TRICKLE_BYTES) {
       const message = `received only ${this.#heardBytes} bytes in ${TRICKLE_MS / 1000} s`;
-      throw new RegistryFault(message, { status: 0, code: "ETIMEDOUT", isPassing: true });
+      throw new RegistryFault(message, { status: 0, code: "ETIMEDOUT", isTransient: true });
     }
     this.#waitedMs = 0;
     this.#heardBytes = 0;

@@ -68,9 +68,9 @@ export class Sources {
     if (own === undefined) throw new Error("no endpoint to query");
     const mirrors = faults.filter((each) => each !== own && each.line.endpoint.isMirror);
     if (mirrors.length === 0) throw own.fault;
-    const said = mirrors.map(({ line, fault }) => `; mirror ${line.endpoint.name}: ${fault.message}`);
-    const { message, status, code, isPassing } = own.fault;
-    throw new RegistryFault(message + said.join(""), { status, code, isPassing, cause: own.fault });
+    const mirrorErrors = mirrors.map(({ line, fault }) => `; mirror ${line.endpoint.name}: ${fault.message}`);
+    const { message, status, code, isTransient } = own.fault;
+    throw new RegistryFault(message + mirrorErrors.join(""), { status, code, isTransient, cause: own.fault });
   }
 
   /** Resolved once for all requests. A failure is not cached. */
@@ -91,7 +91,7 @@ export class Sources {
     } catch (error) {
       parent.throwIfAborted();
       if (!isSwarmError(error, "DeadlineExceeded")) throw error;
-      throw new RegistryFault(error.message, { status: 0, code: "ETIMEDOUT", isPassing: true, cause: error });
+      throw new RegistryFault(error.message, { status: 0, code: "ETIMEDOUT", isTransient: true, cause: error });
     }
   }
 }

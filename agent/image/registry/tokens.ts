@@ -45,9 +45,9 @@ export class Tokens {
   /**
    * Keyed by a hash, so that no password is used as a key. Invariant: at most TOKENS_MAX, the oldest is evicted first.
    */
-  readonly #kept = new Map<string, { readonly value: string; readonly fromMs: number; readonly untilMs: number }>();
+  readonly #cached = new Map<string, { readonly value: string; readonly fromMs: number; readonly untilMs: number }>();
   /** Token requests in flight. An image's layers all need the same token at the same time. */
-  readonly #asking = new Map<string, Promise<void>>();
+  readonly #inFlight = new Map<string, Promise<void>>();
 
   constructor(options: { readonly transport: Transport; readonly clock: Clock }) {
     this.#transport = options.transport;
@@ -64,34 +64,35 @@ export class Tokens {
     if (login !== undefined && login.registryToken !== "") return `Bearer ${login.registryToken}`;
     const key = keyOf(request);
     for (;;) {
-      const kept = this.#kept.get(key);
-      if (kept !== undefined && kept.fromMs > afterMs && this.#clock.monotonicMs() < kept.untilMs) return kept.value;
-      const asking = this.#asking.get(key);
-      if (asking === undefined) break;
+      const cached = this.#cached.get(key);
+      if (cached !== undefined && cached.fromMs > afterMs && this.#clock.monotonicMs() < cached.untilMs)
+        return cached.value;
+      const inFlight = this.#inFlight.get(key);
+      if (inFlight === undefined) break;
       // If the first caller was canceled, this one makes the request itself.
-      await abortable(asking, signal);
+      await abortable(inFlight, signal);
     }
-    const asked = this.#askAndKeep(key, request, signal);
-    const settled = asked.then(
+    const pending = this.#fetchAndCache(key, request, signal);
+    const settled = pending.then(
       () => undefined,
       () => undefined,
     );
-    this.#asking.set(key, settled);
+    this.#inFlight.set(key, settled);
     try {
-      return await asked;
+      return await pending;
     } finally {
-      this.#asking.delete(key);
+      this.#inFlight.delete(key);
     }
   }
 
-  async #askAndKeep(key: string, request: TokenRequest, signal: AbortSignal): Promise<string> {
+  async #fetchAndCache(key: string, request: TokenRequest, signal: AbortSignal): Promise<string> {
     const startMs = this.#clock.monotonicMs();
     const { token, lifeS } = await this.ask(request, false, signal);
     const value = `Bearer ${token}`;
-    this.#kept.delete(key);
-    this.#kept.set(key, { value, fromMs: startMs, untilMs: startMs + lifeS * 1000 * (1 - REST) });
-    const [oldest] = this.#kept.keys();
-    if (this.#kept.size > TOKENS_MAX && oldest !== undefined) this.#kept.delete(oldest);
+    this.#cached.delete(key);
+    this.#cached.set(key, { value, fromMs: startMs, untilMs: startMs + lifeS * 1000 * (1 - REST) });
+    const [oldest] = this.#cached.keys();
+    if (this.#cached.size > TOKENS_MAX && oldest !== undefined) this.#cached.delete(oldest);
     return value;
   }
 
@@ -148,7 +149,7 @@ export class Tokens {
     const token = given["token"] || given["access_token"];
     if (typeof token !== "string" || /[^\x21-\x7e]/.test(token)) {
       const message = `${answer.url.host} responded without a token`;
-      throw new RegistryFault(message, { status: 0, code: "TOKEN", isPassing: false });
+      throw new RegistryFault(message, { status: 0, code: "TOKEN", isTransient: false });
     }
     const lifeS = Number(given["expires_in"]);
     const refreshToken = given["refresh_token"];

@@ -97,7 +97,9 @@ export class Transport {
       signal.throwIfAborted();
       const isReused = request.reusedSocket && call.body === undefined;
       const isStale = isReused && error instanceof RegistryFault && error.code === "ECONNRESET";
-      throw isStale ? new Stale(error.message, { status: 0, code: error.code, isPassing: true, cause: error }) : error;
+      throw isStale
+        ? new Stale(error.message, { status: 0, code: error.code, isTransient: true, cause: error })
+        : error;
     }
   }
 

@@ -97,8 +97,8 @@ test("wrong bytes are thrown away, and their giver is not asked again", async (t
   await settled(await fetched(t, [again], Buffer.alloc(30_000)));
   assert.deepEqual(offsets(again), [30_000, 0]);
   for (const [origin, words] of [
-    [having(Buffer.alloc(content.length)), /holds other data than its name says \(from registry.example\)/],
-    [having(Buffer.alloc(content.length + 1)), /longer than the 100000 bytes that were announced/],
+    [having(Buffer.alloc(content.length)), /does not match its digest \(from registry.example\)/],
+    [having(Buffer.alloc(content.length + 1)), /larger than its declared size of 100000 bytes/],
   ] as const) {
     const run = await fetched(t, [origin]);
     await assert.rejects(settled(run), { code: "InvalidArgument", message: words });

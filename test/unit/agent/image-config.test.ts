@@ -22,11 +22,11 @@ test("a configuration is read, with null for what is absent", () => {
 
 test("a configuration of the wrong shape is refused", () => {
   const cases: readonly (readonly [unknown, RegExp])[] = [
-    ["not json", /not JSON/],
+    ["not json", /not valid JSON/],
     [[], /not an object/],
     [{ os: "linux" }, /"rootfs"/],
     [{ ...good, os: "windows" }, /only linux/],
-    [{ ...good, rootfs: { diff_ids: ["sha256:12"] } }, /no sha256 digest/],
+    [{ ...good, rootfs: { diff_ids: ["sha256:12"] } }, /invalid sha256 digest/],
     [{ ...good, rootfs: { diff_ids: Array.from({ length: 126 }, () => diffId) } }, /126 layers/],
     [{ ...good, config: { Env: "A=1" } }, /config\.Env/],
     [{ ...good, config: { Cmd: [1] } }, /config\.Cmd/],

@@ -51,7 +51,7 @@ test("a digest in a name stays that digest, whatever else the image is called by
 test("who makes a service of an image without a digest is told that other nodes go by its name", async () => {
   const found = await lookup(SILENT, { id: "", digest: "", from: "here" }).resolve(WEB, signal);
   assert.equal(found.digest, "");
-  assert.match(found.warning, /^web:1 was loaded here by an older tsswarm, .* load it again/s);
+  assert.match(found.warning, /^web:1 was loaded on this node by an older tsswarm, .* Load it again/s);
 });
 
 test("an image that was loaded for several platforms is for those that came", async () => {
@@ -97,7 +97,7 @@ test("a registry that says nothing costs 20 seconds and a warning", async () => 
   await clock.advance(20_000);
   const { digest, warning } = await wait;
   assert.equal(digest, "");
-  assert.match(warning, /^the answer of docker\.io took longer than 20 s\nimage web:1 could not be accessed on/);
+  assert.match(warning, /^the request to docker\.io took longer than 20 s\nimage web:1 could not be accessed on/);
 });
 
 test("what was pulled before stands in for a registry that refuses", async () => {
@@ -121,7 +121,7 @@ test("who wants the demo's image before it is here is told how to get it", async
 
 test("a login for one registry is not shown to another", async () => {
   const { warning } = await lookup(registryOf({ manifests: [] })).resolve({ reference: "web:1", login: LOGIN }, signal);
-  assert.match(warning, /the login is for example\.com, and the image is on docker\.io/);
+  assert.match(warning, /the credentials are for example\.com, but the image is on docker\.io/);
   assert.doesNotMatch(warning, /secret/);
 });
 
@@ -207,7 +207,7 @@ test("after a failed lookup a service moves to another name's copy only if that 
   };
   assert.equal((await move(6)).digest, LOCAL);
   for (const createdAtMs of [4, 5])
-    await assert.rejects(move(createdAtMs), new RegExp(`may be older .* name web:1@${LOCAL}`));
+    await assert.rejects(move(createdAtMs), new RegExp(`may be older .* specify web:1@${LOCAL}`));
 });
 
 test("an offline request repeats a failure for a minute, until a lookup succeeds", async () => {
@@ -332,7 +332,7 @@ test("naming an image on a manager that has an earlier build of it comes with a 
   const current = running({ local: { node: "m2", createdAtMs: 5 } });
   const found = await lookup(SILENT, { ...STALE, from: "here" }).resolve({ ...WEB, current }, signal);
   assert.equal(found.digest, LOCAL);
-  assert.match(found.warning, /moves from the image web:1 of m2 to this node's .* not newer/);
+  assert.match(found.warning, /switches from the image web:1 on m2 to this node's .* not newer/);
 });
 
 test("--force follows a rebuild, but not a registry's tag or another manager's earlier build", async () => {

@@ -88,7 +88,7 @@ test("an image that a container uses loses its last name only by force, and is n
   const used = { containers: (id: string) => (id === job.id ? 1 : 0) };
   assert.match(
     conflictOf(() => planRemoval(images, { ref: "job", force: false, ...used })),
-    /^conflict: unable to remove repository reference "job:latest" \(must force\) - a container of this node is using/,
+    /^conflict: unable to remove repository reference "job:latest" \(must force\) - a container on this node is using/,
   );
   assert.match(
     conflictOf(() => planRemoval(images, { ref: job.id, force: true, ...used })),

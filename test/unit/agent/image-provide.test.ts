@@ -192,7 +192,7 @@ test("who is refused an image while the node has another one of that name is tol
   ground.here.set("web:1", { id: "old", digest: TWO, from: "here" });
   await assert.rejects(ground.provide("web:1", ONE), {
     code: "Unauthenticated",
-    message: `no such user ; this node has another image of that name (${TWO})`,
+    message: `no such user ; this node has a different image with that name (${TWO})`,
   });
 });
 

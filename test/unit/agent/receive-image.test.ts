@@ -95,7 +95,7 @@ test("an image that no other node gives is refused with where to look", async ()
   const { done, options } = node([]);
   await assert.rejects(receive(options), {
     code: "NotFound",
-    message: /no other node gives this image .*network doctor/,
+    message: /no other node can provide image .*network doctor/,
   });
   assert.deepEqual(done, ["begin", "end"]);
 });

@@ -55,7 +55,7 @@ test("a password is given with each call where the registry wants it so", async 
   await refused(
     client.resolve(reference, wrong, signal),
     "PermissionDenied",
-    /refused the login of anna.*Run 'tsswarm login 127/,
+    /rejected the credentials of anna.*Run 'tsswarm login 127/,
   );
 });
 
@@ -108,7 +108,7 @@ test("a token that the registry no longer takes is replaced, once", async () => 
   assert.equal((await client.resolve(reference, login, signal)).digest, image.root.digest);
   assert.equal(registry.calls(/token/).length, 2);
   registry.change(/manifests/, () => refusal(401, "UNAUTHORIZED", "authentication required"), 4);
-  await refused(client.resolve(reference, login, signal), "PermissionDenied", /refused the login/);
+  await refused(client.resolve(reference, login, signal), "PermissionDenied", /rejected the credentials/);
 });
 
 test("a refusal without a challenge is met with that of /v2/", async () => {
@@ -169,7 +169,7 @@ test("a token server on another port gets no call at all", async () => {
     await refused(
       testClient().client.resolve(reference, as, signal),
       "FailedPrecondition",
-      /no password is sent there without TLS/,
+      /credentials are not sent to it without TLS/,
     );
   }
   assert.deepEqual(other.requests, []);
@@ -189,7 +189,7 @@ test("a token server may be the registry itself, or any by https that is not thi
     "https://169.254.1.1/",
     "/token",
   ]) {
-    assert.throws(() => checkRealm(realm, registry), /names .* as its token server/, realm);
+    assert.throws(() => checkRealm(realm, registry), /invalid token server .* for /, realm);
   }
 });
 

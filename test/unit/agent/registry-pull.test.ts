@@ -71,7 +71,11 @@ test("a manifest with other bytes than its digest says is refused", async () => 
   const { registry, image, reference } = await withImage();
   registry.change(/^GET .*manifests/, (answer) => ({ ...answer, body: Buffer.from(`${String(answer.body)} `) }));
   const origin = testClient().client.origin(reference, undefined);
-  await refused(origin.manifest(image.root.digest, signal), "FailedPrecondition", /sent another manifest than sha256:/);
+  await refused(
+    origin.manifest(image.root.digest, signal),
+    "FailedPrecondition",
+    /the manifest from \S+ does not match sha256:/,
+  );
 });
 
 test("a manifest that never ends is refused after 8 MiB", async () => {
@@ -90,7 +94,7 @@ test("a manifest of schema 1 is refused with what can be done", async () => {
   );
   registry.change(/manifests/, () => old, 2);
   const result = testClient().client.resolve(reference, undefined, signal);
-  await refused(result, "FailedPrecondition", /schema 1 support has been removed: the image has to be pushed anew/);
+  await refused(result, "FailedPrecondition", /schema 1 support has been removed: push the image again/);
 });
 
 test("a blob is taken as it is, also when the answer claims another encoding", async () => {
@@ -143,7 +147,7 @@ test("a body that stalls and a registry that keeps quiet are given up after a mi
   const stalled = refused(
     bytesOf(origin.blob({ ...layer, sizeBytes: 9_999 }, { from: 0 }, signal)),
     "Unavailable",
-    /stopped in the midst/,
+    /response from \S+ stalled/,
   );
   await eventually(() => registry.calls(/blobs/).length === 1);
   await eventually(() => clock.pending === 1);
@@ -151,7 +155,11 @@ test("a body that stalls and a registry that keeps quiet are given up after a mi
   await stalled;
 
   registry.change(/^GET .*blobs/, (answer) => ({ ...answer, then: "silence" }), 5);
-  const quiet = refused(bytesOf(origin.blob(layer, { from: 0 }, signal)), "Unavailable", /gives no answer within 60 s/);
+  const quiet = refused(
+    bytesOf(origin.blob(layer, { from: 0 }, signal)),
+    "Unavailable",
+    /no response from \S+ within 60 s/,
+  );
   for (let tries = 1; tries <= 5; tries += 1) {
     await eventually(() => registry.calls(/blobs/).length === 1 + tries);
     await clock.advance(75_000);
@@ -199,7 +207,11 @@ test("a limit that is used up for hours is told at once", async () => {
   const words = "You have reached your unauthenticated pull rate limit.";
   registry.change(/manifests/, () => ({ ...refusal(429, "TOOMANYREQUESTS", words), headers: spent }));
   const result = client.resolve(reference, undefined, signal);
-  await refused(result, "Unavailable", /toomanyrequests.*who is logged in: 'tsswarm login 127/);
+  await refused(
+    result,
+    "Unavailable",
+    /toomanyrequests.*Authenticated users get a higher limit: run 'tsswarm login 127/,
+  );
   assert.deepEqual(pauses, []);
 });
 
@@ -314,7 +326,7 @@ test("a registry that gives a byte a minute is given up after five", async () =>
     give();
     await next;
   }
-  const last = assert.rejects(pieces.next(), /no more than 7 bytes came in 300 s/);
+  const last = assert.rejects(pieces.next(), /received only 7 bytes in 300 s/);
   await clock.advance(59_990);
   give();
   await last;

@@ -177,7 +177,7 @@ test("a blob that is shorter here than it should be is not sent as if it were wh
   const blobs = image.blobs.map((blob) => ({ ...blob, read: () => piecesOf(Buffer.from("short")) }));
   const target = { reference: parseImageReference(`${registry.host}/team/web:2`), login: undefined };
   const result = testClient().client.push(target, { ...image, blobs }, () => undefined, signal);
-  await assert.rejects(result, /5 bytes were there to be sent to 127.*, and not \d+/);
+  await assert.rejects(result, /request body for 127.* has 5 bytes instead of \d+/);
 });
 
 async function* piecesOf(bytes: Uint8Array): AsyncGenerator<Uint8Array> {

@@ -103,7 +103,7 @@ test("a registry with TLS that broke off once is not taken for one without", asy
 test("a name that is no address is refused as such, before anybody is asked", async () => {
   for (const host of ["localhost:99999", "1.2.3.4.5:5000"]) {
     const result = testClient().client.resolve(parseImageReference(`${host}/web:1`), undefined, signal);
-    await refused(result, "InvalidArgument", new RegExp(`^${host} is no address of a registry`));
+    await refused(result, "InvalidArgument", new RegExp(`^invalid registry address "${host}": bad host or port`));
   }
 });
 
@@ -151,7 +151,7 @@ test("a server without TLS is named as such where it is not meant to be one", as
   const { url } = await proxyTo(await serve());
   const reference = parseImageReference("plain.test:5000/team/web:1");
   const secure = testClient({ environment: { HTTPS_PROXY: url } }).client;
-  const words = /server gave HTTP response to HTTPS client. If .*--insecure-registry plain\.test:5000/;
+  const words = /server gave HTTP response to HTTPS client. To use .*--insecure-registry plain\.test:5000/;
   await refused(secure.resolve(reference, undefined, signal), "Unavailable", words);
   const settings = { mirrors: [], insecure: ["plain.test:5000"] };
   const insecure = testClient({ environment: { HTTPS_PROXY: url, HTTP_PROXY: url }, settings }).client;
@@ -276,7 +276,7 @@ test("NO_PROXY has names, suffixes, ports and blocks of addresses, and loopback 
   assert.equal(proxyFor(new URL("https://a.example/"), { ...environment, no_proxy: "*" }), undefined);
   assert.throws(
     () => proxyFor(new URL("https://a.example/"), { HTTPS_PROXY: "socks5://a" }),
-    /HTTPS_PROXY .* no URL of an HTTP proxy/,
+    /invalid HTTPS_PROXY .* expected the URL of an HTTP proxy/,
   );
 });
 
@@ -284,7 +284,7 @@ test("mirrors and insecure registries are checked as dockerd checks them", () =>
   assert.equal(checkMirror("https://mirror.example:5000"), "https://mirror.example:5000/");
   assert.equal(checkMirror("http://mirror.example/hub/"), "http://mirror.example/hub/");
   for (const [text, words] of [
-    ["mirror.example", /is no URL/],
+    ["mirror.example", /is not a URL/],
     ["ftp://mirror.example", /unsupported scheme "ftp"/],
     ["https://anna:secret@mirror.example", /username\/password not allowed in URI "mirror\.example"$/],
     ["https://mirror.example/?a=b", /query or fragment/],

@@ -68,13 +68,13 @@ test("flags", () => {
 test("a mistake is named with its file, its line and its words", () => {
   const mistakes = {
     "COYP a b": "unknown instruction: COYP (did you mean COPY?)",
-    "RUN\u00A0make": "no-break space",
+    "RUN\u00A0make": "non-breaking space",
     "COPY --form=x a b": "unknown flag: --form (did you mean --from?)",
     "COPY --from x a b": "missing a value on flag: --from",
     "COPY --link --link a b": "duplicate flag",
     "COPY a <<E\nE": "heredoc as a destination",
     "ENV a=1 \\\n b": `can't find = in "b"`,
-    "RUN <<E\n E": 'unterminated heredoc: no line has "E"',
+    "RUN <<E\n E": 'unterminated heredoc: missing a line with only "E"',
     "RUN --network=lan x": '"lan"',
     "HEALTHCHECK --interval=5 CMD x": '"5"',
     "FROM a AS 1st": '"1st"',
@@ -92,7 +92,7 @@ test("a mistake is named with its file, its line and its words", () => {
 
 test("only a frontend other than Docker's is warned of", () => {
   assert.deepEqual(parse("# syntax=docker.io/docker/dockerfile:1.7-labs\nFROM a").warnings, []);
-  assert.match(parse("#syntax = me/mine\nFROM a").warnings[0]?.text ?? "", /"me\/mine" is not run/);
+  assert.match(parse("#syntax = me/mine\nFROM a").warnings[0]?.text ?? "", /Ignoring the frontend "me\/mine"/);
 });
 
 test("sizes are bounded", () => {

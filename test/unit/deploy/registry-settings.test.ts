@@ -36,7 +36,7 @@ test("a bad file is named in a warning, and the daemon starts without it", async
   for (const [text, why] of [
     ["{ bad", /ignoring the registry settings in .*daemon\.json: .*JSON/],
     ['{"registry-mirrors": "https://mirror.example"}', /"registry-mirrors" must be a list of strings/],
-    ['{"registry-mirrors": ["mirror.example"]}', /invalid mirror: "mirror\.example" is no URL/],
+    ['{"registry-mirrors": ["mirror.example"]}', /invalid mirror: "mirror\.example" is not a URL/],
     ["[]", /it is not a JSON object/],
   ] as const) {
     const [mirrors, insecure, warning] = await read(text);
