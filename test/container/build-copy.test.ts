@@ -167,7 +167,7 @@ test("hostile contexts are refused, and leave nothing", async () => {
   assert.equal(existsSync(join(scratch, "build")), false);
   assert.throws(() => needRoom(scratch, 2 ** 60), /no space left/);
   const draft = new Draft([], 2_000);
-  assert.throws(() => draft.folderAt(["a", "b", "c", "d", "e"], draft.root), /too many files/);
+  assert.throws(() => draft.directoryAt(["a", "b", "c", "d", "e"], draft.root), /too many files/);
 });
 
 test("an upload that stalls can be broken off", async () => {

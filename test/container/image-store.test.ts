@@ -230,7 +230,7 @@ test("the door takes uploads as the Local service brings them", async () => {
     yield { part: { $case: "header", value: header } };
     yield await Promise.resolve({ part: { $case: "chunk" as const, value: Buffer.alloc(300_000) } });
   }
-  await refused(statuses(door.loadImage(oversized(), context)), /longer than 262144 bytes/);
+  await refused(statuses(door.loadImage(oversized(), context)), /larger than 262144 bytes/);
 });
 
 test("the demo's image is the same each time it is built, loads, and has what its programs need", async () => {

@@ -67,7 +67,7 @@ test("what is no instruction, or a wrong one, is refused by name", () => {
         {},
         Array.from({ length: 501 }, () => "USER a"),
       ),
-    /more than 500/,
+    /too many changes: the limit is 500/,
   );
 });
 

@@ -82,7 +82,7 @@ test("a manifest that never ends is refused after 8 MiB", async () => {
   const { registry, image, reference } = await withImage();
   registry.change(/^GET .*manifests/, (answer) => ({ ...answer, body: Buffer.alloc(9_000_000, " ") }));
   const origin = testClient().client.origin(reference, undefined);
-  await refused(origin.manifest(image.root.digest, signal), "Unavailable", /sent more than 8388608 bytes/);
+  await refused(origin.manifest(image.root.digest, signal), "Unavailable", /exceeds the limit of 8388608 bytes/);
 });
 
 test("a manifest of schema 1 is refused with what can be done", async () => {

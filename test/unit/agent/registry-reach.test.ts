@@ -141,7 +141,7 @@ test("half a client's pair is an error that names the other half", async () => {
   ] as const) {
     writeFileSync(join(folder, "half.test", name), "");
     const { client } = testClient({ certificatesDir: folder, environment: { HTTPS_PROXY: "http://127.0.0.1:1" } });
-    const words = new RegExp(`missing ${other} for client certificate: .*half\\.test/${name}`);
+    const words = new RegExp(`missing ${other} for client certificate .*half\\.test/${name}`);
     await refused(client.resolve(reference, undefined, signal), "FailedPrecondition", words);
     rmSync(join(folder, "half.test", name));
   }

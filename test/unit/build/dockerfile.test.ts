@@ -96,7 +96,7 @@ test("only a frontend other than Docker's is warned of", () => {
 });
 
 test("sizes are bounded", () => {
-  assert.throws(() => parse("FROM a\n".repeat(10_001)), /more than 10000 instructions/);
+  assert.throws(() => parse("FROM a\n".repeat(10_001)), /too many instructions: the limit is 10000/);
   assert.throws(() => parse("#".repeat(3_000_000)), /larger than 2 MiB/);
   assert.equal(parse(`FROM a\nRUN ${"x \\\n\n".repeat(50_000)}`).warnings.length, 100);
 });
