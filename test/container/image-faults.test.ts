@@ -42,7 +42,7 @@ test("what is no sound image is refused and leaves nothing", async () => {
     [manifest([]), /contains no images/],
     [manifest([{ Config: "missing", Layers: [] }]), /no member "missing"/],
     [manifest([{ Config: "c", Layers: ["l"] }]), /1 layers, but its config lists 2/],
-    [manifest([wrongLayer]), /digest mismatch for layer/],
+    [manifest([wrongLayer]), /does not match its digest \(from the archive\)/],
     [manifest([{ ...wrongLayer, RepoTags: ["UPPER"] }]), /must be lowercase/],
     [manifest([{ Config: "loop", Layers: [] }], { path: "loop", type: "2", linkPath: "loop" }), /no member/],
   ];
