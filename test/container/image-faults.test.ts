@@ -130,7 +130,7 @@ test("what a crash leaves is swept at the start, and an image that lost a part i
   assertClean(dir);
   await again.store.close();
   writeFileSync(join(dir, "index.json"), "{");
-  await refused(openStore(dir), /index.json cannot be read .* load the images again/, "FailedPrecondition");
+  await refused(openStore(dir), /failed to read .*index.json .* load the images again/, "FailedPrecondition");
 });
 
 test("a load killed with -9 while it unpacks leaves nothing half-made", async () => {
