@@ -3,13 +3,13 @@
 
 import { join } from "node:path";
 import { AssertionError } from "../proto/base/assert.ts";
-import { childOf, withDeadline } from "../proto/base/abort.ts";
+import { childSignal, withDeadline } from "../proto/base/abort.ts";
 import { Backoff } from "../proto/base/backoff.ts";
 import type { Clock } from "../proto/base/clock.ts";
 import { errorText } from "../proto/base/errors.ts";
 import { Group } from "../proto/base/group.ts";
 import type { Logger } from "../proto/base/log.ts";
-import { Notice } from "../proto/base/notice.ts";
+import { Notifier } from "../proto/base/notice.ts";
 import type { Random } from "../proto/base/random.ts";
 import type { ImageSourcesService } from "../proto/gen/blobs.ts";
 import type { DispatcherService, SessionMessage } from "../proto/gen/dispatcher.ts";
@@ -17,17 +17,17 @@ import type { NetworksService } from "../proto/gen/networks.ts";
 import type { RedisSetting } from "../proto/gen/redis.ts";
 import type { StreamFrame, StreamOpen } from "../proto/gen/streams.ts";
 import { DEFAULTS } from "../proto/model/defaults.ts";
-import { type WholeNode, type WholeTask, wholeNode } from "../proto/model/objects.ts";
+import { type NormalizedNode, type NormalizedTask, normalizeNode } from "../proto/model/objects.ts";
 import type { Client } from "../proto/rpc/methods.ts";
 import type { Executor } from "./exec/executor.ts";
-import { sayFarewell } from "./farewell.ts";
-import type { ClusterLogins } from "./cluster-logins.ts";
+import { notifyLeave } from "./farewell.ts";
+import type { ClusterCredentials } from "./cluster-logins.ts";
 import { Journal } from "./journal.ts";
-import { Managers } from "./managers.ts";
-import { Reporter } from "./reporter.ts";
+import { ManagerAddresses } from "./managers.ts";
+import { StatusReporter } from "./reporter.ts";
 import { type ImageFollower, type NetworkFollower, type Redirect, type VolumeFollower, runSession } from "./session.ts";
 import { Streams } from "./streams.ts";
-import { type ServeFigures, type ServeProbe, Worker, type WorkerCounts } from "./worker.ts";
+import { type ServeStats, type ServeProbe, TaskSupervisor, type TaskCounts } from "./worker.ts";
 
 /** Session retry delays, the same as SwarmKit's. */
 const BACKOFF_FIRST_MS = 100;
@@ -37,10 +37,10 @@ const GOOD_SESSION_MS = 10_000;
 /** Consecutive redirects to follow before backing off. */
 const REDIRECTS_MAX = 3;
 /** Caps the retry delay, in heartbeat periods, because the managers' timeout for a node scales with that period. */
-const PAUSE_PACES = 1.5;
+const MAX_DELAY_HEARTBEATS = 1.5;
 
 /** How long a leaving node waits for other nodes to confirm that they no longer route to it. */
-const LEAD_ELSEWHERE_MS = 10_000;
+const DRAIN_TIMEOUT_MS = 10_000;
 
 /** A connection to one manager. */
 export interface ManagerLink {
@@ -67,16 +67,16 @@ export interface AgentOptions {
   /** Reports this node's volumes. */
   readonly volumes?: VolumeFollower;
   /** Serves this node's resource usage. */
-  readonly figures?: ServeFigures;
+  readonly figures?: ServeStats;
   /** Receives the cluster's registry credentials. */
-  readonly logins?: Pick<ClusterLogins, "take">;
+  readonly logins?: Pick<ClusterCredentials, "take">;
   /** Receives the cluster's Redis setting, or undefined if there is none. */
   readonly onRedis?: ((setting: RedisSetting | undefined) => void) | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
   /** Called whenever a manager sends this node's object (role, availability). */
-  readonly onNode?: (node: WholeNode) => void;
+  readonly onNode?: (node: NormalizedNode) => void;
 }
 
 export type Connection =
@@ -86,14 +86,14 @@ export type Connection =
 
 export class Agent {
   readonly #options: AgentOptions;
-  readonly #managers: Managers;
-  readonly #reporter: Reporter;
-  readonly #worker: Worker;
+  readonly #managers: ManagerAddresses;
+  readonly #reporter: StatusReporter;
+  readonly #worker: TaskSupervisor;
   readonly #leaving = new AbortController();
   /** Raised to cut a retry delay short. */
-  readonly #wake = new Notice();
+  readonly #wake = new Notifier();
   #connection: Connection = { kind: "connecting", error: "" };
-  #node: WholeNode | undefined;
+  #node: NormalizedNode | undefined;
   /** host:port of the manager to dial next. */
   #next: string | undefined;
   /** The heartbeat period that a manager last requested. */
@@ -102,13 +102,21 @@ export class Agent {
   constructor(options: AgentOptions) {
     this.#options = options;
     const { clock, executor, logger, networks, random } = options;
-    this.#managers = new Managers({ path: join(options.dir, "managers.json"), random, logger });
-    this.#reporter = new Reporter({ clock });
+    this.#managers = new ManagerAddresses({ path: join(options.dir, "managers.json"), random, logger });
+    this.#reporter = new StatusReporter({ clock });
     const journal = new Journal({ dir: join(options.dir, "journal"), logger });
     const probe: ServeProbe | undefined = networks?.probe?.bind(networks);
     const receiveImage = options.images?.receive.bind(options.images);
     const serves = { probe, receiveImage, figures: options.figures, volumes: options.volumes?.serve };
-    this.#worker = new Worker({ executor, journal, reporter: this.#reporter, ...serves, clock, random, logger });
+    this.#worker = new TaskSupervisor({
+      executor,
+      journal,
+      reporter: this.#reporter,
+      ...serves,
+      clock,
+      random,
+      logger,
+    });
   }
 
   get connection(): Connection {
@@ -116,7 +124,7 @@ export class Agent {
   }
 
   /** This node's object as last sent by a manager. Undefined before the first session. */
-  get node(): WholeNode | undefined {
+  get node(): NormalizedNode | undefined {
     return this.#node;
   }
 
@@ -125,11 +133,11 @@ export class Agent {
     return this.#managers.addresses;
   }
 
-  counts(): WorkerCounts {
+  counts(): TaskCounts {
     return this.#worker.counts();
   }
 
-  tasks(): readonly WholeTask[] {
+  tasks(): readonly NormalizedTask[] {
     return this.#worker.tasks();
   }
 
@@ -177,13 +185,13 @@ export class Agent {
     await this.#worker.removeAll(signal);
     this.#options.logins?.take({ complete: true, updated: [], removed: [] });
     // Notify last: the managers replace the tasks immediately, and no task may run twice.
-    await sayFarewell({ clock, dial, logger, managers: [...new Set([...near, ...this.managers])] }, signal);
+    await notifyLeave({ clock, dial, logger, managers: [...new Set([...near, ...this.managers])] }, signal);
   }
 
   async #drainTraffic(parent: AbortSignal): Promise<void> {
     const { clock, logger, networks } = this.#options;
     try {
-      const bound = { clock, ms: LEAD_ELSEWHERE_MS, what: "draining traffic from this node", parent };
+      const bound = { clock, ms: DRAIN_TIMEOUT_MS, what: "draining traffic from this node", parent };
       await withDeadline(bound, async (signal) => networks?.withdrawAll?.(signal));
     } catch (error) {
       parent.throwIfAborted();
@@ -197,7 +205,7 @@ export class Agent {
   async #connect(signal: AbortSignal): Promise<void> {
     const { clock, logger, random } = this.#options;
     const backoff = new Backoff({ firstMs: BACKOFF_FIRST_MS, maxMs: BACKOFF_MAX_MS, random });
-    const child = childOf(signal);
+    const child = childSignal(signal);
     this.#leaving.signal.addEventListener("abort", () => child.abort(), { once: true });
     if (this.#leaving.signal.aborted) child.abort();
     const stopped = (): boolean => child.signal.aborted;
@@ -231,7 +239,7 @@ export class Agent {
       // Try every manager before increasing the delay.
       const roundIsOver = goesInCircles || failures % Math.max(1, this.#managers.addresses.length) === 0;
       const pauseMs = roundIsOver ? backoff.nextMs() : BACKOFF_FIRST_MS;
-      await this.#pause(Math.min(pauseMs, this.#heartbeatMs * PAUSE_PACES), child.signal);
+      await this.#pause(Math.min(pauseMs, this.#heartbeatMs * MAX_DELAY_HEARTBEATS), child.signal);
     }
     child.release();
     this.#connection = { kind: "connecting", error: "" };
@@ -303,7 +311,7 @@ export class Agent {
       this.#managers.worked(from.address);
     }
     if (message.node !== undefined) {
-      this.#node = wholeNode(message.node);
+      this.#node = normalizeNode(message.node);
       this.#options.onNode?.(this.#node);
     }
     await this.#managers.replace(message.managers);

@@ -5,33 +5,33 @@ import { abortable, withDeadline } from "../proto/base/abort.ts";
 import type { Clock } from "../proto/base/clock.ts";
 import { isSwarmError } from "../proto/base/errors.ts";
 import type { RegistryLogin } from "../proto/gen/specs.ts";
-import { loginsInOrder } from "../proto/model/logins.ts";
-import type { WholeRegistryCredential } from "../proto/model/objects.ts";
+import { credentialsForPull } from "../proto/model/logins.ts";
+import type { NormalizedRegistryCredential } from "../proto/model/objects.ts";
 
 /** After a restart, existing tasks wait this long for a manager before pulling without the cluster's credentials. */
-const FIRST_WORD_MS = 10_000;
+const FIRST_UPDATE_TIMEOUT_MS = 10_000;
 
-export interface LoginChanges {
+export interface CredentialChanges {
   /** If true, `updated` replaces all known credentials. */
   readonly complete: boolean;
-  readonly updated: readonly WholeRegistryCredential[];
+  readonly updated: readonly NormalizedRegistryCredential[];
   /** Credential IDs. */
   readonly removed: readonly string[];
 }
 
-export class ClusterLogins {
+export class ClusterCredentials {
   readonly #clock: Clock;
   readonly #startedMs: number;
   readonly #received: PromiseWithResolvers<void> = Promise.withResolvers();
   /** Keyed by ID. */
-  #logins = new Map<string, WholeRegistryCredential>();
+  #logins = new Map<string, NormalizedRegistryCredential>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
     this.#startedMs = clock.monotonicMs();
   }
 
-  take({ complete, removed, updated }: LoginChanges): void {
+  take({ complete, removed, updated }: CredentialChanges): void {
     if (complete) this.#logins = new Map();
     for (const id of removed) this.#logins.delete(id);
     for (const login of updated) this.#logins.set(login.id, login);
@@ -42,9 +42,9 @@ export class ClusterLogins {
    * Returns the credentials for an image's registry, best match first. Waits briefly if no manager has sent any yet.
    */
   async loginsFor(registry: string, signal: AbortSignal, serviceId?: string): Promise<readonly RegistryLogin[]> {
-    const ms = this.#startedMs + FIRST_WORD_MS - this.#clock.monotonicMs();
+    const ms = this.#startedMs + FIRST_UPDATE_TIMEOUT_MS - this.#clock.monotonicMs();
     if (ms > 0) await this.#waitForFirstUpdate(ms, signal);
-    return loginsInOrder(this.#logins.values(), { registry, serviceId });
+    return credentialsForPull(this.#logins.values(), { registry, serviceId });
   }
 
   async #waitForFirstUpdate(ms: number, parent: AbortSignal): Promise<void> {

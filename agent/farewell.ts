@@ -9,11 +9,11 @@ import type { Logger } from "../proto/base/log.ts";
 import type { DispatcherService } from "../proto/gen/dispatcher.ts";
 import type { Client } from "../proto/rpc/methods.ts";
 
-const ANSWER_MS_MAX = 2_000;
-const ALL_MS_MAX = 5_000;
+const REPLY_TIMEOUT_MS = 2_000;
+const TOTAL_TIMEOUT_MS = 5_000;
 
 /** Tries the managers (host:port) in turn until one records the leave. Rejects only with the signal's reason. */
-export async function sayFarewell(
+export async function notifyLeave(
   options: {
     readonly dial: (address: string) => { readonly client: Client<typeof DispatcherService>; close(): void };
     readonly managers: readonly string[];
@@ -23,9 +23,9 @@ export async function sayFarewell(
   signal: AbortSignal,
 ): Promise<void> {
   const { clock, dial, logger, managers } = options;
-  const untilMs = clock.monotonicMs() + ALL_MS_MAX;
+  const untilMs = clock.monotonicMs() + TOTAL_TIMEOUT_MS;
   for (const address of managers) {
-    const ms = Math.min(ANSWER_MS_MAX, untilMs - clock.monotonicMs());
+    const ms = Math.min(REPLY_TIMEOUT_MS, untilMs - clock.monotonicMs());
     if (ms <= 0) break;
     const link = dial(address);
     try {

@@ -5,7 +5,7 @@
 import { X509Certificate, createPrivateKey } from "node:crypto";
 import { mkdir, readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { syncFolder, writeAtomic } from "../proto/base/durable.ts";
+import { syncDirectory, writeAtomic } from "../proto/base/durable.ts";
 import { SwarmError, errorText } from "../proto/base/errors.ts";
 import { DEFAULTS } from "../proto/model/defaults.ts";
 import { type NodeRoleName, ROLE_UNITS, type TlsIdentity } from "../proto/rpc/tls.ts";
@@ -14,13 +14,13 @@ const KEY = "key.pem";
 const NEXT_KEY = "key.next.pem";
 const CERT = "cert.pem";
 const CA = "ca.pem";
-const FACTS = "node.json";
+const METADATA = "node.json";
 const MANAGERS_MAX = 64;
 /** A temporary file left by a crash may have a different mode. */
 const PRIVATE = { sync: true, exclusive: true } as const;
 
 /** The node's identity according to its certificate. */
-export interface NodeFacts {
+export interface IdentityInfo {
   readonly nodeId: string;
   readonly clusterId: string;
   readonly role: NodeRoleName;
@@ -31,7 +31,7 @@ export interface NodeFacts {
 
 export interface StoredIdentity {
   readonly tls: TlsIdentity;
-  readonly facts: NodeFacts;
+  readonly facts: IdentityInfo;
   /** The managers (host:port) through which the node joined, used for the first connection. */
   readonly managers: readonly string[];
 }
@@ -43,9 +43,9 @@ export async function readIdentity(dir: string): Promise<StoredIdentity | undefi
   try {
     const caPem = await readText(join(dir, CA));
     if (caPem === undefined) throw new Error(`${CA} is missing`);
-    const keyPem = await fittingKey(dir, certPem);
-    const facts = factsOf({ certPem, caPem });
-    return { tls: { certPem, keyPem, caPem }, facts, managers: readManagers(await readText(join(dir, FACTS))) };
+    const keyPem = await matchingKey(dir, certPem);
+    const facts = parseIdentity({ certPem, caPem });
+    return { tls: { certPem, keyPem, caPem }, facts, managers: readManagers(await readText(join(dir, METADATA))) };
   } catch (error) {
     throw new SwarmError(
       "FailedPrecondition",
@@ -69,7 +69,7 @@ export async function writeIdentity(dir: string, identity: StoredIdentity): Prom
   const { nodeId, clusterId, role } = identity.facts;
   const facts = { nodeId, clusterId, role, managers: identity.managers };
   await writeAtomic(join(dir, CA), identity.tls.caPem, PRIVATE);
-  await writeAtomic(join(dir, FACTS), `${JSON.stringify(facts, null, 2)}\n`, PRIVATE);
+  await writeAtomic(join(dir, METADATA), `${JSON.stringify(facts, null, 2)}\n`, PRIVATE);
   await writeAtomic(join(dir, CERT), identity.tls.certPem, PRIVATE);
   await promoteKey(dir);
 }
@@ -81,11 +81,11 @@ export async function dropNextKey(dir: string): Promise<void> {
 
 /** Removes the certificate first, because the other files are ignored without it. */
 export async function removeIdentity(dir: string): Promise<void> {
-  for (const name of [CERT, KEY, NEXT_KEY, CA, FACTS]) await rm(join(dir, name), { force: true });
+  for (const name of [CERT, KEY, NEXT_KEY, CA, METADATA]) await rm(join(dir, name), { force: true });
 }
 
 /** Throws if the certificate is not a node certificate signed by this root CA. */
-export function factsOf(pem: { readonly certPem: string; readonly caPem: string }): NodeFacts {
+export function parseIdentity(pem: { readonly certPem: string; readonly caPem: string }): IdentityInfo {
   const certificate = new X509Certificate(pem.certPem);
   const root = new X509Certificate(pem.caPem);
   if (!certificate.verify(root.publicKey)) throw new Error("the certificate is not signed by the cluster's root CA");
@@ -106,7 +106,7 @@ export function factsOf(pem: { readonly certPem: string; readonly caPem: string 
 }
 
 /** Returns the current key, or the pending key if a crash happened between storing its certificate and renaming it. */
-async function fittingKey(dir: string, certPem: string): Promise<string> {
+async function matchingKey(dir: string, certPem: string): Promise<string> {
   const certificate = new X509Certificate(certPem);
   for (const name of [KEY, NEXT_KEY]) {
     const keyPem = await readText(join(dir, name));
@@ -120,7 +120,7 @@ async function fittingKey(dir: string, certPem: string): Promise<string> {
 
 async function promoteKey(dir: string): Promise<void> {
   await rename(join(dir, NEXT_KEY), join(dir, KEY));
-  await syncFolder(dir);
+  await syncDirectory(dir);
 }
 
 /**

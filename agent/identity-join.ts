@@ -30,12 +30,12 @@ export interface JoinOptions extends IdentityOptions {
   readonly dial: Dial;
 }
 
-const ANSWER_MS_MAX = 5_000;
+const REPLY_TIMEOUT_MS = 5_000;
 /**
  * Issuing a certificate is a write, which may have to wait for an election. Giving up too early would leave an unused
  * node object in the cluster.
  */
-const ISSUE_MS_MAX = 20_000;
+const ISSUE_TIMEOUT_MS = 20_000;
 const REMOTES_MAX = 16;
 type CaClient = Client<typeof NodeCaService>;
 
@@ -48,7 +48,7 @@ export function joinCluster(options: JoinOptions, signal: AbortSignal): Promise<
   if (options.remotes.length === 0 || options.remotes.length > REMOTES_MAX)
     throw new SwarmError("InvalidArgument", `specify 1 to ${REMOTES_MAX} managers to join, as host:port`);
   const issuer: Issuer = (csrPem, until) =>
-    firstAnswer(options.remotes, until, async (address) => {
+    firstResponse(options.remotes, until, async (address) => {
       const caPem = await fetchRoot(options.dial, { address, caDigest, signal: until });
       const security = anonymousCredentials({ caPem });
       const request = { csrPem, token: options.token.trim(), availability: options.availability };
@@ -66,7 +66,7 @@ export function renewingIssuer(
   network: { readonly addresses: () => readonly string[]; readonly dial: Dial },
 ): Issuer {
   return (csrPem, signal) =>
-    firstAnswer(network.addresses().slice(0, REMOTES_MAX), signal, (address) => {
+    firstResponse(network.addresses().slice(0, REMOTES_MAX), signal, (address) => {
       const { tls } = identity();
       const request = { csrPem, token: "", availability: NodeSpec_Availability.ACTIVE };
       const caDigest = certificateDigest(tls.caPem);
@@ -82,7 +82,7 @@ async function fetchRoot(
   const channel = dial(from.address, uncheckedCredentials());
   try {
     const client: CaClient = createClient(NodeCaService, channel);
-    const answer = await client.getRootCaCertificate({}, { signal: from.signal, timeoutMs: ANSWER_MS_MAX });
+    const answer = await client.getRootCaCertificate({}, { signal: from.signal, timeoutMs: REPLY_TIMEOUT_MS });
     const caPem = Buffer.from(answer.certificatePem).toString();
     checkRoot(caPem, { caDigest: from.caDigest, peer: from.address });
     return caPem;
@@ -107,7 +107,7 @@ async function issueFrom(
     const client: CaClient = createClient(NodeCaService, channel);
     const answer = await client.issueNodeCertificate(
       { ...ask.request, csrPem: Buffer.from(ask.request.csrPem) },
-      { signal: ask.signal, timeoutMs: ISSUE_MS_MAX },
+      { signal: ask.signal, timeoutMs: ISSUE_TIMEOUT_MS },
     );
     const caPem = Buffer.from(answer.caCertificatePem).toString();
     checkRoot(caPem, { caDigest: ask.caDigest, peer: channel.peer });
@@ -118,7 +118,7 @@ async function issueFrom(
 }
 
 /** Tries each address until one responds. A rejection counts as a response. */
-async function firstAnswer<T>(
+async function firstResponse<T>(
   addresses: readonly string[],
   signal: AbortSignal,
   ask: (address: string) => Promise<T>,

@@ -5,14 +5,14 @@ import { Backoff } from "../proto/base/backoff.ts";
 import type { Clock } from "../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../proto/base/errors.ts";
 import type { Logger } from "../proto/base/log.ts";
-import { Notice } from "../proto/base/notice.ts";
+import { Notifier } from "../proto/base/notice.ts";
 import type { Random } from "../proto/base/random.ts";
 import type { NodeRoleName, TlsIdentity } from "../proto/rpc/tls.ts";
 import {
-  type NodeFacts,
+  type IdentityInfo,
   type StoredIdentity,
   dropNextKey,
-  factsOf,
+  parseIdentity,
   readIdentity,
   writeIdentity,
   writeNextKey,
@@ -25,7 +25,7 @@ const RENEW_TO = 0.8;
 const RETRY_FIRST_MS = 1_000;
 const RETRY_MAX_MS = 300_000;
 /** The longest single sleep. Timers are limited to 24 days, and the clock may be changed during a sleep. */
-const NAP_MS = 3_600_000;
+const SLEEP_MS_MAX = 3_600_000;
 
 export interface IssuedIdentity {
   readonly certPem: string;
@@ -46,7 +46,7 @@ export interface IdentityOptions {
 export class NodeIdentity {
   readonly #options: IdentityOptions;
   readonly #listeners: Set<() => void> = new Set();
-  readonly #wake: Notice = new Notice();
+  readonly #wake: Notifier = new Notifier();
   #stored: StoredIdentity;
   /** The role that the cluster last reported. Cleared when a renewal starts. */
   #expected: NodeRoleName | undefined;
@@ -77,7 +77,7 @@ export class NodeIdentity {
     return new NodeIdentity(options, await obtain(options.dir, issue, signal));
   }
 
-  get facts(): NodeFacts {
+  get facts(): IdentityInfo {
     return this.#stored.facts;
   }
 
@@ -153,7 +153,7 @@ export class NodeIdentity {
       signal.throwIfAborted();
       const leftMs = atMs - clock.now();
       if (leftMs <= 0 || (this.#expected !== undefined && this.#expected !== this.facts.role)) return;
-      const cancel = clock.after(Math.min(leftMs, NAP_MS), () => this.#wake.raise());
+      const cancel = clock.after(Math.min(leftMs, SLEEP_MS_MAX), () => this.#wake.raise());
       try {
         await this.#wake.wait(signal);
       } finally {
@@ -164,7 +164,7 @@ export class NodeIdentity {
 }
 
 /** Picks a random renewal time for each certificate, so that nodes that joined together do not renew together. */
-export function renewalAt(facts: Pick<NodeFacts, "issuedAtMs" | "expiresAtMs">, random: Random): number {
+export function renewalAt(facts: Pick<IdentityInfo, "issuedAtMs" | "expiresAtMs">, random: Random): number {
   const part = RENEW_FROM + random.float() * (RENEW_TO - RENEW_FROM);
   return facts.issuedAtMs + (facts.expiresAtMs - facts.issuedAtMs) * part;
 }
@@ -180,7 +180,7 @@ async function obtain(dir: string, wanted: Wanted, signal: AbortSignal): Promise
   const { keyPem, csrPem } = await newKeyAndRequest();
   await writeNextKey(dir, keyPem);
   let issued: IssuedIdentity;
-  let facts: NodeFacts;
+  let facts: IdentityInfo;
   try {
     issued = await wanted.issuer(csrPem, signal);
     facts = checked(issued, wanted.before);
@@ -195,10 +195,10 @@ async function obtain(dir: string, wanted: Wanted, signal: AbortSignal): Promise
 }
 
 /** Rejects a renewed certificate that changes the node, the cluster or the root CA. */
-function checked(issued: IssuedIdentity, before: StoredIdentity | undefined): NodeFacts {
-  let facts: NodeFacts;
+function checked(issued: IssuedIdentity, before: StoredIdentity | undefined): IdentityInfo {
+  let facts: IdentityInfo;
   try {
-    facts = factsOf(issued);
+    facts = parseIdentity(issued);
   } catch (error) {
     throw new SwarmError("Internal", `the manager sent an invalid certificate: ${errorText(error)}`, {
       cause: error,

@@ -8,10 +8,10 @@ import { crc32 } from "node:zlib";
 import { writeAtomic } from "../proto/base/durable.ts";
 import { errorText } from "../proto/base/errors.ts";
 import type { Logger } from "../proto/base/log.ts";
-import { newerFile } from "../proto/base/newer-file.ts";
+import { newerFileError } from "../proto/base/newer-file.ts";
 import { Task } from "../proto/gen/objects.ts";
 import { isId } from "../proto/model/ids.ts";
-import { type WholeTask, wholeTask } from "../proto/model/objects.ts";
+import { type NormalizedTask, normalizeTask } from "../proto/model/objects.ts";
 
 const SUFFIX = ".task";
 /** The header before the encoded task is "TSJ", the format version, and the CRC-32 of the rest. */
@@ -20,10 +20,10 @@ const NEWER = /^TSJ[2-9]/;
 const HEADER_BYTES = 8;
 
 /** The next operation on one file. */
-type Want = { readonly kind: "write"; readonly task: WholeTask } | { readonly kind: "remove" };
+type Operation = { readonly kind: "write"; readonly task: NormalizedTask } | { readonly kind: "remove" };
 
-interface Line {
-  next: Want | undefined;
+interface FileQueue {
+  next: Operation | undefined;
   /** Resolves when no operation is left. Rejects if the last one failed. */
   running: Promise<void>;
 }
@@ -32,7 +32,7 @@ export class Journal {
   readonly #dir: string;
   readonly #logger: Logger;
   /** Files with an operation in progress. Invariant: at most one write per file at a time. */
-  readonly #queues = new Map<string, Line>();
+  readonly #queues = new Map<string, FileQueue>();
 
   constructor(options: { readonly dir: string; readonly logger: Logger }) {
     this.#dir = options.dir;
@@ -43,9 +43,9 @@ export class Journal {
    * Creates the directory and reads all tasks. Corrupt files are logged and deleted. Throws for a file from a newer
    * version.
    */
-  async load(): Promise<WholeTask[]> {
+  async load(): Promise<NormalizedTask[]> {
     await mkdir(this.#dir, { recursive: true, mode: 0o700 });
-    const tasks: WholeTask[] = [];
+    const tasks: NormalizedTask[] = [];
     for (const name of await readdir(this.#dir)) {
       const path = join(this.#dir, name);
       const id = name.slice(0, -SUFFIX.length);
@@ -61,12 +61,12 @@ export class Journal {
   }
 
   /** Replaces the task's file. Of several calls made during one write, only the newest is written. */
-  put(task: WholeTask): Promise<void> {
+  put(task: NormalizedTask): Promise<void> {
     return this.#enqueue(task.id, { kind: "write", task });
   }
 
   /** Like `put`, without waiting. A failure is logged, and the next status retries the write. */
-  note(task: WholeTask): void {
+  note(task: NormalizedTask): void {
     this.put(task).catch((error: unknown) => {
       this.#logger.error("failed to write the journal", { task: task.id, error: errorText(error) });
     });
@@ -81,19 +81,19 @@ export class Journal {
     while (this.#queues.size > 0) await Promise.allSettled([...this.#queues.values()].map((line) => line.running));
   }
 
-  #enqueue(id: string, want: Want): Promise<void> {
+  #enqueue(id: string, want: Operation): Promise<void> {
     const line = this.#queues.get(id);
     if (line !== undefined) {
       line.next = want;
       return line.running;
     }
-    const fresh: Line = { next: want, running: Promise.resolve() };
+    const fresh: FileQueue = { next: want, running: Promise.resolve() };
     this.#queues.set(id, fresh);
     fresh.running = this.#work(id, fresh);
     return fresh.running;
   }
 
-  async #work(id: string, line: Line): Promise<void> {
+  async #work(id: string, line: FileQueue): Promise<void> {
     try {
       for (let want = take(line); want !== undefined; want = take(line)) {
         try {
@@ -108,7 +108,7 @@ export class Journal {
     }
   }
 
-  async #apply(id: string, want: Want): Promise<void> {
+  async #apply(id: string, want: Operation): Promise<void> {
     const path = join(this.#dir, id + SUFFIX);
     if (want.kind === "remove") {
       await rm(path, { force: true });
@@ -118,13 +118,13 @@ export class Journal {
   }
 }
 
-function take(line: Line): Want | undefined {
+function take(line: FileQueue): Operation | undefined {
   const want = line.next;
   line.next = undefined;
   return want;
 }
 
-function encode(task: WholeTask): Buffer {
+function encode(task: NormalizedTask): Buffer {
   const body = Task.encode(task).finish();
   const header = Buffer.alloc(HEADER_BYTES);
   header.write(MAGIC, "latin1");
@@ -132,9 +132,9 @@ function encode(task: WholeTask): Buffer {
   return Buffer.concat([header, body]);
 }
 
-function decode(bytes: Buffer, path: string): WholeTask | undefined {
-  if (NEWER.test(bytes.toString("latin1", 0, MAGIC.length))) throw newerFile(path);
+function decode(bytes: Buffer, path: string): NormalizedTask | undefined {
+  if (NEWER.test(bytes.toString("latin1", 0, MAGIC.length))) throw newerFileError(path);
   if (bytes.length < HEADER_BYTES || bytes.toString("latin1", 0, MAGIC.length) !== MAGIC) return undefined;
   const body = bytes.subarray(HEADER_BYTES);
-  return crc32(body) === bytes.readUInt32LE(MAGIC.length) ? wholeTask(Task.decode(body)) : undefined;
+  return crc32(body) === bytes.readUInt32LE(MAGIC.length) ? normalizeTask(Task.decode(body)) : undefined;
 }

@@ -11,7 +11,7 @@ import type { Random } from "../proto/base/random.ts";
 /** Limit on addresses accepted from a manager or from the file. */
 const ADDRESSES_MAX = 64;
 
-export class Managers {
+export class ManagerAddresses {
   readonly #path: string;
   readonly #random: Random;
   readonly #logger: Logger;

@@ -12,13 +12,13 @@ import type { Random } from "../proto/base/random.ts";
 import type { NodeDescription } from "../proto/gen/objects.ts";
 import type { GenericResource, RegistryLogin, Ulimit } from "../proto/gen/specs.ts";
 import { parseImageReference } from "../proto/model/image-reference.ts";
-import type { OwnPort } from "../proto/model/own-ports.ts";
-import { RedisArchive } from "./archive/redis-archive.ts";
+import type { ReservedPort } from "../proto/model/own-ports.ts";
+import { RedisSink } from "./archive/redis-archive.ts";
 import { CacheRecords } from "./build/cache/records.ts";
 import { openBuilder } from "./build/open.ts";
 import type { Builder } from "./build/types.ts";
-import { ClusterLogins } from "./cluster-logins.ts";
-import { createCompose, machineServers } from "./container/compose.ts";
+import { ClusterCredentials } from "./cluster-logins.ts";
+import { createPreparer, hostDnsServers } from "./container/compose.ts";
 import { describeNode } from "./describe.ts";
 import { ContainerEngine } from "./engine/engine.ts";
 import { EventFiles } from "./engine/event-files.ts";
@@ -33,20 +33,20 @@ import { ImageProvider } from "./image/provide.ts";
 import { registryOrigin } from "./image/registry-access.ts";
 import { RegistryClient, type RegistryClientOptions } from "./image/registry/registries.ts";
 import { Transfers } from "./image/transfers.ts";
-import { EndedRuns } from "./measure/ended-runs.ts";
+import { ExitedRuns } from "./measure/ended-runs.ts";
 import { samplePorts } from "./measure/ports.ts";
 import { createSampler } from "./measure/sampler.ts";
 import type { DetailedSample, Sampler } from "./measure/types.ts";
-import { NodeNetwork } from "./network/bridge/node-network.ts";
+import { DefaultBridge } from "./network/bridge/node-network.ts";
 import { Macvlans } from "./network/device/macvlan.ts";
-import { Direct } from "./network/direct/direct.ts";
-import { MachineNetworks } from "./network/machine/machine-networks.ts";
+import { DirectNetworks } from "./network/direct/direct.ts";
+import { LocalNetworks } from "./network/machine/machine-networks.ts";
 import { Mesh } from "./network/mesh/mesh.ts";
-import { NamesPart } from "./network/names/names.ts";
-import { NodeNetworks } from "./network/node-networks.ts";
+import { ClusterDns } from "./network/names/names.ts";
+import { ClusterNetworks } from "./network/node-networks.ts";
 import { Overlay } from "./network/overlay/overlay.ts";
 import { VirtualAddresses } from "./network/vip/vip.ts";
-import { CapsuleFolder } from "./task/capsules.ts";
+import { CapsuleStore } from "./task/capsules.ts";
 import { ContainerExecutor } from "./task/executor.ts";
 import { LogShipper } from "./task/shipping/shipper.ts";
 import { LocalVolumes } from "./volume/local.ts";
@@ -67,7 +67,7 @@ export interface AgentComponentsOptions extends Required<Pick<ClusterNeedsOption
   readonly imageCleaning: NonNullable<ImageStoreOptions["cleaning"]>;
   readonly buildCacheBytes: number | undefined;
   /** Other ports that the daemon listens on. Containers cannot publish them. */
-  readonly daemonPorts: readonly OwnPort[];
+  readonly daemonPorts: readonly ReservedPort[];
   readonly dockerSocket: string;
   /** True if stats are sampled often enough that cgroup files should stay open. */
   readonly keepsStatsFilesOpen: boolean;
@@ -91,17 +91,17 @@ export interface AgentComponents {
   /** Transfers images between nodes. */
   readonly peers: ImagePeers;
   /** Registry credentials received from the cluster's managers. */
-  readonly logins: ClusterLogins;
+  readonly logins: ClusterCredentials;
   /** The sink for the cluster's Redis. */
-  readonly archive: RedisArchive;
+  readonly archive: RedisSink;
   readonly volumes: LocalVolumes;
   readonly volumeReporter: VolumeReporter;
   /** This node's part of the cluster's networks. */
-  readonly clusterNetworks: NodeNetworks;
+  readonly clusterNetworks: ClusterNetworks;
   /** Networks that exist on this node only, and the attachments of standalone containers. */
-  readonly localNetworks: MachineNetworks;
+  readonly localNetworks: LocalNetworks;
   readonly engine: ContainerEngine;
-  readonly endedRuns: EndedRuns;
+  readonly endedRuns: ExitedRuns;
   readonly sampler: Sampler<DetailedSample>;
   readonly files: ContainerFiles;
   readonly builder: () => Promise<Builder>;
@@ -117,7 +117,7 @@ export async function openAgentComponents(
 ): Promise<AgentComponents> {
   const { cgroupParent, clock, daemonPorts, hostCredentials, isDiskNearlyFull, logger, random, runDir, stateDir } =
     options;
-  const archive = RedisArchive.open({
+  const archive = RedisSink.open({
     path: join(stateDir, "agent", "redis.json"),
     clock,
     random,
@@ -134,8 +134,8 @@ export async function openAgentComponents(
       diskNearlyFull: await isDiskNearlyFull(),
     });
   const networkOptions = { dir: join(stateDir, "network"), clock, logger: logger.child("network") };
-  const bridge = new NodeNetwork(networkOptions);
-  const clusterNetworks: NodeNetworks = new NodeNetworks({
+  const bridge = new DefaultBridge(networkOptions);
+  const clusterNetworks: ClusterNetworks = new ClusterNetworks({
     ...networkOptions,
     bridge,
     parts: ({ id, dataPathAddr, dataPathPort }) => {
@@ -145,10 +145,10 @@ export async function openAgentComponents(
       const lead: VirtualAddresses["lead"] = (containerId, addresses) => services.lead(containerId, addresses);
       return [
         new Overlay({ dir: join(runDir, "netns"), worker, nodeId: id, dataPath }),
-        new Direct({ worker, nodeId: id, dataPath }),
+        new DirectNetworks({ worker, nodeId: id, dataPath }),
         new Macvlans({ worker }),
         services,
-        new NamesPart({ ...networkOptions, nodeId: id, worker, random, machineServers, lead }),
+        new ClusterDns({ ...networkOptions, nodeId: id, worker, random, machineServers: hostDnsServers, lead }),
         new Mesh({
           ...{ ...networkOptions, dir: join(runDir, "netns"), worker, nodeId: id, dataPath },
           counters: bridge.counters,
@@ -157,8 +157,8 @@ export async function openAgentComponents(
       ];
     },
   });
-  const localNetworks = new MachineNetworks({
-    ...{ ...networkOptions, bridge, node: clusterNetworks, random, machineServers },
+  const localNetworks = new LocalNetworks({
+    ...{ ...networkOptions, bridge, node: clusterNetworks, random, machineServers: hostDnsServers },
     dir: join(stateDir, "networks"),
     runDir: join(runDir, "endpoints"),
     ownPorts: () => [...clusterNetworks.ownPorts(options.imagePort), ...daemonPorts],
@@ -198,7 +198,7 @@ export async function openAgentComponents(
     random,
     logger: logger.child("registries"),
   });
-  const logins = new ClusterLogins(clock);
+  const logins = new ClusterCredentials(clock);
   const loginsFor = async (
     registry: string,
     until: AbortSignal,
@@ -228,7 +228,7 @@ export async function openAgentComponents(
     onChange: ({ action, name }) =>
       events.publish({ type: "volume", action, id: name, attributes: { driver: "local" } }),
   });
-  const endedRuns = new EndedRuns(clock);
+  const endedRuns = new ExitedRuns(clock);
   const parts = {
     onExit: (id: string): void => endedRuns.note(engine.find(id)),
     runtime: openContainerRuntime({ clock }),
@@ -236,7 +236,7 @@ export async function openAgentComponents(
     volumes,
     runDir: join(runDir, "s"),
     cgroupParent,
-    compose: createCompose({
+    compose: createPreparer({
       defaultUlimits: options.defaultUlimits,
       names: { dockerSocket: options.dockerSocket, hostGateway: () => localNetworks.hostGateway() },
     }),
@@ -262,7 +262,7 @@ export async function openAgentComponents(
     engine,
     network: clusterNetworks,
     dir: join(stateDir, "containers"),
-    capsules: new CapsuleFolder({ dir: join(stateDir, "capsules"), clock, logger: logger.child("capsules") }),
+    capsules: new CapsuleStore({ dir: join(stateDir, "capsules"), clock, logger: logger.child("capsules") }),
     node: { hostname: nodeHostname, platform: { architecture: HOST_ARCHITECTURE, os: "linux" } },
     describe,
     isDiskNearlyFull,

@@ -4,7 +4,7 @@
 
 import { AssertionError } from "../proto/base/assert.ts";
 import type { Clock } from "../proto/base/clock.ts";
-import { Notice } from "../proto/base/notice.ts";
+import { Notifier } from "../proto/base/notice.ts";
 import { TaskStatusUpdate } from "../proto/gen/dispatcher.ts";
 import type { TaskStatus } from "../proto/gen/objects.ts";
 import { TaskState } from "../proto/model/task-state.ts";
@@ -17,9 +17,9 @@ const BATCH_BYTES_MAX = 1_048_576;
 
 export type Send = (updates: readonly TaskStatusUpdate[], signal: AbortSignal) => Promise<void>;
 
-export class Reporter {
+export class StatusReporter {
   readonly #clock: Clock;
-  readonly #wake = new Notice();
+  readonly #wake = new Notifier();
   /** Every task's newest status. */
   readonly #statuses = new Map<string, TaskStatus>();
   /** IDs of the tasks whose status no manager has accepted. Invariant: each is in #statuses. */

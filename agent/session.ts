@@ -15,36 +15,36 @@ import {
   type SessionMessage,
 } from "../proto/gen/dispatcher.ts";
 import type { NetworkTableMessage, NetworksService } from "../proto/gen/networks.ts";
-import type { GuestLink } from "../proto/model/guest-link.ts";
+import type { AttachmentClient } from "../proto/model/guest-link.ts";
 import type { ImageOpen, ProbeOpen, StreamFrame } from "../proto/gen/streams.ts";
 import { NodeDescription } from "../proto/gen/objects.ts";
 import type { RedisSetting } from "../proto/gen/redis.ts";
 import {
-  type WholeRegistryCredential,
-  type WholeTask,
-  wholeRegistryCredential,
-  wholeTask,
+  type NormalizedRegistryCredential,
+  type NormalizedTask,
+  normalizeRegistryCredential,
+  normalizeTask,
 } from "../proto/model/objects.ts";
 import type { Client } from "../proto/rpc/methods.ts";
-import type { ClusterLogins, LoginChanges } from "./cluster-logins.ts";
-import type { Reporter } from "./reporter.ts";
+import type { ClusterCredentials, CredentialChanges } from "./cluster-logins.ts";
+import type { StatusReporter } from "./reporter.ts";
 import { type KnownNetworks, taskReport } from "./task-report.ts";
-import type { Assignment, ServeVolumes, Worker } from "./worker.ts";
+import type { Assignment, ServeVolumes, TaskSupervisor } from "./worker.ts";
 
-const ANSWER_MS_MAX = 5_000;
+const REPLY_TIMEOUT_MS = 5_000;
 /** Longer than the 20 s that the manager waits for the other nodes. */
 const WITHDRAW_MS_MAX = 25_000;
 const DESCRIBE_EVERY_MS = 20_000;
 /** A disk can fill up in seconds, and the scheduler must know before it assigns more tasks. */
 const DISK_EVERY_MS = 1_000;
 /** Limits on the heartbeat period that a manager can request. */
-const BEAT_MS_MIN = 100;
-const BEAT_MS_MAX = 600_000;
+const HEARTBEAT_MS_MIN = 100;
+const HEARTBEAT_MS_MAX = 600_000;
 /**
  * A heartbeat times out after two periods, but no sooner than this, so that a busy manager is not mistaken for a dead
  * one.
  */
-const BEAT_ANSWER_MS_MIN = 2_000;
+const HEARTBEAT_TIMEOUT_MS_MIN = 2_000;
 
 export interface SessionOptions {
   readonly client: Client<typeof DispatcherService>;
@@ -53,13 +53,13 @@ export interface SessionOptions {
   readonly describe: () => Promise<NodeDescription>;
   /** Cheap enough to poll often. If absent, disk pressure is noticed with the rest of the description. */
   readonly isDiskNearlyFull?: (() => Promise<boolean>) | undefined;
-  readonly worker: Pick<Worker, "assign" | "tasks">;
-  readonly reporter: Reporter;
+  readonly worker: Pick<TaskSupervisor, "assign" | "tasks">;
+  readonly reporter: StatusReporter;
   readonly clock: Clock;
   /** Called after each heartbeat with the period that the manager requests. */
   readonly onPace: (periodMs: number) => void;
   /** If absent, registry credentials are ignored. */
-  readonly logins?: Pick<ClusterLogins, "take"> | undefined;
+  readonly logins?: Pick<ClusterCredentials, "take"> | undefined;
   /** Receives the cluster's Redis setting, or undefined if there is none. */
   readonly onRedis?: ((setting: RedisSetting | undefined) => void) | undefined;
   /** If absent, this node does not watch networks. */
@@ -108,7 +108,7 @@ export interface NetworkFollower {
   connect(
     uplink: ((taskId: string, signal: AbortSignal) => Promise<void>) | undefined,
     tellPorts?: () => Promise<void>,
-    guests?: GuestLink,
+    guests?: AttachmentClient,
   ): void;
   /** Published ports that host processes already use, such as "22/tcp". If absent, they are unknown. */
   programPorts?(): readonly string[];
@@ -141,10 +141,10 @@ export async function runSession(options: SessionOptions, signal: AbortSignal): 
     const request = { description, sessionId: options.sessionId, reportsTasks: true };
     const messages = options.client.session(request, { signal: group.signal })[Symbol.asyncIterator]();
     const first = await withDeadline(
-      { clock: options.clock, ms: ANSWER_MS_MAX, what: "registering with the manager", parent: signal },
+      { clock: options.clock, ms: REPLY_TIMEOUT_MS, what: "registering with the manager", parent: signal },
       (deadline) => abortable(messages.next(), deadline),
     );
-    if (first.done === true) throw over("session");
+    if (first.done === true) throw streamEnded("session");
     const { leaderAddr, managers, sessionId, wantsTasks } = first.value;
     if (leaderAddr !== "") {
       await messages.return?.();
@@ -153,7 +153,7 @@ export async function runSession(options: SessionOptions, signal: AbortSignal): 
     await options.onMessage(first.value);
     options.reporter.repeatAll();
     group.spawn(() => follow(options, messages));
-    group.spawn((stop) => beat(options, sessionId, stop));
+    group.spawn((stop) => sendHeartbeats(options, sessionId, stop));
     group.spawn((stop) => takeAssignments(options, sessionId, stop));
     const { images, networks, volumes } = options;
     if (volumes !== undefined) group.spawn((stop) => volumes.run(options.client, sessionId, stop));
@@ -181,15 +181,15 @@ async function follow(options: SessionOptions, messages: AsyncIterator<SessionMe
   for (let next = await messages.next(); next.done !== true; next = await messages.next()) {
     await options.onMessage(next.value);
   }
-  throw over("session");
+  throw streamEnded("session");
 }
 
-async function beat(options: SessionOptions, sessionId: string, signal: AbortSignal): Promise<void> {
-  let timeoutMs = ANSWER_MS_MAX;
+async function sendHeartbeats(options: SessionOptions, sessionId: string, signal: AbortSignal): Promise<void> {
+  let timeoutMs = REPLY_TIMEOUT_MS;
   for (;;) {
     const { periodMs } = await options.client.heartbeat({ sessionId }, { signal, timeoutMs });
-    const paceMs = Math.min(BEAT_MS_MAX, Math.max(BEAT_MS_MIN, periodMs));
-    timeoutMs = Math.min(ANSWER_MS_MAX, Math.max(BEAT_ANSWER_MS_MIN, paceMs * 2));
+    const paceMs = Math.min(HEARTBEAT_MS_MAX, Math.max(HEARTBEAT_MS_MIN, periodMs));
+    timeoutMs = Math.min(REPLY_TIMEOUT_MS, Math.max(HEARTBEAT_TIMEOUT_MS_MIN, paceMs * 2));
     options.onPace(paceMs);
     await options.clock.sleep(paceMs, signal);
   }
@@ -213,7 +213,7 @@ async function takeAssignments(options: SessionOptions, sessionId: string, signa
     await options.worker.assign(tasks);
     sequence = message.resultsIn;
   }
-  throw over("assignment stream");
+  throw streamEnded("assignment stream");
 }
 
 async function followNetworks(
@@ -223,16 +223,16 @@ async function followNetworks(
 ): Promise<void> {
   const acknowledge = async (sequence: number): Promise<void> => {
     const programPorts = [...(follower.programPorts?.() ?? [])];
-    await client.acknowledge({ sessionId, sequence, programPorts }, { signal, timeoutMs: ANSWER_MS_MAX });
+    await client.acknowledge({ sessionId, sequence, programPorts }, { signal, timeoutMs: REPLY_TIMEOUT_MS });
   };
   const withdraw = async (taskId: string, until: AbortSignal): Promise<void> => {
     await client.withdraw({ sessionId, taskId }, { signal: until, timeoutMs: WITHDRAW_MS_MAX });
   };
   const bounded = (until: AbortSignal): { readonly signal: AbortSignal; readonly timeoutMs: number } => ({
     signal: until,
-    timeoutMs: ANSWER_MS_MAX,
+    timeoutMs: REPLY_TIMEOUT_MS,
   });
-  const guests: GuestLink = {
+  const guests: AttachmentClient = {
     find: async (ref, until) => (await client.findAttachable({ sessionId, ref }, bounded(until))).network,
     attach: async (asked, until) => (await client.attachContainer({ sessionId, ...asked }, bounded(until))).addresses,
     detach: async (id, until) => {
@@ -250,13 +250,13 @@ async function followNetworks(
   } finally {
     follower.connect(undefined);
   }
-  throw over("network update stream");
+  throw streamEnded("network update stream");
 }
 
 interface Assignments {
   readonly tasks: Assignment;
   /** Registry credentials, some of which are for these tasks' images. */
-  readonly logins: LoginChanges;
+  readonly logins: CredentialChanges;
   readonly redis: RedisSetting | undefined | "unchanged";
 }
 
@@ -269,16 +269,16 @@ export function readAssignments(message: AssignmentsMessage, sequence: string | 
       `assignments apply to state "${message.appliesTo}", but this node has ${sequence === undefined ? "none" : `"${sequence}"`}`,
     );
   }
-  const tasks = { complete, updated: [] as WholeTask[], removed: [] as string[] };
-  const logins = { complete, updated: [] as WholeRegistryCredential[], removed: [] as string[] };
+  const tasks = { complete, updated: [] as NormalizedTask[], removed: [] as string[] };
+  const logins = { complete, updated: [] as NormalizedRegistryCredential[], removed: [] as string[] };
   let redis: Assignments["redis"] = complete ? undefined : "unchanged";
   for (const { action, item } of message.changes) {
     if (item === undefined) continue;
     const isRemoved = action === AssignmentChange_Action.REMOVE;
     if (item.$case === "redisSetting") redis = isRemoved ? undefined : item.value;
     else if (isRemoved) (item.$case === "task" ? tasks : logins).removed.push(item.value.id);
-    else if (item.$case === "task") tasks.updated.push(wholeTask(item.value));
-    else logins.updated.push(wholeRegistryCredential(item.value));
+    else if (item.$case === "task") tasks.updated.push(normalizeTask(item.value));
+    else logins.updated.push(normalizeRegistryCredential(item.value));
   }
   return { tasks, logins, redis };
 }
@@ -312,6 +312,6 @@ function encoded(description: NodeDescription): string {
   return Buffer.from(NodeDescription.encode(description).finish()).toString("base64");
 }
 
-function over(what: string): SwarmError {
+function streamEnded(what: string): SwarmError {
   return new SwarmError("Unavailable", `the manager ended the ${what}`);
 }

@@ -2,7 +2,7 @@
 // to the manager and connects it to the task's controller.
 
 import { AssertionError } from "../proto/base/assert.ts";
-import { childOf } from "../proto/base/abort.ts";
+import { childSignal } from "../proto/base/abort.ts";
 import { SwarmError, errorText, isSwarmError } from "../proto/base/errors.ts";
 import { Group } from "../proto/base/group.ts";
 import type { Logger } from "../proto/base/log.ts";
@@ -10,12 +10,12 @@ import { Queue } from "../proto/base/queue.ts";
 import type { DispatcherService, StreamRequest } from "../proto/gen/dispatcher.ts";
 import type { StreamFrame } from "../proto/gen/streams.ts";
 import type { Client } from "../proto/rpc/methods.ts";
-import type { Worker } from "./worker.ts";
+import type { TaskSupervisor } from "./worker.ts";
 
 /** Limit on concurrent streams. Further ones are rejected with an error. */
 const STREAMS_MAX = 256;
 /** Limit on concurrent rejections. Further requests are ignored, and time out on the manager. */
-const REFUSALS_MAX = 64;
+const REJECTIONS_MAX = 64;
 /** Input frames buffered for the task. */
 const INPUT_FRAMES_MAX = 16;
 /** Stream IDs to remember, so that a duplicate request is served only once. */
@@ -24,14 +24,14 @@ const SEEN_MAX = 4_096;
 /** The streams on one manager connection. */
 export class Streams {
   readonly #client: Client<typeof DispatcherService>;
-  readonly #worker: Pick<Worker, "stream">;
+  readonly #worker: Pick<TaskSupervisor, "stream">;
   readonly #logger: Logger;
   readonly #group: Group;
   readonly #seen = new Set<string>();
 
   constructor(options: {
     readonly client: Client<typeof DispatcherService>;
-    readonly worker: Pick<Worker, "stream">;
+    readonly worker: Pick<TaskSupervisor, "stream">;
     readonly logger: Logger;
     readonly signal: AbortSignal;
   }) {
@@ -51,7 +51,7 @@ export class Streams {
     if (this.#seen.has(request.streamId)) return;
     this.#seen.add(request.streamId);
     for (const id of this.#seen) if (this.#seen.size > SEEN_MAX) this.#seen.delete(id);
-    if (this.#group.size >= STREAMS_MAX + REFUSALS_MAX) {
+    if (this.#group.size >= STREAMS_MAX + REJECTIONS_MAX) {
       this.#logger.warn("too many concurrent streams; ignoring a request", { stream: request.streamId });
       return;
     }
@@ -69,7 +69,7 @@ export class Streams {
     request: StreamRequest,
     options: { readonly refused: boolean; readonly signal: AbortSignal },
   ): Promise<void> {
-    const child = childOf(options.signal);
+    const child = childSignal(options.signal);
     const input = new Queue<StreamFrame>(INPUT_FRAMES_MAX);
     const output = this.#output(request, { input, refused: options.refused, signal: child.signal });
     try {

@@ -3,19 +3,19 @@
 // learn of changes through `onStatus`.
 
 import { assert } from "../proto/base/assert.ts";
-import { type ChildAbort, childOf } from "../proto/base/abort.ts";
+import { type ChildAbort, childSignal } from "../proto/base/abort.ts";
 import { Backoff } from "../proto/base/backoff.ts";
 import type { Clock } from "../proto/base/clock.ts";
 import { SwarmError, errorText } from "../proto/base/errors.ts";
 import type { Logger } from "../proto/base/log.ts";
-import { Notice } from "../proto/base/notice.ts";
+import { Notifier } from "../proto/base/notice.ts";
 import type { Random } from "../proto/base/random.ts";
 import type { TaskStatus } from "../proto/gen/objects.ts";
 import type { StreamFrame, StreamOpen } from "../proto/gen/streams.ts";
 import { DEFAULTS } from "../proto/model/defaults.ts";
-import type { WholeTask } from "../proto/model/objects.ts";
+import type { NormalizedTask } from "../proto/model/objects.ts";
 import { isPulling } from "../proto/model/pulling.ts";
-import { isEnded, taskStateName, wantsToRun } from "../proto/model/task-state.ts";
+import { isTerminal, taskStateName, wantsToRun } from "../proto/model/task-state.ts";
 import type { Controller, Executor } from "./exec/executor.ts";
 import { step } from "./exec/step.ts";
 
@@ -26,7 +26,7 @@ const TRIES_MAX = 8;
 /**
  * A failing pull is retried for at least this long, regardless of TRIES_MAX, because the registry may be restarting.
  */
-const PULL_PATIENCE_MS = 60_000;
+const PULL_RETRY_MS = 60_000;
 /**
  * The interval between progress messages within one state. It doubles up to the maximum, because every manager stores
  * each message.
@@ -36,22 +36,22 @@ const QUIET_MAX_MS = 15_000;
 const BLOCKED_CHECK_MS = 200;
 
 export interface TaskManagerOptions {
-  readonly task: WholeTask;
+  readonly task: NormalizedTask;
   readonly executor: Executor;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
   /** Called with each new status, in order. The state never decreases. */
-  readonly onStatus: (task: WholeTask) => void;
+  readonly onStatus: (task: NormalizedTask) => void;
   /** Polled to check whether the task must delay its start. */
-  readonly isBlocked?: (task: WholeTask) => boolean;
+  readonly isBlocked?: (task: NormalizedTask) => boolean;
 }
 
 export class TaskManager {
   readonly #options: TaskManagerOptions;
-  readonly #changed = new Notice();
+  readonly #changed = new Notifier();
   readonly #backoff: Backoff;
-  #task: WholeTask;
+  #task: NormalizedTask;
   #controller: Controller | undefined;
   #removed = false;
   /** Aborts the current step. */
@@ -71,7 +71,7 @@ export class TaskManager {
   }
 
   /** The task with its newest status. */
-  get task(): WholeTask {
+  get task(): NormalizedTask {
     return this.#task;
   }
 
@@ -83,7 +83,7 @@ export class TaskManager {
    * Accepts a newer version of the task, and returns whether it changed. The desired state never decreases, so older
    * versions are ignored.
    */
-  update(task: WholeTask): boolean {
+  update(task: NormalizedTask): boolean {
     assert(task.id === this.#task.id, "an update is for the same task");
     if (task.desiredState <= this.#task.desiredState) return false;
     const turns = wantsToRun(this.#task.desiredState) && !wantsToRun(task.desiredState);
@@ -147,7 +147,7 @@ export class TaskManager {
 
   async #next(signal: AbortSignal): Promise<void> {
     assert(this.#controller !== undefined, "a task has a controller before its first step");
-    const abort = childOf(signal);
+    const abort = childSignal(signal);
     const wanted = wantsToRun(this.#task.desiredState);
     this.#step = abort;
     const outcome = await step({
@@ -208,7 +208,7 @@ export class TaskManager {
     if (this.#backoff.tries < TRIES_MAX) return true;
     const { clock } = this.#options;
     const sinceMs = clock.monotonicMs() - (this.#firstFailureMs ?? clock.monotonicMs());
-    return isPulling(this.#task.status) && sinceMs < PULL_PATIENCE_MS;
+    return isPulling(this.#task.status) && sinceMs < PULL_RETRY_MS;
   }
 
   /** Resets the retries. */
@@ -240,7 +240,7 @@ export class TaskManager {
     assert(this.#controller !== undefined, "a task has a controller before it is removed");
     for (;;) {
       try {
-        if (!isEnded(this.#task.status.state)) await this.#controller.shutdown(signal);
+        if (!isTerminal(this.#task.status.state)) await this.#controller.shutdown(signal);
         await this.#controller.remove(signal);
         return;
       } catch (error) {

@@ -4,9 +4,9 @@
 import type { TaskReport } from "../proto/gen/dispatcher.ts";
 import type { NetworkEntry, NodeEntry, ServiceEntry } from "../proto/gen/networks.ts";
 import { Task } from "../proto/gen/objects.ts";
-import type { WholeTask } from "../proto/model/objects.ts";
+import type { NormalizedTask } from "../proto/model/objects.ts";
 import { writesLocalVolume } from "../proto/model/restore.ts";
-import { isEnded } from "../proto/model/task-state.ts";
+import { isTerminal } from "../proto/model/task-state.ts";
 
 /** The manager rejects messages of 4 MiB. */
 const PAGE_BYTES = 1_048_576;
@@ -19,7 +19,7 @@ export interface KnownNetworks {
 
 /** Yields at least one page. */
 export function* taskReport(
-  tasks: readonly WholeTask[],
+  tasks: readonly NormalizedTask[],
   table: KnownNetworks | undefined,
 ): Generator<TaskReport, void, undefined> {
   let page: Task[] = [];
@@ -35,8 +35,8 @@ export function* taskReport(
   yield { tasks: page, nodes: [...(table?.nodes.values() ?? [])], more: false };
 }
 
-function described(task: WholeTask, table: KnownNetworks | undefined): Task {
-  if (isEnded(task.status.state))
+function described(task: NormalizedTask, table: KnownNetworks | undefined): Task {
+  if (isTerminal(task.status.state))
     return writesLocalVolume(task)
       ? { ...task, networks: [], kept: undefined }
       : { ...Task.create({ id: task.id }), status: task.status };

@@ -7,17 +7,17 @@ import { aborted } from "../proto/base/abort.ts";
 import { SwarmError, errorText } from "../proto/base/errors.ts";
 import { Group } from "../proto/base/group.ts";
 import type { Logger } from "../proto/base/log.ts";
-import { Notice } from "../proto/base/notice.ts";
+import { Notifier } from "../proto/base/notice.ts";
 import type { Random } from "../proto/base/random.ts";
 import type { FiguresOpen } from "../proto/gen/figures.ts";
 import type { CapsulesOpen, ImageOpen, ProbeOpen, StreamFrame, StreamOpen } from "../proto/gen/streams.ts";
 import type { VolumesOpen } from "../proto/gen/volumes.ts";
-import type { WholeTask } from "../proto/model/objects.ts";
+import type { NormalizedTask } from "../proto/model/objects.ts";
 import { dataMountsOf } from "../proto/model/storage.ts";
-import { TaskState, isEnded, wantsToRun } from "../proto/model/task-state.ts";
+import { TaskState, isTerminal, wantsToRun } from "../proto/model/task-state.ts";
 import type { Executor } from "./exec/executor.ts";
 import type { Journal } from "./journal.ts";
-import type { Reporter } from "./reporter.ts";
+import type { StatusReporter } from "./reporter.ts";
 import { TaskManager } from "./task-manager.ts";
 
 /** Limit on concurrent journal writes for new tasks. */
@@ -31,20 +31,20 @@ export type ServeProbe = (
 
 export type ServeImage = (open: ImageOpen, signal: AbortSignal) => AsyncIterable<StreamFrame>;
 
-export type ServeFigures = (open: FiguresOpen, signal: AbortSignal) => AsyncIterable<StreamFrame>;
+export type ServeStats = (open: FiguresOpen, signal: AbortSignal) => AsyncIterable<StreamFrame>;
 
 export type ServeVolumes = (open: VolumesOpen, signal: AbortSignal) => AsyncIterable<StreamFrame>;
 
-export interface WorkerOptions {
+export interface TaskSupervisorOptions {
   readonly executor: Executor;
   readonly journal: Journal;
-  readonly reporter: Reporter;
+  readonly reporter: StatusReporter;
   /** Serves connectivity probes between nodes. If absent, this node does not take part. */
   readonly probe?: ServeProbe | undefined;
   /** Receives an image from other nodes. If absent, this node accepts none. */
   readonly receiveImage?: ServeImage | undefined;
   /** If absent, this node serves no stats. */
-  readonly figures?: ServeFigures | undefined;
+  readonly figures?: ServeStats | undefined;
   /** If absent, this node does not list its volumes. */
   readonly volumes?: ServeVolumes | undefined;
   readonly clock: Clock;
@@ -55,12 +55,12 @@ export interface WorkerOptions {
 export interface Assignment {
   /** If true, tasks that are not in `updated` are unassigned from this node. */
   readonly complete: boolean;
-  readonly updated: readonly WholeTask[];
+  readonly updated: readonly NormalizedTask[];
   /** Task IDs. */
   readonly removed: readonly string[];
 }
 
-export interface WorkerCounts {
+export interface TaskCounts {
   readonly tasks: number;
   readonly running: number;
   /** The number of statuses that no manager has accepted yet. */
@@ -70,17 +70,17 @@ export interface WorkerCounts {
 interface Entry {
   readonly manager: TaskManager;
   /** Set if the task was reassigned while being removed. It starts again after the removal. */
-  again: WholeTask | undefined;
+  again: NormalizedTask | undefined;
 }
 
-export class Worker {
-  readonly #options: WorkerOptions;
+export class TaskSupervisor {
+  readonly #options: TaskSupervisorOptions;
   readonly #entries = new Map<string, Entry>();
   /** Raised when a task was removed. */
-  readonly #gone = new Notice();
+  readonly #gone = new Notifier();
   #group: Group | undefined;
 
-  constructor(options: WorkerOptions) {
+  constructor(options: TaskSupervisorOptions) {
     this.#options = options;
   }
 
@@ -128,7 +128,7 @@ export class Worker {
       for (const id of this.#entries.keys()) if (!updated.has(id)) this.#remove(id);
     }
     for (const id of assignment.removed) this.#remove(id);
-    const fresh: WholeTask[] = [];
+    const fresh: NormalizedTask[] = [];
     for (const task of assignment.updated) {
       const entry = this.#entries.get(task.id);
       if (entry === undefined) fresh.push(task);
@@ -180,11 +180,11 @@ export class Worker {
     yield { frame: { $case: "exit", value: { code: 0 } } };
   }
 
-  tasks(): WholeTask[] {
+  tasks(): NormalizedTask[] {
     return [...this.#entries.values()].map((entry) => entry.manager.task);
   }
 
-  counts(): WorkerCounts {
+  counts(): TaskCounts {
     const running = this.tasks().filter((task) => task.status.state === TaskState.RUNNING).length;
     return { tasks: this.#entries.size, running, unreported: this.#options.reporter.pending };
   }
@@ -199,21 +199,21 @@ export class Worker {
   /**
    * Journals a task before its first step, so that a restarted agent knows about everything that was created for it.
    */
-  async #add(task: WholeTask): Promise<void> {
-    let rejected: WholeTask | undefined;
+  async #add(task: NormalizedTask): Promise<void> {
+    let rejected: NormalizedTask | undefined;
     try {
       await this.#options.journal.put(task);
     } catch (error) {
       const message = `this node cannot write its journal: ${errorText(error)}`;
       this.#options.logger.error("task rejected", { task: task.id, error: message });
       const status = { ...task.status, state: TaskState.REJECTED, atMs: this.#options.clock.now(), error: message };
-      if (!isEnded(task.status.state)) rejected = { ...task, status };
+      if (!isTerminal(task.status.state)) rejected = { ...task, status };
     }
     if (rejected !== undefined) this.#options.reporter.report(task.id, rejected.status);
     this.#run(rejected ?? task);
   }
 
-  #run(task: WholeTask): void {
+  #run(task: NormalizedTask): void {
     assert(this.#group !== undefined, "the task supervisor was started");
     const { journal, reporter } = this.#options;
     const manager = new TaskManager({
@@ -240,11 +240,11 @@ export class Worker {
    * Whether an earlier task of the same slot is still stopping here and uses the same data. The managers also wait for
    * that, except for a task that they gave up on while this node was unreachable.
    */
-  #followsWriter(task: WholeTask): boolean {
+  #followsWriter(task: NormalizedTask): boolean {
     const mounts = task.status.state === TaskState.READY ? dataMountsOf(task.spec.container.mounts) : [];
     if (mounts.length === 0) return false;
     return this.#entries.values().some(({ manager: { removed, task: other } }) => {
-      const isStopping = (removed || !wantsToRun(other.desiredState)) && !isEnded(other.status.state);
+      const isStopping = (removed || !wantsToRun(other.desiredState)) && !isTerminal(other.status.state);
       if (!isStopping || other.serviceName !== task.serviceName || other.slot !== task.slot) return false;
       return other.spec.container.mounts.some(({ source }) => mounts.some((mount) => mount.source === source));
     });

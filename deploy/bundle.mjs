@@ -8,10 +8,10 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { buildDemoImage } from "./demo-image/build.ts";
-import { TERMS_NAME, licensesOfBundle } from "./package/licenses.ts";
+import { LICENSES_FILE_NAME, licensesOfBundle } from "./package/licenses.ts";
 
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
-const MADE = join(ROOT, "dist.new");
+const STAGING = join(ROOT, "dist.new");
 const DIST = join(ROOT, "dist");
 const OLD = join(ROOT, "dist.old");
 
@@ -23,7 +23,7 @@ const REQUIRE =
  * Selects the koffi files needed at run time. Its sources and musl build are left out, because the pinned Node uses
  * glibc.
  */
-function isRun(path) {
+function isRuntimeFile(path) {
   return statSync(path).isDirectory()
     ? !/\/koffi\/(doc|lib|vendor|src\/koffi\/src\/abi)$|\/musl_/.test(path)
     : /\.(node|js|cjs)$|package\.json$|LICENSE/.test(path) && !path.endsWith("cnoke.cjs");
@@ -31,7 +31,7 @@ function isRun(path) {
 
 const COMMON = {
   absWorkingDir: ROOT,
-  outdir: MADE,
+  outdir: STAGING,
   bundle: true,
   platform: "node",
   target: "node24",
@@ -65,13 +65,13 @@ function compileCommand() {
     writeFileSync("command.cache", compiled());`;
   const words = ["tsswarm", "stack", "config", "-c", "-"];
   execFileSync(process.execPath, ["--input-type=module", "--eval", program, "--", ...words], {
-    cwd: MADE,
+    cwd: STAGING,
     env: {},
     input: SAMPLE,
   });
 }
 
-for (const left of [MADE, OLD]) rmSync(left, { recursive: true, force: true });
+for (const left of [STAGING, OLD]) rmSync(left, { recursive: true, force: true });
 await build({
   ...COMMON,
   entryPoints: {
@@ -101,17 +101,20 @@ await build({
   lineLimit: 200,
 });
 compileCommand();
-mkdirSync(join(MADE, "node_modules"));
+mkdirSync(join(STAGING, "node_modules"));
 for (const name of ["koffi", `@koromix/koffi-linux-${process.arch}`]) {
-  cpSync(join(ROOT, "node_modules", name), join(MADE, "node_modules", name), { recursive: true, filter: isRun });
+  cpSync(join(ROOT, "node_modules", name), join(STAGING, "node_modules", name), {
+    recursive: true,
+    filter: isRuntimeFile,
+  });
 }
 for (const name of ["tsswarm-shim", "tsswarm-init", "tsswarm-volume"]) {
-  cpSync(join(ROOT, "native/build", name), join(MADE, "build", name));
+  cpSync(join(ROOT, "native/build", name), join(STAGING, "build", name));
 }
-await buildDemoImage({ outDir: MADE });
-writeFileSync(join(MADE, TERMS_NAME), licensesOfBundle(MADE));
+await buildDemoImage({ outDir: STAGING });
+writeFileSync(join(STAGING, LICENSES_FILE_NAME), licensesOfBundle(STAGING));
 // Swaps by renaming, so that a CLI that starts meanwhile never sees a partial bundle. dist/ is missing only between the
 // two renames.
 if (existsSync(DIST)) renameSync(DIST, OLD);
-renameSync(MADE, DIST);
+renameSync(STAGING, DIST);
 rmSync(OLD, { recursive: true, force: true, maxRetries: 3 });

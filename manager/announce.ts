@@ -3,7 +3,7 @@
 import { Backoff } from "../proto/base/backoff.ts";
 import { errorText } from "../proto/base/errors.ts";
 import type { RaftMembershipService } from "../proto/gen/raft.ts";
-import { THIS_PROGRAM } from "../proto/model/levels.ts";
+import { THIS_RELEASE } from "../proto/model/levels.ts";
 import type { Caller } from "../proto/rpc/caller.ts";
 import type { Handlers } from "../proto/rpc/methods.ts";
 import type { GroupManagerOptions } from "./api.ts";
@@ -13,7 +13,7 @@ import type { ReplicatedLog } from "./replication/replicated-log.ts";
 const ANNOUNCE_FIRST_MS = 500;
 const ANNOUNCE_MAX_MS = 30_000;
 
-export async function announce(
+export async function announceAddress(
   options: GroupManagerOptions,
   self: { readonly log: ReplicatedLog; readonly membership: Handlers<RaftMembershipService>; readonly caller: Caller },
   signal: AbortSignal,
@@ -24,7 +24,7 @@ export async function announce(
   const { addr, raftId } = log.self;
   while (addr !== "" && addr !== advertiseAddr && !log.isRemoved) {
     try {
-      await membership.join({ addr: advertiseAddr, raftId, program: THIS_PROGRAM }, { caller, signal });
+      await membership.join({ addr: advertiseAddr, raftId, program: THIS_RELEASE }, { caller, signal });
       logger.info("announced the new address to the other managers", { addr: advertiseAddr });
       return;
     } catch (error) {

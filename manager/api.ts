@@ -5,7 +5,7 @@ import type { Disk } from "../proto/base/disk.ts";
 import type { Logger } from "../proto/base/log.ts";
 import type { Random } from "../proto/base/random.ts";
 import type { NodeSpec_Availability } from "../proto/gen/specs.ts";
-import type { Archive } from "../proto/model/archive.ts";
+import type { RecordSink } from "../proto/model/archive.ts";
 import type { HeldImage, NeededImage } from "../proto/gen/blobs.ts";
 import type { MetricFamily } from "../proto/model/metrics.ts";
 import type { EventSource } from "../proto/model/events.ts";
@@ -13,12 +13,12 @@ import type { RpcChannel } from "../proto/rpc/channel.ts";
 import type { RpcServer } from "../proto/rpc/serve.ts";
 import type { Alerts } from "./alerts/alerts.ts";
 import type { PostWebhook } from "./alerts/sender.ts";
-import type { Bootstrap, Bootstrapped } from "./bootstrap.ts";
+import type { BootstrapRequest, BootstrapResult } from "./bootstrap.ts";
 import type { History } from "./history/types.ts";
 import type { ManagerNetwork } from "./network.ts";
-import type { Past } from "./past/past.ts";
+import type { HistoryQueries } from "./past/past.ts";
 import type { ClusterControl } from "./control/cluster-control.ts";
-import type { LookupFacts } from "./image-lookup.ts";
+import type { ImageLookupState } from "./image-lookup.ts";
 
 export interface GroupManagerOptions {
   /** The daemon's state directory. The manager uses `manager/` in it. */
@@ -30,7 +30,7 @@ export interface GroupManagerOptions {
   /** Replaces gRPC over `dial`, for tests and the simulator. */
   readonly network?: ManagerNetwork;
   /** This node's connection to the cluster's Redis. */
-  readonly archive?: Archive | undefined;
+  readonly archive?: RecordSink | undefined;
   /** If unset, no alerts are sent. */
   readonly postWebhook?: PostWebhook | undefined;
   readonly clock: Clock;
@@ -50,7 +50,7 @@ export interface GroupManagerOptions {
  * Joins a node with a new manager certificate to the Raft group. It must already be listening, because the leader
  * probes it.
  */
-export interface JoinGroup {
+export interface JoinGroupRequest {
   readonly nodeId: string;
   readonly clusterId: string;
   /** host:port of known managers, tried in order. */
@@ -58,7 +58,7 @@ export interface JoinGroup {
 }
 
 /** Creates a single-manager cluster from a backup. The backup's other managers become workers. */
-export interface RestoreGroup {
+export interface RestoreGroupRequest {
   readonly backup: AsyncIterable<Uint8Array>;
   /** Skips the restore hold: tasks that differ from the backup are removed as soon as their nodes connect. */
   readonly apply?: boolean;
@@ -100,7 +100,7 @@ export interface GroupManager extends EventSource {
   readonly alerts: Pick<Alerts, "metrics"> | undefined;
   /** This manager's own history. Needs no leader. */
   readonly history: History;
-  readonly past: Past;
+  readonly past: HistoryQueries;
   /**
    * Aborts when this member is removed from the Raft group (demoted or replaced). The caller must then close the
    * manager.
@@ -110,7 +110,7 @@ export interface GroupManager extends EventSource {
   /** Does not contact other managers. */
   metrics(signal: AbortSignal): Promise<readonly MetricFamily[]>;
   /** Reads this manager's copy of the state. Needs no leader. */
-  lookupFacts(): LookupFacts;
+  lookupFacts(): ImageLookupState;
   /**
    * Returns the images that services need, without a leader. Undefined unless this is the only manager and it has
    * applied its log.
@@ -159,14 +159,14 @@ export interface GroupManagers {
   /** `swarm init`: atomically creates a single-manager cluster, its first node and that node's certificate. */
   create(
     options: GroupManagerOptions,
-    request: Bootstrap,
+    request: BootstrapRequest,
     signal: AbortSignal,
-  ): Promise<{ readonly manager: GroupManager; readonly made: Bootstrapped }>;
+  ): Promise<{ readonly manager: GroupManager; readonly made: BootstrapResult }>;
   /**
    * Joins the Raft group. Safe to repeat after a crash. Throws Unavailable after a minute, or fails at once if
    * rejected.
    */
-  join(options: GroupManagerOptions, request: JoinGroup, signal: AbortSignal): Promise<GroupManager>;
+  join(options: GroupManagerOptions, request: JoinGroupRequest, signal: AbortSignal): Promise<GroupManager>;
   /**
    * Makes the member in the state directory the only one, keeping its entire log. Throws FailedPrecondition if there is
    * no log.
@@ -177,7 +177,7 @@ export interface GroupManagers {
    */
   restore(
     options: GroupManagerOptions,
-    request: RestoreGroup,
+    request: RestoreGroupRequest,
     signal: AbortSignal,
-  ): Promise<{ readonly manager: GroupManager; readonly made: Bootstrapped }>;
+  ): Promise<{ readonly manager: GroupManager; readonly made: BootstrapResult }>;
 }

@@ -4,36 +4,36 @@
 
 import { scrypt } from "node:crypto";
 import type { Random } from "../proto/base/random.ts";
-import { SEALED_BACKUP } from "../proto/model/sealed-backup.ts";
-import { Input, lengthOf, unusable } from "./backup.ts";
+import { ENCRYPTED_BACKUP_HEADER } from "../proto/model/sealed-backup.ts";
+import { BackupReader, lengthPrefix, invalidBackup } from "./backup.ts";
 import {
   KEY_BYTES,
   NONCE_PREFIX_BYTES,
   SALT_BYTES,
-  type SealKey,
-  seal,
+  type EncryptionKey,
+  encrypt,
   secretKey,
-  unseal,
+  decrypt,
 } from "./replication/seal.ts";
 
-const MAGIC = Buffer.from(SEALED_BACKUP);
+const MAGIC = Buffer.from(ENCRYPTED_BACKUP_HEADER);
 const VERSION = 1;
 const CHUNK_BYTES_MAX = 1_048_576;
 /** The scrypt cost of version 1: 64 MiB and a few tenths of a second per guess. */
 const COST = { N: 65_536, r: 8, p: 2, maxmem: 134_217_728 };
 
-export async function* sealBackup(
+export async function* encryptBackup(
   chunks: Iterable<Uint8Array>,
   passphrase: string,
   random: Random,
 ): AsyncGenerator<Uint8Array> {
   const salt = random.bytes(SALT_BYTES);
-  const key = await keyOf(passphrase, salt);
+  const key = await deriveKey(passphrase, salt);
   yield Buffer.concat([MAGIC, Buffer.of(VERSION), salt]);
   let sequence = 0;
   for (const bytes of chunks) {
-    const sealed = seal(key, { bytes, header: MAGIC, sequence: sequence++ });
-    yield Buffer.concat([lengthOf(sealed), sealed]);
+    const sealed = encrypt(key, { bytes, header: MAGIC, sequence: sequence++ });
+    yield Buffer.concat([lengthPrefix(sealed), sealed]);
   }
 }
 
@@ -41,26 +41,30 @@ export async function* sealBackup(
  * Decrypts a backup, or passes it through if the passphrase is empty. Throws InvalidArgument if the passphrase does not
  * fit the backup.
  */
-export async function* unsealBackup(source: AsyncIterable<Uint8Array>, passphrase: string): AsyncGenerator<Uint8Array> {
+export async function* decryptBackup(
+  source: AsyncIterable<Uint8Array>,
+  passphrase: string,
+): AsyncGenerator<Uint8Array> {
   if (passphrase === "") {
     yield* source;
     return;
   }
-  const input = new Input(source);
-  if (!(await input.take(MAGIC.length)).equals(MAGIC)) throw unusable("it is not encrypted; omit --passphrase-file");
+  const input = new BackupReader(source);
+  if (!(await input.take(MAGIC.length)).equals(MAGIC))
+    throw invalidBackup("it is not encrypted; omit --passphrase-file");
   if ((await input.take(1))[0] !== VERSION)
-    throw unusable("it was encrypted by a newer version of tsswarm; use that version");
-  const key = await keyOf(passphrase, await input.take(SALT_BYTES));
+    throw invalidBackup("it was encrypted by a newer version of tsswarm; use that version");
+  const key = await deriveKey(passphrase, await input.take(SALT_BYTES));
   for (let sequence = 0; !(await input.isOver()); sequence += 1) {
     const bytes = await input.take(await input.length(CHUNK_BYTES_MAX));
-    const plain = unseal(key, { bytes, header: MAGIC, sequence });
+    const plain = decrypt(key, { bytes, header: MAGIC, sequence });
     if (plain === undefined)
-      throw unusable(sequence === 0 ? "the passphrase is wrong or the backup is corrupt" : "it is corrupt");
+      throw invalidBackup(sequence === 0 ? "the passphrase is wrong or the backup is corrupt" : "it is corrupt");
     yield plain;
   }
 }
 
-function keyOf(passphrase: string, salt: Uint8Array): Promise<SealKey> {
+function deriveKey(passphrase: string, salt: Uint8Array): Promise<EncryptionKey> {
   return new Promise((resolve, reject) => {
     scrypt(passphrase.normalize("NFC"), salt, KEY_BYTES, COST, (error, bytes) => {
       if (error === null) resolve({ id: 1, key: secretKey(bytes), noncePrefix: new Uint8Array(NONCE_PREFIX_BYTES) });

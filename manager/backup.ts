@@ -3,7 +3,7 @@
 
 import { createHash } from "node:crypto";
 import { SwarmError, errorText } from "../proto/base/errors.ts";
-import { SEALED_BACKUP } from "../proto/model/sealed-backup.ts";
+import { ENCRYPTED_BACKUP_HEADER } from "../proto/model/sealed-backup.ts";
 
 const MAGIC = Buffer.from("tsswarm backup\n");
 const VERSION = 1;
@@ -39,11 +39,11 @@ export function* encodeBackup(
   };
   const { clusterId, createdAtMs, index } = header;
   const text = Buffer.from(JSON.stringify({ version: VERSION, clusterId, index, createdAtMs }));
-  yield hashed(Buffer.concat([MAGIC, lengthOf(text), text]));
+  yield hashed(Buffer.concat([MAGIC, lengthPrefix(text), text]));
   for (const piece of pieces) {
     for (let from = 0; from < piece.byteLength; from += CHUNK_BYTES_MAX) {
       const chunk = piece.subarray(from, from + CHUNK_BYTES_MAX);
-      yield hashed(Buffer.concat([lengthOf(chunk), chunk]));
+      yield hashed(Buffer.concat([lengthPrefix(chunk), chunk]));
     }
   }
   yield hashed(Buffer.alloc(4));
@@ -52,11 +52,11 @@ export function* encodeBackup(
 
 /** Throws InvalidArgument if the input is not a backup, is truncated or modified, or comes from a newer version. */
 export async function decodeBackup(bytes: AsyncIterable<Uint8Array>): Promise<Backup> {
-  const input = new Input(bytes);
+  const input = new BackupReader(bytes);
   const magic = await input.take(MAGIC.byteLength);
-  if (magic.toString() === SEALED_BACKUP)
-    throw unusable("it is encrypted; provide its passphrase with --passphrase-file");
-  if (!magic.equals(MAGIC)) throw unusable("it is not a tsswarm backup");
+  if (magic.toString() === ENCRYPTED_BACKUP_HEADER)
+    throw invalidBackup("it is encrypted; provide its passphrase with --passphrase-file");
+  if (!magic.equals(MAGIC)) throw invalidBackup("it is not a tsswarm backup");
   const header = parseHeader(await input.take(await input.length(HEADER_BYTES_MAX)));
   const chunks: Buffer[] = [];
   let total = 0;
@@ -64,12 +64,12 @@ export async function decodeBackup(bytes: AsyncIterable<Uint8Array>): Promise<Ba
     const length = await input.length(CHUNK_BYTES_MAX);
     if (length === 0) break;
     total += length;
-    if (total > STATE_BYTES_MAX) throw unusable(`it is larger than ${STATE_BYTES_MAX} bytes`);
+    if (total > STATE_BYTES_MAX) throw invalidBackup(`it is larger than ${STATE_BYTES_MAX} bytes`);
     chunks.push(await input.take(length));
   }
   const expected = input.digest();
-  if (!(await input.take(DIGEST_BYTES)).equals(expected)) throw unusable("it is corrupt: checksum mismatch");
-  if (!(await input.isOver())) throw unusable("it has trailing data");
+  if (!(await input.take(DIGEST_BYTES)).equals(expected)) throw invalidBackup("it is corrupt: checksum mismatch");
+  if (!(await input.isOver())) throw invalidBackup("it has trailing data");
   return { ...header, state: Buffer.concat(chunks) };
 }
 
@@ -78,20 +78,20 @@ function parseHeader(text: Buffer): BackupHeader {
   try {
     header = JSON.parse(text.toString()) as typeof header;
   } catch (error) {
-    throw unusable(`its header cannot be read: ${errorText(error)}`);
+    throw invalidBackup(`its header cannot be read: ${errorText(error)}`);
   }
   const { clusterId, createdAtMs, index, version } = header;
   if (version !== VERSION)
-    throw unusable(
+    throw invalidBackup(
       `it has format version ${String(version)}, but this tsswarm reads version ${VERSION}; use a newer tsswarm`,
     );
   if (typeof clusterId !== "string" || !Number.isSafeInteger(index) || !Number.isSafeInteger(createdAtMs))
-    throw unusable("its header lacks the cluster id, log index or creation time");
+    throw invalidBackup("its header lacks the cluster id, log index or creation time");
   return { clusterId, createdAtMs: createdAtMs as number, index: index as number };
 }
 
 /** Reads exact byte counts from a stream of chunks and hashes what it has read. */
-export class Input {
+export class BackupReader {
   readonly #source: AsyncIterator<Uint8Array>;
   readonly #digest = createHash("sha256");
   #rest: Buffer = Buffer.alloc(0);
@@ -104,7 +104,7 @@ export class Input {
     const parts: Buffer[] = [];
     let missing = length;
     while (missing > 0) {
-      if (this.#rest.byteLength === 0 && !(await this.#fill())) throw unusable("it is truncated");
+      if (this.#rest.byteLength === 0 && !(await this.#fill())) throw invalidBackup("it is truncated");
       const part = this.#rest.subarray(0, missing);
       this.#rest = this.#rest.subarray(part.byteLength);
       missing -= part.byteLength;
@@ -117,7 +117,7 @@ export class Input {
 
   async length(max: number): Promise<number> {
     const length = (await this.take(4)).readUInt32BE();
-    if (length > max) throw unusable("it is corrupt: a length is out of bounds");
+    if (length > max) throw invalidBackup("it is corrupt: a length is out of bounds");
     return length;
   }
 
@@ -141,12 +141,12 @@ export class Input {
   }
 }
 
-export function lengthOf(bytes: Uint8Array): Buffer {
+export function lengthPrefix(bytes: Uint8Array): Buffer {
   const length = Buffer.alloc(4);
   length.writeUInt32BE(bytes.byteLength);
   return length;
 }
 
-export function unusable(why: string): SwarmError {
+export function invalidBackup(why: string): SwarmError {
   return new SwarmError("InvalidArgument", `the backup cannot be used: ${why}`);
 }

@@ -9,13 +9,13 @@ import { ClusterSpec, NodeRole, NodeSpec, type NodeSpec_Availability, VolumePoli
 import { DEFAULTS } from "../proto/model/defaults.ts";
 import { VOLUME_POLICY } from "../proto/model/features.ts";
 import { newId } from "../proto/model/ids.ts";
-import { wholeCluster, wholeNode } from "../proto/model/objects.ts";
+import { normalizeCluster, normalizeNode } from "../proto/model/objects.ts";
 import { Authority, createRoot } from "./ca/authority.ts";
 import { rootCaObject } from "./ca/tokens.ts";
 import { validateClusterSpec, validateNodeSpec } from "./control/validate-node.ts";
 import type { Store } from "./store/store.ts";
 
-export interface Bootstrap {
+export interface BootstrapRequest {
   /** A new id for the first node (proto/model/ids.ts). */
   readonly nodeId: string;
   /** If undefined, the defaults apply. */
@@ -27,7 +27,7 @@ export interface Bootstrap {
   readonly csrPem: string;
 }
 
-export interface Bootstrapped {
+export interface BootstrapResult {
   readonly nodeId: string;
   readonly clusterId: string;
   readonly certificatePem: string;
@@ -40,8 +40,8 @@ const CLUSTER_NAME = "default";
 
 export async function bootstrap(
   parts: { readonly store: Store; readonly clock: Clock; readonly random: Random },
-  request: Bootstrap,
-): Promise<Bootstrapped> {
+  request: BootstrapRequest,
+): Promise<BootstrapResult> {
   const { store, clock, random } = parts;
   const spec = { ...(request.spec ?? ClusterSpec.create()) };
   const nodeSpec = { ...NodeSpec.create(), role: NodeRole.MANAGER, availability: request.availability };
@@ -68,9 +68,9 @@ export async function bootstrap(
     // The default is stored explicitly, because a missing policy marks a cluster created before 0.3.0.
     const onVolumeUnavailable = spec.onVolumeUnavailable || (tx.allows(VOLUME_POLICY) ? VolumePolicy.WAIT : undefined);
     const stored = { ...spec, name: spec.name || CLUSTER_NAME, onVolumeUnavailable };
-    tx.clusters.create(wholeCluster({ ...Cluster.create(), id: clusterId, spec: stored, rootCa }));
+    tx.clusters.create(normalizeCluster({ ...Cluster.create(), id: clusterId, spec: stored, rootCa }));
     tx.nodes.create(
-      wholeNode({
+      normalizeNode({
         ...Node.create(),
         id: request.nodeId,
         spec: nodeSpec,

@@ -6,27 +6,27 @@ import type { ImageSourcesService } from "../proto/gen/blobs.ts";
 import { type DispatcherService, SessionMessage } from "../proto/gen/dispatcher.ts";
 import type { NetworksService } from "../proto/gen/networks.ts";
 import type { CallContext } from "../proto/rpc/caller.ts";
-import { mustBeOwn } from "../proto/rpc/forwarded.ts";
+import { rejectForwarded } from "../proto/rpc/forwarded.ts";
 import type { Handlers } from "../proto/rpc/methods.ts";
 import type { Dispatcher } from "./dispatcher/dispatcher.ts";
-import type { Leadership } from "./leadership.ts";
+import type { LeaderLocator } from "./leadership.ts";
 
-export interface DispatcherDoorOptions {
-  readonly leadership: Leadership;
+export interface AgentHandlersOptions {
+  readonly leadership: LeaderLocator;
   /** host:port of every manager. */
   readonly managers: () => readonly string[];
 }
 
-export function dispatcherDoor({ leadership, managers }: DispatcherDoorOptions): Handlers<DispatcherService> {
+export function dispatcherHandlers({ leadership, managers }: AgentHandlersOptions): Handlers<DispatcherService> {
   const leader = (context: CallContext): Dispatcher => {
-    mustBeOwn(context);
+    rejectForwarded(context);
     const { leading } = leadership;
     if (leading !== undefined) return leading.dispatcher;
     throw new SwarmError("NotLeader", "this manager is not the leader; open a session to find the leader");
   };
   return {
     async *session(request, context) {
-      mustBeOwn(context);
+      rejectForwarded(context);
       const found = await leadership.patience().find(context.signal);
       if (found.kind === "here") yield* found.leading.dispatcher.handlers.session(request, context);
       else yield SessionMessage.create({ managers: managers(), leaderAddr: found.member.addr });
@@ -50,9 +50,9 @@ export function dispatcherDoor({ leadership, managers }: DispatcherDoorOptions):
 }
 
 /** Handlers for the network table, which only the leader serves. */
-export function networksDoor({ leadership }: Pick<DispatcherDoorOptions, "leadership">): Handlers<NetworksService> {
+export function networksHandlers({ leadership }: Pick<AgentHandlersOptions, "leadership">): Handlers<NetworksService> {
   const leader = (context: CallContext): Handlers<NetworksService> => {
-    mustBeOwn(context);
+    rejectForwarded(context);
     const { leading } = leadership;
     if (leading !== undefined) return leading.dispatcher.networkHandlers;
     throw new SwarmError("NotLeader", "this manager is not the leader; open a session to find the leader");
@@ -70,11 +70,11 @@ export function networksDoor({ leadership }: Pick<DispatcherDoorOptions, "leader
 }
 
 /** Handlers for image locations, which only the leader serves. */
-export function imageSourcesDoor({
+export function imageSourcesHandlers({
   leadership,
-}: Pick<DispatcherDoorOptions, "leadership">): Handlers<ImageSourcesService> {
+}: Pick<AgentHandlersOptions, "leadership">): Handlers<ImageSourcesService> {
   const leader = (context: CallContext): Handlers<ImageSourcesService> => {
-    mustBeOwn(context);
+    rejectForwarded(context);
     const { leading } = leadership;
     if (leading !== undefined) return leading.imageSources.handlers;
     throw new SwarmError("NotLeader", "this manager is not the leader; open a session to find the leader");

@@ -39,7 +39,7 @@ export function draftStore(
 }
 
 /** Creates a single-member log with the draft as its state. Throws the same errors as RaftStorage.create. */
-export async function foundGroup(
+export async function createGroup(
   options: RaftStorageOptions & { readonly random: Random },
   founded: {
     readonly draft: Store;

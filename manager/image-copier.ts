@@ -7,16 +7,16 @@ import type { Clock } from "../proto/base/clock.ts";
 import { errorText, isSwarmError } from "../proto/base/errors.ts";
 import { Group } from "../proto/base/group.ts";
 import type { Logger } from "../proto/base/log.ts";
-import { Notice } from "../proto/base/notice.ts";
+import { Notifier } from "../proto/base/notice.ts";
 import type { Random } from "../proto/base/random.ts";
 import { NodeStatus_State } from "../proto/gen/objects.ts";
 import { NodeRole, NodeSpec_Availability } from "../proto/gen/specs.ts";
 import { repositoryOfImage } from "../proto/model/image-reference.ts";
 import { levelOfVersion } from "../proto/model/levels.ts";
 import { nodeName } from "../proto/model/node-name.ts";
-import type { WholeNode } from "../proto/model/objects.ts";
+import type { NormalizedNode } from "../proto/model/objects.ts";
 import { imageDigestOf } from "../proto/model/service-image.ts";
-import { type SendImageDeps, sendTo } from "./control/send-image.ts";
+import { type SendImageDeps, sendImageToNode } from "./control/send-image.ts";
 import type { ImageSources } from "./dispatcher/image-sources.ts";
 import { imageNeeds } from "./store/image-needs.ts";
 
@@ -31,7 +31,7 @@ export interface ImageCopierOptions extends Pick<SendImageDeps, "store" | "strea
 interface SingleCopy {
   readonly digest: string;
   readonly repository: string;
-  readonly holder: WholeNode;
+  readonly holder: NormalizedNode;
 }
 
 interface Attempts {
@@ -56,7 +56,7 @@ const WATCHED_KINDS: ReadonlySet<string> = new Set(["service", "node", "deployme
 
 export class ImageCopier {
   readonly #options: ImageCopierOptions;
-  readonly #changed = new Notice();
+  readonly #changed = new Notifier();
   /** By digest. Kept until the image has a second copy or is no longer needed. */
   readonly #attempts = new Map<string, Attempts>();
   readonly #copying = new Set<string>();
@@ -150,9 +150,9 @@ export class ImageCopier {
   }
 
   /** Picks the best of the least-tried nodes. Managers are preferred, because they are already fully trusted. */
-  #target({ holder }: SingleCopy, { counts }: Attempts): WholeNode | undefined {
+  #target({ holder }: SingleCopy, { counts }: Attempts): NormalizedNode | undefined {
     const { sources, store } = this.#options;
-    const drawbacks = ({ description, id, role, spec }: WholeNode): readonly number[] =>
+    const drawbacks = ({ description, id, role, spec }: NormalizedNode): readonly number[] =>
       [
         counts.get(id) ?? 0,
         description.diskNearlyFull,
@@ -168,14 +168,14 @@ export class ImageCopier {
       .sort((a, b) => a.rank.map((value, at) => value - (b.rank[at] ?? 0)).find((step) => step !== 0) ?? 0)[0]?.node;
   }
 
-  async #copy({ digest, repository }: SingleCopy, node: WholeNode, signal: AbortSignal): Promise<void> {
+  async #copy({ digest, repository }: SingleCopy, node: NormalizedNode, signal: AbortSignal): Promise<void> {
     const { clock, logger, sources, store, streams } = this.#options;
     // A reference by digest does not move any tag on the node.
     const image = { digest, name: `${repository}@${digest}`, isReplica: true };
     let error = "";
     try {
       await withDeadline({ clock, ms: COPY_MS_MAX, what: "copying the image", parent: signal }, async (until) => {
-        for await (const message of sendTo({ store, streams, imageRights: sources }, { image, node }, until))
+        for await (const message of sendImageToNode({ store, streams, imageRights: sources }, { image, node }, until))
           error = message.error;
       });
     } catch (failure) {

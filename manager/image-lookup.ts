@@ -4,18 +4,18 @@
 import type { PinnedImage } from "../proto/gen/local.ts";
 import type { RegistryLogin } from "../proto/gen/specs.ts";
 import { tagOfImage } from "../proto/model/image-reference.ts";
-import { loginsInOrder } from "../proto/model/logins.ts";
+import { credentialsForPull } from "../proto/model/logins.ts";
 import { pinnedImageOf } from "../proto/model/service-image.ts";
 import type { ReadTx } from "./store/tx.ts";
 
-export interface LookupFacts {
+export interface ImageLookupState {
   /** Returns the images that services pin under a tag ("web:latest"), most recently updated service first. */
   pinnedAs(tag: string): readonly PinnedImage[];
   /** Returns credentials, best first. `serviceId` is empty for a new service. */
   loginsFor(registry: string, serviceId: string): readonly RegistryLogin[];
 }
 
-export function lookupFacts(view: ReadTx): LookupFacts {
+export function imageLookupState(view: ReadTx): ImageLookupState {
   return {
     pinnedAs: (tag) =>
       [...view.services.all()]
@@ -24,6 +24,6 @@ export function lookupFacts(view: ReadTx): LookupFacts {
         .map(pinnedImageOf)
         .filter(({ digest }) => digest !== ""),
     loginsFor: (registry, serviceId) =>
-      loginsInOrder(view.registryCredentials.byRegistry(registry.toLowerCase()), { registry, serviceId }),
+      credentialsForPull(view.registryCredentials.byRegistry(registry.toLowerCase()), { registry, serviceId }),
   };
 }

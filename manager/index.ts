@@ -4,13 +4,13 @@ export type {
   GroupManager,
   GroupManagerOptions,
   GroupManagers,
-  JoinGroup,
+  JoinGroupRequest,
   ManagerMember,
   ManagerState,
-  RestoreGroup,
+  RestoreGroupRequest,
 } from "./api.ts";
 export type { PostWebhook } from "./alerts/sender.ts";
-export type { Bootstrap, Bootstrapped } from "./bootstrap.ts";
+export type { BootstrapRequest, BootstrapResult } from "./bootstrap.ts";
 export type { ClusterControl } from "./control/cluster-control.ts";
 export { Manager } from "./manager.ts";
-export type { LookupFacts } from "./image-lookup.ts";
+export type { ImageLookupState } from "./image-lookup.ts";

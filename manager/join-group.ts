@@ -7,10 +7,10 @@ import { SwarmError, errorText, isSwarmError } from "../proto/base/errors.ts";
 import type { Logger } from "../proto/base/log.ts";
 import type { Random } from "../proto/base/random.ts";
 import { type RaftJoinResponse, RaftMembershipService } from "../proto/gen/raft.ts";
-import { THIS_PROGRAM } from "../proto/model/levels.ts";
+import { THIS_RELEASE } from "../proto/model/levels.ts";
 import type { ManagerLink } from "./peers.ts";
 
-export interface AskToJoin {
+export interface RequestJoinOptions {
   readonly connect: (addr: string) => ManagerLink;
   /** host:port of known managers. */
   readonly managers: readonly string[];
@@ -21,17 +21,17 @@ export interface AskToJoin {
   readonly logger: Logger;
 }
 
-const GIVE_UP_MS = 60_000;
+const JOIN_TIMEOUT_MS = 60_000;
 const CONNECT_MS = 2_000;
-const ANSWER_MS = 15_000;
+const REPLY_TIMEOUT_MS = 15_000;
 const RETRY_FIRST_MS = 200;
 const RETRY_MAX_MS = 3_000;
 
 /** Throws Unavailable if no manager accepts the request in time. A permanent rejection is thrown immediately. */
-export async function askToJoin(options: AskToJoin, signal: AbortSignal): Promise<RaftJoinResponse> {
+export async function requestJoin(options: RequestJoinOptions, signal: AbortSignal): Promise<RaftJoinResponse> {
   const { clock, logger, managers, random } = options;
   if (managers.length === 0) throw new SwarmError("InvalidArgument", "no manager address to join");
-  const untilMs = clock.monotonicMs() + GIVE_UP_MS;
+  const untilMs = clock.monotonicMs() + JOIN_TIMEOUT_MS;
   const backoff = new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: RETRY_MAX_MS, random });
   for (;;) {
     let failure: unknown;
@@ -50,21 +50,21 @@ export async function askToJoin(options: AskToJoin, signal: AbortSignal): Promis
     if (clock.monotonicMs() + waitMs >= untilMs)
       throw new SwarmError(
         "Unavailable",
-        `failed to join the Raft group through managers ${managers.join(", ")} within ${GIVE_UP_MS / 1_000} s: ${errorText(failure)}`,
+        `failed to join the Raft group through managers ${managers.join(", ")} within ${JOIN_TIMEOUT_MS / 1_000} s: ${errorText(failure)}`,
         { cause: failure },
       );
     await clock.sleep(waitMs, signal);
   }
 }
 
-async function ask(options: AskToJoin, manager: string, signal: AbortSignal): Promise<RaftJoinResponse> {
+async function ask(options: RequestJoinOptions, manager: string, signal: AbortSignal): Promise<RaftJoinResponse> {
   const link = options.connect(manager);
   try {
     await link.ready({ timeoutMs: CONNECT_MS, signal });
     const client = link.client(RaftMembershipService);
     return await client.join(
-      { addr: options.addr, raftId: 0, program: THIS_PROGRAM },
-      { signal, timeoutMs: ANSWER_MS },
+      { addr: options.addr, raftId: 0, program: THIS_RELEASE },
+      { signal, timeoutMs: REPLY_TIMEOUT_MS },
     );
   } finally {
     link.close();

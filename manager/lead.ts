@@ -1,35 +1,35 @@
 // Starts the leader's services for each term in which this manager is the leader, and stops them when the term ends.
 
 import { SwarmError } from "../proto/base/errors.ts";
-import { Notice } from "../proto/base/notice.ts";
-import type { Leadership } from "./leadership.ts";
-import { Leading, type LeadingOptions } from "./leading.ts";
+import { Notifier } from "../proto/base/notice.ts";
+import type { LeaderLocator } from "./leadership.ts";
+import { LeaderServices, type LeaderServicesOptions } from "./leading.ts";
 import type { ManagerNetwork } from "./network.ts";
 import type { ReplicatedLog } from "./replication/replicated-log.ts";
 
 /** Timeout for connecting to a joining manager. */
 const PROBE_MS = 3_000;
 
-interface LeadOptions extends Omit<LeadingOptions, "term" | "probe" | "probeHost"> {
+interface TermLoopOptions extends Omit<LeaderServicesOptions, "term" | "probe" | "probeHost"> {
   readonly log: ReplicatedLog;
-  readonly leadership: Leadership;
+  readonly leadership: LeaderLocator;
   readonly network: ManagerNetwork;
 }
 
 /** Runs the leader's services whenever this manager is elected, until the signal aborts. */
-export async function lead(options: LeadOptions, signal: AbortSignal): Promise<void> {
+export async function runLeaderTerms(options: TermLoopOptions, signal: AbortSignal): Promise<void> {
   const { leadership, log } = options;
-  const changed = new Notice();
+  const changed = new Notifier();
   const unsubscribe = log.subscribe(() => {
     const { leading } = leadership;
-    if (leading !== undefined && leading.term !== ledTerm(log)) stopLeading(leadership, leading);
+    if (leading !== undefined && leading.term !== leaderTerm(log)) stopLeading(leadership, leading);
     changed.raise();
   });
   try {
     while (!signal.aborted) {
-      const term = ledTerm(log);
+      const term = leaderTerm(log);
       if (term === undefined) await changed.wait(signal);
-      else await leadFor(options, term, signal);
+      else await runTerm(options, term, signal);
     }
   } catch (error) {
     if (!signal.aborted) throw error;
@@ -38,7 +38,7 @@ export async function lead(options: LeadOptions, signal: AbortSignal): Promise<v
   }
 }
 
-async function leadFor(options: LeadOptions, term: number, signal: AbortSignal): Promise<void> {
+async function runTerm(options: TermLoopOptions, term: number, signal: AbortSignal): Promise<void> {
   const { leadership, logger, network } = options;
   const probe = async (addr: string, parent: AbortSignal): Promise<void> => {
     const link = network.connect(addr);
@@ -49,7 +49,7 @@ async function leadFor(options: LeadOptions, term: number, signal: AbortSignal):
     }
   };
   const { probeHost } = network;
-  const leading = new Leading({
+  const leading = new LeaderServices({
     ...options,
     term,
     probe,
@@ -68,13 +68,13 @@ async function leadFor(options: LeadOptions, term: number, signal: AbortSignal):
   }
 }
 
-function stopLeading(leadership: Leadership, leading: Leading): void {
+function stopLeading(leadership: LeaderLocator, leading: LeaderServices): void {
   if (leadership.leading === leading) leadership.leading = undefined;
   leading.end(new SwarmError("Unavailable", "this manager is no longer the leader; try again"));
 }
 
 /** Returns the current term if this manager is the leader. */
-function ledTerm(log: ReplicatedLog): number | undefined {
+function leaderTerm(log: ReplicatedLog): number | undefined {
   const { role, term } = log.status();
   return role === "leader" ? term : undefined;
 }

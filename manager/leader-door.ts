@@ -1,21 +1,21 @@
 // Makes a leader-only service available on every manager by forwarding calls to the leader on the caller's behalf. A
 // call that certainly changed nothing is retried while a new leader is found. Any other failure is reported.
 
-import { childOf } from "../proto/base/abort.ts";
+import { childSignal } from "../proto/base/abort.ts";
 import { SwarmError, errorText, isSwarmError } from "../proto/base/errors.ts";
 import type { CallContext } from "../proto/rpc/caller.ts";
 import type { CallOptions, Client, Handlers, Service } from "../proto/rpc/methods.ts";
-import type { Found, Leadership } from "./leadership.ts";
-import type { Leading } from "./leading.ts";
+import type { KnownLeader, LeaderLocator } from "./leadership.ts";
+import type { LeaderServices } from "./leading.ts";
 import type { ManagerLink, Peers } from "./peers.ts";
 import type { Member } from "./replication/membership.ts";
-import { isNotTaken, notTaken } from "./store/not-taken.ts";
+import { isNotApplied, notAppliedError } from "./store/not-taken.ts";
 
-export interface LeaderDoorOptions<S extends Service> {
+export interface LeaderProxyOptions<S extends Service> {
   readonly service: S;
-  readonly leadership: Leadership;
+  readonly leadership: LeaderLocator;
   readonly peers: Peers;
-  readonly local: (leading: Leading) => Handlers<S>;
+  readonly local: (leading: LeaderServices) => Handlers<S>;
   /** Throws if the caller is not authorized. Runs before the leader's handler. */
   readonly admit: (context: CallContext) => void;
   /**
@@ -37,8 +37,8 @@ const LATE_ANSWER_MS = 1_000;
 type Call = (input: unknown, options: CallOptions) => unknown;
 type Handler = (input: unknown, context: CallContext) => unknown;
 
-export function leaderDoor<S extends Service>(options: LeaderDoorOptions<S>): Handlers<S> {
-  const proxy = new LeaderDoor(options);
+export function leaderProxy<S extends Service>(options: LeaderProxyOptions<S>): Handlers<S> {
+  const proxy = new LeaderProxy(options);
   const entries = Object.entries(options.service).map(([name, method]) => [
     name,
     method.requestStream || method.responseStream
@@ -48,10 +48,10 @@ export function leaderDoor<S extends Service>(options: LeaderDoorOptions<S>): Ha
   return Object.fromEntries(entries) as Handlers<S>;
 }
 
-class LeaderDoor<S extends Service> {
-  readonly #options: LeaderDoorOptions<S>;
+class LeaderProxy<S extends Service> {
+  readonly #options: LeaderProxyOptions<S>;
 
-  constructor(options: LeaderDoorOptions<S>) {
+  constructor(options: LeaderProxyOptions<S>) {
     this.#options = options;
   }
 
@@ -83,7 +83,7 @@ class LeaderDoor<S extends Service> {
         }
         return;
       } catch (error) {
-        const usedUp = begun || (this.#options.service[name]?.requestStream === true && !isNotTaken(error));
+        const usedUp = begun || (this.#options.service[name]?.requestStream === true && !isNotApplied(error));
         if (usedUp) throw error;
         await this.#afterFailure(error, { name, context, patience });
       }
@@ -91,7 +91,7 @@ class LeaderDoor<S extends Service> {
   }
 
   /** A call that another manager forwarded is handled locally or rejected, never forwarded again. */
-  #here(context: CallContext): Found | undefined {
+  #here(context: CallContext): KnownLeader | undefined {
     if (context.forwardedBy === undefined) return undefined;
     const { leading } = this.#options.leadership;
     if (leading !== undefined) return { kind: "here", leading };
@@ -104,11 +104,11 @@ class LeaderDoor<S extends Service> {
     call: {
       readonly name: string;
       readonly context: CallContext;
-      readonly patience: ReturnType<Leadership["patience"]>;
+      readonly patience: ReturnType<LeaderLocator["patience"]>;
     },
   ): Promise<void> {
     const { context, name, patience } = call;
-    const safe = isNotTaken(error) || (this.#isRepeatable(name) && isSwarmError(error, "Unavailable"));
+    const safe = isNotApplied(error) || (this.#isRepeatable(name) && isSwarmError(error, "Unavailable"));
     if (context.signal.aborted || !safe) throw error;
     if (context.forwardedBy !== undefined) throw new SwarmError("NotLeader", errorText(error), { cause: error });
     await patience.afterFailure(isSwarmError(error, "NotLeader") ? this.#rejection(error) : error, context.signal);
@@ -141,11 +141,11 @@ class LeaderDoor<S extends Service> {
 
   async *#messages(
     name: string,
-    call: { readonly input: unknown; readonly context: CallContext; readonly found: Found },
+    call: { readonly input: unknown; readonly context: CallContext; readonly found: KnownLeader },
   ): AsyncGenerator {
     const { context, found, input } = call;
     if (found.kind === "here") {
-      const child = childOf(context.signal);
+      const child = childSignal(context.signal);
       const end = (): void => child.abort(found.leading.signal.reason);
       if (found.leading.signal.aborted) end();
       else found.leading.signal.addEventListener("abort", end, { once: true });
@@ -205,7 +205,7 @@ class LeaderDoor<S extends Service> {
       return link;
     } catch (error) {
       if (parent.aborted) throw error;
-      throw notTaken(`the leader at ${member.addr} cannot be reached: ${errorText(error)}`, error);
+      throw notAppliedError(`the leader at ${member.addr} cannot be reached: ${errorText(error)}`, error);
     } finally {
       leads.release();
     }
@@ -229,7 +229,7 @@ class LeaderDoor<S extends Service> {
     return this.#options.repeatable.includes(name);
   }
 
-  #handler(name: string, leading: Leading): Handler {
+  #handler(name: string, leading: LeaderServices): Handler {
     const { admit, local } = this.#options;
     const handler = local(leading)[name] as unknown as Handler;
     return (input, context) => {

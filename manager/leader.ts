@@ -5,12 +5,12 @@ import type { Clock, UnixMs } from "../proto/base/clock.ts";
 import { Backoff } from "../proto/base/backoff.ts";
 import { errorText, isSwarmError } from "../proto/base/errors.ts";
 import type { Logger } from "../proto/base/log.ts";
-import { Notice } from "../proto/base/notice.ts";
+import { Notifier } from "../proto/base/notice.ts";
 import type { Random } from "../proto/base/random.ts";
 import { newId } from "../proto/model/ids.ts";
-import { Durations, type MetricFamily, counter } from "../proto/model/metrics.ts";
+import { DurationHistogram, type MetricFamily, counter } from "../proto/model/metrics.ts";
 import { AnnouncePass } from "./alerts/announce.ts";
-import { EpisodePass } from "./alerts/episodes.ts";
+import { AlertPass } from "./alerts/episodes.ts";
 import { AllocatePass } from "./allocator/allocate.ts";
 import { whyNoRollback } from "./control/rollback-checks.ts";
 import type { RollbackDeps } from "./control/service-image.ts";
@@ -34,7 +34,7 @@ import { PassRunner } from "./pass-runner.ts";
 import type { NewId, Pass } from "./pass.ts";
 import { SchedulePass } from "./scheduler/schedule.ts";
 import { DeployPass } from "./stacks/deploy-pass.ts";
-import { LoginPass } from "./stacks/login-pass.ts";
+import { CredentialsPass } from "./stacks/login-pass.ts";
 import type { Store } from "./store/store.ts";
 import { HomePass } from "./volumes/home-pass.ts";
 
@@ -46,7 +46,7 @@ export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0, dep
     // First, because one of its steps may need an entire transaction.
     new DeployPass(newTaskId),
     // Before tasks are created, because they need the credentials.
-    new LoginPass(newTaskId),
+    new CredentialsPass(newTaskId),
     new RestorePass(),
     new FileRollPass(newTaskId),
     new JobPass(newTaskId),
@@ -65,13 +65,13 @@ export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0, dep
     new PrunePass(),
     new ReapPass(),
     new FileSweepPass(),
-    new EpisodePass(newTaskId),
+    new AlertPass(newTaskId),
     new AnnouncePass(newTaskId),
   ];
   return passes.map(hidingKeptTasks);
 }
 
-export interface LeaderOptions extends RollbackDeps {
+export interface ReconcileLoopOptions extends RollbackDeps {
   readonly store: Store;
   readonly clock: Clock;
   readonly random: Random;
@@ -88,13 +88,13 @@ const PAUSE_MS = 1;
 /** Limit on an idle wait, because timers overflow after 24 days. */
 const IDLE_MAX_MS = 86_400_000;
 
-export class Leader {
-  readonly #options: LeaderOptions;
-  readonly #wake: Notice = new Notice();
-  readonly #runTimes: Durations = new Durations();
+export class ReconcileLoop {
+  readonly #options: ReconcileLoopOptions;
+  readonly #wake: Notifier = new Notifier();
+  readonly #runTimes: DurationHistogram = new DurationHistogram();
   #failures = 0;
 
-  constructor(options: LeaderOptions) {
+  constructor(options: ReconcileLoopOptions) {
     this.#options = options;
   }
 

@@ -1,35 +1,35 @@
 // Tracks whether the leader is this manager, another one, or nobody. Callers wait a limited time for a leader, so that
 // their calls survive a failover.
 
-import { abortable, childOf, type ChildAbort } from "../proto/base/abort.ts";
+import { abortable, childSignal, type ChildAbort } from "../proto/base/abort.ts";
 import type { Clock } from "../proto/base/clock.ts";
 import { SwarmError } from "../proto/base/errors.ts";
 import { nodeName } from "../proto/model/node-name.ts";
 import type { GroupLog } from "./group-log.ts";
-import type { Leading } from "./leading.ts";
-import { noLeader } from "./no-leader.ts";
+import type { LeaderServices } from "./leading.ts";
+import { noLeaderError } from "./no-leader.ts";
 import { hasQuorum } from "./replication/membership-view.ts";
 import type { Member } from "./replication/membership.ts";
 import type { Store } from "./store/store.ts";
 
-export type Where =
-  | { readonly kind: "here"; readonly leading: Leading }
+export type LeaderLocation =
+  | { readonly kind: "here"; readonly leading: LeaderServices }
   | { readonly kind: "there"; readonly member: Member }
   | { readonly kind: "nowhere" };
 
-export type Found = Exclude<Where, { readonly kind: "nowhere" }>;
+export type KnownLeader = Exclude<LeaderLocation, { readonly kind: "nowhere" }>;
 
 /** How long a call waits for a leader. An election takes one to two seconds after the last heartbeat. */
-const PATIENCE_MS = 3_000;
+const LEADER_WAIT_MS = 3_000;
 /** After this long without a leader or a majority, calls fail immediately, because waiting will not help. */
 const LOST_MS = 10_000;
 /** Interval between retries while leadership does not change. */
 const PAUSE_MS = 50;
 
-export class Leadership {
+export class LeaderLocator {
   readonly #options: { readonly log: GroupLog; readonly store: Store; readonly clock: Clock };
   readonly #waiting = new Set<() => void>();
-  #leading: Leading | undefined;
+  #leading: LeaderServices | undefined;
   /** When the leader was lost, or undefined while there is one. */
   #leaderlessSinceMs: number | undefined;
 
@@ -40,16 +40,16 @@ export class Leadership {
   }
 
   /** The leader's services, or undefined if this manager is not the leader. */
-  get leading(): Leading | undefined {
+  get leading(): LeaderServices | undefined {
     return this.#leading;
   }
 
-  set leading(leading: Leading | undefined) {
+  set leading(leading: LeaderServices | undefined) {
     this.#leading = leading;
     this.#notify();
   }
 
-  where(): Where {
+  where(): LeaderLocation {
     if (this.#options.log.isRemoved) return { kind: "nowhere" };
     if (this.#leading !== undefined) return { kind: "here", leading: this.#leading };
     const { log } = this.#options;
@@ -68,8 +68,8 @@ export class Leadership {
   }
 
   /** Creates the retry budget for one call. It starts to run at the first failure. */
-  patience(): Patience {
-    return new Patience(this, this.#options.clock);
+  patience(): LeaderWait {
+    return new LeaderWait(this, this.#options.clock);
   }
 
   /** Returns an error that explains why no leader is available. */
@@ -81,7 +81,7 @@ export class Leadership {
         "this node is no longer a swarm manager; run the command on another manager",
       );
     const nodes = store.view().nodes;
-    return noLeader(log.members(), (nodeId) => {
+    return noLeaderError(log.members(), (nodeId) => {
       const node = nodes.get(nodeId);
       return node === undefined ? nodeId : nodeName(node);
     });
@@ -89,7 +89,7 @@ export class Leadership {
 
   /** Returns a signal that aborts with `parent`, or `graceMs` after the member loses leadership. */
   whileLeads(member: Member, options: { readonly parent: AbortSignal; readonly graceMs: number }): ChildAbort {
-    const child = childOf(options.parent);
+    const child = childSignal(options.parent);
     let cancel: (() => void) | undefined;
     const check = (): void => {
       const where = this.where();
@@ -138,18 +138,18 @@ export class Leadership {
 }
 
 /** Limits how long one call waits for a leader to accept it. */
-export class Patience {
-  readonly #leadership: Leadership;
+export class LeaderWait {
+  readonly #leadership: LeaderLocator;
   readonly #clock: Clock;
   #untilMs: number | undefined;
 
-  constructor(leadership: Leadership, clock: Clock) {
+  constructor(leadership: LeaderLocator, clock: Clock) {
     this.#leadership = leadership;
     this.#clock = clock;
   }
 
   /** Waits for a leader. On timeout, throws Unavailable listing the reachable managers. */
-  async find(signal: AbortSignal): Promise<Found> {
+  async find(signal: AbortSignal): Promise<KnownLeader> {
     for (;;) {
       const where = this.#leadership.where();
       if (where.kind !== "nowhere") return where;
@@ -168,7 +168,7 @@ export class Patience {
 
   #leftMs(): number {
     if (this.#leadership.isLost) return 0;
-    this.#untilMs ??= this.#clock.monotonicMs() + PATIENCE_MS;
+    this.#untilMs ??= this.#clock.monotonicMs() + LEADER_WAIT_MS;
     return this.#untilMs - this.#clock.monotonicMs();
   }
 }

@@ -8,7 +8,7 @@ import type { Logger } from "../proto/base/log.ts";
 import type { Random } from "../proto/base/random.ts";
 import type { NodeCaService } from "../proto/gen/ca.ts";
 import type { RaftMembershipService } from "../proto/gen/raft.ts";
-import type { Archive } from "../proto/model/archive.ts";
+import type { RecordSink } from "../proto/model/archive.ts";
 import type { MetricFamily } from "../proto/model/metrics.ts";
 import type { Handlers } from "../proto/rpc/methods.ts";
 import type { Alerts } from "./alerts/alerts.ts";
@@ -21,27 +21,27 @@ import { Dispatcher } from "./dispatcher/dispatcher.ts";
 import type { HostProbe } from "./dispatcher/host-watch.ts";
 import { ImageSources } from "./dispatcher/image-sources.ts";
 import { StreamBroker } from "./dispatcher/stream-broker.ts";
-import { signingStore, withAuthors } from "./events/authors.ts";
+import { authoredStore, withAuthors } from "./events/authors.ts";
 import { recordElection } from "./events/election.ts";
 import { shipEvents } from "./events/ship.ts";
 import type { GroupLog } from "./group-log.ts";
 import type { History } from "./history/types.ts";
 import { ImageCopier } from "./image-copier.ts";
-import { Leader } from "./leader.ts";
-import { linearControl, linearRefusals } from "./linear.ts";
-import { memberFacts } from "./member-facts.ts";
+import { ReconcileLoop } from "./leader.ts";
+import { linearizableControl, linearizableWrites } from "./linear.ts";
+import { managerMembers } from "./member-facts.ts";
 import { type Probe, membershipHandlers } from "./membership-handlers.ts";
-import { rehearse, rehearseDrain } from "./rehearsal.ts";
+import { simulateService, simulateDrain } from "./rehearsal.ts";
 import { RoleManager } from "./role-manager.ts";
 import type { Store } from "./store/store.ts";
 
-export interface LeadingOptions {
+export interface LeaderServicesOptions {
   readonly term: number;
   readonly store: Store;
   readonly log: GroupLog;
   readonly history: History;
   /** This node's connection to the cluster's Redis. */
-  readonly archive?: Archive | undefined;
+  readonly archive?: RecordSink | undefined;
   readonly alerts?: Alerts | undefined;
   readonly clock: Clock;
   readonly random: Random;
@@ -55,27 +55,27 @@ export interface LeadingOptions {
   readonly advertiseAddr?: string;
 }
 
-export class Leading {
+export class LeaderServices {
   readonly control: ClusterControl;
   readonly dispatcher: Dispatcher;
   readonly imageSources: ImageSources;
   readonly nodeCa: Handlers<NodeCaService>;
   readonly membership: Handlers<RaftMembershipService>;
-  readonly #options: LeadingOptions;
-  readonly #leader: Leader;
+  readonly #options: LeaderServicesOptions;
+  readonly #leader: ReconcileLoop;
   readonly #imageCopier: ImageCopier;
   readonly #over: AbortController = new AbortController();
   /** Nodes with a join in progress. */
   readonly #joining = new Set<string>();
 
-  constructor(options: LeadingOptions) {
+  constructor(options: LeaderServicesOptions) {
     const { clock, log, logger, probe, probeHost, random, store } = options;
     const { advertiseAddr: ownAddr = log.self.addr } = options;
     const streams = new StreamBroker({ clock, random });
     this.#options = options;
     const whyImageIsLost: RollbackDeps["whyImageIsLost"] = (container) =>
       this.imageSources.locations.whyLost(container);
-    this.#leader = new Leader({
+    this.#leader = new ReconcileLoop({
       store,
       clock,
       random,
@@ -83,9 +83,9 @@ export class Leading {
       strict: options.strict,
       logger: logger.child("leader"),
     });
-    const signing = signingStore(store, log.self.nodeId);
+    const signing = authoredStore(store, log.self.nodeId);
     const nodeCa = nodeCaHandlers({ store: signing, clock, random, logger: logger.child("ca") });
-    this.nodeCa = linearRefusals(withAuthors(nodeCa), { log, store });
+    this.nodeCa = linearizableWrites(withAuthors(nodeCa), { log, store });
     this.dispatcher = new Dispatcher({
       ...{ store, clock, random, streams, ownAddr, logger: logger.child("dispatcher") },
       ...(probeHost === undefined ? {} : { hosts: { probe: probeHost, ownNodeId: log.self.nodeId } }),
@@ -103,19 +103,19 @@ export class Leading {
       archive: options.archive,
       alerts: options.alerts,
       playOut: (service, signal) =>
-        rehearse({ view: store.view(), clock, random, logger: logger.child("rehearsal") }, service, signal),
+        simulateService({ view: store.view(), clock, random, logger: logger.child("rehearsal") }, service, signal),
       playOutDrain: (nodes, signal) =>
-        rehearseDrain({ view: store.view(), clock, random, logger: logger.child("rehearsal") }, nodes, signal),
-      members: () => memberFacts(log.members()),
+        simulateDrain({ view: store.view(), clock, random, logger: logger.child("rehearsal") }, nodes, signal),
+      members: () => managerMembers(log.members()),
       programPorts: () => this.dispatcher.programPorts(),
       imageGates: this.imageSources,
       imageRights: this.imageSources,
       whyImageIsLost,
       rotateTokens: (rootCa, roles) => rotateTokens(rootCa, roles, random),
     });
-    this.control = linearControl(withAuthors(control), { log, store });
+    this.control = linearizableControl(withAuthors(control), { log, store });
     const members = { store: signing, log, clock, probe, joining: this.#joining, logger: logger.child("members") };
-    this.membership = linearRefusals(withAuthors(membershipHandlers(members)), { log, store });
+    this.membership = linearizableWrites(withAuthors(membershipHandlers(members)), { log, store });
   }
 
   get term(): number {

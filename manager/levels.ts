@@ -4,13 +4,13 @@
 // (replication/level-guard.ts).
 
 import type { Feature } from "../proto/model/features.ts";
-import { type Program, levelOfVersion, releaseOf } from "../proto/model/levels.ts";
+import { type ReleaseInfo, levelOfVersion, firstReleaseOfLevel } from "../proto/model/levels.ts";
 import { nodeName } from "../proto/model/node-name.ts";
 import type { GroupLog, MemberView } from "./group-log.ts";
 import type { LevelGate } from "./store/level-gate.ts";
 import type { Store } from "./store/store.ts";
 
-export class Levels implements LevelGate {
+export class FormatLevelGate implements LevelGate {
   readonly #log: GroupLog;
   readonly #store: Store;
 
@@ -29,12 +29,12 @@ export class Levels implements LevelGate {
       ({ member, program }) => `${this.#nameOf(member)} runs ${program.version || "an older version"}`,
     );
     const them = older.length === 1 ? "it" : "them";
-    return `${what} needs every manager at tsswarm ${releaseOf(level)} or later; ${names.join(", ")}: upgrade ${them} first`;
+    return `${what} needs every manager at tsswarm ${firstReleaseOfLevel(level)} or later; ${names.join(", ")}: upgrade ${them} first`;
   }
 
-  #programOf({ nodeId, program, reachable }: MemberView): Program {
+  #programOf({ nodeId, program, reachable }: MemberView): ReleaseInfo {
     const version = this.#store.view().nodes.get(nodeId)?.description.engineVersion ?? "";
-    const stored: Program = { level: levelOfVersion(version), version };
+    const stored: ReleaseInfo = { level: levelOfVersion(version), version };
     if (program === undefined) return stored;
     return reachable || program.level <= stored.level ? program : stored;
   }

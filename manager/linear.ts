@@ -6,10 +6,10 @@ import { ControlService } from "../proto/gen/control.ts";
 import type { CallContext } from "../proto/rpc/caller.ts";
 import type { ClusterControl } from "./control/cluster-control.ts";
 import type { GroupLog } from "./group-log.ts";
-import { notTaken } from "./store/not-taken.ts";
+import { notAppliedError } from "./store/not-taken.ts";
 import type { Store } from "./store/store.ts";
 
-export interface LinearOptions {
+export interface LinearizableOptions {
   readonly log: Pick<GroupLog, "readBarrier">;
   readonly store: Pick<Store, "version">;
 }
@@ -58,8 +58,8 @@ export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "capsules",
 ];
 
-export function linearControl(control: ClusterControl, options: LinearOptions): ClusterControl {
-  const barrier = ({ signal }: CallContext): Promise<void> => newest(options, signal);
+export function linearizableControl(control: ClusterControl, options: LinearizableOptions): ClusterControl {
+  const barrier = ({ signal }: CallContext): Promise<void> => catchUp(options, signal);
   const read =
     <K extends Unary>(name: K) =>
     async (request: Parameters<ClusterControl[K]>[0], context: CallContext): Promise<unknown> => {
@@ -69,7 +69,7 @@ export function linearControl(control: ClusterControl, options: LinearOptions): 
   const write =
     <K extends Unary>(name: K) =>
     (request: Parameters<ClusterControl[K]>[0], context: CallContext): Promise<unknown> =>
-      proven(options, context.signal, () => call(control, name)(request, context));
+      retryIfStale(options, context.signal, () => call(control, name)(request, context));
   const stream = (name: Streamed) =>
     async function* (request: never, context: CallContext): AsyncGenerator {
       await barrier(context);
@@ -88,36 +88,40 @@ function isStreamed(name: string): name is Streamed {
 }
 
 /** Wraps unary handlers that commit on success, so that their rejections are linearizable too. */
-export function linearRefusals<
+export function linearizableWrites<
   H extends { readonly [name: string]: (request: never, context: CallContext) => Promise<unknown> },
->(handlers: H, options: LinearOptions): H {
+>(handlers: H, options: LinearizableOptions): H {
   const entries = Object.entries(handlers).map(([name, handler]) => [
     name,
-    (request: never, context: CallContext) => proven(options, context.signal, () => handler(request, context)),
+    (request: never, context: CallContext) => retryIfStale(options, context.signal, () => handler(request, context)),
   ]);
   return Object.fromEntries(entries) as H;
 }
 
 /** Runs the action, and runs it once more if it was rejected against state that turns out to be stale. */
-async function proven<T>(options: LinearOptions, signal: AbortSignal, action: () => Promise<T>): Promise<T> {
+async function retryIfStale<T>(
+  options: LinearizableOptions,
+  signal: AbortSignal,
+  action: () => Promise<T>,
+): Promise<T> {
   const { version } = options.store;
   try {
     return await action();
   } catch (error) {
     if (!isSwarmError(error, ...STATEFUL)) throw error;
-    await newest(options, signal);
+    await catchUp(options, signal);
     if (options.store.version === version) throw error;
     return await action();
   }
 }
 
 /** Resolves when all earlier commits are applied locally. A failure here cannot have changed anything. */
-async function newest({ log }: LinearOptions, signal: AbortSignal): Promise<void> {
+async function catchUp({ log }: LinearizableOptions, signal: AbortSignal): Promise<void> {
   try {
     await log.readBarrier(signal);
   } catch (error) {
     if (!isSwarmError(error, "Unavailable")) throw error;
-    throw notTaken(errorText(error), error);
+    throw notAppliedError(errorText(error), error);
   }
 }
 

@@ -17,34 +17,40 @@ import type { RpcServer } from "../proto/rpc/serve.ts";
 import { ACCESS } from "./access.ts";
 import { checkForwarder, checkOperator, checkPeer } from "./admission.ts";
 import { Alerts } from "./alerts/alerts.ts";
-import { announce } from "./announce.ts";
-import type { GroupManager, GroupManagerOptions, JoinGroup, ManagerState, RestoreGroup } from "./api.ts";
+import { announceAddress } from "./announce.ts";
+import type { GroupManager, GroupManagerOptions, JoinGroupRequest, ManagerState, RestoreGroupRequest } from "./api.ts";
 import { encodeBackup } from "./backup.ts";
-import { sealBackup } from "./backup-seal.ts";
-import { type Bootstrap, type Bootstrapped, bootstrap } from "./bootstrap.ts";
+import { encryptBackup } from "./backup-seal.ts";
+import { type BootstrapRequest, type BootstrapResult, bootstrap } from "./bootstrap.ts";
 import { certifySelf } from "./ca/certify-self.ts";
 import { rootCertificate } from "./ca/serve.ts";
 import type { ClusterControl } from "./control/cluster-control.ts";
-import { dispatcherDoor, imageSourcesDoor, networksDoor } from "./dispatcher-door.ts";
+import { dispatcherHandlers, imageSourcesHandlers, networksHandlers } from "./dispatcher-door.ts";
 import { LiveEvents } from "./events/live.ts";
 import { EventReader } from "./events/reader.ts";
 import { draftStore } from "./found.ts";
 import { grpcNetwork } from "./grpc-network.ts";
 import { segmentHandlers, segmentSources } from "./history/exchange.ts";
-import { HistoryKeeper } from "./history/keeper.ts";
+import { HistoryStore } from "./history/keeper.ts";
 import type { History } from "./history/types.ts";
-import { lead } from "./lead.ts";
-import { leaderDoor } from "./leader-door.ts";
-import { type LookupFacts, lookupFacts } from "./image-lookup.ts";
-import { Leadership } from "./leadership.ts";
-import { Levels } from "./levels.ts";
+import { runLeaderTerms } from "./lead.ts";
+import { leaderProxy } from "./leader-door.ts";
+import { type ImageLookupState, imageLookupState } from "./image-lookup.ts";
+import { LeaderLocator } from "./leadership.ts";
+import { FormatLevelGate } from "./levels.ts";
 import { CONTROL_READS } from "./linear.ts";
-import { memberFacts } from "./member-facts.ts";
-import { forcedStorage, foundedStorage, joinedStorage, storageOptions, usedStorage } from "./member-storage.ts";
+import { managerMembers } from "./member-facts.ts";
+import {
+  openForcedStorage,
+  createClusterStorage,
+  createJoinStorage,
+  storageOptions,
+  openExistingStorage,
+} from "./member-storage.ts";
 import { managerMetrics } from "./metrics/metrics.ts";
 import type { ManagerNetwork, RaftTransport } from "./network.ts";
-import { checkKnown } from "./older-leader.ts";
-import { type Past, createPast } from "./past/past.ts";
+import { checkLeaderSupports } from "./older-leader.ts";
+import { type HistoryQueries, createHistoryQueries } from "./past/past.ts";
 import { Peers } from "./peers.ts";
 import type { Member } from "./replication/membership.ts";
 import type { RaftStorage } from "./replication/raft-storage.ts";
@@ -56,13 +62,13 @@ import { Store, type StoreEvent } from "./store/store.ts";
 /** Log entries between snapshots, as in SwarmKit. */
 const SNAPSHOT_EVERY = 10_000;
 
-interface Parts {
+interface ManagerDeps {
   readonly network: ManagerNetwork;
   readonly store: Store;
   readonly log: ReplicatedLog;
   /** The log's last index when it was opened. */
   readonly lastIndex: number;
-  readonly keeper: HistoryKeeper;
+  readonly keeper: HistoryStore;
   readonly raft: RaftTransport;
   readonly clusterId: string;
 }
@@ -73,17 +79,17 @@ export class Manager implements GroupManager {
   readonly control: ClusterControl;
   readonly alerts: Alerts | undefined;
   readonly history: History;
-  readonly past: Past;
+  readonly past: HistoryQueries;
   readonly #options: GroupManagerOptions;
   readonly #network: ManagerNetwork;
   readonly #store: Store;
   readonly #log: ReplicatedLog;
   readonly #lastIndexAtStart: number;
-  readonly #historyStore: HistoryKeeper;
+  readonly #historyStore: HistoryStore;
   readonly #live: LiveEvents;
   readonly #raft: RaftTransport;
   readonly #peers: Peers;
-  readonly #leadership: Leadership;
+  readonly #leadership: LeaderLocator;
   readonly #dispatcher: Handlers<DispatcherService>;
   readonly #networks: Handlers<NetworksService>;
   readonly #imageSources: Handlers<ImageSourcesService>;
@@ -91,7 +97,7 @@ export class Manager implements GroupManager {
   readonly #membership: Handlers<RaftMembershipService>;
   readonly #removed: AbortController = new AbortController();
 
-  private constructor(options: GroupManagerOptions, parts: Parts) {
+  private constructor(options: GroupManagerOptions, parts: ManagerDeps) {
     const { log, network, store } = parts;
     this.#options = options;
     this.#network = network;
@@ -104,9 +110,9 @@ export class Manager implements GroupManager {
     this.#raft = parts.raft;
     this.nodeId = log.self.nodeId;
     this.clusterId = parts.clusterId;
-    this.past = createPast({ nodeId: this.nodeId, history: this.history, log, clock: options.clock });
+    this.past = createHistoryQueries({ nodeId: this.nodeId, history: this.history, log, clock: options.clock });
     const peers = new Peers((addr) => network.connect(addr));
-    const leadership = new Leadership({ log, store, clock: options.clock });
+    const leadership = new LeaderLocator({ log, store, clock: options.clock });
     this.#peers = peers;
     const { postWebhook: post } = options;
     this.alerts = post && new Alerts({ ...options, store, post, logger: options.logger.child("alerts") });
@@ -117,7 +123,7 @@ export class Manager implements GroupManager {
           event.kind === "node" && (event.action === "remove" || event.old?.role !== event.object.role);
         if (events.some(changes)) listener();
       });
-    this.control = leaderDoor({
+    this.control = leaderProxy({
       service: ControlService,
       leadership,
       peers,
@@ -127,10 +133,10 @@ export class Manager implements GroupManager {
       repeatable: CONTROL_READS,
       checkPassed: (call, { addr, raftId }) => {
         const said = log.members().find((member) => member.raftId === raftId)?.program;
-        if (said !== undefined) checkKnown(call, { ...said, addr });
+        if (said !== undefined) checkLeaderSupports(call, { ...said, addr });
       },
     });
-    const nodeCa = leaderDoor({
+    const nodeCa = leaderProxy({
       service: NodeCaService,
       leadership,
       peers,
@@ -147,7 +153,7 @@ export class Manager implements GroupManager {
         : Promise.resolve({ certificatePem });
     };
     this.#nodeCa = { ...nodeCa, getRootCaCertificate };
-    this.#membership = leaderDoor({
+    this.#membership = leaderProxy({
       service: RaftMembershipService,
       leadership,
       peers,
@@ -156,12 +162,12 @@ export class Manager implements GroupManager {
       admit: (context) => checkForwarder(store.view(), context),
       repeatable: ["join", "leave"],
     });
-    this.#dispatcher = dispatcherDoor({
+    this.#dispatcher = dispatcherHandlers({
       leadership,
       managers: () => log.members().flatMap((member) => (member.isLearner ? [] : [member.addr])),
     });
-    this.#networks = networksDoor({ leadership });
-    this.#imageSources = imageSourcesDoor({ leadership });
+    this.#networks = networksHandlers({ leadership });
+    this.#imageSources = imageSourcesHandlers({ leadership });
     log.subscribe(() => this.#noticeRemoval());
     this.#noticeRemoval();
   }
@@ -172,7 +178,7 @@ export class Manager implements GroupManager {
    * Unavailable if the disk is not writable.
    */
   static async open(options: GroupManagerOptions, signal: AbortSignal): Promise<Manager | undefined> {
-    const storage = await usedStorage(options, signal);
+    const storage = await openExistingStorage(options, signal);
     return storage === undefined ? undefined : Manager.#openOn(storage, { options, contacts: [] }, signal);
   }
 
@@ -182,9 +188,9 @@ export class Manager implements GroupManager {
    */
   static async create(
     options: GroupManagerOptions,
-    request: Bootstrap,
+    request: BootstrapRequest,
     signal: AbortSignal,
-  ): Promise<{ readonly manager: Manager; readonly made: Bootstrapped }> {
+  ): Promise<{ readonly manager: Manager; readonly made: BootstrapResult }> {
     const { clock, random } = options;
     const draft = draftStore(clock, undefined);
     const made = await bootstrap({ store: draft, clock, random }, request);
@@ -192,8 +198,8 @@ export class Manager implements GroupManager {
   }
 
   /** Joins the Raft group with a new manager certificate. Throws Unavailable if no manager accepts within a minute. */
-  static async join(options: GroupManagerOptions, request: JoinGroup, signal: AbortSignal): Promise<Manager> {
-    const { storage, contacts } = await joinedStorage({ ...options, network: networkOf(options) }, request, signal);
+  static async join(options: GroupManagerOptions, request: JoinGroupRequest, signal: AbortSignal): Promise<Manager> {
+    const { storage, contacts } = await createJoinStorage({ ...options, network: networkOf(options) }, request, signal);
     return Manager.#openOn(storage, { options, contacts }, signal);
   }
 
@@ -202,7 +208,7 @@ export class Manager implements GroupManager {
    * no log.
    */
   static async forceNewCluster(options: GroupManagerOptions, signal: AbortSignal): Promise<Manager> {
-    const storage = await forcedStorage(options, signal);
+    const storage = await openForcedStorage(options, signal);
     return Manager.#openOn(storage, { options, contacts: [] }, signal);
   }
 
@@ -211,9 +217,9 @@ export class Manager implements GroupManager {
    */
   static async restore(
     options: GroupManagerOptions,
-    request: RestoreGroup,
+    request: RestoreGroupRequest,
     signal: AbortSignal,
-  ): Promise<{ readonly manager: Manager; readonly made: Bootstrapped }> {
+  ): Promise<{ readonly manager: Manager; readonly made: BootstrapResult }> {
     const { advertiseAddr, clock, random } = options;
     const { draft, made } = await restoreGroup({ clock, random, advertiseAddr }, request);
     return { manager: await Manager.#createFrom(options, { draft, made }, signal), made };
@@ -221,10 +227,10 @@ export class Manager implements GroupManager {
 
   static async #createFrom(
     options: GroupManagerOptions,
-    founded: { readonly draft: Store; readonly made: Bootstrapped },
+    founded: { readonly draft: Store; readonly made: BootstrapResult },
     signal: AbortSignal,
   ): Promise<Manager> {
-    const storage = await foundedStorage(options, founded, signal);
+    const storage = await createClusterStorage(options, founded, signal);
     return Manager.#openOn(storage, { options, contacts: [] }, signal);
   }
 
@@ -239,7 +245,7 @@ export class Manager implements GroupManager {
     const store = new Store({ now: () => clock.now() });
     let raft: RaftTransport | undefined;
     try {
-      const keeper = await HistoryKeeper.open({
+      const keeper = await HistoryStore.open({
         ...storageOptions(options),
         clock,
         store,
@@ -263,7 +269,7 @@ export class Manager implements GroupManager {
         },
         signal,
       );
-      store.attach(log, new Levels({ log, store }));
+      store.attach(log, new FormatLevelGate({ log, store }));
       if (raft === undefined) throw new Error("the log did not create a transport");
       return new Manager(options, {
         network,
@@ -290,7 +296,7 @@ export class Manager implements GroupManager {
     return {
       role,
       leader: leader === undefined ? undefined : { nodeId: leader.nodeId, addr: leader.addr },
-      members: memberFacts(this.#log.members()),
+      members: managerMembers(this.#log.members()),
     };
   }
 
@@ -304,8 +310,8 @@ export class Manager implements GroupManager {
     return isCurrent && !this.#log.isRemoved ? neededAmong(this.#store.view(), images) : undefined;
   }
 
-  lookupFacts(): LookupFacts {
-    return lookupFacts(this.#store.view());
+  lookupFacts(): ImageLookupState {
+    return imageLookupState(this.#store.view());
   }
 
   events(): EventReader {
@@ -350,9 +356,9 @@ export class Manager implements GroupManager {
     group.spawn((stop) => this.#log.run(stop));
     group.spawn((stop) => this.#historyStore.run(() => segmentSources(this.#log, this.#peers), stop));
     group.spawn((stop) =>
-      lead({ ...parts, alerts: this.alerts, advertiseAddr, archive, clock, logger, random, strict }, stop),
+      runLeaderTerms({ ...parts, alerts: this.alerts, advertiseAddr, archive, clock, logger, random, strict }, stop),
     );
-    group.spawn((stop) => announce(this.#options, self, stop));
+    group.spawn((stop) => announceAddress(this.#options, self, stop));
     group.spawn(async (stop) => this.alerts?.watch(this.#log, storageOptions(this.#options), stop));
     await group.join();
   }
@@ -391,7 +397,7 @@ export class Manager implements GroupManager {
     await this.#log.readBarrier(signal);
     const header = { clusterId: this.clusterId, index: this.#store.version, createdAtMs: this.#options.clock.now() };
     if (passphrase === "") yield* encodeBackup(header, this.#store.save("without secrets"));
-    else yield* sealBackup(encodeBackup(header, this.#store.save()), passphrase, this.#options.random);
+    else yield* encryptBackup(encodeBackup(header, this.#store.save()), passphrase, this.#options.random);
   }
 
   certifySelf(csrPem: string): Promise<{ readonly certPem: string; readonly caPem: string }> {

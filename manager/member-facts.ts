@@ -3,7 +3,7 @@
 import type { ManagerMember } from "./api.ts";
 import type { MemberView } from "./group-log.ts";
 
-export function memberFacts(members: readonly MemberView[]): readonly ManagerMember[] {
+export function managerMembers(members: readonly MemberView[]): readonly ManagerMember[] {
   return members.map(({ addr, isLeader, isLearner, isSelf, nodeId, program, reachable }) => ({
     nodeId,
     addr,

@@ -3,10 +3,10 @@
 
 import { join } from "node:path";
 import { SwarmError } from "../proto/base/errors.ts";
-import type { GroupManagerOptions, JoinGroup } from "./api.ts";
-import type { Bootstrapped } from "./bootstrap.ts";
-import { foundGroup } from "./found.ts";
-import { askToJoin } from "./join-group.ts";
+import type { GroupManagerOptions, JoinGroupRequest } from "./api.ts";
+import type { BootstrapResult } from "./bootstrap.ts";
+import { createGroup } from "./found.ts";
+import { requestJoin } from "./join-group.ts";
 import type { ManagerNetwork } from "./network.ts";
 import type { ManagerLink } from "./peers.ts";
 import type { Member } from "./replication/membership.ts";
@@ -17,27 +17,30 @@ import type { Store } from "./store/store.ts";
 import { discardLog } from "./unused-log.ts";
 
 /** Returns undefined if the log is missing or empty. */
-export async function usedStorage(options: GroupManagerOptions, signal: AbortSignal): Promise<RaftStorage | undefined> {
+export async function openExistingStorage(
+  options: GroupManagerOptions,
+  signal: AbortSignal,
+): Promise<RaftStorage | undefined> {
   const storage = await RaftStorage.open(storageOptions(options), signal);
   if (storage === undefined || storage.lastIndex() > 0) return storage;
   await storage.close();
   return undefined;
 }
 
-export async function foundedStorage(
+export async function createClusterStorage(
   options: GroupManagerOptions,
-  founded: { readonly draft: Store; readonly made: Bootstrapped },
+  founded: { readonly draft: Store; readonly made: BootstrapResult },
   signal: AbortSignal,
 ): Promise<RaftStorage> {
   const { draft, made } = founded;
   await discardUnused(options, signal);
   const self = { nodeId: made.nodeId, addr: options.advertiseAddr };
-  return foundGroup(storageOptions(options), { draft, self, clusterId: made.clusterId }, signal);
+  return createGroup(storageOptions(options), { draft, self, clusterId: made.clusterId }, signal);
 }
 
-export async function joinedStorage(
+export async function createJoinStorage(
   options: GroupManagerOptions & { readonly network: ManagerNetwork },
-  request: JoinGroup,
+  request: JoinGroupRequest,
   signal: AbortSignal,
 ): Promise<{ readonly storage: RaftStorage; readonly contacts: readonly Member[] }> {
   const { advertiseAddr, clock, logger, network, random } = options;
@@ -45,7 +48,7 @@ export async function joinedStorage(
   await discardUnused(options, signal);
   const connect = (addr: string): ManagerLink => network.connect(addr);
   const asked = { connect, managers, addr: advertiseAddr, clock, random, logger: logger.child("join") };
-  const { clusterId: joined, members, raftId } = await askToJoin(asked, signal);
+  const { clusterId: joined, members, raftId } = await requestJoin(asked, signal);
   if (joined !== clusterId)
     throw new SwarmError(
       "FailedPrecondition",
@@ -59,7 +62,7 @@ export async function joinedStorage(
   return { storage, contacts: members.filter((member) => member.raftId !== raftId) };
 }
 
-export async function forcedStorage(options: GroupManagerOptions, signal: AbortSignal): Promise<RaftStorage> {
+export async function openForcedStorage(options: GroupManagerOptions, signal: AbortSignal): Promise<RaftStorage> {
   const storage = await RaftStorage.open(storageOptions(options), signal);
   if (storage === undefined)
     throw new SwarmError(

@@ -8,16 +8,16 @@ import type { Logger } from "../proto/base/log.ts";
 import type { RaftJoinRequest, RaftJoinResponse, RaftMembershipService } from "../proto/gen/raft.ts";
 import { NodeRole } from "../proto/gen/specs.ts";
 import { RESTORE_HOLD } from "../proto/model/features.ts";
-import { programOf } from "../proto/model/levels.ts";
-import type { WholeNode } from "../proto/model/objects.ts";
+import { releaseInfoOrFirst } from "../proto/model/levels.ts";
+import type { NormalizedNode } from "../proto/model/objects.ts";
 import { hasRegistered } from "../proto/model/registered.ts";
-import { APPLY_COMMAND, holdOf } from "../proto/model/restore.ts";
+import { APPLY_COMMAND, restoreHoldOf } from "../proto/model/restore.ts";
 import type { CallContext, Caller } from "../proto/rpc/caller.ts";
 import type { Handlers } from "../proto/rpc/methods.ts";
 import { demotionProblem } from "./control/members.ts";
 import type { GroupLog } from "./group-log.ts";
-import { memberFacts } from "./member-facts.ts";
-import { tooOld } from "./replication/level-guard.ts";
+import { managerMembers } from "./member-facts.ts";
+import { tooOldMessage } from "./replication/level-guard.ts";
 import type { Store } from "./store/store.ts";
 
 /** Resolves if a manager is listening at host:port. Otherwise rejects with a SwarmError that gives the reason. */
@@ -37,7 +37,7 @@ const ADDR = /^(?:\[[0-9a-fA-F:.]{2,45}\]|[0-9A-Za-z.-]{1,253}):[0-9]{1,5}$/;
 const MEMBERS_MAX = 15;
 /** Timeout for a leaving manager's removal from the Raft group. */
 const LEAVE_MS = 20_000;
-const LEAVE_LOOK_MS = 100;
+const LEAVE_POLL_MS = 100;
 
 export function membershipHandlers(options: MembershipOptions): Handlers<RaftMembershipService> {
   return {
@@ -54,10 +54,10 @@ async function join(
   const { joining, log, logger, probe, store } = options;
   const nodeId = managerOf(caller);
   checkAddr(request.addr);
-  const { level, version } = programOf(request.program);
+  const { level, version } = releaseInfoOrFirst(request.program);
   const { needsLevel } = store;
-  if (level < needsLevel) throw new SwarmError("FailedPrecondition", tooOld({ needsLevel, version }));
-  if (level < RESTORE_HOLD.level && holdOf(store.view()) !== undefined)
+  if (level < needsLevel) throw new SwarmError("FailedPrecondition", tooOldMessage({ needsLevel, version }));
+  if (level < RESTORE_HOLD.level && restoreHoldOf(store.view()) !== undefined)
     throw new SwarmError(
       "FailedPrecondition",
       `a restore is on hold, which a manager running ${version} does not support: upgrade this node, or run ${APPLY_COMMAND} first`,
@@ -114,7 +114,7 @@ async function leave(options: MembershipOptions, { caller, signal }: CallContext
   await store.update((tx) => {
     const node = nodeOf({ view: () => tx }, nodeId);
     if (node.spec.role === NodeRole.WORKER) return;
-    const problem = demotionProblem(node, { nodes: tx.nodes.all(), members: memberFacts(log.members()) });
+    const problem = demotionProblem(node, { nodes: tx.nodes.all(), members: managerMembers(log.members()) });
     if (problem !== undefined) throw new SwarmError("FailedPrecondition", problem);
     tx.nodes.update({ ...node, spec: { ...node.spec, role: NodeRole.WORKER } });
   });
@@ -124,7 +124,7 @@ async function leave(options: MembershipOptions, { caller, signal }: CallContext
     if (log.status().role !== "leader") throw new SwarmError("NotLeader", "this manager is no longer the leader");
     if (clock.monotonicMs() >= untilMs)
       throw new SwarmError("Unavailable", `node ${nodeId} is still a member of the Raft group; try again`);
-    await abortable(clock.sleep(LEAVE_LOOK_MS, signal), signal);
+    await abortable(clock.sleep(LEAVE_POLL_MS, signal), signal);
   }
   if (hasRegistered(nodeOf(store, nodeId))) return {};
   await store.update((tx) => {
@@ -140,9 +140,9 @@ function managerOf(caller: Caller): string {
 }
 
 function nodeOf(
-  store: { view(): { readonly nodes: { get(id: string): WholeNode | undefined } } },
+  store: { view(): { readonly nodes: { get(id: string): NormalizedNode | undefined } } },
   nodeId: string,
-): WholeNode {
+): NormalizedNode {
   const node = store.view().nodes.get(nodeId);
   if (node === undefined)
     throw new SwarmError("PermissionDenied", `node ${nodeId} is not, or is no longer, a member of this cluster`);

@@ -4,7 +4,7 @@ import { SwarmError } from "../proto/base/errors.ts";
 import type { MemberView } from "./group-log.ts";
 
 /** `nameOf` returns a node's display name. */
-export function noLeader(members: readonly MemberView[], nameOf: (nodeId: string) => string): SwarmError {
+export function noLeaderError(members: readonly MemberView[], nameOf: (nodeId: string) => string): SwarmError {
   const voters = members.filter((member) => !member.isLearner);
   if (voters.length === 0)
     return new SwarmError(
@@ -13,7 +13,7 @@ export function noLeader(members: readonly MemberView[], nameOf: (nodeId: string
     );
   const reachable = voters.filter((member) => member.reachable || member.isSelf);
   const silent = voters.filter((member) => !reachable.includes(member));
-  const names = (list: readonly MemberView[]): string => spoken(list.map(({ nodeId }) => nameOf(nodeId)));
+  const names = (list: readonly MemberView[]): string => joinNames(list.map(({ nodeId }) => nameOf(nodeId)));
   const count = `${reachable.length} of ${voters.length} managers ${reachable.length === 1 ? "is" : "are"} reachable`;
   if (reachable.length > voters.length / 2) {
     const who = silent.length === 0 ? names(reachable) : `${names(reachable)}; ${names(silent)} ${areNot(silent)}`;
@@ -35,7 +35,7 @@ function areNot(members: readonly MemberView[]): string {
 }
 
 /** "a", "a and b", "a, b and c" */
-function spoken(names: readonly string[]): string {
+function joinNames(names: readonly string[]): string {
   const last = names.at(-1) ?? "";
   return names.length <= 1 ? last : `${names.slice(0, -1).join(", ")} and ${last}`;
 }

@@ -5,8 +5,8 @@ import { SwarmError } from "../proto/base/errors.ts";
 import type { ControlService } from "../proto/gen/control.ts";
 import type { DeployStackRequest } from "../proto/gen/stacks.ts";
 import { type FeatureFinder, features } from "../proto/model/features.ts";
-import { type Program, releaseOf } from "../proto/model/levels.ts";
-import { withKeptVolumePolicy } from "../proto/model/volume-policy.ts";
+import { type ReleaseInfo, firstReleaseOfLevel } from "../proto/model/levels.ts";
+import { mergeVolumePolicy } from "../proto/model/volume-policy.ts";
 
 /** A unary call, or one message of a request stream. */
 interface Call {
@@ -31,21 +31,21 @@ function specsOf({ name, request }: Call): readonly (object | undefined)[] {
 }
 
 /** Throws FailedPrecondition if the leader would drop part of the request. */
-export function checkKnown(
+export function checkLeaderSupports(
   call: Call,
-  leader: Program & { readonly addr: string },
+  leader: ReleaseInfo & { readonly addr: string },
   finder: FeatureFinder = features,
 ): void {
   const kind = KINDS[call.name as keyof ControlService];
   if (kind === undefined) return;
   const unknown = specsOf(call)
     // An older leader has no volume policy to reset, so a request for the default loses nothing.
-    .flatMap((spec) => finder.in(kind, { spec: spec && withKeptVolumePolicy(spec, undefined) }))
+    .flatMap((spec) => finder.in(kind, { spec: spec && mergeVolumePolicy(spec, undefined) }))
     .find(({ level, otherwise }) => level > leader.level && otherwise === "refuse");
   if (unknown === undefined) return;
   throw new SwarmError(
     "FailedPrecondition",
-    `${unknown.what} needs every manager at tsswarm ${releaseOf(unknown.level)} or later; the leader at ${leader.addr} runs ` +
+    `${unknown.what} needs every manager at tsswarm ${firstReleaseOfLevel(unknown.level)} or later; the leader at ${leader.addr} runs ` +
       `${leader.version}: upgrade it first`,
   );
 }

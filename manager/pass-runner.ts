@@ -6,7 +6,7 @@ import { errorText } from "../proto/base/errors.ts";
 import type { Logger } from "../proto/base/log.ts";
 import { DEFAULTS } from "../proto/model/defaults.ts";
 import { type Pass, earlier } from "./pass.ts";
-import { Showing } from "./showing.ts";
+import { Resync } from "./showing.ts";
 import type { StoreEvent } from "./store/events.ts";
 import type { ReadTx, WriteTx } from "./store/tx.ts";
 
@@ -15,9 +15,9 @@ const CHANGES_MAX = DEFAULTS.transactionChangesMax / 2;
 /** A failed pass is resynced after this delay. */
 const FAILED_RETRY_MS = 5_000;
 /** Objects per resync batch, about as many as a pass visits in one run. */
-const SHOWN_AT_ONCE = 200;
+const RESYNC_BATCH_SIZE = 200;
 /** Passes finish their backlog before the next resync batch, but delay it by at most this many runs. */
-const SHOWN_EVERY = 10;
+const RESYNC_INTERVAL_RUNS = 10;
 
 export interface PassRunnerOptions {
   readonly passes: readonly Pass[];
@@ -37,8 +37,8 @@ export class PassRunner {
   /** Retry times of failed passes, by name. */
   readonly #retries = new Map<string, UnixMs>();
   /** Pending resyncs: one for all passes at the start of a term, and one for each failed pass. */
-  #resyncs: { readonly passes: readonly Pass[]; readonly resync: Showing }[] = [];
-  #runsSinceBatch = SHOWN_EVERY;
+  #resyncs: { readonly passes: readonly Pass[]; readonly resync: Resync }[] = [];
+  #runsSinceBatch = RESYNC_INTERVAL_RUNS;
   #failures = 0;
 
   constructor(options: PassRunnerOptions) {
@@ -59,7 +59,7 @@ export class PassRunner {
    * passes read the current state.
    */
   showAll(view: ReadTx): void {
-    this.#resyncs.push({ passes: this.#options.passes, resync: new Showing(view) });
+    this.#resyncs.push({ passes: this.#options.passes, resync: new Resync(view) });
   }
 
   run(tx: WriteTx, now: UnixMs): RunResult {
@@ -75,7 +75,7 @@ export class PassRunner {
     });
     const next = earlier(times);
     // No pass has immediate work, so the next run gets another resync batch.
-    if (next === null || next > now) this.#runsSinceBatch = SHOWN_EVERY;
+    if (next === null || next > now) this.#runsSinceBatch = RESYNC_INTERVAL_RUNS;
     return { changed: tx.eventsSince(0).length > 0, next: this.#resyncs.length > 0 ? now : next };
   }
 
@@ -85,15 +85,15 @@ export class PassRunner {
     if (retryAt === undefined || retryAt > now) return;
     this.#retries.delete(pass.name);
     const others = this.#resyncs.filter(({ passes }) => passes.length !== 1 || passes[0] !== pass);
-    this.#resyncs = [...others, { passes: [pass], resync: new Showing(tx) }];
+    this.#resyncs = [...others, { passes: [pass], resync: new Resync(tx) }];
   }
 
   #feedResync(tx: WriteTx): void {
     this.#runsSinceBatch += 1;
     const [first] = this.#resyncs;
-    if (first === undefined || this.#runsSinceBatch <= SHOWN_EVERY) return;
+    if (first === undefined || this.#runsSinceBatch <= RESYNC_INTERVAL_RUNS) return;
     this.#runsSinceBatch = 0;
-    const events = first.resync.next(tx, SHOWN_AT_ONCE);
+    const events = first.resync.next(tx, RESYNC_BATCH_SIZE);
     for (const pass of first.passes) observeAll(pass, events);
     if (first.resync.isOver) this.#resyncs.shift();
   }

@@ -34,10 +34,10 @@ export type NewId = () => string;
 export type StepResult = number | "full";
 
 /** Approximate limit on objects that all passes visit in one run, which takes a few milliseconds. */
-const RUN_LOOKS_MAX = 1_500;
+const RUN_VISITS_MAX = 1_500;
 /** Bounds on objects per `visit`. The minimum lets every pass make progress even if earlier ones used up the budget. */
-const LOOKS_MAX = 500;
-const LOOKS_MIN = 25;
+const VISITS_MAX = 500;
+const VISITS_MIN = 25;
 
 /**
  * Runs `step` on ids from `dirty`, removing each. Returns false if it stopped early, leaving the remaining ids dirty,
@@ -48,7 +48,7 @@ export function visit(
   dirty: Set<string>,
   step: (id: string) => StepResult,
 ): boolean {
-  const most = Math.max(LOOKS_MIN, Math.min(LOOKS_MAX, RUN_LOOKS_MAX - tx.looks));
+  const most = Math.max(VISITS_MIN, Math.min(VISITS_MAX, RUN_VISITS_MAX - tx.looks));
   const isAll = dirty.size <= most;
   let looks = 0;
   const ids = firstOf(dirty, most);

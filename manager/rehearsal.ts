@@ -6,10 +6,10 @@ import type { Logger } from "../proto/base/log.ts";
 import type { Random } from "../proto/base/random.ts";
 import { UpdateConfig_FailureAction, type UpdateConfig } from "../proto/gen/specs.ts";
 import { newId } from "../proto/model/ids.ts";
-import type { WholeNode, WholeService, WholeTask } from "../proto/model/objects.ts";
-import { TaskState, isEnded, wantsToRun } from "../proto/model/task-state.ts";
+import type { NormalizedNode, NormalizedService, NormalizedTask } from "../proto/model/objects.ts";
+import { TaskState, isTerminal, wantsToRun } from "../proto/model/task-state.ts";
 import { withStatus } from "../proto/model/task-times.ts";
-import { isUnderWay } from "../proto/model/update-plan.ts";
+import { isUpdateInProgress } from "../proto/model/update-plan.ts";
 import { leaderPasses } from "./leader.ts";
 import { PassRunner } from "./pass-runner.ts";
 import type { StoreEvent } from "./store/events.ts";
@@ -17,7 +17,7 @@ import { Tables } from "./store/tables.ts";
 import { Transactions } from "./store/transaction.ts";
 import type { ReadTx, WriteTx } from "./store/tx.ts";
 
-export interface RehearsalOptions {
+export interface DryRunOptions {
   readonly view: ReadTx;
   readonly clock: Clock;
   readonly random: Random;
@@ -25,37 +25,39 @@ export interface RehearsalOptions {
 }
 
 /** Number of objects to copy or feed to the passes before yielding to the event loop. */
-const AT_ONCE = 2_000;
+const BATCH_SIZE = 2_000;
 /** Limit on simulation rounds. A service that has not converged by then is reported as it is. */
 const ROUNDS_MAX = 2_000;
 
 /** Returns the desired tasks after `service` replaces the stored one, with all updates done at once. */
-export async function rehearse(
-  options: RehearsalOptions,
-  service: WholeService,
+export async function simulateService(
+  options: DryRunOptions,
+  service: NormalizedService,
   signal: AbortSignal,
-): Promise<readonly WholeTask[]> {
-  const simulation = new Stage(options, new Set([service.id]));
+): Promise<readonly NormalizedTask[]> {
+  const simulation = new Simulation(options, new Set([service.id]));
   await simulation.fill(signal);
   simulation.putService(service);
   return simulation.play(signal);
 }
 
 /** Returns the desired tasks of the services that have tasks on `nodes`, after `nodes` replace the stored ones. */
-export async function rehearseDrain(
-  options: RehearsalOptions,
-  nodes: readonly WholeNode[],
+export async function simulateDrain(
+  options: DryRunOptions,
+  nodes: readonly NormalizedNode[],
   signal: AbortSignal,
-): Promise<readonly WholeTask[]> {
-  const tasks = nodes.flatMap(({ id }) => options.view.tasks.byNode(id)).filter(({ status }) => !isEnded(status.state));
-  const simulation = new Stage(options, new Set(tasks.map(({ serviceId }) => serviceId)));
+): Promise<readonly NormalizedTask[]> {
+  const tasks = nodes
+    .flatMap(({ id }) => options.view.tasks.byNode(id))
+    .filter(({ status }) => !isTerminal(status.state));
+  const simulation = new Simulation(options, new Set(tasks.map(({ serviceId }) => serviceId)));
   await simulation.fill(signal);
   for (const node of nodes) simulation.putNode(node);
   return simulation.play(signal);
 }
 
-class Stage {
-  readonly #options: RehearsalOptions;
+class Simulation {
+  readonly #options: DryRunOptions;
   readonly #tables = new Tables();
   readonly #transactions = new Transactions(this.#tables);
   readonly #passes: ReturnType<typeof leaderPasses>;
@@ -64,7 +66,7 @@ class Stage {
   readonly #serviceIds: ReadonlySet<string>;
   #now: UnixMs;
 
-  constructor(options: RehearsalOptions, serviceIds: ReadonlySet<string>) {
+  constructor(options: DryRunOptions, serviceIds: ReadonlySet<string>) {
     const { clock, random, logger } = options;
     this.#options = options;
     this.#serviceIds = serviceIds;
@@ -73,7 +75,7 @@ class Stage {
     this.#runner = new PassRunner({ passes: this.#passes, logger, strict: true });
   }
 
-  #desiredTasks(): readonly WholeTask[] {
+  #desiredTasks(): readonly NormalizedTask[] {
     return this.#simulatedTasks()
       .filter(({ desiredState }) => wantsToRun(desiredState))
       .sort((a, b) => a.generation - b.generation);
@@ -90,7 +92,7 @@ class Stage {
     const tasks = view.tasks.all();
     const nodes = view.nodes.all();
     await this.#inBatches(tasks, signal, (task) => {
-      if (!isEnded(task.status.state) || this.#serviceIds.has(task.serviceId)) rows.task.put(task.id, task);
+      if (!isTerminal(task.status.state) || this.#serviceIds.has(task.serviceId)) rows.task.put(task.id, task);
     });
     await this.#inBatches(nodes, signal, (node) => {
       rows.node.put(node.id, node);
@@ -106,17 +108,17 @@ class Stage {
     );
   }
 
-  putNode(node: WholeNode): void {
+  putNode(node: NormalizedNode): void {
     const { rows } = this.#tables;
     const old = rows.node.get(node.id);
     rows.node.put(node.id, node);
     this.#runner.observe([{ kind: "node", action: "update", object: node, old }]);
   }
 
-  putService(service: WholeService): void {
+  putService(service: NormalizedService): void {
     const { rows } = this.#tables;
     const before = rows.service.get(service.id);
-    const prepared = atOnce(service);
+    const prepared = withInstantUpdates(service);
     rows.service.put(service.id, prepared);
     this.#runner.observe([
       before === undefined
@@ -126,7 +128,7 @@ class Stage {
   }
 
   /** Runs the simulation and returns the desired tasks of the simulated services. */
-  async play(signal: AbortSignal): Promise<readonly WholeTask[]> {
+  async play(signal: AbortSignal): Promise<readonly NormalizedTask[]> {
     for (let round = 0; round < ROUNDS_MAX; round += 1) {
       const { changed, next } = this.#transact((tx) => this.#runner.run(tx, this.#now));
       const stepped = this.#transact((tx) => this.#step(tx));
@@ -141,7 +143,7 @@ class Stage {
 
   /** Whether an update or a task is waiting for a timer. */
   #isUnderWay(): boolean {
-    if (this.#serviceIds.values().some((id) => isUnderWay(this.#tables.rows.service.get(id)?.updateStatus)))
+    if (this.#serviceIds.values().some((id) => isUpdateInProgress(this.#tables.rows.service.get(id)?.updateStatus)))
       return true;
     return this.#desiredTasks().some(({ desiredState }) => desiredState === TaskState.READY);
   }
@@ -151,7 +153,7 @@ class Stage {
     let moved = false;
     for (const task of this.#simulatedTasks()) {
       const state = reached(task);
-      if (state === undefined || !tx.fits(AT_ONCE, [task])) continue;
+      if (state === undefined || !tx.fits(BATCH_SIZE, [task])) continue;
       const status = { ...task.status, state, atMs: this.#now, message: "", error: "" };
       tx.tasks.update(withStatus(task, status, this.#now));
       moved = true;
@@ -159,11 +161,11 @@ class Stage {
     return moved;
   }
 
-  #simulatedTasks(): WholeTask[] {
+  #simulatedTasks(): NormalizedTask[] {
     return [...this.#serviceIds].flatMap((id) => this.#tasksOf(id));
   }
 
-  #tasksOf(serviceId: string): WholeTask[] {
+  #tasksOf(serviceId: string): NormalizedTask[] {
     return [...this.#tables.reads.tasks.byService(serviceId)];
   }
 
@@ -175,27 +177,27 @@ class Stage {
 
   async #inBatches<T>(items: readonly T[], signal: AbortSignal, each: (item: T) => void): Promise<void> {
     for (const [index, item] of items.entries()) {
-      if (index > 0 && index % AT_ONCE === 0) await this.#options.clock.sleep(0, signal);
+      if (index > 0 && index % BATCH_SIZE === 0) await this.#options.clock.sleep(0, signal);
       each(item);
     }
   }
 }
 
-function reached(task: WholeTask): TaskState | undefined {
+function reached(task: NormalizedTask): TaskState | undefined {
   const { state } = task.status;
-  if (isEnded(state) || state < TaskState.ASSIGNED) return undefined;
+  if (isTerminal(state) || state < TaskState.ASSIGNED) return undefined;
   if (!wantsToRun(task.desiredState)) return TaskState.SHUTDOWN;
   const wanted = task.desiredState === TaskState.READY ? TaskState.READY : TaskState.RUNNING;
   return state < wanted ? wanted : undefined;
 }
 
 /** Removes all delays from the service's updates, because only the final placement matters. */
-function atOnce(service: WholeService): WholeService {
+function withInstantUpdates(service: NormalizedService): NormalizedService {
   const { update, rollback } = service.spec;
-  return { ...service, spec: { ...service.spec, update: hasty(update), rollback: hasty(rollback) } };
+  return { ...service, spec: { ...service.spec, update: withoutDelays(update), rollback: withoutDelays(rollback) } };
 }
 
-function hasty(config: UpdateConfig): UpdateConfig {
+function withoutDelays(config: UpdateConfig): UpdateConfig {
   return {
     ...config,
     parallelism: 0,

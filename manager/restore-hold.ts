@@ -4,9 +4,9 @@
 import type { Random } from "../proto/base/random.ts";
 import { NodeStatus_State, RestoreHold, TaskStatus } from "../proto/gen/objects.ts";
 import { newId } from "../proto/model/ids.ts";
-import type { WholeNode } from "../proto/model/objects.ts";
+import type { NormalizedNode } from "../proto/model/objects.ts";
 import { keptTasks } from "../proto/model/restore.ts";
-import { TaskState, isEnded, wantsToRun } from "../proto/model/task-state.ts";
+import { TaskState, isTerminal, wantsToRun } from "../proto/model/task-state.ts";
 import { LEFT_MESSAGE } from "./dispatcher/node-life.ts";
 import type { Store } from "./store/store.ts";
 import type { WriteTx } from "./store/tx.ts";
@@ -76,7 +76,7 @@ async function renewUnstarted(draft: Store, random: Random): Promise<void> {
     .tasks.all()
     .filter(
       ({ desiredState, status }) =>
-        status.state < TaskState.ASSIGNED || (desiredState === TaskState.READY && !isEnded(status.state)),
+        status.state < TaskState.ASSIGNED || (desiredState === TaskState.READY && !isTerminal(status.state)),
     );
   for (const task of unstarted)
     await draft.update((tx) => {
@@ -88,7 +88,7 @@ async function renewUnstarted(draft: Store, random: Random): Promise<void> {
     });
 }
 
-function hadAddress({ status }: WholeNode, advertiseAddr: string): boolean {
+function hadAddress({ status }: NormalizedNode, advertiseAddr: string): boolean {
   return status.addr === advertiseAddr.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1");
 }
 

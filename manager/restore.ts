@@ -7,12 +7,12 @@ import type { Random } from "../proto/base/random.ts";
 import { ManagerStatus_Reachability, Node } from "../proto/gen/objects.ts";
 import { NodeRole, NodeSpec } from "../proto/gen/specs.ts";
 import { DEFAULTS } from "../proto/model/defaults.ts";
-import { wholeNode } from "../proto/model/objects.ts";
+import { normalizeNode } from "../proto/model/objects.ts";
 import { DeploymentState, hasEnded } from "../proto/model/stack.ts";
-import type { RestoreGroup } from "./api.ts";
+import type { RestoreGroupRequest } from "./api.ts";
 import { type Backup, decodeBackup } from "./backup.ts";
-import { unsealBackup } from "./backup-seal.ts";
-import type { Bootstrapped } from "./bootstrap.ts";
+import { decryptBackup } from "./backup-seal.ts";
+import type { BootstrapResult } from "./bootstrap.ts";
 import { Authority } from "./ca/authority.ts";
 import { draftStore } from "./found.ts";
 import { beginHold, dropEarlierHold, inheritHomes } from "./restore-hold.ts";
@@ -21,10 +21,10 @@ import type { Store } from "./store/store.ts";
 /** Throws InvalidArgument for an invalid or incomplete backup, or an invalid signing request. */
 export async function restoreGroup(
   parts: { readonly clock: Clock; readonly random: Random; readonly advertiseAddr: string },
-  request: RestoreGroup,
-): Promise<{ readonly draft: Store; readonly made: Bootstrapped }> {
+  request: RestoreGroupRequest,
+): Promise<{ readonly draft: Store; readonly made: BootstrapResult }> {
   const { advertiseAddr, clock, random } = parts;
-  const backup = await decodeBackup(unsealBackup(request.backup, request.passphrase ?? ""));
+  const backup = await decodeBackup(decryptBackup(request.backup, request.passphrase ?? ""));
   const draft = savedStore(clock, backup);
   const [cluster] = draft.view().clusters.all();
   if (cluster?.id !== backup.clusterId)
@@ -52,7 +52,7 @@ export async function restoreGroup(
     }
     const known = tx.nodes.get(request.nodeId);
     const self = {
-      ...(known ?? wholeNode({ ...Node.create(), id: request.nodeId })),
+      ...(known ?? normalizeNode({ ...Node.create(), id: request.nodeId })),
       spec: {
         ...(known?.spec ?? { ...NodeSpec.create(), availability: request.availability }),
         role: NodeRole.MANAGER,

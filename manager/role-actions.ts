@@ -2,7 +2,7 @@
 // Pure: role-manager.ts executes them. Roles follow SwarmKit's role manager (manager/role_manager.go).
 
 import { NodeRole } from "../proto/gen/specs.ts";
-import type { WholeNode } from "../proto/model/objects.ts";
+import type { NormalizedNode } from "../proto/model/objects.ts";
 import type { MemberView } from "./group-log.ts";
 
 export type RoleAction =
@@ -29,7 +29,7 @@ export type RoleAction =
   | { readonly kind: "makeWorker"; readonly nodeId: string; readonly lost: boolean };
 
 export interface RoleView {
-  readonly nodes: readonly WholeNode[];
+  readonly nodes: readonly NormalizedNode[];
   readonly members: readonly MemberView[];
   /** Nodes with a join in progress, whose membership the join handler is changing. */
   readonly joining: ReadonlySet<string>;
@@ -60,7 +60,7 @@ function isMembershipChange(action: RoleAction): action is RoleAction & { readon
 
 /** Returns one node's next action. `isAlone` is true if the Raft group has one member. */
 export function roleAction(
-  node: WholeNode,
+  node: NormalizedNode,
   { isAlone, member }: { readonly member: MemberView | undefined; readonly isAlone: boolean },
 ): RoleAction | undefined {
   const { id: nodeId, managerStatus, role, spec } = node;

@@ -5,11 +5,11 @@ import { Backoff } from "../proto/base/backoff.ts";
 import type { Clock } from "../proto/base/clock.ts";
 import { errorText } from "../proto/base/errors.ts";
 import type { Logger } from "../proto/base/log.ts";
-import { Notice } from "../proto/base/notice.ts";
+import { Notifier } from "../proto/base/notice.ts";
 import type { Random } from "../proto/base/random.ts";
 import { ManagerStatus_Reachability } from "../proto/gen/objects.ts";
 import { NodeRole } from "../proto/gen/specs.ts";
-import type { WholeNode } from "../proto/model/objects.ts";
+import type { NormalizedNode } from "../proto/model/objects.ts";
 import type { GroupLog } from "./group-log.ts";
 import { type RoleAction, roleAction, roleActions } from "./role-actions.ts";
 import type { Store } from "./store/store.ts";
@@ -25,13 +25,13 @@ export interface RoleManagerOptions {
 }
 
 /** Poll interval for learners, because no event signals that one has caught up. */
-const LOOK_MS = 100;
+const LEARNER_POLL_MS = 100;
 const RETRY_FIRST_MS = 200;
 const RETRY_MAX_MS = 5_000;
 
 export class RoleManager {
   readonly #options: RoleManagerOptions;
-  readonly #wake: Notice = new Notice();
+  readonly #wake: Notifier = new Notifier();
 
   constructor(options: RoleManagerOptions) {
     this.#options = options;
@@ -52,7 +52,7 @@ export class RoleManager {
       while (!signal.aborted) {
         const actions = this.#actions();
         if (actions.length === 0) {
-          await this.#idle(this.#hasLearners() ? LOOK_MS : undefined, signal);
+          await this.#idle(this.#hasLearners() ? LEARNER_POLL_MS : undefined, signal);
           continue;
         }
         if (await this.#actAll(actions, signal)) backoff.reset();
@@ -134,7 +134,7 @@ export class RoleManager {
   }
 
   /** Applies the change to the current version of the node, if the action is still needed. */
-  async #write(action: RoleAction, change: (node: WholeNode) => WholeNode): Promise<void> {
+  async #write(action: RoleAction, change: (node: NormalizedNode) => NormalizedNode): Promise<void> {
     const { joining, log, store } = this.#options;
     const { kind, nodeId } = action;
     await store.update((tx) => {

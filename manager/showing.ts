@@ -9,7 +9,7 @@ import type { ReadTx } from "./store/tx.ts";
 /** The cost of skipping an object, relative to emitting one. */
 const SKIP_COST = 0.1;
 
-export class Showing {
+export class Resync {
   #view: ReadTx;
   readonly #steps: Generator<StoreEvent | undefined, void, undefined>;
   #isOver = false;
@@ -59,6 +59,6 @@ export class Showing {
 }
 
 /** Returns all objects at once, for small views or when blocking does not matter. */
-export function everything(view: ReadTx): readonly StoreEvent[] {
-  return new Showing(view).next(view, Infinity);
+export function allCreateEvents(view: ReadTx): readonly StoreEvent[] {
+  return new Resync(view).next(view, Infinity);
 }

@@ -2,8 +2,8 @@
 // file.
 
 export type * from "./types.ts";
-export { decompress, detectCompression, gzip, PIECE_BYTES } from "./archive/compression.ts";
-export { freePieces } from "./archive/free-pieces.ts";
+export { decompress, detectCompression, gzip, CHUNK_BYTES } from "./archive/compression.ts";
+export { collectChunks } from "./archive/free-pieces.ts";
 export { LayerUnpacker, type LayerRequest, type LayerResult } from "./archive/layer.ts";
 export { removeTree } from "./archive/remove-tree.ts";
 export { TAR_LIMITS, type TarEntry, type TarLimits, type TarSink } from "./archive/tar-entry.ts";
@@ -11,7 +11,7 @@ export { TarReader } from "./archive/tar-reader.ts";
 export type * from "./container/runtime-spec.ts";
 export { type ContainerRuntimeOptions, openContainerRuntime } from "./container/container.ts";
 export { defaultInitPath, defaultShimPath } from "./programs.ts";
-export { type FileSystemMount, type ImageFolder, VolumeTool } from "./volume.ts";
+export { type FileSystemMount, type ImageDirectory, VolumeTool } from "./volume.ts";
 export { readExitFile } from "./container/exit-file.ts";
 export {
   type LogLineRecord,
@@ -26,25 +26,25 @@ export { STDIN_ANNOTATION } from "./container/plan.ts";
 export { containerCapabilities } from "./container/capabilities.ts";
 export { type Cgroup, type CgroupDriver, openCgroups } from "./cgroup/cgroup.ts";
 export type { BlockUsage, CgroupUsage, ControlReader } from "./cgroup/cgroup-usage.ts";
-export { CgroupMeter, readBriefly } from "./cgroup/cgroup-meter.ts";
+export { CgroupMeter, readEssentialStats } from "./cgroup/cgroup-meter.ts";
 export { defaultSeccomp } from "./seccomp/seccomp.ts";
 export { readSeccompProfile } from "./seccomp/seccomp-profile.ts";
 export * as blocking from "./files/blocking.ts";
 export { FileWorkers } from "./files/file-workers.ts";
 export type { FileChange } from "./files/layer-changes.ts";
-export type { PathFacts } from "./files/root-paths.ts";
+export type { PathInfo } from "./files/root-paths.ts";
 export { type RootView, viewRunning, viewStopped } from "./files/root-view.ts";
 export { deviceNumbers } from "./device-numbers.ts";
 export { type FileLock, lockFile } from "./file-lock.ts";
-export { closedFirewall } from "./network/closed-firewall.ts";
+export { ownedFirewallMessage } from "./network/closed-firewall.ts";
 export { type KernelCheck, checkKernel } from "./kernel-checks.ts";
 export type { MapElement } from "./network/nftables.ts";
-export { detachMemory, forbidCoreFiles, mountMemory } from "./memory.ts";
+export { detachTmpfs, disableCoreDumps, mountPrivateTmpfs } from "./memory.ts";
 export { socketPath } from "./socket-path.ts";
 export { hasUnreadBytes, setSendQueueSize } from "./socket-queue.ts";
-export { sendNotice } from "./notify.ts";
+export { sdNotify } from "./notify.ts";
 export { type NetworkJob, NetworkWorker } from "./network/network.ts";
-export { type HearPacket, PacketListener } from "./network/packet-listener.ts";
+export { type PacketHandler, PacketListener } from "./network/packet-listener.ts";
 export type { QueuedPacket } from "./network/packet-queue.ts";
 export * as ethtool from "./network/ethtool.ts";
 export { type Listener, destroySocket, dumpListeners, listenersOf } from "./network/sock-diag.ts";

@@ -7,9 +7,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { SwarmError, errorText } from "../proto/base/errors.ts";
 import { openCgroups } from "./cgroup/cgroup.ts";
-import { closedFirewall } from "./network/closed-firewall.ts";
+import { ownedFirewallMessage } from "./network/closed-firewall.ts";
 import { errnoName, lastErrno, libc } from "./ffi.ts";
-import { inFreshNetwork, probeLink, probeTables } from "./kernel-probe-net.ts";
+import { inTempNetworkNamespace, probeLink, probeTables } from "./kernel-probe-net.ts";
 import { NETLINK_NETFILTER, NetlinkSocket } from "./network/netlink.ts";
 import { DEVICE_HOOK, FAMILY_NETDEV, addDeviceChain } from "./network/nftables-sets.ts";
 import { HOOK, addTable, baseChainsOf, batch, dumpChains, dumpTables, ownedTablesOf } from "./network/nftables.ts";
@@ -36,12 +36,15 @@ export async function checkKernel(
 ): Promise<readonly KernelCheck[]> {
   if (process.platform !== "linux") return [failed("linux", `tsswarm runs on Linux; this is ${process.platform}`)];
   if (process.getuid?.() !== 0) return [failed("root", "checking and running containers needs root; use sudo")];
-  const checks: KernelCheck[] = [tried("namespaces", namespaces)];
+  const checks: KernelCheck[] = [runCheck("namespaces", namespaces)];
   checks.push(await cgroups(signal));
-  checks.push(tried("overlayfs", () => overlay(options.dir ?? tmpdir())));
-  for (const kind of ["bridge", "veth", "vxlan"]) checks.push(tried(kind, () => link(kind)));
-  checks.push(tried("nf_tables", tables), tried("egress", egress), tried("seccomp", seccomp));
-  checks.push({ ...tried("macvlan", macvlan), optional: true }, { ...tried("firewall", firewall), optional: true });
+  checks.push(runCheck("overlayfs", () => overlay(options.dir ?? tmpdir())));
+  for (const kind of ["bridge", "veth", "vxlan"]) checks.push(runCheck(kind, () => link(kind)));
+  checks.push(runCheck("nf_tables", tables), runCheck("egress", egress), runCheck("seccomp", seccomp));
+  checks.push(
+    { ...runCheck("macvlan", macvlan), optional: true },
+    { ...runCheck("firewall", firewall), optional: true },
+  );
   return checks;
 }
 
@@ -50,7 +53,7 @@ function failed(name: string, detail: string): KernelCheck {
 }
 
 /** `probe` returns its finding, or throws an error that includes the fix. */
-function tried(name: string, probe: () => string): KernelCheck {
+function runCheck(name: string, probe: () => string): KernelCheck {
   try {
     return { name, ok: true, detail: probe() };
   } catch (error) {
@@ -110,7 +113,7 @@ const OVERLAY = `mount -t overlay overlay -o "lowerdir=$1/lower,upperdir=$1/uppe
   touch "$1/merged/file" && test -e "$1/upper/file"`;
 
 function overlay(parent: string): string {
-  const dir = makeFolder(parent);
+  const dir = makeTempDir(parent);
   try {
     for (const part of ["lower", "upper", "work", "merged"]) mkdirSync(join(dir, part));
     // Mount in a new namespace, so that the mount disappears when the command exits.
@@ -127,7 +130,7 @@ function overlay(parent: string): string {
   }
 }
 
-function makeFolder(parent: string): string {
+function makeTempDir(parent: string): string {
   try {
     return mkdtempSync(join(parent, "tsswarm-check-"));
   } catch (error) {
@@ -136,13 +139,13 @@ function makeFolder(parent: string): string {
 }
 
 function link(kind: string): string {
-  const errno = inFreshNetwork(() => probeLink(kind));
+  const errno = inTempNetworkNamespace(() => probeLink(kind));
   if (errno === 0) return "supported";
   throw missing(`cannot create ${kind} devices (${errnoName(errno)}); load the module with: modprobe ${kind}`);
 }
 
 function macvlan(): string {
-  const errno = inFreshNetwork(() => probeLink("macvlan"));
+  const errno = inTempNetworkNamespace(() => probeLink("macvlan"));
   if (errno === 0) return "supported";
   throw missing(
     `cannot create macvlan devices (${errnoName(errno)}), which macvlan networks need; load the module with: modprobe macvlan`,
@@ -150,7 +153,7 @@ function macvlan(): string {
 }
 
 function tables(): string {
-  const errno = inFreshNetwork(probeTables);
+  const errno = inTempNetworkNamespace(probeTables);
   if (errno === 0) return "NAT is supported";
   throw missing(
     `cannot create nf_tables NAT rules (${errnoName(errno)}); load the modules with: modprobe nf_tables nft_chain_nat`,
@@ -166,7 +169,7 @@ function firewall(): string {
     const closed = owned.find((each) =>
       chains.some(({ family, table }) => family === each.family && table === each.table),
     );
-    if (closed !== undefined) throw missing(closedFirewall(closed.table));
+    if (closed !== undefined) throw missing(ownedFirewallMessage(closed.table));
     return "accepts rules for containers";
   } finally {
     socket.close();
@@ -177,7 +180,7 @@ function firewall(): string {
 function egress(): string {
   const table = { family: FAMILY_NETDEV, table: "probe" };
   const chain = { hook: DEVICE_HOOK.EGRESS, device: "lo" };
-  return inFreshNetwork(() => {
+  return inTempNetworkNamespace(() => {
     const socket = new NetlinkSocket(NETLINK_NETFILTER);
     try {
       socket.run(batch([addTable(table), addDeviceChain({ ...table, chain: "egress" }, chain)]));

@@ -13,7 +13,7 @@ const NETLINK_NETFILTER = 12;
 const SOL_SOCKET = 1;
 const SO_RCVTIMEO = 20;
 /** The timeout for the kernel's reply. */
-const ANSWER_SECONDS = 5;
+const REPLY_TIMEOUT_SECONDS = 5;
 
 const unshare = libc<(flags: number) => number>("int unshare(int flags)");
 const setns = libc<(fd: number, type: number) => number>("int setns(int fd, int type)");
@@ -34,7 +34,7 @@ const receive = libc<(fd: number, data: Uint8Array, length: number, flags: numbe
  * Runs `work` on this thread in a temporary network namespace. `work` must be synchronous, or other code on the thread
  * would run in the namespace too. Throws if the namespace cannot be created.
  */
-export function inFreshNetwork<T>(work: () => T): T {
+export function inTempNetworkNamespace<T>(work: () => T): T {
   const home = openSync("/proc/thread-self/ns/net", "r");
   try {
     check(unshare(CLONE_NEWNET), "creating a network namespace");
@@ -58,7 +58,7 @@ const IFLA_INFO_DATA = 2;
 
 const PARENT_INDEX = 2;
 
-/** Creates a "bridge", "veth", "vxlan" or "macvlan" device and returns the errno or 0. Call it in inFreshNetwork. */
+/** Creates a "bridge", "veth", "vxlan" or "macvlan" device and returns the errno or 0. Call it in inTempNetworkNamespace. */
 export function probeLink(kind: string): number {
   if (kind !== "macvlan") return makeLink({ kind, name: "probe0" });
   // A macvlan device needs a parent device of any type.
@@ -98,7 +98,7 @@ const NEWCHAIN = (NFNL_SUBSYS_NFTABLES << 8) | 3;
 const NFPROTO_IPV4 = 2;
 const NF_INET_POST_ROUTING = 4;
 
-/** Creates a table with a NAT chain and returns the errno or 0. Call it in inFreshNetwork. */
+/** Creates a table with a NAT chain and returns the errno or 0. Call it in inTempNetworkNamespace. */
 export function probeTables(): number {
   const batch = (type: number): Buffer =>
     message({ type, flags: 1, body: Buffer.from([0, 0, 0, NFNL_SUBSYS_NFTABLES]) });
@@ -128,7 +128,7 @@ function ask(protocol: number, data: Buffer): number {
   const socket = check(openSocket(AF_NETLINK, SOCK_RAW_CLOEXEC, protocol), "opening a netlink socket");
   try {
     const timeout = Buffer.alloc(16);
-    timeout.writeBigInt64LE(BigInt(ANSWER_SECONDS), 0);
+    timeout.writeBigInt64LE(BigInt(REPLY_TIMEOUT_SECONDS), 0);
     check(setOption(socket, SOL_SOCKET, SO_RCVTIMEO, timeout, timeout.length), "setting a netlink socket timeout");
     check(send(socket, data, data.length, 0), "sending a netlink message");
     const answer = Buffer.alloc(8192);

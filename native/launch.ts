@@ -54,13 +54,13 @@ export interface Program {
   readonly env?: readonly string[];
 }
 
-export interface Started {
+export interface StartedProgram {
   readonly pid: number;
   /** The read end of the process's stdout. The caller must close it or pass it to `readAll`. */
   readonly output: number;
 }
 
-export function startProgram(program: Program): Started {
+export function startProgram(program: Program): StartedProgram {
   const fds = [0, 0];
   check(pipe2(fds, O_CLOEXEC), `creating a pipe for ${program.args[0]}`);
   const [readEnd = -1, writeEnd = -1] = fds;
@@ -80,7 +80,7 @@ export function reap(pid: number): void {
 }
 
 /** Like reap(), but returns false if the process is still running. */
-export function reapIfEnded(pid: number): boolean {
+export function reapIfExited(pid: number): boolean {
   return waitpid(pid, [0], WNOHANG) !== 0;
 }
 

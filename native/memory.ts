@@ -14,19 +14,19 @@ const umount2 = libc<(target: string, flags: number) => number>("int umount2(con
 const prctl = libc<(option: number, value: number) => number>("int prctl(int option, unsigned long value)");
 
 /** Mounts a tmpfs that only root can access. `noswap` is unavailable before Linux 6.4 and in user namespaces. */
-export function mountMemory(dir: string): void {
+export function mountPrivateTmpfs(dir: string): void {
   const attempt = (options: string): number => mount("tmpfs", dir, "tmpfs", MS_NOSUID | MS_NODEV, options);
   if (attempt("mode=700,noswap") < 0) check(attempt("mode=700"), `cannot mount a tmpfs on ${dir}`);
 }
 
 /** Lazily unmounts `dir` if it is mounted. Its files remain available wherever they are bind-mounted. */
-export function detachMemory(dir: string): void {
+export function detachTmpfs(dir: string): void {
   if (umount2(dir, MNT_DETACH) === 0) return;
   const errno = lastErrno();
   if (errnoName(errno) !== "EINVAL") throw errnoError(errno, `cannot unmount ${dir}`);
 }
 
 /** Unlike RLIMIT_CORE, this also applies when core dumps are piped to a program, and children do not inherit it. */
-export function forbidCoreFiles(): void {
+export function disableCoreDumps(): void {
   check(prctl(PR_SET_DUMPABLE, 0), "cannot disable core dumps");
 }

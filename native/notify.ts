@@ -25,7 +25,7 @@ const close = libc<(fd: number) => number>("int close(int fd)");
  * Sends `text` to a $NOTIFY_SOCKET address, which is a path or an abstract "@name". Returns false if the receiver's
  * queue is full and the message was dropped. Throws SwarmError if the socket is unreachable.
  */
-export function sendNotice(name: string, text: string): boolean {
+export function sdNotify(name: string, text: string): boolean {
   const address = socketAddress(name);
   const data = Buffer.from(text);
   const fd = check(socket(AF_UNIX, DATAGRAM | FLAGS, 0), "cannot open a unix socket");

@@ -6,18 +6,18 @@ import { join } from "node:path";
 
 import type { Clock } from "../proto/base/clock.ts";
 import { SwarmError } from "../proto/base/errors.ts";
-import { readAll, reapIfEnded, startProgram } from "./launch.ts";
+import { readAll, reapIfExited, startProgram } from "./launch.ts";
 import { defaultVolumePath } from "./programs.ts";
 import { removeTree } from "./archive/remove-tree.ts";
 
-export interface ImageFolder {
+export interface ImageDirectory {
   /** The read-only layer directories, topmost first. */
   readonly layers: readonly string[];
   /** An absolute path in the image. */
   readonly path: string;
 }
 
-export interface FilledFolder {
+export interface FillTarget {
   readonly data: string;
   /** A staging directory on the same file system. It may be `data` itself. */
   readonly beside: string;
@@ -51,7 +51,7 @@ export class VolumeTool {
    * Populates an empty directory with the contents, owner and mode of a directory in the image. The copy is atomic, and
    * the next call restarts an interrupted one. Without an image, it only completes or cleans up an earlier attempt.
    */
-  async fill(folder: FilledFolder, image: ImageFolder | undefined, signal: AbortSignal): Promise<void> {
+  async fill(folder: FillTarget, image: ImageDirectory | undefined, signal: AbortSignal): Promise<void> {
     const { beside, data, lasting, scratch } = folder;
     const { layers, path } = image ?? { layers: [], path: "" };
     try {
@@ -87,7 +87,7 @@ export class VolumeTool {
       reply = await readAll(output, new AbortController().signal);
     } finally {
       signal.removeEventListener("abort", stop);
-      while (!reapIfEnded(pid)) await this.#clock.sleep(REAP_MS, new AbortController().signal);
+      while (!reapIfExited(pid)) await this.#clock.sleep(REAP_MS, new AbortController().signal);
     }
     signal.throwIfAborted();
     const message = reply.trim();

@@ -1,8 +1,8 @@
 // Appends records to per-day Redis streams. Stream IDs reflect arrival time, not record time, so each stream has an
 // index of its runs (consecutive entries from the same minute): "MINUTE POSITION FIRST-ID LAST-ID BYTES".
 
-import type { ArchiveRecord } from "../../proto/model/archive.ts";
-import type { Connection } from "./connection.ts";
+import type { RedisRecord } from "../../proto/model/archive.ts";
+import type { RedisConnection } from "./connection.ts";
 import { MINUTE_MS, clusterKey, dayOf, expiryOf, minuteOf, streamKey } from "./keys.ts";
 
 export const RUN_BYTES = 262_144;
@@ -45,14 +45,14 @@ export interface Writer {
   readonly records: number;
 }
 
-export function bytesOf({ fields }: ArchiveRecord): number {
+export function recordBytes({ fields }: RedisRecord): number {
   return Object.values(fields).reduce((sum, value) => sum + Buffer.byteLength(value), RECORD_BYTES);
 }
 
 /** Redis skips records that it already has from this writer. */
 export async function append(
-  connection: Connection,
-  what: { readonly name: string; readonly records: readonly ArchiveRecord[]; readonly writer: Writer },
+  connection: RedisConnection,
+  what: { readonly name: string; readonly records: readonly RedisRecord[]; readonly writer: Writer },
   signal: AbortSignal,
 ): Promise<void> {
   const { setting } = connection;
@@ -60,7 +60,7 @@ export async function append(
   for (const { atMs, bytes, records } of runsOf(what.records)) {
     const stream = streamKey(setting, what.name, dayOf(atMs));
     const keys = [stream, `${stream}:index`, clusterKey(setting, `writer:${what.writer.id}`)];
-    const words = [minuteOf(atMs), expiryOf(setting, dayOf(atMs)), number, bytes, ...records.flatMap(wordsOf)];
+    const words = [minuteOf(atMs), expiryOf(setting, dayOf(atMs)), number, bytes, ...records.flatMap(recordArgs)];
     await connection.ask((client) => client.call("EVAL", [APPEND, keys.length, ...keys, ...words]), signal);
     number += records.length;
   }
@@ -68,15 +68,15 @@ export async function append(
 
 interface Run {
   readonly atMs: number;
-  readonly records: ArchiveRecord[];
+  readonly records: RedisRecord[];
   bytes: number;
 }
 
-export function* runsOf(records: readonly ArchiveRecord[]): Generator<Run, void> {
+export function* runsOf(records: readonly RedisRecord[]): Generator<Run, void> {
   let run: Run | undefined;
   for (const record of records) {
     const atMs = record.atMs - (record.atMs % MINUTE_MS);
-    const bytes = bytesOf(record);
+    const bytes = recordBytes(record);
     if (run?.atMs !== atMs || run.bytes + bytes > RUN_BYTES) {
       if (run !== undefined) yield run;
       run = { atMs, records: [], bytes: 0 };
@@ -88,7 +88,7 @@ export function* runsOf(records: readonly ArchiveRecord[]): Generator<Run, void>
 }
 
 /** Encodes a record as script arguments: a count, then field names and values. */
-export function wordsOf({ atMs, fields }: ArchiveRecord): readonly (string | Buffer)[] {
+export function recordArgs({ atMs, fields }: RedisRecord): readonly (string | Buffer)[] {
   const words = Object.entries({ at: String(atMs), ...fields }).flat();
   return [String(words.length), ...words.map((word) => (typeof word === "string" ? word : Buffer.from(word)))];
 }

@@ -1,15 +1,15 @@
 // Queues records for Redis. Each topic has its own size limit, and series are sent round-robin. A full topic drops the
 // newest records, because the start of an incident is more useful than its middle.
 
-import type { ArchiveRecord, Series, Topic } from "../../proto/model/archive.ts";
-import { bytesOf, runsOf } from "./append.ts";
+import type { RedisRecord, Series, Topic } from "../../proto/model/archive.ts";
+import { recordBytes, runsOf } from "./append.ts";
 import { seriesName } from "./keys.ts";
 
 const TOPIC_BYTES_MAX = 4 * 1_048_576;
 
 export interface Batch {
   readonly series: Series;
-  readonly records: ArchiveRecord[];
+  readonly records: RedisRecord[];
 }
 
 export class Backlog {
@@ -26,9 +26,9 @@ export class Backlog {
   }
 
   /** Returns false if the topic is full. */
-  add(series: Series, record: ArchiveRecord): boolean {
+  add(series: Series, record: RedisRecord): boolean {
     const { waiting, waitingBytes } = this.sizeOf(series.topic);
-    const size = { waiting: waiting + 1, waitingBytes: waitingBytes + bytesOf(record) };
+    const size = { waiting: waiting + 1, waitingBytes: waitingBytes + recordBytes(record) };
     if (size.waitingBytes > TOPIC_BYTES_MAX) return false;
     this.#sizes.set(series.topic, size);
     const batch = this.#series.get(seriesName(series)) ?? { series, records: [] };

@@ -6,16 +6,16 @@ import type { Redis, RedisOptions } from "ioredis";
 import { abortable, withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
-import { plainLine } from "../../proto/base/plain-text.ts";
+import { sanitizeLine } from "../../proto/base/plain-text.ts";
 import type { RedisSetting } from "../../proto/gen/redis.ts";
 import { type RedisUrl, parseRedisUrl } from "../../proto/model/redis-url.ts";
 
 /** Timeout for connecting and for each command. */
-const ANSWER_MS = 5_000;
+const TIMEOUT_MS = 5_000;
 const SENTINEL_MS = 1_500;
 const ERROR_LENGTH_MAX = 300;
 
-const MEANINGS: readonly (readonly [RegExp, string])[] = [
+const ERROR_HINTS: readonly (readonly [RegExp, string])[] = [
   [/\bOOM /, "out of memory, raise its maxmemory"],
   [/sentinels.*(WRONGPASS|NOAUTH)/, "check sentinelPassword in the URL"],
   [/sentinels/, "no Sentinel reports a master, check the hosts and the master name"],
@@ -28,7 +28,7 @@ const MEANINGS: readonly (readonly [RegExp, string])[] = [
   [/self.signed|unable to (verify|get)/, "untrusted certificate, pass its CA with --redis-ca"],
 ];
 
-export class Connection {
+export class RedisConnection {
   readonly setting: RedisSetting;
   readonly #clock: Clock;
   readonly #onEnd: () => void;
@@ -85,7 +85,7 @@ export class Connection {
         .then(() => client.ping())
         .then(resolve, reject);
     });
-    const bound = { clock: this.#clock, ms: ANSWER_MS, what: "connecting", parent };
+    const bound = { clock: this.#clock, ms: TIMEOUT_MS, what: "connecting", parent };
     await withDeadline(bound, (signal) => abortable(connected, signal));
     return client.once("end", () => {
       if (this.#client === client) this.#drop();
@@ -99,8 +99,8 @@ export class Connection {
    */
   #explained(error: unknown): SwarmError {
     const text = errorText(error instanceof AggregateError ? error.errors[0] : error);
-    const message = plainLine(text.replace(/(, with args| script: ).*/s, "")).slice(0, ERROR_LENGTH_MAX);
-    const hint = MEANINGS.find(([pattern]) => pattern.test(message))?.[1];
+    const message = sanitizeLine(text.replace(/(, with args| script: ).*/s, "")).slice(0, ERROR_LENGTH_MAX);
+    const hint = ERROR_HINTS.find(([pattern]) => pattern.test(message))?.[1];
     const why = hint === undefined ? message : `${hint} (${message})`;
     return new SwarmError("Unavailable", `Redis at ${this.setting.address}: ${why}`);
   }
@@ -113,7 +113,7 @@ function clientOptions(url: RedisUrl, caPem: string, tries: number): Omit<RedisO
     protocol: 2,
     ...{ db, username, password, disableClientInfo: true },
     ...{ lazyConnect: true, retryStrategy: null, enableOfflineQueue: false, enableReadyCheck: false },
-    ...{ commandTimeout: ANSWER_MS, disconnectTimeout: 0 },
+    ...{ commandTimeout: TIMEOUT_MS, disconnectTimeout: 0 },
   } as const;
   if (sentinel === undefined) {
     const host = hosts[0]?.host ?? "";

@@ -32,7 +32,7 @@ export function expiryOf({ retentionMs }: RedisSetting, day: number): UnixMs {
 }
 
 /** Oldest first. Includes tomorrow, for writers whose clocks are ahead. */
-export function keptDays({ retentionMs }: RedisSetting, nowMs: UnixMs): readonly number[] {
+export function retainedDays({ retentionMs }: RedisSetting, nowMs: UnixMs): readonly number[] {
   const first = dayOf(nowMs - retentionMs);
   return Array.from({ length: dayOf(nowMs) + 2 - first }, (_, index) => first + index);
 }

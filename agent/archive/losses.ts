@@ -3,17 +3,17 @@
 
 import type { Clock } from "../../proto/base/clock.ts";
 import type { Random } from "../../proto/base/random.ts";
-import type { ArchiveRange, Loss } from "../../proto/model/archive.ts";
+import type { RedisRange, Loss } from "../../proto/model/archive.ts";
 import { newId } from "../../proto/model/ids.ts";
-import type { Connection } from "./connection.ts";
-import { MINUTE_MS, dayOf, expiryOf, keptDays, streamKey } from "./keys.ts";
+import type { RedisConnection } from "./connection.ts";
+import { MINUTE_MS, dayOf, expiryOf, retainedDays, streamKey } from "./keys.ts";
 
 /** Beyond this many series, the oldest loss is not reported. */
 const SERIES_MAX = 10_000;
 
-const NOTE = "redis.call('HSET', KEYS[1], ARGV[1], ARGV[2]) redis.call('PEXPIREAT', KEYS[1], ARGV[3])";
+const RECORD_LOSS = "redis.call('HSET', KEYS[1], ARGV[1], ARGV[2]) redis.call('PEXPIREAT', KEYS[1], ARGV[3])";
 
-export interface Spell extends Loss {
+export interface LossPeriod extends Loss {
   readonly id: string;
   /** The series name. */
   readonly name: string;
@@ -25,14 +25,14 @@ export interface Spell extends Loss {
 export class Losses {
   readonly #options: { readonly clock: Clock; readonly random: Random };
   /** The latest period of each series. */
-  readonly #spells = new Map<string, Spell>();
+  readonly #spells = new Map<string, LossPeriod>();
 
-  constructor(options: { readonly clock: Clock; readonly random: Random }, spells: readonly Spell[] = []) {
+  constructor(options: { readonly clock: Clock; readonly random: Random }, spells: readonly LossPeriod[] = []) {
     this.#options = options;
     for (const spell of spells) this.#spells.set(spell.name, spell);
   }
 
-  get unsent(): readonly Spell[] {
+  get unsent(): readonly LossPeriod[] {
     return [...this.#spells.values()].filter(({ isSent }) => !isSent);
   }
 
@@ -51,24 +51,27 @@ export class Losses {
     if (this.#spells.size > SERIES_MAX) this.#spells.delete(this.#spells.keys().next().value ?? "");
   }
 
-  async send(connection: Connection, signal: AbortSignal): Promise<void> {
+  async send(connection: RedisConnection, signal: AbortSignal): Promise<void> {
     const { setting } = connection;
     for (const spell of this.unsent) {
       const { day, id, name } = spell;
       const key = `${streamKey(setting, name, day)}:lost`;
-      await connection.ask((client) => client.eval(NOTE, 1, key, id, textOf(spell), expiryOf(setting, day)), signal);
+      await connection.ask(
+        (client) => client.eval(RECORD_LOSS, 1, key, id, textOf(spell), expiryOf(setting, day)),
+        signal,
+      );
       if (this.#spells.get(name) === spell) this.#spells.set(name, { ...spell, isSent: true });
     }
   }
 
   /** Counts the records lost in the range by all nodes. */
   async count(
-    connection: Connection,
-    range: ArchiveRange & { readonly name: string },
+    connection: RedisConnection,
+    range: RedisRange & { readonly name: string },
     signal: AbortSignal,
   ): Promise<number> {
     const { setting } = connection;
-    const keys = keptDays(setting, this.#options.clock.now()).map(
+    const keys = retainedDays(setting, this.#options.clock.now()).map(
       (day) => `${streamKey(setting, range.name, day)}:lost`,
     );
     const days = await connection.ask((client) => Promise.all(keys.map((key) => client.hgetall(key))), signal);

@@ -2,20 +2,20 @@
 // fetched.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
-import type { ArchiveRange, FoundRecord } from "../../proto/model/archive.ts";
+import type { RedisRange, StoredRedisRecord } from "../../proto/model/archive.ts";
 import { RUN_BYTES } from "./append.ts";
-import type { Connection } from "./connection.ts";
-import { dayOf, keptDays, minuteOf, streamKey } from "./keys.ts";
+import type { RedisConnection } from "./connection.ts";
+import { dayOf, retainedDays, minuteOf, streamKey } from "./keys.ts";
 
 const RUNS_AT_ONCE = 200;
 
 export async function* readRecords(
-  connection: Connection,
-  wanted: ArchiveRange & { readonly name: string; readonly nowMs: UnixMs },
+  connection: RedisConnection,
+  wanted: RedisRange & { readonly name: string; readonly nowMs: UnixMs },
   signal: AbortSignal,
-): AsyncGenerator<readonly FoundRecord[]> {
+): AsyncGenerator<readonly StoredRedisRecord[]> {
   const { name, newestFirst = false, nowMs, sinceMs, untilMs } = wanted;
-  const asked = keptDays(connection.setting, nowMs).filter((day) => day >= dayOf(sinceMs) && day <= dayOf(untilMs));
+  const asked = retainedDays(connection.setting, nowMs).filter((day) => day >= dayOf(sinceMs) && day <= dayOf(untilMs));
   const found = await connection.ask(
     (client) => Promise.all(asked.map((day) => client.exists(streamKey(connection.setting, name, day)))),
     signal,
@@ -69,7 +69,7 @@ function pageOf(members: readonly string[]): readonly Run[] {
   return runs;
 }
 
-function recordOf(words: readonly Buffer[]): FoundRecord {
+function recordOf(words: readonly Buffer[]): StoredRedisRecord {
   const pairs = words.flatMap((word, index) => (index % 2 === 1 ? [[String(words[index - 1]), word] as const] : []));
   const { at, ...fields } = Object.fromEntries(pairs);
   return { atMs: Number(String(at)), fields };

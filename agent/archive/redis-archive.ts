@@ -6,11 +6,18 @@ import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { RedisSetting, RedisStatus } from "../../proto/gen/redis.ts";
-import type { Archive, ArchiveRange, ArchiveRecord, FoundRecord, Loss, Series } from "../../proto/model/archive.ts";
+import type {
+  RecordSink,
+  RedisRange,
+  RedisRecord,
+  StoredRedisRecord,
+  Loss,
+  Series,
+} from "../../proto/model/archive.ts";
 import type { MetricFamily } from "../../proto/model/metrics.ts";
 import { Backlog } from "./backlog.ts";
 import { MINUTE_MS, seriesName } from "./keys.ts";
-import { Losses, type Spell } from "./losses.ts";
+import { Losses, type LossPeriod } from "./losses.ts";
 import { redisMetrics } from "./metrics.ts";
 import { readRecords } from "./read.ts";
 import { Sender, type SenderOptions } from "./sender.ts";
@@ -21,15 +28,15 @@ import { Writers } from "./writers.ts";
 const CLOSE_MS = 500;
 const POLL_MS = 10;
 const TOPICS = ["events", "figures", "capsules", "logs"] as const;
-const NOT_TOLD = "this node has not received the Redis address from a manager since its daemon started";
+const ADDRESS_UNKNOWN = "this node has not received the Redis address from a manager since its daemon started";
 
-export interface RedisArchiveOptions extends StateFile {
+export interface RedisSinkOptions extends StateFile {
   readonly clock: Clock;
   readonly random: Random;
 }
 
-export class RedisArchive implements Archive {
-  readonly #options: RedisArchiveOptions;
+export class RedisSink implements RecordSink {
+  readonly #options: RedisSinkOptions;
   readonly #listeners = new Set<() => void>();
   readonly #written = { events: 0, figures: 0, capsules: 0, logs: 0 };
   readonly #lost = { ...this.#written };
@@ -40,12 +47,12 @@ export class RedisArchive implements Archive {
   /** Set once this node also knows its address. */
   #sender: Sender | undefined;
 
-  private constructor(options: RedisArchiveOptions) {
+  private constructor(options: RedisSinkOptions) {
     this.#options = options;
   }
 
-  static open(options: RedisArchiveOptions): RedisArchive {
-    const archive = new RedisArchive(options);
+  static open(options: RedisSinkOptions): RedisSink {
+    const archive = new RedisSink(options);
     const spells = loadState(options);
     if (spells !== undefined) archive.#parts = archive.#newParts(spells);
     return archive;
@@ -96,7 +103,7 @@ export class RedisArchive implements Archive {
       lost: this.#lost[topic],
     }));
     if (this.#sender === undefined)
-      return { address: "", retentionMs: 0, state: "connecting", error: NOT_TOLD, topics };
+      return { address: "", retentionMs: 0, state: "connecting", error: ADDRESS_UNKNOWN, topics };
     const { connection, state } = this.#sender;
     const { address, retentionMs } = connection.setting;
     const how = isSwarmError(state) ? { state: "failing", error: state.message } : { state, error: "" };
@@ -124,12 +131,12 @@ export class RedisArchive implements Archive {
     }
   }
 
-  offer(series: Series, record: ArchiveRecord): void {
+  offer(series: Series, record: RedisRecord): void {
     if (this.#parts?.backlog.add(series, record) === true) this.#sender?.work.raise();
     else this.lost(series, lossOf(record));
   }
 
-  async write(series: Series, records: readonly ArchiveRecord[], signal: AbortSignal): Promise<void> {
+  async write(series: Series, records: readonly RedisRecord[], signal: AbortSignal): Promise<void> {
     if (this.isSet) await this.#requireSender().write(series, records, signal);
   }
 
@@ -144,18 +151,18 @@ export class RedisArchive implements Archive {
     this.#sender?.work.raise();
   }
 
-  async lostIn(series: Series, range: ArchiveRange, signal: AbortSignal): Promise<number> {
+  async lostIn(series: Series, range: RedisRange, signal: AbortSignal): Promise<number> {
     const wanted = { ...range, name: seriesName(series) };
     return (await this.#parts?.losses.count(this.#requireSender().connection, wanted, signal)) ?? 0;
   }
 
-  async *read(series: Series, range: ArchiveRange, signal: AbortSignal): AsyncGenerator<readonly FoundRecord[]> {
+  async *read(series: Series, range: RedisRange, signal: AbortSignal): AsyncGenerator<readonly StoredRedisRecord[]> {
     const wanted = { ...range, name: seriesName(series), nowMs: this.#options.clock.now() };
     if (this.isSet) yield* readRecords(this.#requireSender().connection, wanted, signal);
   }
 
   #requireSender(): Sender {
-    if (this.#sender === undefined) throw new SwarmError("Unavailable", NOT_TOLD);
+    if (this.#sender === undefined) throw new SwarmError("Unavailable", ADDRESS_UNKNOWN);
     return this.#sender;
   }
 
@@ -164,7 +171,7 @@ export class RedisArchive implements Archive {
       for (const record of records) this.lost(series, lossOf(record));
   }
 
-  #newParts(spells?: readonly Spell[]): SenderOptions {
+  #newParts(spells?: readonly LossPeriod[]): SenderOptions {
     return {
       ...this.#options,
       backlog: new Backlog(),
@@ -175,6 +182,6 @@ export class RedisArchive implements Archive {
   }
 }
 
-function lossOf({ atMs }: ArchiveRecord): Loss {
+function lossOf({ atMs }: RedisRecord): Loss {
   return { records: 1, sinceMs: atMs, untilMs: atMs };
 }

@@ -5,14 +5,14 @@ import { Backoff } from "../../proto/base/backoff.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { type SwarmError, isSwarmError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
-import { Notice } from "../../proto/base/notice.ts";
+import { Notifier } from "../../proto/base/notice.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { RedisSetting } from "../../proto/gen/redis.ts";
-import type { ArchiveRecord, Series } from "../../proto/model/archive.ts";
+import type { RedisRecord, Series } from "../../proto/model/archive.ts";
 import { newId } from "../../proto/model/ids.ts";
 import { append } from "./append.ts";
 import type { Backlog } from "./backlog.ts";
-import { Connection } from "./connection.ts";
+import { RedisConnection } from "./connection.ts";
 import { MINUTE_MS, seriesName } from "./keys.ts";
 import { Losses } from "./losses.ts";
 import { readRecords } from "./read.ts";
@@ -32,9 +32,9 @@ export interface SenderOptions {
 }
 
 export class Sender {
-  readonly connection: Connection;
+  readonly connection: RedisConnection;
   /** Raise this when records are queued. */
-  readonly work: Notice = new Notice();
+  readonly work: Notifier = new Notifier();
   readonly #options: SenderOptions;
   readonly #stop: AbortController = new AbortController();
   #state: "connecting" | "ready" | SwarmError = "connecting";
@@ -42,7 +42,7 @@ export class Sender {
   #warned = { atMs: -Infinity, isOpen: false };
 
   constructor(setting: RedisSetting, options: SenderOptions) {
-    this.connection = new Connection(setting, options.clock, () => this.work.raise());
+    this.connection = new RedisConnection(setting, options.clock, () => this.work.raise());
     this.#options = options;
   }
 
@@ -74,7 +74,7 @@ export class Sender {
     this.connection.close();
   }
 
-  async write(series: Series, records: readonly ArchiveRecord[], signal: AbortSignal): Promise<void> {
+  async write(series: Series, records: readonly RedisRecord[], signal: AbortSignal): Promise<void> {
     if (isSwarmError(this.#state)) throw this.#state;
     try {
       await this.#append(series, records, signal);
@@ -115,7 +115,7 @@ export class Sender {
     await this.connection.ask(() => Promise.resolve(), signal);
   }
 
-  async #append(series: Series, records: readonly ArchiveRecord[], signal: AbortSignal): Promise<void> {
+  async #append(series: Series, records: readonly RedisRecord[], signal: AbortSignal): Promise<void> {
     const { onWritten, writers } = this.#options;
     const name = seriesName(series);
     await writers.with(name, records, (writer) => append(this.connection, { name, records, writer }, signal));

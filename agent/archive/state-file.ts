@@ -5,7 +5,7 @@ import { existsSync, readFileSync, rmSync } from "node:fs";
 import { writeAtomicBlocking } from "../../proto/base/durable.ts";
 import { errorText } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
-import type { Spell } from "./losses.ts";
+import type { LossPeriod } from "./losses.ts";
 
 const VERSION = 1;
 
@@ -15,10 +15,10 @@ export interface StateFile {
 }
 
 /** Returns undefined if the cluster has no Redis. */
-export function loadState({ logger, path }: StateFile): readonly Spell[] | undefined {
+export function loadState({ logger, path }: StateFile): readonly LossPeriod[] | undefined {
   if (!existsSync(path)) return undefined;
   try {
-    const { losses, version } = JSON.parse(readFileSync(path, "utf8")) as { version: number; losses: Spell[] };
+    const { losses, version } = JSON.parse(readFileSync(path, "utf8")) as { version: number; losses: LossPeriod[] };
     if (version > VERSION) throw new Error("written by a newer version of tsswarm");
     return losses.filter(({ day }) => Number.isInteger(day));
   } catch (error) {
@@ -30,7 +30,7 @@ export function loadState({ logger, path }: StateFile): readonly Spell[] | undef
   }
 }
 
-export function saveState({ logger, path }: StateFile, losses: readonly Spell[] | undefined): void {
+export function saveState({ logger, path }: StateFile, losses: readonly LossPeriod[] | undefined): void {
   try {
     if (losses === undefined) rmSync(path, { force: true });
     else writeAtomicBlocking(path, JSON.stringify({ version: VERSION, losses }), `${path}.new`);

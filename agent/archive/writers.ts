@@ -4,9 +4,9 @@
 
 import { createHash } from "node:crypto";
 import type { Random } from "../../proto/base/random.ts";
-import type { ArchiveRecord } from "../../proto/model/archive.ts";
+import type { RedisRecord } from "../../proto/model/archive.ts";
 import { newId } from "../../proto/model/ids.ts";
-import { type Writer, wordsOf } from "./append.ts";
+import { type Writer, recordArgs } from "./append.ts";
 
 /** Beyond this limit the oldest failure is forgotten, and its records may be stored twice. */
 const FAILED_MAX = 1_000;
@@ -27,7 +27,7 @@ export class Writers {
     this.#random = random;
   }
 
-  async with(name: string, records: readonly ArchiveRecord[], write: (writer: Writer) => Promise<void>): Promise<void> {
+  async with(name: string, records: readonly RedisRecord[], write: (writer: Writer) => Promise<void>): Promise<void> {
     const key = digestOf(name, records.slice(0, 1));
     const failed = this.#failed.get(key);
     this.#failed.delete(key);
@@ -44,8 +44,8 @@ export class Writers {
   }
 }
 
-function digestOf(name: string, records: readonly ArchiveRecord[]): string {
+function digestOf(name: string, records: readonly RedisRecord[]): string {
   const hash = createHash("sha256").update(name);
-  for (const word of records.flatMap(wordsOf)) hash.update(`:${word.length}:`).update(word);
+  for (const word of records.flatMap(recordArgs)) hash.update(`:${word.length}:`).update(word);
   return hash.digest("base64");
 }

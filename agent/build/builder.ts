@@ -4,12 +4,12 @@
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { FileWorkers, removeTree } from "../../native/index.ts";
-import { type ChildAbort, abortable, childOf, withDeadline } from "../../proto/base/abort.ts";
-import { diskError } from "../../proto/base/disk-full.ts";
+import { type ChildAbort, abortable, childSignal, withDeadline } from "../../proto/base/abort.ts";
+import { wrapDiskFullError } from "../../proto/base/disk-full.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { Slots } from "../../proto/base/slots.ts";
+import { Semaphore } from "../../proto/base/slots.ts";
 import { longId } from "../engine/parts.ts";
-import { tagToGive } from "../image/naming.ts";
+import { parseNewTag } from "../image/naming.ts";
 import { BuildCache } from "./cache/cache.ts";
 import { mountKey } from "./cache/keys.ts";
 import { importCaches } from "./cache/remote.ts";
@@ -26,8 +26,8 @@ import { loadDefinition } from "./solve/contexts.ts";
 import { exportBuild } from "./solve/export.ts";
 import { Results } from "./solve/results.ts";
 import { Solver } from "./solve/solver.ts";
-import type { BuildRequest, BuildResult, Builder, CachePruning, CacheRecord } from "./types.ts";
-import { together } from "./work.ts";
+import type { BuildRequest, BuildResult, Builder, CachePruneOptions, CacheRecord } from "./types.ts";
+import { withWorkGroup } from "./work.ts";
 
 /** Limit on concurrent builds. Further builds wait. */
 const BUILDS_MAX = 16;
@@ -40,7 +40,7 @@ export class ImageBuilder implements Builder {
   readonly #workers: FileWorkers;
   readonly #copiers: CopyWorkers;
   readonly #running = new Map<ChildAbort, Promise<string>>();
-  readonly #builds = new Slots(BUILDS_MAX);
+  readonly #builds = new Semaphore(BUILDS_MAX);
 
   constructor(options: BuilderOptions) {
     this.#options = options;
@@ -50,8 +50,8 @@ export class ImageBuilder implements Builder {
   }
 
   async build(request: BuildRequest, signal: AbortSignal): Promise<BuildResult> {
-    const tags = request.output.kind === "image" ? [...new Set(request.output.tags.map(tagToGive))] : [];
-    const stop = childOf(signal);
+    const tags = request.output.kind === "image" ? [...new Set(request.output.tags.map(parseNewTag))] : [];
+    const stop = childSignal(signal);
     const building = this.#builds.run(
       () => this.#withJob(request, stop.signal, (job) => build(job, tags)),
       stop.signal,
@@ -61,7 +61,7 @@ export class ImageBuilder implements Builder {
       return { tags, imageId: await building };
     } catch (error) {
       // Report the original failure rather than a failure of the cleanup after it.
-      throw diskError(error instanceof SuppressedError ? error.suppressed : error, this.#options.dir);
+      throw wrapDiskFullError(error instanceof SuppressedError ? error.suppressed : error, this.#options.dir);
     } finally {
       stop.release();
       this.#running.delete(stop);
@@ -82,7 +82,7 @@ export class ImageBuilder implements Builder {
     return this.#cache.measured().then(() => this.#cache.list());
   }
 
-  prune(options: CachePruning): Promise<readonly CacheRecord[]> {
+  prune(options: CachePruneOptions): Promise<readonly CacheRecord[]> {
     return this.#cache.measured().then(() => this.#cache.prune(options));
   }
 
@@ -113,9 +113,9 @@ export class ImageBuilder implements Builder {
       workers,
       newDirectory,
       cache: this.#cache,
-      slots: new Slots(STEPS_MAX),
+      slots: new Semaphore(STEPS_MAX),
     };
-    return await together(signal, (work) =>
+    return await withWorkGroup(signal, (work) =>
       action({ ...parts, ...work, progress: new Progress(request.progress, id, work.signal) }),
     );
   }
@@ -125,14 +125,14 @@ async function build(job: Job, tags: readonly string[]): Promise<string> {
   const definition = await loadDefinition(job);
   const plan = await new Planner({ ...job, ...definition, work: job, image: (ref) => baseImage(job, ref) }).plan();
   if (job.request.output.kind === "check") return "";
-  await readyRuns(job, plan, definition.blame);
+  await prepareRuns(job, plan, definition.blame);
   const results = new Results(job, await importCaches(job));
   const state = await new Solver(job, { definition, plan, results }).solve();
   return exportBuild(job, { plan, state, results, tags });
 }
 
 /** Checks entitlements before any step runs, and empties the cache mounts of stages that ignore the cache. */
-async function readyRuns({ cache, request }: Job, { stages }: Plan, blame: Blame): Promise<void> {
+async function prepareRuns({ cache, request }: Job, { stages }: Plan, blame: Blame): Promise<void> {
   const emptied = new Set<string>();
   for (const { ignoresCache, steps } of stages) {
     for (const { action, ...step } of steps) {

@@ -2,7 +2,7 @@
 
 import type { FileWorkers } from "../../native/index.ts";
 import type { Random } from "../../proto/base/random.ts";
-import type { Slots } from "../../proto/base/slots.ts";
+import type { Semaphore } from "../../proto/base/slots.ts";
 import type { ContainerEngine } from "../engine/engine.ts";
 import type { LayerLease } from "../image/build-store.ts";
 import type { Registries } from "../image/content.ts";
@@ -12,7 +12,7 @@ import type { ImageProviderOptions } from "../image/provide.ts";
 import type { BuildCache, CacheOptions, CacheUse } from "./cache/cache.ts";
 import type { Progress } from "./progress.ts";
 import type { BuildFiles, BuildRequest } from "./types.ts";
-import type { Work } from "./work.ts";
+import type { WorkGroup } from "./work.ts";
 
 export interface BuilderOptions extends Omit<CacheOptions, "store"> {
   /** `<run>/build`, for secrets and sockets. */
@@ -25,7 +25,7 @@ export interface BuilderOptions extends Omit<CacheOptions, "store"> {
   readonly random: Random;
 }
 
-export interface Job extends BuilderOptions, Work {
+export interface Job extends BuilderOptions, WorkGroup {
   readonly request: BuildRequest;
   readonly progress: Progress;
   readonly lease: LayerLease;
@@ -34,7 +34,7 @@ export interface Job extends BuilderOptions, Work {
   readonly used: CacheUse;
   readonly workers: FileWorkers;
   /** Limits the concurrent steps and pulls of this build. */
-  readonly slots: Slots;
+  readonly slots: Semaphore;
   /** Creates an empty directory that is removed when the build ends. */
   readonly newDirectory: () => Promise<string>;
 }

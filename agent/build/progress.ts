@@ -3,11 +3,11 @@
 import { abortable } from "../../proto/base/abort.ts";
 import { errorText } from "../../proto/base/errors.ts";
 import { keyOf } from "./cache/keys.ts";
-import type { BuildRequest, BuildStep, SourcePlace, Tell } from "./types.ts";
+import type { BuildRequest, BuildStep, SourceLocation, ReportStatus } from "./types.ts";
 
-export interface Shown {
-  readonly tell: Tell;
-  warn(text: string, source?: SourcePlace): void;
+export interface StepReporter {
+  readonly tell: ReportStatus;
+  warn(text: string, source?: SourceLocation): void;
   running(containerId: string): void;
   log(stream: "stdout" | "stderr", bytes: Uint8Array): Promise<void>;
 }
@@ -30,12 +30,15 @@ export class Progress {
     this.#signal = signal;
   }
 
-  async internal<T>(name: string, action: (shown: Shown) => Promise<T>): Promise<T> {
+  async internal<T>(name: string, action: (shown: StepReporter) => Promise<T>): Promise<T> {
     return (await this.step({ name }, async (shown) => ({ value: await action(shown), isCached: false, id: "" })))
       .value;
   }
 
-  async step<T extends StepEnd>(title: Omit<BuildStep, "id">, action: (shown: Shown) => Promise<T> | T): Promise<T> {
+  async step<T extends StepEnd>(
+    title: Omit<BuildStep, "id">,
+    action: (shown: StepReporter) => Promise<T> | T,
+  ): Promise<T> {
     const [emit, signal] = [this.#emit, this.#signal];
     const step = { ...title, id: `sha256:${keyOf(this.#buildId, this.#steps++)}` };
     signal.throwIfAborted();

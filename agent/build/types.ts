@@ -12,7 +12,7 @@ export interface Builder {
   build(request: BuildRequest, signal: AbortSignal): Promise<BuildResult>;
   cacheRecords(): Promise<readonly CacheRecord[]>;
   /** Returns the removed records. Records in use by a build are not removed. */
-  prune(options: CachePruning): Promise<readonly CacheRecord[]>;
+  prune(options: CachePruneOptions): Promise<readonly CacheRecord[]>;
 }
 
 export interface BuildRequest {
@@ -103,14 +103,14 @@ export type BuildEvent = { readonly step: BuildStep } & (
   | ({ readonly kind: "status" } & StepStatus)
   | { readonly kind: "running"; readonly containerId: string }
   | { readonly kind: "log"; readonly stream: "stdout" | "stderr"; readonly bytes: Uint8Array }
-  | { readonly kind: "warning"; readonly text: string; readonly source?: SourcePlace }
+  | { readonly kind: "warning"; readonly text: string; readonly source?: SourceLocation }
   /** `resultId` is the "sha256:<hex>" of the state after the step, not an image ID. It is empty for internal steps. */
   | { readonly kind: "done"; readonly isCached: boolean; readonly resultId: string }
   /** The message is "context canceled" if the step was canceled. */
   | { readonly kind: "failed"; readonly message: string }
 );
 
-export interface SourcePlace {
+export interface SourceLocation {
   readonly name: string;
   readonly bytes: Uint8Array;
   readonly lines: Lines;
@@ -129,7 +129,7 @@ export interface CacheRecord {
   readonly uses: number;
 }
 
-export interface CachePruning {
+export interface CachePruneOptions {
   /** Also removes shared records. */
   readonly all: boolean;
   /** Retains the most recently used records, up to this size. */
@@ -147,7 +147,7 @@ export type ContextSource =
   | {
       readonly kind: "remote";
       readonly sharedKey: string;
-      readonly open: (selection: Selection, signal: AbortSignal) => Promise<FolderTransfer>;
+      readonly open: (selection: Selection, signal: AbortSignal) => Promise<DirectoryTransfer>;
     };
 
 export interface Selection {
@@ -157,7 +157,7 @@ export interface Selection {
   readonly excludes: readonly string[];
 }
 
-export interface FolderTransfer extends AsyncDisposable {
+export interface DirectoryTransfer extends AsyncDisposable {
   /** Each directory precedes its contents. Only the number of entries has been validated. */
   readonly entries: readonly RemoteEntry[];
   /**
@@ -182,24 +182,24 @@ export interface BuildFiles extends AsyncDisposable {
   /** Does not fetch anything yet. */
   context(source: ContextSource): BuildContext;
   /** Finds the sources and fetches URLs. Rejects if a source is missing. */
-  prepare(copy: Copy, tell: Tell, signal: AbortSignal): Promise<PreparedCopy>;
+  prepare(copy: Copy, tell: ReportStatus, signal: AbortSignal): Promise<PreparedCopy>;
   /** Selects a file or directory of a tree, for RUN --mount=type=bind. */
-  select(tree: Tree, path: string, signal: AbortSignal): Promise<Selected>;
+  select(tree: Tree, path: string, signal: AbortSignal): Promise<SelectedPath>;
   /** Returns the layer that creates a WORKDIR, owned by `user` (as in USER), or undefined if the directory exists. */
   makeDirectory(
     folder: { readonly path: string; readonly user: string },
-    onto: Onto,
+    onto: LayerBase,
     signal: AbortSignal,
   ): Promise<LayerTar | undefined>;
 }
 
-export type Tell = (status: StepStatus) => void;
+export type ReportStatus = (status: StepStatus) => void;
 
 export interface BuildContext {
   /** Reads small files, even ignored ones. Missing files are omitted. */
-  read(paths: readonly string[], tell: Tell, signal: AbortSignal): Promise<ReadonlyMap<string, Uint8Array>>;
+  read(paths: readonly string[], tell: ReportStatus, signal: AbortSignal): Promise<ReadonlyMap<string, Uint8Array>>;
   /** Call once, before the context is used as a tree. */
-  load(selection: Selection, tell: Tell, signal: AbortSignal): Promise<void>;
+  load(selection: Selection, tell: ReportStatus, signal: AbortSignal): Promise<void>;
 }
 
 export type Tree =
@@ -232,10 +232,10 @@ export interface PreparedCopy {
    * destination and the previous state.
    */
   readonly key: string;
-  layer(onto: Onto, signal: AbortSignal): LayerTar;
+  layer(onto: LayerBase, signal: AbortSignal): LayerTar;
 }
 
-export interface Onto {
+export interface LayerBase {
   /** Layer directories, as in Tree. */
   readonly layers: readonly string[];
   /** SOURCE_DATE_EPOCH. Timestamps in the layer are clamped to it, and newly created files get it. */
@@ -245,7 +245,7 @@ export interface Onto {
 /** An uncompressed tar with whiteouts. Each chunk need only be valid until the next one is read. */
 export type LayerTar = AsyncIterable<Uint8Array>;
 
-export interface Selected {
+export interface SelectedPath {
   /** A content hash, as in PreparedCopy. */
   readonly key: string;
   /** Returns a symlink-free host path to bind-mount. Writes to a writable copy are not visible anywhere else. */

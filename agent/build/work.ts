@@ -4,7 +4,7 @@
 import { setMaxListeners } from "node:events";
 import { Group } from "../../proto/base/group.ts";
 
-export interface Work {
+export interface WorkGroup {
   readonly signal: AbortSignal;
   /** The caller does not have to await the result. */
   spawn<Value>(make: () => Promise<Value>): Promise<Value>;
@@ -12,7 +12,7 @@ export interface Work {
   once<Key, Value>(make: (key: Key) => Promise<Value>): (key: Key) => Promise<Value>;
 }
 
-export async function together<T>(parent: AbortSignal, main: (work: Work) => Promise<T>): Promise<T> {
+export async function withWorkGroup<T>(parent: AbortSignal, main: (work: WorkGroup) => Promise<T>): Promise<T> {
   const group = new Group(parent);
   const { signal } = group;
   setMaxListeners(0, signal);
@@ -24,12 +24,12 @@ export async function together<T>(parent: AbortSignal, main: (work: Work) => Pro
     group.spawn(() => promise.then(() => undefined));
     return promise;
   };
-  const result = spawn(() => main({ signal, spawn, once: (make) => remembered((key) => spawn(() => make(key))) }));
+  const result = spawn(() => main({ signal, spawn, once: (make) => memoized((key) => spawn(() => make(key))) }));
   await group.join();
   return result;
 }
 
-function remembered<Key, Value extends object>(make: (key: Key) => Value): (key: Key) => Value {
+function memoized<Key, Value extends object>(make: (key: Key) => Value): (key: Key) => Value {
   const known = new Map<Key, Value>();
   return (key) => {
     const value = known.get(key) ?? make(key);

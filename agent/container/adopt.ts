@@ -2,20 +2,20 @@
 // nothing.
 
 import { join } from "node:path";
-import type { Existing } from "./existing.ts";
+import type { ContainerPhase } from "./existing.ts";
 import { type HealthRecord, readHealth } from "./health-file.ts";
-import type { ContainerParts } from "./parts.ts";
+import type { ContainerDeps } from "./parts.ts";
 import { type ContainerRecord, readRecord } from "./record.ts";
 
-export interface Found {
-  readonly existing: Existing;
+export interface FoundContainer {
+  readonly existing: ContainerPhase;
   readonly record: ContainerRecord | undefined;
   /** Undefined if there is no health check. */
   readonly health: HealthRecord | undefined;
 }
 
 /** Rejects on a disk error, or if a shim exists but does not respond. */
-export async function findContainer(parts: ContainerParts, id: string, signal: AbortSignal): Promise<Found> {
+export async function findContainer(parts: ContainerDeps, id: string, signal: AbortSignal): Promise<FoundContainer> {
   const { cgroupParent, runDir, runtime } = parts;
   const dir = join(parts.dir, id);
   const read = await readRecord(dir);

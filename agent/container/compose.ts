@@ -9,14 +9,14 @@ import { type Mount, Mount_Type, type Ulimit } from "../../proto/gen/specs.ts";
 import { defaultUlimits } from "./default-ulimits.ts";
 import { etcFiles, isReachable, parseResolvConf } from "./etc-files.ts";
 import { groupIds } from "./image-groups.ts";
-import { machineDevices } from "./machine-devices.ts";
-import { machineMasks } from "./masked-paths.ts";
+import { hostDevices } from "./machine-devices.ts";
+import { hostMaskedPaths } from "./masked-paths.ts";
 import { type NodeNames, withNodeNames } from "./node-names.ts";
-import type { ComposeRequest } from "./parts.ts";
-import type { ContainerRequest, Neighbour } from "./request.ts";
+import type { PrepareRequest } from "./parts.ts";
+import type { ContainerRequest, JoinedContainer } from "./request.ts";
 import { ETC_FILES, runtimeSpec } from "./spec.ts";
 
-export interface ComposeOptions {
+export interface PrepareOptions {
   /** In order of preference. Defaults to RESOLV_CONF_PATHS. */
   readonly resolvConfPaths?: readonly string[];
   /** The host's hosts file. Defaults to "/etc/hosts". */
@@ -39,7 +39,7 @@ const FILE_BYTES_MAX = 65_536;
  * Returns the function that prepares a container. That function throws InvalidArgument for errors that the user must
  * fix.
  */
-export function createCompose(options: ComposeOptions): (request: ComposeRequest) => Promise<RuntimeSpec> {
+export function createPreparer(options: PrepareOptions): (request: PrepareRequest) => Promise<RuntimeSpec> {
   return async (written) => {
     const named =
       options.names === undefined ? written.request.spec : await withNodeNames(written.request, options.names);
@@ -47,20 +47,20 @@ export function createCompose(options: ComposeOptions): (request: ComposeRequest
     const { image, cgroupParent, dir } = input;
     // A container that joins another container's network uses that container's hostname and /etc files.
     const neighbour = input.request.joins?.network;
-    const onHostNetwork = input.onHostNetwork || (await hasMachines(neighbour, "net"));
+    const onHostNetwork = input.onHostNetwork || (await usesHostNamespace(neighbour, "net"));
     const theirs = neighbour === undefined ? "" : await readBounded(join(neighbour.dir, "hostname"));
     const hostname = theirs.trim() || input.hostname;
-    const request = await withMachineIpc(await withGroupIds(input));
+    const request = await withHostIpc(await withGroupIds(input));
     const container = request.spec;
     // Build the spec before writing anything, because the request may be invalid.
     const ulimits = await defaultUlimits(options.defaultUlimits ?? []);
     const machine = {
       defaultUlimits: ulimits,
-      maskedPaths: await machineMasks(),
-      devices: await machineDevices(request.options),
+      maskedPaths: await hostMaskedPaths(),
+      devices: await hostDevices(request.options),
     };
     const spec = runtimeSpec({ request, image, cgroupParent, hostname, dir, onHostNetwork, ...machine });
-    for (const mount of container.mounts) await checkSource(mount);
+    for (const mount of container.mounts) await checkBindSource(mount);
     if (neighbour === undefined) await writeEtcFiles(input, options);
     const env = withVariables(spec.process.env, request.variables);
     const composed = { ...spec, process: { ...spec.process, env } };
@@ -69,7 +69,7 @@ export function createCompose(options: ComposeOptions): (request: ComposeRequest
 }
 
 /** Writes in place, so that a running container sees the new content. */
-async function writeEtcFiles(input: ComposeRequest, options: ComposeOptions): Promise<void> {
+async function writeEtcFiles(input: PrepareRequest, options: PrepareOptions): Promise<void> {
   const { addresses, dir, hasNames, hostname, onHostNetwork, request } = input;
   const { hosts, dnsServers, dnsSearch, dnsOptions } = request.spec;
   const resolvConfPaths = options.resolvConfPaths ?? RESOLV_CONF_PATHS;
@@ -103,20 +103,20 @@ async function writeEtcFiles(input: ComposeRequest, options: ComposeOptions): Pr
  * Whether another container uses the host's namespace, in which no sysctl may be set. If that container has exited, the
  * shim reports it.
  */
-async function hasMachines(other: Neighbour | undefined, kind: "net" | "ipc"): Promise<boolean> {
+async function usesHostNamespace(other: JoinedContainer | undefined, kind: "net" | "ipc"): Promise<boolean> {
   if (other === undefined) return false;
   return (
     (await readlink(`/proc/${other.pid}/ns/${kind}`).catch(() => "")) === (await readlink(`/proc/self/ns/${kind}`))
   );
 }
 
-async function withMachineIpc(request: ContainerRequest): Promise<ContainerRequest> {
-  return (await hasMachines(request.joins?.ipc, "ipc"))
+async function withHostIpc(request: ContainerRequest): Promise<ContainerRequest> {
+  return (await usesHostNamespace(request.joins?.ipc, "ipc"))
     ? { ...request, options: { ...request.options, ipc: "host" } }
     : request;
 }
 
-async function withGroupIds({ request, image }: ComposeRequest): Promise<ContainerRequest> {
+async function withGroupIds({ request, image }: PrepareRequest): Promise<ContainerRequest> {
   const { spec } = request;
   const groups = await groupIds(spec.groups, { ref: spec.image, layers: image.layers });
   return { ...request, spec: { ...spec, groups } };
@@ -143,7 +143,7 @@ function withInit(spec: RuntimeSpec, source: string): RuntimeSpec {
 }
 
 /** Checks that a bind source exists, and creates it if requested. */
-export async function checkSource({ type, source, bindCreateSrc }: Mount): Promise<void> {
+export async function checkBindSource({ type, source, bindCreateSrc }: Mount): Promise<void> {
   if (type !== Mount_Type.BIND) return;
   try {
     await stat(source);
@@ -160,7 +160,7 @@ export async function checkSource({ type, source, bindCreateSrc }: Mount): Promi
 }
 
 /** The host's DNS servers, including loopback addresses. */
-export async function machineServers(): Promise<readonly string[]> {
+export async function hostDnsServers(): Promise<readonly string[]> {
   return parseResolvConf(await readBounded("/etc/resolv.conf")).servers;
 }
 

@@ -2,7 +2,7 @@
 
 import { ContainerUsage } from "../../proto/gen/local.ts";
 import { type ContainerSpec, Mount_Type } from "../../proto/gen/specs.ts";
-import { folderBytes } from "../volume/size.ts";
+import { directoryBytes } from "../volume/size.ts";
 
 export async function containerUsage(
   container: {
@@ -22,6 +22,6 @@ export async function containerUsage(
     ...ContainerUsage.create({ id, image, isRunning, taskName: name, createdAtMs }),
     command: [...command, ...args],
     volumes: mounts.filter(({ type }) => type === Mount_Type.VOLUME).length,
-    sizeBytes: await folderBytes(dir, signal),
+    sizeBytes: await directoryBytes(dir, signal),
   };
 }

@@ -2,7 +2,7 @@
 
 import type { Container, ExitRecord } from "../../native/index.ts";
 
-export type Existing =
+export type ContainerPhase =
   | { readonly kind: "none" }
   /** Creation started but did not finish. `container` is set if the shim exists. */
   | { readonly kind: "half"; readonly container: Container | undefined }

@@ -3,4 +3,4 @@
 /** The container's output. Rotated files end in ".1", ".2" and so on. */
 export const LOG_FILE = "output.log";
 /** The overlay directories that hold the container's writable layer. */
-export const ROOT_PARTS: readonly string[] = ["upper", "work"];
+export const WRITABLE_LAYER_DIRS: readonly string[] = ["upper", "work"];

@@ -3,15 +3,15 @@
 
 import type { Container } from "../../native/index.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { Notice } from "../../proto/base/notice.ts";
+import { Notifier } from "../../proto/base/notice.ts";
 import { ContainerStatus_Health } from "../../proto/gen/objects.ts";
 import type { HealthCheck } from "./health-config.ts";
 import { HealthLog, type HealthResult } from "./health-log.ts";
-import { probe } from "./health-probe.ts";
+import { runHealthCheck } from "./health-probe.ts";
 import { type HealthState, afterCheck, untilNextMs } from "./health-state.ts";
 
 /** A check also fails if the container exits during it. This delay lets the exit be reported first. */
-const END_MS = 200;
+const EXIT_GRACE_MS = 200;
 
 export interface HealthMonitorOptions {
   readonly check: HealthCheck;
@@ -30,7 +30,7 @@ export interface HealthMonitorOptions {
 export class HealthMonitor {
   readonly #options: HealthMonitorOptions;
   readonly #log = new HealthLog();
-  readonly #changed = new Notice();
+  readonly #changed = new Notifier();
   /** On the monotonic clock. */
   readonly #startedMs: number;
   #state: HealthState;
@@ -65,11 +65,11 @@ export class HealthMonitor {
       this.#firstDelayFactor = 1;
       if (container.isPaused()) continue;
       const sinceStartMs = this.#sinceStartMs();
-      const result = await probe({ container, check, clock }, signal);
+      const result = await runHealthCheck({ container, check, clock }, signal);
       if (container.isPaused()) continue;
       const state = afterCheck(this.#state, check, { ok: result.exitCode === 0, sinceStartMs });
       const isNew = state.health !== this.#state.health;
-      if (isNew && state.health === ContainerStatus_Health.UNHEALTHY) await clock.sleep(END_MS, signal);
+      if (isNew && state.health === ContainerStatus_Health.UNHEALTHY) await clock.sleep(EXIT_GRACE_MS, signal);
       this.#log.add(result);
       this.#state = state;
       if (isNew) onChange(state.health);

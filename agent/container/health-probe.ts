@@ -10,7 +10,7 @@ import { HEALTH_OUTPUT_BYTES_MAX, type HealthResult } from "./health-log.ts";
 const SIGKILL = 9;
 
 /** Rejects only if `signal` aborts, which also kills the command. */
-export async function probe(
+export async function runHealthCheck(
   options: {
     readonly container: Pick<Container, "exec">;
     readonly check: Pick<HealthCheck, "args" | "timeoutMs">;

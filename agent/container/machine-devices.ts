@@ -6,18 +6,18 @@ import { posix } from "node:path";
 import { deviceNumbers } from "../../native/index.ts";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import type { DeviceMapping, MachineOptions } from "../../proto/gen/containers.ts";
-import type { GivenDevice } from "./spec-devices.ts";
+import type { HostDevice } from "./spec-devices.ts";
 
 /** Each container has its own instance of these. */
 const OWN: readonly string[] = ["/dev/console", "/dev/mqueue", "/dev/ptmx", "/dev/pts", "/dev/shm"];
 const DEPTH_MAX = 6;
 
-export async function machineDevices({ devices, privileged }: MachineOptions): Promise<readonly GivenDevice[]> {
+export async function hostDevices({ devices, privileged }: MachineOptions): Promise<readonly HostDevice[]> {
   const all = privileged ? await devicesIn({ source: "/dev", target: "/dev", access: "rwm" }) : [];
   return [...all, ...(await Promise.all(devices.map(named))).flat()];
 }
 
-async function named({ access, source, target }: DeviceMapping): Promise<readonly GivenDevice[]> {
+async function named({ access, source, target }: DeviceMapping): Promise<readonly HostDevice[]> {
   const because = (why: string): SwarmError =>
     new SwarmError(
       "InvalidArgument",
@@ -34,7 +34,7 @@ async function named({ access, source, target }: DeviceMapping): Promise<readonl
 }
 
 /** Devices that are unplugged during the scan are skipped. */
-async function devicesIn(folder: DeviceMapping, depth = 0): Promise<readonly GivenDevice[]> {
+async function devicesIn(folder: DeviceMapping, depth = 0): Promise<readonly HostDevice[]> {
   const entries = await readdir(folder.source, { withFileTypes: true }).catch(() => []);
   const found = entries.map(async (entry) => {
     const source = posix.join(folder.source, entry.name);
@@ -49,7 +49,7 @@ async function devicesIn(folder: DeviceMapping, depth = 0): Promise<readonly Giv
   return (await Promise.all(found)).flat();
 }
 
-function deviceOf(stats: BigIntStats, { access, target }: DeviceMapping): readonly GivenDevice[] {
+function deviceOf(stats: BigIntStats, { access, target }: DeviceMapping): readonly HostDevice[] {
   if (!stats.isBlockDevice() && !stats.isCharacterDevice()) return [];
   const owner = { fileMode: Number(stats.mode) & 0o7777, uid: Number(stats.uid), gid: Number(stats.gid) };
   return [

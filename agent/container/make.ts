@@ -5,23 +5,23 @@ import { join } from "node:path";
 import type { Container, LogOptions, RuntimeSpec } from "../../native/index.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { signalNumber } from "../../proto/base/signals.ts";
-import { logBounds } from "../../proto/model/log-driver.ts";
+import { logLimits } from "../../proto/model/log-driver.ts";
 import type { ContainerSpec } from "../../proto/gen/specs.ts";
 import type { Reservation } from "../network/request.ts";
 import { LOG_FILE } from "./files.ts";
 import { type HealthCheck, healthCheckOf } from "./health-config.ts";
 import { writeHealth } from "./health-file.ts";
-import type { ContainerImage, ContainerParts } from "./parts.ts";
+import type { ContainerImage, ContainerDeps } from "./parts.ts";
 import { type ContainerRecord, writeRecord } from "./record.ts";
 import type { ContainerRequest } from "./request.ts";
 import { withVolumes } from "./volumes.ts";
 
 const SIGTERM = 15;
 /** Discards the output, without rotation. */
-const NOWHERE: LogOptions = { path: "/dev/null", maxBytes: 0, maxFiles: 1 };
+const DISCARD_LOG: LogOptions = { path: "/dev/null", maxBytes: 0, maxFiles: 1 };
 
-export interface MakeOptions {
-  readonly parts: ContainerParts;
+export interface CreateContainerOptions {
+  readonly parts: ContainerDeps;
   readonly request: ContainerRequest;
   readonly image: ContainerImage;
   /** The container's directory, which must exist and be empty. */
@@ -30,7 +30,7 @@ export interface MakeOptions {
   readonly onProgress: (record: ContainerRecord, container: Container | undefined) => void;
 }
 
-export interface Made {
+export interface CreatedContainer {
   readonly container: Container;
   readonly check: HealthCheck | undefined;
 }
@@ -39,7 +39,7 @@ export interface Made {
  * Returns the container, waiting at the start barrier. On failure it rejects with a user-facing error and does not
  * clean up.
  */
-export async function makeContainer(options: MakeOptions, signal: AbortSignal): Promise<Made> {
+export async function createContainer(options: CreateContainerOptions, signal: AbortSignal): Promise<CreatedContainer> {
   const { dir, image, parts } = options;
   const { id, network, spec } = options.request;
   let record: ContainerRecord = {
@@ -61,7 +61,7 @@ export async function makeContainer(options: MakeOptions, signal: AbortSignal): 
   const reservation = await parts.network.reserve({ containerId: id, network }, signal);
   await note({ addresses: reservation.addresses, ports: reservation.ports });
   const request = await withVolumes(options.request, { image, volumes: parts.volumes }, signal);
-  const runtimeSpec = await composeContainer({ ...options, request }, reservation);
+  const runtimeSpec = await prepareContainer({ ...options, request }, reservation);
   const container = await parts.runtime.create(
     {
       id,
@@ -81,8 +81,8 @@ export async function makeContainer(options: MakeOptions, signal: AbortSignal): 
 }
 
 /** Writes hosts, resolv.conf and hostname, and returns the runtime spec. */
-export function composeContainer(
-  { dir, image, parts, request }: Omit<MakeOptions, "onProgress">,
+export function prepareContainer(
+  { dir, image, parts, request }: Omit<CreateContainerOptions, "onProgress">,
   { hasNames, namespace, ...reservation }: Reservation,
 ): Promise<RuntimeSpec> {
   const { cgroupParent } = parts;
@@ -94,8 +94,8 @@ export function composeContainer(
 }
 
 function logOf(spec: ContainerSpec, dir: string): LogOptions {
-  const bounds = logBounds(spec);
-  return bounds === undefined ? NOWHERE : { path: join(dir, LOG_FILE), ...bounds };
+  const bounds = logLimits(spec);
+  return bounds === undefined ? DISCARD_LOG : { path: join(dir, LOG_FILE), ...bounds };
 }
 
 /** The requested signal, or else the image's, or else SIGTERM. */

@@ -4,12 +4,12 @@ import { existsSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 
-const HEAT = "thermal_throttle";
+const THERMAL_THROTTLE = "thermal_throttle";
 const PROCESSORS = "/sys/devices/system/cpu";
 
 /** Returns paths inside the container. `processors` is the host directory that lists the CPUs. */
-export async function machineMasks(processors: string = PROCESSORS): Promise<readonly string[]> {
+export async function hostMaskedPaths(processors: string = PROCESSORS): Promise<readonly string[]> {
   const names = (await readdir(processors)).filter((name) => /^cpu\d+$/.test(name));
-  const telling = names.filter((name) => existsSync(join(processors, name, HEAT)));
-  return telling.map((name) => join(PROCESSORS, name, HEAT));
+  const telling = names.filter((name) => existsSync(join(processors, name, THERMAL_THROTTLE)));
+  return telling.map((name) => join(PROCESSORS, name, THERMAL_THROTTLE));
 }

@@ -4,12 +4,12 @@ import type { ContainerRuntime, RuntimeSpec } from "../../native/index.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { LocalVolumes } from "../volume/local.ts";
-import type { WantedImage } from "../image/provide.ts";
-import type { ContainerWires, NetworkRequest, Reservation } from "../network/request.ts";
+import type { RequestedImage } from "../image/provide.ts";
+import type { NetworkAttachRequest, NetworkRequest, Reservation } from "../network/request.ts";
 import type { ContainerRequest } from "./request.ts";
 import type { ImageConfig } from "./spec-process.ts";
 
-export interface ContainerParts {
+export interface ContainerDeps {
   readonly runtime: ContainerRuntime;
   readonly images: ContainerImages;
   readonly network: ContainerNetwork;
@@ -21,7 +21,7 @@ export interface ContainerParts {
   /** An absolute path within every cgroup hierarchy, such as "/tsswarm". */
   readonly cgroupParent: string;
   /** Writes the container's hosts, resolv.conf and hostname, and returns the runtime spec. */
-  readonly compose: (request: ComposeRequest) => Promise<RuntimeSpec>;
+  readonly compose: (request: PrepareRequest) => Promise<RuntimeSpec>;
   /** The last opportunity to read the container's cgroup. */
   readonly onExit?: (id: string) => void;
   /** The host's name. */
@@ -38,9 +38,9 @@ export interface ContainerNetwork {
     signal: AbortSignal,
   ): Promise<Reservation>;
   /** Connects the network namespace of process `pid`. */
-  attach(request: ContainerWires, signal: AbortSignal): Promise<void>;
+  attach(request: NetworkAttachRequest, signal: AbortSignal): Promise<void>;
   /** Like `attach`, for a container that an earlier daemon connected. Resumes tracking cluster changes for it. */
-  resume(request: ContainerWires, signal: AbortSignal): Promise<void>;
+  resume(request: NetworkAttachRequest, signal: AbortSignal): Promise<void>;
   /**
    * Stops routing new traffic to the container and resolves when in-flight traffic has drained, or immediately if
    * nothing routes to it. Idempotent.
@@ -59,7 +59,7 @@ export interface ContainerImages {
    * Returns a container's image, pulling it if needed. There is no timeout while data keeps arriving. `say` receives
    * progress. Rejects with the source's own message, and with code Unavailable if a retry may succeed.
    */
-  provide(wanted: WantedImage, say: (message: string) => void, signal: AbortSignal): Promise<ContainerImage>;
+  provide(wanted: RequestedImage, say: (message: string) => void, signal: AbortSignal): Promise<ContainerImage>;
 }
 
 export interface ContainerImage {
@@ -71,7 +71,7 @@ export interface ContainerImage {
   readonly layers: readonly string[];
 }
 
-export interface ComposeRequest {
+export interface PrepareRequest {
   /** Whether the container uses the host's network namespace. */
   readonly onHostNetwork: boolean;
   /** Whether the container has an embedded DNS server. */

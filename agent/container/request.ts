@@ -35,10 +35,10 @@ export interface ContainerRequest {
   /** The initial terminal size. */
   readonly size?: { readonly columns: number; readonly rows: number } | undefined;
   /** The running containers whose namespaces it joins. */
-  readonly joins?: { readonly [Namespace in "network" | "pid" | "ipc"]?: Neighbour | undefined };
+  readonly joins?: { readonly [Namespace in "network" | "pid" | "ipc"]?: JoinedContainer | undefined };
 }
 
-export interface Neighbour {
+export interface JoinedContainer {
   /** The PID of its first process. */
   readonly pid: number;
   /** Its directory. */

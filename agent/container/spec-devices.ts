@@ -8,7 +8,7 @@ import type { MachineOptions } from "../../proto/gen/containers.ts";
 import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
 
 /** A host device, with its path in the container. */
-export interface GivenDevice {
+export interface HostDevice {
   readonly node: Required<SpecDevice> & { readonly type: "b" | "c" };
   /** A combination of "rwm". */
   readonly access: string;
@@ -36,7 +36,7 @@ const DEVICE_RULES: readonly SpecDeviceRule[] = [
   }),
 ];
 
-export function specDeviceRules(options: MachineOptions, given: readonly GivenDevice[]): readonly SpecDeviceRule[] {
+export function specDeviceRules(options: MachineOptions, given: readonly HostDevice[]): readonly SpecDeviceRule[] {
   if (options.privileged) return [{ allow: true, type: "a", access: "rwm" }];
   const ofGiven = given.map(({ access, node: { type, major, minor } }) => ({
     allow: true,
@@ -49,7 +49,7 @@ export function specDeviceRules(options: MachineOptions, given: readonly GivenDe
 }
 
 /** Skips devices under a mounted host directory. With `-v /dev:/dev`, creating them would replace the host's nodes. */
-export function specDevices(given: readonly GivenDevice[], mounts: readonly Mount[]): readonly SpecDevice[] {
+export function specDevices(given: readonly HostDevice[], mounts: readonly Mount[]): readonly SpecDevice[] {
   const bound = mounts.filter(({ type }) => type !== Mount_Type.TMPFS).map(({ target }) => posix.resolve(target));
   return given
     .map(({ node }) => node)

@@ -32,13 +32,13 @@ export function specMounts(
     return { destination: target, type: "bind", source, options };
   });
   const provided = [...systemMounts(request), ...etc].filter((mount) => !requested.has(mount.destination));
-  const own = [...requested.values()].map((mount) => keepingIn(mount, provided));
+  const own = [...requested.values()].map((mount) => withoutHostPropagation(mount, provided));
   // sort() is stable, so mounts of equal depth keep their order.
   return [...provided, ...own].sort((a, b) => depth(a.destination) - depth(b.destination));
 }
 
 /** The mounts that still hold files while the container is stopped. */
-export function lastingMounts(mounts: readonly Mount[]): readonly SpecMount[] {
+export function persistentMounts(mounts: readonly Mount[]): readonly SpecMount[] {
   return mounts
     .filter(({ type }) => type !== Mount_Type.TMPFS)
     .map((mount) => bind({ ...mount, bindPropagation: "" }, checkTarget(mount.target)))
@@ -49,7 +49,7 @@ export function lastingMounts(mounts: readonly Mount[]): readonly SpecMount[] {
  * Downgrades a shared bind of /dev, /sys or /etc to a slave. Otherwise the standard mounts below it would propagate and
  * hide the host's.
  */
-function keepingIn(mount: SpecMount, provided: readonly SpecMount[]): SpecMount {
+function withoutHostPropagation(mount: SpecMount, provided: readonly SpecMount[]): SpecMount {
   if (!provided.some(({ destination }) => destination.startsWith(`${mount.destination}/`))) return mount;
   return { ...mount, options: (mount.options ?? []).map((option) => option.replace(/^(r?)shared$/, "$1slave")) };
 }

@@ -30,7 +30,7 @@ export function systemMounts(request: Pick<ContainerRequest, "joins" | "options"
     { destination: "/sys", type: "sysfs", source: "sysfs", options: [...INERT, ...readOnly] },
     // Bind it, because mounting cgroup v2 again in the host's namespace would reset the host's mount options.
     cgroupNamespace === "host"
-      ? ofMachine("/sys/fs/cgroup", readOnly)
+      ? hostBind("/sys/fs/cgroup", readOnly)
       : { destination: "/sys/fs/cgroup", type: "cgroup", source: "cgroup", options: [...readOnly, ...INERT] },
     { destination: "/dev/mqueue", type: "mqueue", source: "mqueue", options: INERT },
     ...sharedMemory(request),
@@ -40,12 +40,12 @@ export function systemMounts(request: Pick<ContainerRequest, "joins" | "options"
 function sharedMemory({ joins, options }: Pick<ContainerRequest, "joins" | "options" | "spec">): readonly SpecMount[] {
   const destination = "/dev/shm";
   if (options.ipc === "none") return [];
-  if (options.ipc === "host") return [ofMachine(destination, [])];
+  if (options.ipc === "host") return [hostBind(destination, [])];
   if (joins?.ipc !== undefined) return [{ destination, type: "borrowed", source: `/proc/${joins.ipc.pid}/ns/mnt` }];
   const size = `size=${options.shmBytes > 0 ? options.shmBytes : SHM_BYTES}`;
   return [{ destination, type: "tmpfs", source: "shm", options: [...INERT, "mode=1777", size] }];
 }
 
-function ofMachine(path: string, options: readonly string[]): SpecMount {
+function hostBind(path: string, options: readonly string[]): SpecMount {
   return { destination: path, type: "bind", source: path, options: ["rbind", "rprivate", ...options] };
 }

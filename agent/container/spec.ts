@@ -13,8 +13,8 @@ import {
 } from "../../native/index.ts";
 import type { MachineOptions } from "../../proto/gen/containers.ts";
 import type { Ulimit } from "../../proto/gen/specs.ts";
-import type { ContainerRequest, Neighbour } from "./request.ts";
-import { type GivenDevice, specDeviceRules, specDevices } from "./spec-devices.ts";
+import type { ContainerRequest, JoinedContainer } from "./request.ts";
+import { type HostDevice, specDeviceRules, specDevices } from "./spec-devices.ts";
 import { cgroupParentOf, specResources, specSysctls } from "./spec-limits.ts";
 import { specMounts, specPropagation } from "./spec-mounts.ts";
 import { type ImageConfig, specProcess } from "./spec-process.ts";
@@ -34,7 +34,7 @@ export interface RuntimeSpecRequest {
   readonly defaultUlimits: readonly Ulimit[];
   /** Host-specific paths to mask, in addition to MASKED_PATHS. */
   readonly maskedPaths: readonly string[];
-  readonly devices?: readonly GivenDevice[];
+  readonly devices?: readonly HostDevice[];
 }
 
 /** Pairs of a path in the container and the file in the container's directory that is mounted over it. */
@@ -117,7 +117,7 @@ function specLinux(input: RuntimeSpecRequest, capabilities: readonly string[]): 
 
 /** A namespace that is not listed is shared with the host. */
 function specNamespaces({ onHostNetwork, request: { joins, options } }: RuntimeSpecRequest): SpecLinux["namespaces"] {
-  const of = (type: NamespaceType, mode: string, other?: Neighbour): SpecLinux["namespaces"] => {
+  const of = (type: NamespaceType, mode: string, other?: JoinedContainer): SpecLinux["namespaces"] => {
     if (other !== undefined) return [{ type, path: `/proc/${other.pid}/ns/${type === "network" ? "net" : type}` }];
     return mode === "host" ? [] : [{ type }];
   };

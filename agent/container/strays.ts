@@ -11,9 +11,9 @@ import type { Logger } from "../../proto/base/log.ts";
 
 const CONTAINER_ID = /^[0-9a-f]{64}$/;
 /** How long to wait for one container's processes to exit. */
-const END_MS = 10_000;
+const KILL_TIMEOUT_MS = 10_000;
 
-export interface StraysOptions {
+export interface OrphansOptions {
   /** The parent directories of container directories. */
   readonly dirs: readonly string[];
   readonly cgroupParent: string;
@@ -22,7 +22,7 @@ export interface StraysOptions {
 }
 
 /** Kills every container in this node's cgroup that has no directory, and logs those that cannot be killed. */
-export async function endStrays(options: StraysOptions, signal: AbortSignal): Promise<void> {
+export async function killOrphans(options: OrphansOptions, signal: AbortSignal): Promise<void> {
   const { cgroupParent, clock, dirs, logger } = options;
   const cgroups = openCgroups();
   for (const id of cgroups.children(cgroupParent)) {
@@ -35,7 +35,7 @@ export async function endStrays(options: StraysOptions, signal: AbortSignal): Pr
       continue;
     }
     try {
-      const bound = { clock, ms: END_MS, what: "killing an orphaned container", parent: signal };
+      const bound = { clock, ms: KILL_TIMEOUT_MS, what: "killing an orphaned container", parent: signal };
       await withDeadline(bound, (until) => cgroups.removeTree(path, until));
       logger.warn("killed an orphaned container whose state directory was missing", {
         container: id,

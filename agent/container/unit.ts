@@ -7,30 +7,30 @@ import { join } from "node:path";
 import { type ExitRecord, removeTree } from "../../native/index.ts";
 import { abortable, withDeadline } from "../../proto/base/abort.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
-import type { Slots } from "../../proto/base/slots.ts";
+import type { Semaphore } from "../../proto/base/slots.ts";
 import { LOST_CONTAINER } from "../../proto/model/lost-container.ts";
-import type { Existing } from "./existing.ts";
-import { ROOT_PARTS } from "./files.ts";
+import type { ContainerPhase } from "./existing.ts";
+import { WRITABLE_LAYER_DIRS } from "./files.ts";
 import type { HealthCheck } from "./health-config.ts";
-import { makeContainer } from "./make.ts";
-import type { ContainerImage, ContainerParts } from "./parts.ts";
+import { createContainer } from "./make.ts";
+import type { ContainerImage, ContainerDeps } from "./parts.ts";
 import type { ContainerRecord } from "./record.ts";
 import type { ContainerRequest } from "./request.ts";
 
 /** Timeout for a killed container to exit, and for cleanup. */
-export const CLEANUP_MS_MAX = 30_000;
+export const CLEANUP_TIMEOUT_MS = 30_000;
 /** Limit on concurrent creations. More would only compete for disk and CPU. */
-export const MAKING_MAX = 16;
+export const CONCURRENT_CREATES_MAX = 16;
 
 export interface UnitOptions {
-  readonly parts: ContainerParts;
+  readonly parts: ContainerDeps;
   readonly id: string;
   /** The name used in logs. */
   readonly title: string;
-  readonly existing: Existing;
+  readonly existing: ContainerPhase;
   readonly record: ContainerRecord | undefined;
   /** Limits concurrent creations. */
-  readonly making: Slots;
+  readonly making: Semaphore;
   /** Called after the container has exited and its resources are released. */
   readonly onEnd?: (exit: ExitRecord) => Promise<void>;
   /** Called after the container is created, starts, exits or is removed. */
@@ -43,7 +43,7 @@ export class ContainerUnit {
   readonly id: string;
   readonly dir: string;
   readonly #options: UnitOptions;
-  #existing: Existing;
+  #existing: ContainerPhase;
   #record: ContainerRecord | undefined;
   /** Set while the container is being created. */
   #imageId: string | undefined;
@@ -63,7 +63,7 @@ export class ContainerUnit {
     this.#pid = "container" in existing ? (existing.container?.pid ?? 0) : 0;
   }
 
-  get existing(): Existing {
+  get existing(): ContainerPhase {
     return this.#existing;
   }
 
@@ -112,7 +112,7 @@ export class ContainerUnit {
       // Aborted: the process may have started, so treat it as running.
       if (signal.aborted) throw error;
       await this.release({ kind: "ended", exit: undefined });
-      throw notDone(error);
+      throw withoutAlreadyExists(error);
     }
     this.#options.onStep?.();
   }
@@ -157,7 +157,7 @@ export class ContainerUnit {
   }
 
   /** Releases the resources. If that fails, the exit is still reported and removal retries the cleanup. */
-  async release(after: Existing): Promise<void> {
+  async release(after: ContainerPhase): Promise<void> {
     const { onEnd, parts, title } = this.#options;
     try {
       await this.#releaseResources();
@@ -207,7 +207,7 @@ export class ContainerUnit {
     this.#holdsResources = true;
     this.#failed = false;
     try {
-      const { container, check } = await makeContainer(
+      const { container, check } = await createContainer(
         {
           parts: this.#options.parts,
           request,
@@ -227,7 +227,7 @@ export class ContainerUnit {
       return check;
     } catch (error) {
       await this.#undo();
-      throw notDone(error);
+      throw withoutAlreadyExists(error);
     }
   }
 
@@ -240,12 +240,13 @@ export class ContainerUnit {
     const existing = this.#existing;
     const container = "container" in existing ? existing.container : undefined;
     // Uses its own deadline, so that cleanup finishes even while the agent is stopping.
-    await withDeadline({ clock, ms: CLEANUP_MS_MAX, what: "cleaning up a container" }, async (signal) => {
+    await withDeadline({ clock, ms: CLEANUP_TIMEOUT_MS, what: "cleaning up a container" }, async (signal) => {
       if (container !== undefined) await abortable(container.remove(signal), signal);
       await network.detach(this.id, signal);
       await volumes.release(this.id, signal);
     });
-    if (this.#options.keepsFiles !== true) for (const part of ROOT_PARTS) await removeTree(join(this.dir, part));
+    if (this.#options.keepsFiles !== true)
+      for (const part of WRITABLE_LAYER_DIRS) await removeTree(join(this.dir, part));
     this.#holdsResources = false;
   }
 
@@ -257,7 +258,7 @@ export class ContainerUnit {
       await this.#releaseResources();
       if (this.#options.keepsFiles === true) return;
       const what = "removing a container's volumes";
-      await withDeadline({ clock: parts.clock, ms: CLEANUP_MS_MAX, what }, (signal) =>
+      await withDeadline({ clock: parts.clock, ms: CLEANUP_TIMEOUT_MS, what }, (signal) =>
         parts.volumes.forget(this.id, signal),
       );
       await removeTree(this.dir);
@@ -275,7 +276,7 @@ export class ContainerUnit {
 /**
  * Callers take AlreadyExists to mean that a step was already done, so a dependency's AlreadyExists must not reach them.
  */
-export function notDone(error: unknown): unknown {
+export function withoutAlreadyExists(error: unknown): unknown {
   if (!isSwarmError(error, "AlreadyExists")) return error;
   return new SwarmError("FailedPrecondition", error.message, { cause: error });
 }

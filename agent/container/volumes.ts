@@ -5,7 +5,7 @@ import { posix } from "node:path";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { IMAGE_VOLUMES_MAX, uncoveredPaths } from "../../proto/model/image-volumes.ts";
-import { ANONYMOUS_LABEL, type VolumeUse, ownName } from "../volume/local.ts";
+import { ANONYMOUS_LABEL, type VolumeUse, anonymousVolumeName } from "../volume/local.ts";
 import type { ContainerImage, ContainerVolumes } from "./parts.ts";
 import type { ContainerRequest } from "./request.ts";
 import type { ImageConfig } from "./spec-process.ts";
@@ -38,7 +38,7 @@ export function namedMounts(id: string, requested: readonly Mount[], image: Imag
     if (mount.type !== Mount_Type.VOLUME || mount.source !== "") return mount;
     return {
       ...mount,
-      source: ownName(id, mount.target),
+      source: anonymousVolumeName(id, mount.target),
       volumeLabels: { ...mount.volumeLabels, [ANONYMOUS_LABEL]: "" },
     };
   });

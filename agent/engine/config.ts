@@ -10,13 +10,13 @@ import {
   RestartRule_Condition,
 } from "../../proto/gen/containers.ts";
 import { ContainerSpec, Resources } from "../../proto/gen/specs.ts";
-import { REDIS_DRIVER, logBounds } from "../../proto/model/log-driver.ts";
+import { REDIS_DRIVER, logLimits } from "../../proto/model/log-driver.ts";
 import type { ImageConfig } from "../container/spec-process.ts";
-import type { WholeConfig } from "./types.ts";
+import type { NormalizedConfig } from "./types.ts";
 
 type Labelled = ImageConfig & { readonly Labels?: Readonly<Record<string, string>> | null | undefined };
 
-export function wholeConfig(config: ContainerConfig): WholeConfig {
+export function normalizeConfig(config: ContainerConfig): NormalizedConfig {
   const { container = ContainerSpec.create(), limits = Resources.create() } = config;
   const { options = MachineOptions.create(), restart = RestartRule.create() } = config;
   return { ...config, container, limits, options, restart };
@@ -40,7 +40,7 @@ export function withImage(spec: ContainerSpec, image: Labelled): ContainerSpec {
 }
 
 /** Validates a merged configuration. Throws InvalidArgument. */
-export function checkConfig({ autoRemove, container, limits, restart }: WholeConfig): void {
+export function checkConfig({ autoRemove, container, limits, restart }: NormalizedConfig): void {
   const { args, command, stopSignal } = container;
   if (command.length + args.length === 0) throw invalid("no command specified");
   if (stopSignal !== "" && signalNumber(stopSignal) === undefined) throw invalid(`invalid signal: ${stopSignal}`);
@@ -48,7 +48,7 @@ export function checkConfig({ autoRemove, container, limits, restart }: WholeCon
     throw invalid("can't create 'AutoRemove' container with restart policy");
   if (container.logDriver === REDIS_DRIVER)
     throw invalid("log driver redis is only supported for services: use json-file, local or none");
-  logBounds(container);
+  logLimits(container);
   checkCpus(limits);
 }
 

@@ -18,7 +18,7 @@ export function checkName(text: string): string {
   throw invalid(`Invalid container name (${text}), only [a-zA-Z0-9][a-zA-Z0-9_.-] are allowed`);
 }
 
-export class Directory {
+export class ContainerIndex {
   readonly #containers = new Map<string, { readonly container: EngineContainer; readonly createdAtMs: number }>();
   /** Maps names to IDs. */
   readonly #names = new Map<string, string>();

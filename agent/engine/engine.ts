@@ -1,21 +1,21 @@
 // The container engine of this node. It manages standalone containers from creation to removal, and exposes task
 // containers, which their controllers manage (guest.ts). Operations on a running container of either kind are in live/.
 
-import { Slots } from "../../proto/base/slots.ts";
+import { Semaphore } from "../../proto/base/slots.ts";
 import type { ContainerImage } from "../container/parts.ts";
-import { MAKING_MAX } from "../container/unit.ts";
-import { Directory } from "./directory.ts";
+import { CONCURRENT_CREATES_MAX } from "../container/unit.ts";
+import { ContainerIndex } from "./directory.ts";
 import type { EventBus } from "./events.ts";
-import { type Guest, GuestContainer } from "./guest.ts";
-import { createContainer } from "./kept/create.ts";
+import { type TaskContainerSource, TaskContainer } from "./guest.ts";
+import { createStandalone } from "./kept/create.ts";
 import { restoreContainers } from "./kept/restore.ts";
 import { Execs } from "./live/execs.ts";
-import type { EngineOptions, EngineParts } from "./parts.ts";
+import type { EngineOptions, EngineDeps } from "./parts.ts";
 import type { CreateRequest, Engine, EngineContainer, EngineExec } from "./types.ts";
 
 export class ContainerEngine implements Engine {
   readonly events: EventBus;
-  readonly #parts: EngineParts;
+  readonly #parts: EngineDeps;
   readonly #lent = new Map<string, ContainerImage>();
   readonly #ready = Promise.withResolvers<undefined>();
 
@@ -24,11 +24,11 @@ export class ContainerEngine implements Engine {
     this.#parts = {
       ...options,
       image: async (ref) => this.#lent.get(ref) ?? options.image(ref),
-      directory: new Directory(),
+      directory: new ContainerIndex(),
       execs: new Execs(),
       ready: this.#ready.promise,
-      making: new Slots(MAKING_MAX),
-      clearing: new Slots(2),
+      making: new Semaphore(CONCURRENT_CREATES_MAX),
+      clearing: new Semaphore(2),
     };
   }
 
@@ -49,7 +49,7 @@ export class ContainerEngine implements Engine {
   }
 
   create(request: CreateRequest, signal: AbortSignal): Promise<EngineContainer> {
-    return createContainer(this.#parts, request, signal);
+    return createStandalone(this.#parts, request, signal);
   }
 
   /**
@@ -74,8 +74,8 @@ export class ContainerEngine implements Engine {
   }
 
   /** Exposes a container that a task controller manages, for as long as it exists. */
-  show(guest: Guest): GuestContainer {
-    return new GuestContainer(this.#parts, guest);
+  show(guest: TaskContainerSource): TaskContainer {
+    return new TaskContainer(this.#parts, guest);
   }
 
   /** The number of standalone containers, running or not, that use each image ID. */

@@ -13,13 +13,13 @@ export function noSuchContainer(ref: string): SwarmError {
 }
 
 /** Returns 127 if the executable was not found, 126 if it could not be run, and undefined for any other failure. */
-export function programFault(error: unknown): number | undefined {
+export function execFailureCode(error: unknown): number | undefined {
   const code = isSwarmError(error) ? Number(error.details["exitCode"]) : 0;
   return code === 126 || code === 127 ? code : undefined;
 }
 
 /** Returns a `catch` handler that logs the failure, unless `signal` has aborted. */
-export function logged(
+export function logFailure(
   { logger, signal }: { readonly logger: Logger; readonly signal: AbortSignal },
   { id, what }: { readonly id: string; readonly what: string },
 ): (error: unknown) => undefined {

@@ -5,7 +5,7 @@ import { appendFile, mkdir, readFile, rename } from "node:fs/promises";
 import { join } from "node:path";
 import { errorText } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
-import { EVENTS_KEPT, type EngineEvent, type EventStore } from "./events.ts";
+import { EVENTS_RETAINED, type EngineEvent, type EventStore } from "./events.ts";
 
 /** The number is the format version. */
 const [OLDER, NEWER] = ["older-1.jsonl", "newer-1.jsonl"];
@@ -34,8 +34,8 @@ export class EventFiles implements EventStore {
     const [older, newer] = await Promise.all([read(OLDER), read(NEWER)]);
     this.#newer = { events: newer.split("\n").length - 1, bytes: Buffer.byteLength(newer) };
     return {
-      events: (older + newer).split("\n").slice(-EVENTS_KEPT).flatMap(eventIn),
-      isAll: older === "" && this.#newer.events <= EVENTS_KEPT,
+      events: (older + newer).split("\n").slice(-EVENTS_RETAINED).flatMap(eventIn),
+      isAll: older === "" && this.#newer.events <= EVENTS_RETAINED,
     };
   }
 
@@ -60,7 +60,7 @@ export class EventFiles implements EventStore {
     this.#waiting = { events: 0, bytes: 0, text: "" };
     try {
       if (this.#newer.events === 0 || this.#isFailing) await mkdir(dir, { recursive: true, mode: 0o700 });
-      if (this.#newer.events >= EVENTS_KEPT || this.#newer.bytes + bytes > EVENT_FILE_BYTES) {
+      if (this.#newer.events >= EVENTS_RETAINED || this.#newer.bytes + bytes > EVENT_FILE_BYTES) {
         this.#newer = { events: 0, bytes: 0 };
         await rename(join(dir, NEWER), join(dir, OLDER));
       }

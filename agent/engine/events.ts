@@ -4,7 +4,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { Notice } from "../../proto/base/notice.ts";
+import { Notifier } from "../../proto/base/notice.ts";
 
 export interface EngineEvent {
   /** For example "container", "image", "volume", "network" or "service". */
@@ -26,10 +26,10 @@ export interface EventStore {
   flush(): Promise<void>;
 }
 
-export const EVENTS_KEPT = 4_096;
+export const EVENTS_RETAINED = 4_096;
 
 /** Actions that originate in the container, and are never attributed to the current request. */
-const UNASKED = /^(die|oom|exec_die|health_status)/;
+const UNATTRIBUTED_ACTIONS = /^(die|oom|exec_die|health_status)/;
 
 const requests = new AsyncLocalStorage<{ by?: string }>();
 
@@ -37,7 +37,7 @@ const requests = new AsyncLocalStorage<{ by?: string }>();
  * Attributes to `user` the events that `action` causes before it settles. Later effects, such as a restart by policy,
  * are not attributed.
  */
-export async function askedBy<T>(user: string, action: () => T | Promise<T>): Promise<T> {
+export async function attributeEventsTo<T>(user: string, action: () => T | Promise<T>): Promise<T> {
   const request: { by?: string } = { by: user };
   try {
     return await requests.run(request, action);
@@ -49,7 +49,7 @@ export async function askedBy<T>(user: string, action: () => T | Promise<T>): Pr
 export class EventBus {
   readonly #clock: Clock;
   readonly #ring: EngineEvent[] = [];
-  readonly #listeners = new Set<Notice>();
+  readonly #listeners = new Set<Notifier>();
   #count = 0;
   #lastUs = 0;
   #files: EventStore | undefined;
@@ -81,7 +81,7 @@ export class EventBus {
 
   /** True if older events may have been dropped. */
   get hasForgotten(): boolean {
-    return this.#hasForgotten || this.#count > EVENTS_KEPT;
+    return this.#hasForgotten || this.#count > EVENTS_RETAINED;
   }
 
   get listeners(): number {
@@ -90,11 +90,11 @@ export class EventBus {
 
   publish(event: Omit<EngineEvent, "atUs">): void {
     this.#lastUs = Math.max(this.#lastUs + 1, Math.floor(this.#clock.now() * 1_000));
-    const asked = UNASKED.test(event.action) ? undefined : requests.getStore();
+    const asked = UNATTRIBUTED_ACTIONS.test(event.action) ? undefined : requests.getStore();
     // Labels become attributes, so drop any "by" label that an image could use to forge the user.
     const { by: _label, ...attributes } = event.attributes;
     const whole = { ...event, attributes: { ...attributes, ...asked }, atUs: this.#lastUs };
-    this.#ring[this.#count++ % EVENTS_KEPT] = whole;
+    this.#ring[this.#count++ % EVENTS_RETAINED] = whole;
     this.#files?.add(whole);
     this.#copy?.(whole);
     for (const listener of this.#listeners) listener.raise();
@@ -102,7 +102,7 @@ export class EventBus {
 
   /** The retained events, oldest first. Call `follow` in the same tick to avoid gaps and duplicates. */
   past(): readonly EngineEvent[] {
-    const oldest = this.#count % EVENTS_KEPT;
+    const oldest = this.#count % EVENTS_RETAINED;
     return [...this.#ring.slice(oldest), ...this.#ring.slice(0, oldest)];
   }
 
@@ -115,13 +115,13 @@ export class EventBus {
   }
 
   async *#from(first: number, signal: AbortSignal): AsyncGenerator<EngineEvent, never> {
-    const more = new Notice();
+    const more = new Notifier();
     this.#listeners.add(more);
     try {
       for (let next = first; ; next++) {
         while (next === this.#count) await more.wait(signal);
-        const event = this.#ring[next % EVENTS_KEPT];
-        if (event === undefined || this.#count - next > EVENTS_KEPT)
+        const event = this.#ring[next % EVENTS_RETAINED];
+        if (event === undefined || this.#count - next > EVENTS_RETAINED)
           throw new SwarmError("ResourceExhausted", "the client fell behind the event stream; reconnect to continue");
         yield event;
       }

@@ -8,12 +8,19 @@ import { withImage } from "./config.ts";
 import { conflict } from "./errors.ts";
 import { handleOf } from "./live/handle.ts";
 import { holdFiles } from "./live/hold.ts";
-import { LOST_EXIT_CODE, Live, SIGKILL } from "./live/live.ts";
-import type { EngineParts } from "./parts.ts";
-import type { ContainerState, ContainerView, EngineContainer, HealthView, StopOptions, WholeConfig } from "./types.ts";
+import { LOST_EXIT_CODE, LiveContainer, SIGKILL } from "./live/live.ts";
+import type { EngineDeps } from "./parts.ts";
+import type {
+  ContainerState,
+  ContainerView,
+  EngineContainer,
+  HealthView,
+  StopOptions,
+  NormalizedConfig,
+} from "./types.ts";
 import { viewOf } from "./view.ts";
 
-export interface Guest {
+export interface TaskContainerSource {
   readonly unit: ContainerUnit;
   readonly name: string;
   readonly createdAtMs: number;
@@ -22,30 +29,30 @@ export interface Guest {
   /** Set if the task's exit was reported before this daemon started, otherwise 0. */
   readonly endedAtMs: number;
   /** Without the image's settings. Called only after the container is created. */
-  readonly config: () => WholeConfig;
+  readonly config: () => NormalizedConfig;
   readonly health: () => HealthView | undefined;
   /** Drains traffic from the container. */
   readonly quiesce: (signal: AbortSignal) => Promise<void>;
 }
 
-export class GuestContainer {
-  readonly live: Live;
-  readonly #parts: EngineParts;
-  readonly #source: Guest;
+export class TaskContainer {
+  readonly live: LiveContainer;
+  readonly #parts: EngineDeps;
+  readonly #source: TaskContainerSource;
   #isRegistered = false;
   #imageId = "";
   #imageConfig: ImageConfig = {};
-  #config: WholeConfig | undefined;
+  #config: NormalizedConfig | undefined;
   #startedAtMs: number;
   /** When the exit was noticed. Used if the real exit time is unknown. */
   #endedAtMs: number;
 
-  constructor(parts: EngineParts, guest: Guest) {
+  constructor(parts: EngineDeps, guest: TaskContainerSource) {
     this.#parts = parts;
     this.#source = guest;
     this.#startedAtMs = guest.startedAtMs;
     this.#endedAtMs = guest.endedAtMs || parts.clock.now();
-    this.live = new Live(parts, () => this.#view());
+    this.live = new LiveContainer(parts, () => this.#view());
     const { existing, record } = guest.unit;
     if (record?.made !== true) return;
     if (existing.kind === "running") this.live.adopted(existing.container);
@@ -144,7 +151,7 @@ export class GuestContainer {
     return viewOf(this.#parts, { ...facts, ...image, owner: "task" }, {});
   }
 
-  #merged(): WholeConfig {
+  #merged(): NormalizedConfig {
     const { id } = this.#source.unit;
     const config = this.#source.config();
     const spec = withImage(config.container, this.#imageConfig);

@@ -1,7 +1,7 @@
 // Sends container lifecycle events to Redis. Only the actions and attributes listed here leave the node, because labels
 // and exec commands may contain passwords.
 
-import type { Archive } from "../../proto/model/archive.ts";
+import type { RecordSink } from "../../proto/model/archive.ts";
 import { CONTAINER_EVENTS, eventRecord } from "../../proto/model/archived-events.ts";
 import type { EngineEvent } from "./events.ts";
 
@@ -9,7 +9,7 @@ const ACTIONS = /^(create|start|restart|kill|oom|die|stop|destroy|pause|unpause|
 const ATTRIBUTES =
   /^(name|oldName|image|by|exitCode|signal|execDuration|com\.docker\.(swarm\.(node|service|task)\.(id|name)|stack\.namespace))$/;
 
-export function offerEvent(archive: Archive, event: EngineEvent, hostname: string): void {
+export function offerEvent(archive: RecordSink, event: EngineEvent, hostname: string): void {
   if (!archive.isSet || event.type !== "container" || !ACTIONS.test(event.action)) return;
   const kept = Object.entries(event.attributes).filter(([name]) => ATTRIBUTES.test(name));
   const attributes = { ...Object.fromEntries(kept), node: hostname };

@@ -1,15 +1,15 @@
 // The engine's dependencies, and the state that its containers share.
 
 import type { Random } from "../../proto/base/random.ts";
-import type { Slots } from "../../proto/base/slots.ts";
-import type { ContainerImage, ContainerParts } from "../container/parts.ts";
+import type { Semaphore } from "../../proto/base/slots.ts";
+import type { ContainerImage, ContainerDeps } from "../container/parts.ts";
 import type { EngineNetworks } from "../network/machine/types.ts";
 import type { LocalVolumes } from "../volume/local.ts";
-import type { Directory } from "./directory.ts";
+import type { ContainerIndex } from "./directory.ts";
 import type { EventBus } from "./events.ts";
 import type { Execs } from "./live/execs.ts";
 
-export interface EngineOptions extends ContainerParts {
+export interface EngineOptions extends ContainerDeps {
   /** `<state>/engine`. It is separate from the tasks' directory, where anything without a task is removed. */
   readonly dir: string;
   readonly network: EngineNetworks;
@@ -22,15 +22,15 @@ export interface EngineOptions extends ContainerParts {
   readonly signal: AbortSignal;
 }
 
-export interface EngineParts extends EngineOptions {
-  readonly directory: Directory;
+export interface EngineDeps extends EngineOptions {
+  readonly directory: ContainerIndex;
   readonly execs: Execs;
   /** Restarts wait for this. */
   readonly ready: Promise<void>;
   /** Limits concurrent creations. */
-  readonly making: Slots;
+  readonly making: Semaphore;
   /** Limits concurrent directory deletions, which would otherwise starve other file operations. */
-  readonly clearing: Slots;
+  readonly clearing: Semaphore;
 }
 
 /** A random ID for a container, exec or volume. */

@@ -25,7 +25,7 @@ export interface Engine {
 /** Build containers are removed at daemon start. */
 export type Owner = "person" | "task" | "build";
 
-export type WholeConfig = { readonly [Key in keyof ContainerConfig]-?: NonNullable<ContainerConfig[Key]> };
+export type NormalizedConfig = { readonly [Key in keyof ContainerConfig]-?: NonNullable<ContainerConfig[Key]> };
 
 export interface CreateRequest {
   /** If empty, a name is generated. */
@@ -59,7 +59,7 @@ export interface EngineContainer {
   /**
    * Applies the limits, options, restart policy and description that `change` returns. Limits take effect immediately.
    */
-  update(change: (config: WholeConfig) => WholeConfig): Promise<void>;
+  update(change: (config: NormalizedConfig) => NormalizedConfig): Promise<void>;
   remove(options: { readonly force: boolean; readonly volumes: boolean }): Promise<void>;
   /** Starts listening synchronously, before anything is awaited. */
   wait(condition: WaitCondition, signal: AbortSignal): Promise<WaitResult>;
@@ -128,7 +128,7 @@ export interface ContainerView {
    * Includes a hostname and the image's entrypoint, args, env, user, dir, labels and stop signal. Task containers have
    * no description.
    */
-  readonly config: WholeConfig;
+  readonly config: NormalizedConfig;
   readonly state: ContainerState;
   /** All attached networks. Addresses are set only while it is running. */
   readonly networks: readonly ContainerEndpoint[];

@@ -6,7 +6,7 @@ import { ContainerStatus_Health as Health } from "../../proto/gen/objects.ts";
 import { Mount_Type } from "../../proto/gen/specs.ts";
 import { LOG_FILE } from "../container/files.ts";
 import type { HealthState } from "../container/health-state.ts";
-import type { EngineParts } from "./parts.ts";
+import type { EngineDeps } from "./parts.ts";
 import type { ContainerView, HealthView } from "./types.ts";
 
 const UNCONNECTED = { id: "", address: "", addressV6: "", gateway: "", gatewayV6: "", mac: "", dnsNames: [] };
@@ -18,7 +18,7 @@ export function healthView({ failures, health }: HealthState, log: HealthView["l
 }
 
 export function viewOf(
-  { execs, network, volumes }: EngineParts,
+  { execs, network, volumes }: EngineDeps,
   facts: Omit<ContainerView, "networks" | "ports" | "mounts" | "execIds" | "logPath">,
   networkNames: Readonly<Record<string, string>>,
 ): ContainerView {

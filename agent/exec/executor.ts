@@ -4,7 +4,7 @@
 import type { ContainerStatus, FileVersion, NodeDescription } from "../../proto/gen/objects.ts";
 import type { PortConfig } from "../../proto/gen/specs.ts";
 import type { Capsule, CapsulesOpen, StreamFrame, StreamOpen } from "../../proto/gen/streams.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 
 /** Fetches a task's secrets and configs from the leader. */
 export type ReadTaskFiles = (taskId: string, signal: AbortSignal) => AsyncIterable<FileVersion>;
@@ -18,7 +18,7 @@ export interface Executor {
    * Returns a task's controller, bound to its container if one exists in any state. The same call therefore serves new
    * and adopted tasks. It never starts anything.
    */
-  controller(task: WholeTask, signal: AbortSignal): Promise<Controller>;
+  controller(task: NormalizedTask, signal: AbortSignal): Promise<Controller>;
   /** Removes the containers, networks and directories of tasks that are not in `known`. */
   sweep(known: ReadonlySet<string>, signal: AbortSignal): Promise<void>;
   /** Yields the capsules of tasks that ended on this node, newest first. Absent if capsules are not stored. */
@@ -31,7 +31,7 @@ export interface Executor {
 
 export interface Controller {
   /** Accepts a newer version of the same task. Only `desired_state` may differ. */
-  update(task: WholeTask): void;
+  update(task: NormalizedTask): void;
   /**
    * Gets the image and creates the container, unless it uses a block device volume, in which case `start` creates it.
    * Rejects with AlreadyExists if it was already created. Any other SwarmError rejects the task. `say` receives

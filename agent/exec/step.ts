@@ -6,8 +6,8 @@ import { AssertionError, never } from "../../proto/base/assert.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { errorText, isSwarmError } from "../../proto/base/errors.ts";
 import type { TaskStatus } from "../../proto/gen/objects.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
-import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
 import type { Controller } from "./executor.ts";
 import { exitError } from "./exit-error.ts";
 
@@ -30,9 +30,9 @@ export type Outcome =
   | { readonly kind: "interrupted" };
 
 /** Chooses the next step. `holdMs` is the remaining restart delay, or 0 if there is none. */
-export function decide(task: WholeTask, holdMs: number): Decision {
+export function decide(task: NormalizedTask, holdMs: number): Decision {
   const { state } = task.status;
-  if (isEnded(state)) return { kind: "pause", ms: undefined };
+  if (isTerminal(state)) return { kind: "pause", ms: undefined };
   if (!wantsToRun(task.desiredState)) return { kind: "shutdown" };
   // These steps have begun, and run to completion even if the desired state is lower.
   if (state === TaskState.PREPARING) return { kind: "prepare" };
@@ -46,7 +46,7 @@ export function decide(task: WholeTask, holdMs: number): Decision {
 }
 
 export interface StepOptions {
-  readonly task: WholeTask;
+  readonly task: NormalizedTask;
   readonly holdMs: number;
   readonly controller: Controller;
   readonly clock: Clock;

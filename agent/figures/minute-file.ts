@@ -7,14 +7,14 @@ import { dirname, join } from "node:path";
 import { crc32 } from "node:zlib";
 import { diskErrorCode } from "../../proto/base/disk.ts";
 import { Figures } from "../../proto/gen/figures.ts";
-import { MINUTE_MS, busiest } from "../../proto/model/figures.ts";
+import { MINUTE_MS, busiestServices } from "../../proto/model/figures.ts";
 
 /** A little over seven days. */
 const SLOTS = 10_240;
 const SLOT_BYTES = 8_192;
 const HEAD_BYTES = 8;
 const SLOTS_A_READ = 64;
-export const KEPT_MS: number = SLOTS * MINUTE_MS;
+export const RETENTION_MS: number = SLOTS * MINUTE_MS;
 
 export class MinuteFile {
   readonly path: string;
@@ -51,7 +51,7 @@ export class MinuteFile {
     if (file === undefined) return;
     try {
       const bytes = Buffer.alloc(SLOTS_A_READ * SLOT_BYTES);
-      for (let atMs = Math.max(0, sinceMs, untilMs - KEPT_MS); atMs < untilMs;) {
+      for (let atMs = Math.max(0, sinceMs, untilMs - RETENTION_MS); atMs < untilMs;) {
         signal.throwIfAborted();
         const length = Math.min(SLOTS_A_READ, SLOTS - slotOf(atMs), (untilMs - atMs) / MINUTE_MS) * SLOT_BYTES;
         bytes.fill(0, (await file.read(bytes, 0, length, slotOf(atMs) * SLOT_BYTES)).bytesRead);
@@ -73,7 +73,7 @@ function slotOf(atMs: number): number {
 function fitting(minute: Figures): Uint8Array {
   const room = SLOT_BYTES - HEAD_BYTES;
   for (let max = minute.services.length; ;) {
-    const body = Figures.encode({ ...minute, services: busiest(minute.services, max) }).finish();
+    const body = Figures.encode({ ...minute, services: busiestServices(minute.services, max) }).finish();
     if (body.length <= room) return body;
     max = Math.floor((max * room) / body.length);
   }

@@ -2,16 +2,23 @@
 
 import type { Figures, FiguresOpen } from "../../proto/gen/figures.ts";
 import type { StreamFrame } from "../../proto/gen/streams.ts";
-import { MINUTE_MS, SERVICES_MAX, busiest, inSteps, startOf, wantedServices } from "../../proto/model/figures.ts";
+import {
+  MINUTE_MS,
+  SERVICES_MAX,
+  busiestServices,
+  averageBySteps,
+  stepStart,
+  requestedServices,
+} from "../../proto/model/figures.ts";
 import type { NodeSample } from "../measure/types.ts";
-import { KEPT_MS } from "./minute-file.ts";
-import { figuresBetween } from "./rates.ts";
+import { RETENTION_MS } from "./minute-file.ts";
+import { statsBetween } from "./rates.ts";
 import { Recorder, type RecorderOptions } from "./recorder.ts";
 
 /** The length of the window that counts as current usage. */
 const NOW_MS = { min: 1_000, max: 5_000 } as const;
 
-export class NodeFigures {
+export class NodeStats {
   readonly #options: RecorderOptions;
   readonly #recorder: Recorder;
   /** Reused, so that a polling client costs only one sample per request. */
@@ -31,14 +38,14 @@ export class NodeFigures {
     if (range === undefined) {
       yield { frame: { $case: "figures", value: await this.#now(wanted, signal) } };
     } else {
-      const endMs = startOf(this.#options.clock.now()) + MINUTE_MS;
-      const kept = { sinceMs: endMs - KEPT_MS, untilMs: endMs };
+      const endMs = stepStart(this.#options.clock.now()) + MINUTE_MS;
+      const kept = { sinceMs: endMs - RETENTION_MS, untilMs: endMs };
       for await (const { atMs } of this.#recorder.minutes(kept, signal)) {
         yield { frame: { $case: "figuresOldestMs", value: atMs } };
         break;
       }
       const within = { sinceMs: Math.max(range.sinceMs, kept.sinceMs), untilMs: Math.min(range.untilMs, endMs) };
-      for await (const value of inSteps(this.#recorder.minutes(within, signal), { ...wanted, range }))
+      for await (const value of averageBySteps(this.#recorder.minutes(within, signal), { ...wanted, range }))
         yield { frame: { $case: "figures", value } };
     }
     yield { frame: { $case: "exit", value: { code: 0 } } };
@@ -52,7 +59,7 @@ export class NodeFigures {
     await clock.sleep(Math.max(0, NOW_MS.min - ageMs(before)), signal);
     this.#last = await sampler.sample(signal);
     const span = { before, after: this.#last };
-    const figures = figuresBetween(span, endedRuns.within(span), wanted.services);
-    return { ...figures, services: busiest(wantedServices(figures.services, wanted), SERVICES_MAX) };
+    const figures = statsBetween(span, endedRuns.within(span), wanted.services);
+    return { ...figures, services: busiestServices(requestedServices(figures.services, wanted), SERVICES_MAX) };
   }
 }

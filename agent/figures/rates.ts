@@ -1,17 +1,13 @@
 // Computes usage rates between two samples.
 
 import { type Figures, Usage } from "../../proto/gen/figures.ts";
-import { sumOf, sumsByName } from "../../proto/model/figures.ts";
+import { totalUsage, sumsByName } from "../../proto/model/figures.ts";
 import type { ContainerSample, PortSample, Run, Span } from "../measure/types.ts";
 
 const US_A_SECOND = 1_000_000;
 
 /** `tasksOf` names the services whose tasks are listed individually. */
-export function figuresBetween(
-  { before, after }: Span,
-  ended: readonly Run[],
-  tasksOf: readonly string[] = [],
-): Figures {
+export function statsBetween({ before, after }: Span, ended: readonly Run[], tasksOf: readonly string[] = []): Figures {
   const seconds = (after.monotonicMs - before.monotonicMs) / 1_000;
   // A counter that decreased was reset.
   const rate = (now: number, was = 0): number => (now < was ? now : now - was) / seconds;
@@ -58,7 +54,7 @@ export function figuresBetween(
     atMs: before.atMs,
     count: 1,
     node: {
-      ...sumOf(all),
+      ...totalUsage(all),
       cpus: Math.min(machine.cpus, Math.max(0, machine.cpuUs - before.machine.cpuUs) / seconds / US_A_SECOND),
       cpusTotal: machine.cpus,
       memoryBytes: machine.memoryUsedBytes,

@@ -6,12 +6,25 @@ import type { Clock } from "../../proto/base/clock.ts";
 import { errorText } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { Figures } from "../../proto/gen/figures.ts";
-import type { Archive } from "../../proto/model/archive.ts";
-import { LISTED_EVERY_MS, NODE_LIST, hoursOf, recordOf, seriesOf } from "../../proto/model/figures-record.ts";
-import { HOUR_MS, MINUTE_MS, SERVICES_MAX, busiest, inSteps, startOf } from "../../proto/model/figures.ts";
+import type { RecordSink } from "../../proto/model/archive.ts";
+import {
+  LISTING_INTERVAL_MS,
+  NODE_LIST,
+  hourSeries,
+  statsRecord,
+  minuteSeries,
+} from "../../proto/model/figures-record.ts";
+import {
+  HOUR_MS,
+  MINUTE_MS,
+  SERVICES_MAX,
+  busiestServices,
+  averageBySteps,
+  stepStart,
+} from "../../proto/model/figures.ts";
 import type { NodeSample, Run, Sampler, Span } from "../measure/types.ts";
 import type { MinuteFile } from "./minute-file.ts";
-import { figuresBetween } from "./rates.ts";
+import { statsBetween } from "./rates.ts";
 
 export interface RecorderOptions {
   readonly node: { readonly id: string; readonly name: string };
@@ -20,7 +33,7 @@ export interface RecorderOptions {
   readonly endedRuns: { within(span: Span): readonly Run[] };
   /** Whether the sampler already sees the containers of an earlier daemon. */
   readonly hasAdopted: () => boolean;
-  readonly archive: Pick<Archive, "isSet" | "offer">;
+  readonly archive: Pick<RecordSink, "isSet" | "offer">;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -55,7 +68,7 @@ export class Recorder {
         this.#isFailing = true;
       }
       const nowMs = clock.now();
-      await clock.sleep(startOf(nowMs + SPAN_MS_MIN) + MINUTE_MS - nowMs, signal);
+      await clock.sleep(stepStart(nowMs + SPAN_MS_MIN) + MINUTE_MS - nowMs, signal);
     }
   }
 
@@ -71,7 +84,7 @@ export class Recorder {
     this.#before = after;
     if (before === undefined) return;
     const ended = this.#options.endedRuns.within({ before, after });
-    const minute = { ...figuresBetween({ before, after }, ended), atMs: startOf(after.atMs - MINUTE_MS / 2) };
+    const minute = { ...statsBetween({ before, after }, ended), atMs: stepStart(after.atMs - MINUTE_MS / 2) };
     this.#offer(minute);
     this.#unwritten = [...this.#unwritten, minute].slice(-UNWRITTEN_MAX);
     for (const each of this.#unwritten) {
@@ -85,15 +98,18 @@ export class Recorder {
     const { archive, node } = this.#options;
     if (!archive.isSet || untilMs % HOUR_MS !== 0) return;
     const range = { sinceMs: untilMs - HOUR_MS, untilMs, stepMs: HOUR_MS };
-    for await (const hour of inSteps(this.minutes(range, signal), { range, withServices: true, services: [] }))
-      if (hour.count * MINUTE_MS === HOUR_MS) archive.offer(hoursOf(node.id), recordOf(hour));
+    for await (const hour of averageBySteps(this.minutes(range, signal), { range, withServices: true, services: [] }))
+      if (hour.count * MINUTE_MS === HOUR_MS) archive.offer(hourSeries(node.id), statsRecord(hour));
   }
 
   #offer(minute: Figures): void {
     const { archive, node } = this.#options;
     if (!archive.isSet) return;
-    archive.offer(seriesOf(node.id), recordOf({ ...minute, services: busiest(minute.services, SERVICES_MAX) }));
-    if (Math.abs(minute.atMs - this.#listedAtMs) < LISTED_EVERY_MS) return;
+    archive.offer(
+      minuteSeries(node.id),
+      statsRecord({ ...minute, services: busiestServices(minute.services, SERVICES_MAX) }),
+    );
+    if (Math.abs(minute.atMs - this.#listedAtMs) < LISTING_INTERVAL_MS) return;
     this.#listedAtMs = minute.atMs;
     archive.offer(NODE_LIST, { atMs: minute.atMs, fields: node });
   }

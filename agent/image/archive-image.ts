@@ -5,7 +5,7 @@ import { familiarReference, parseImageReference } from "../../proto/model/image-
 import type { Archive, ArchivePart } from "./archive.ts";
 import type { ChosenImage } from "./choose-image.ts";
 import type { Descriptor, ManifestBytes, Origin } from "./content.ts";
-import { bad, digestHex, sha256 } from "./image-config.ts";
+import { invalidImage, digestHex, sha256 } from "./image-config.ts";
 
 export interface ArchiveImage {
   readonly chosen: ChosenImage;
@@ -19,7 +19,7 @@ const TAGS_MAX = 1_000;
 
 /** Converts the image names in an archive to familiar form. Throws InvalidArgument. */
 export function familiarTags(names: readonly string[]): readonly string[] {
-  if (names.length > TAGS_MAX) throw bad(`it has more than ${TAGS_MAX} tags`);
+  if (names.length > TAGS_MAX) throw invalidImage(`it has more than ${TAGS_MAX} tags`);
   const tags = names.map((name) => {
     const reference = parseImageReference(name);
     return familiarReference({ ...reference, digest: undefined, tag: reference.tag ?? "latest" });
@@ -54,7 +54,7 @@ export class ArchiveContent implements Origin {
   /** Rejects with InvalidArgument rather than NotFound, because the archive itself references the manifest. */
   async manifest(digest: string): Promise<ManifestBytes> {
     const bytes = await this.archive.readPart(this.#find(digest), digest);
-    if (sha256(bytes) !== digest) throw bad(`${blobPath(digest)} in the archive does not match its digest`);
+    if (sha256(bytes) !== digest) throw invalidImage(`${blobPath(digest)} in the archive does not match its digest`);
     return { mediaType: "", bytes };
   }
 

@@ -3,20 +3,29 @@
 
 import { detectCompression } from "../../native/index.ts";
 import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
-import { architectureOf } from "../../proto/model/architecture.ts";
+import { normalizeArchitecture } from "../../proto/model/architecture.ts";
 import { ArchiveContent, type ArchiveImage, familiarTags } from "./archive-image.ts";
 import type { Archive, ArchivePart } from "./archive.ts";
 import type { ChosenImage } from "./choose-image.ts";
 import type { Descriptor } from "./content.ts";
-import { bad, parseImageDocument, parseJson, record, sha256, sha256Of, strings, text } from "./image-config.ts";
+import {
+  invalidImage,
+  parseImageDocument,
+  parseJson,
+  record,
+  sha256,
+  sha256Of,
+  strings,
+  text,
+} from "./image-config.ts";
 import { DOCKER_MANIFEST } from "./manifest.ts";
-import { besides, ociImageOf, ociImages } from "./oci-layout.ts";
-import type { Wanted } from "./platform.ts";
+import { relatedContent, ociImageOf, ociImages } from "./oci-layout.ts";
+import type { TargetPlatform } from "./platform.ts";
 
 const IMAGES_MAX = 1_000;
 
 /** Returns the archive's images for one platform. Throws InvalidArgument if there are none or they are corrupt. */
-export async function archiveImages(content: ArchiveContent, wanted: Wanted): Promise<readonly ArchiveImage[]> {
+export async function archiveImages(content: ArchiveContent, wanted: TargetPlatform): Promise<readonly ArchiveImage[]> {
   const { archive } = content;
   if (!archive.has("manifest.json")) {
     if (archive.has("index.json")) return ociImages(content, wanted);
@@ -26,8 +35,8 @@ export async function archiveImages(content: ArchiveContent, wanted: Wanted): Pr
     );
   }
   const manifest = parseJson(await archive.read("manifest.json"), "manifest.json");
-  if (!Array.isArray(manifest)) throw bad("manifest.json is not a list");
-  if (manifest.length > IMAGES_MAX) throw bad(`manifest.json has more than ${IMAGES_MAX} entries`);
+  if (!Array.isArray(manifest)) throw invalidImage("manifest.json is not a list");
+  if (manifest.length > IMAGES_MAX) throw invalidImage(`manifest.json has more than ${IMAGES_MAX} entries`);
   const others = archive.has("index.json") ? await othersFor(content, wanted) : [];
   const images: ArchiveImage[] = [];
   for (const item of manifest) {
@@ -46,11 +55,11 @@ export async function archiveImages(content: ArchiveContent, wanted: Wanted): Pr
 
 /** An image that specifies no architecture is assumed to run anywhere. */
 function isFor(image: string, machine: string): boolean {
-  return image === "" || architectureOf(image) === architectureOf(machine);
+  return image === "" || normalizeArchitecture(image) === normalizeArchitecture(machine);
 }
 
 /** Returns nothing if the archive has no image for this platform. The saved image is then loaded as it is. */
-async function othersFor(content: ArchiveContent, wanted: Wanted): Promise<readonly ArchiveImage[]> {
+async function othersFor(content: ArchiveContent, wanted: TargetPlatform): Promise<readonly ArchiveImage[]> {
   try {
     return await ociImages(content, wanted);
   } catch (error) {
@@ -70,11 +79,11 @@ async function dockerImage(
   const tags = familiarTags(strings(entry["RepoTags"] ?? [], '"RepoTags" in manifest.json'));
   const { architecture, diffIds } = parseImageDocument(configBytes);
   if (diffIds.length !== layers.length) {
-    throw bad(`it has ${layers.length} layers, but its config lists ${diffIds.length}`);
+    throw invalidImage(`it has ${layers.length} layers, but its config lists ${diffIds.length}`);
   }
   const config = sha256(configBytes);
   const known = archive.has("index.json") ? await ociImageOf(content, config) : undefined;
-  if (known !== undefined) return { chosen: known, beside: await besides(content, known), tags, architecture };
+  if (known !== undefined) return { chosen: known, beside: await relatedContent(content, known), tags, architecture };
   content.add(config, archive.find(name));
   const descriptors: Descriptor[] = [];
   for (const [index, part] of layers.entries()) {
@@ -83,7 +92,7 @@ async function dockerImage(
     descriptors.push(layer);
   }
   return {
-    chosen: made({ digest: config, sizeBytes: configBytes.length }, descriptors),
+    chosen: synthesizeManifest({ digest: config, sizeBytes: configBytes.length }, descriptors),
     beside: [],
     tags,
     architecture,
@@ -100,7 +109,10 @@ async function layerOf(archive: Archive, part: ArchivePart, diffId: string): Pro
 }
 
 /** Creates a manifest for an image that has none. The same config and layers always yield the same manifest. */
-export function made(config: Pick<Descriptor, "digest" | "sizeBytes">, layers: readonly Descriptor[]): ChosenImage {
+export function synthesizeManifest(
+  config: Pick<Descriptor, "digest" | "sizeBytes">,
+  layers: readonly Descriptor[],
+): ChosenImage {
   const described = { mediaType: "application/vnd.docker.container.image.v1+json", ...config };
   const json = ({ mediaType, digest, sizeBytes }: Descriptor): object => ({ mediaType, size: sizeBytes, digest });
   const document = { schemaVersion: 2, mediaType: DOCKER_MANIFEST, config: json(described), layers: layers.map(json) };

@@ -2,10 +2,10 @@
 // Compressed archives are stored uncompressed.
 
 import { open, type FileHandle } from "node:fs/promises";
-import { decompress, PIECE_BYTES, TAR_LIMITS, TarReader, type TarEntry } from "../../native/index.ts";
+import { decompress, CHUNK_BYTES, TAR_LIMITS, TarReader, type TarEntry } from "../../native/index.ts";
 import { abortable } from "../../proto/base/abort.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { bad, DOCUMENT_BYTES_MAX } from "./image-config.ts";
+import { invalidImage, DOCUMENT_BYTES_MAX } from "./image-config.ts";
 
 /** Limit on an archive's members. An image has a few per layer. */
 const MEMBERS_MAX = 50_000;
@@ -63,7 +63,7 @@ export class Archive {
     const note = (entry: TarEntry): void => {
       const name = memberName(entry.path);
       if (entry.kind === "file") {
-        if (entry.sparse) throw bad("the archive contains a sparse file");
+        if (entry.sparse) throw invalidImage("the archive contains a sparse file");
         members.set(name, { offset: entry.dataOffset, length: entry.sizeBytes });
       } else if (entry.kind === "hardlink") {
         members.set(name, { link: memberName(entry.linkPath) });
@@ -92,7 +92,7 @@ export class Archive {
       if (!("link" in member)) return member;
       at = member.link;
     }
-    throw bad(`the archive has no member ${JSON.stringify(name.slice(0, 200))}`);
+    throw invalidImage(`the archive has no member ${JSON.stringify(name.slice(0, 200))}`);
   }
 
   /** Reads a small member into memory. */
@@ -103,7 +103,7 @@ export class Archive {
   /** Like read(), for a byte range. `name` is used in errors. */
   async readPart(part: ArchivePart, name: string): Promise<Uint8Array> {
     if (part.length > DOCUMENT_BYTES_MAX) {
-      throw bad(`${name} in the archive is larger than ${DOCUMENT_BYTES_MAX} bytes`);
+      throw invalidImage(`${name} in the archive is larger than ${DOCUMENT_BYTES_MAX} bytes`);
     }
     const pieces: Uint8Array[] = [];
     for await (const piece of this.stream(part)) pieces.push(piece);
@@ -114,7 +114,7 @@ export class Archive {
     const file = await open(this.path, "r");
     try {
       for (let done = 0; done < part.length;) {
-        const buffer = Buffer.allocUnsafe(Math.min(PIECE_BYTES, part.length - done));
+        const buffer = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, part.length - done));
         const { bytesRead } = await file.read(buffer, 0, buffer.length, part.offset + done);
         if (bytesRead === 0) throw new SwarmError("Internal", `${this.path} was truncated while being read`);
         done += bytesRead;

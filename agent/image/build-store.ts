@@ -3,38 +3,38 @@
 
 import { decompress, gzip } from "../../native/index.ts";
 import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
-import { made } from "./archive-images.ts";
+import { synthesizeManifest } from "./archive-images.ts";
 import type { Descriptor, Origin, OutgoingBlob } from "./content.ts";
-import { PLAIN, layersOf } from "./derive.ts";
+import { TAR_LAYER_TYPE, layersOf } from "./derive.ts";
 import { LAYERS_MAX, chainIds, sha256 } from "./image-config.ts";
 import type { StoredImage } from "./image-index.ts";
-import type { ImageParts, KeptLayer } from "./image-parts.ts";
-import type { ImageIntake } from "./intake.ts";
+import type { ImageStorage, RetainedLayer } from "./image-parts.ts";
+import type { ImageIngester } from "./intake.ts";
 import { localOrigin } from "./local-origin.ts";
 import { findImage } from "./naming.ts";
 import { ProgressFeed } from "./progress-feed.ts";
 import { type Sender, blobsByDiffId, originOf } from "./sendable.ts";
 
-export interface Layer extends KeptLayer {
+export interface Layer extends RetainedLayer {
   readonly diffId: string;
 }
 
 /** Lowest first. */
 export type Layers = readonly Layer[];
 
-export interface HeldImage extends Pick<StoredImage, "id" | "configBytes" | "document"> {
+export interface LeasedImage extends Pick<StoredImage, "id" | "configBytes" | "document"> {
   readonly layers: Layers;
 }
 
-interface StoreParts {
-  readonly parts: ImageParts;
-  readonly intake: ImageIntake;
+interface BuildStoreDeps {
+  readonly parts: ImageStorage;
+  readonly intake: ImageIngester;
 }
 
 export class BuildStore {
-  readonly #store: StoreParts;
+  readonly #store: BuildStoreDeps;
 
-  constructor(store: StoreParts) {
+  constructor(store: BuildStoreDeps) {
     this.#store = store;
   }
 
@@ -44,11 +44,11 @@ export class BuildStore {
   }
 
   /** The size of the blob plus that of the unpacked layer. */
-  sizeBytes({ blob, chainId }: KeptLayer): number {
+  sizeBytes({ blob, chainId }: RetainedLayer): number {
     const { content, layers } = this.#store.parts;
     const [packed, files] = [content.sizeBytes(blob.digest), layers.sizeBytes(chainId)];
     // If the files are larger than their uncompressed tar, the difference is holes.
-    return packed + (blob.mediaType === PLAIN ? Math.min(packed, files) : files);
+    return packed + (blob.mediaType === TAR_LAYER_TYPE ? Math.min(packed, files) : files);
   }
 
   /** Returns the chain IDs of all layers that images use. */
@@ -57,7 +57,7 @@ export class BuildStore {
   }
 
   /** Removes these formerly retained layers, unless something else references them. */
-  release(layers: readonly KeptLayer[]): Promise<void> {
+  release(layers: readonly RetainedLayer[]): Promise<void> {
     return discard(
       this.#store.parts,
       layers.map(({ blob }) => blob.digest),
@@ -67,25 +67,25 @@ export class BuildStore {
 
 /** Pins everything that one build has used or created until it is disposed of, even if the image is removed. */
 export class LayerLease implements AsyncDisposable {
-  readonly #store: StoreParts;
-  readonly #parts: ImageParts;
+  readonly #store: BuildStoreDeps;
+  readonly #parts: ImageStorage;
   readonly #unpins: (() => void)[] = [];
   readonly #digests = new Set<string>();
   readonly #bases: StoredImage[] = [];
   #hasWritten = false;
 
-  constructor(store: StoreParts) {
+  constructor(store: BuildStoreDeps) {
     this.#store = store;
     this.#parts = store.parts;
   }
 
-  image(ref: string): HeldImage | undefined {
+  image(ref: string): LeasedImage | undefined {
     const image = findImage(this.#parts.images, ref)?.image;
     if (image === undefined) return undefined;
     const layers = layersOf(image, this.#parts).map((own, index) => {
       const diffId = image.document.diffIds[index] ?? "";
       // A pull skips layers that are already unpacked, so the blob may be stored in a different form.
-      const plain = { mediaType: PLAIN, digest: diffId, sizeBytes: this.#parts.content.sizeBytes(diffId) };
+      const plain = { mediaType: TAR_LAYER_TYPE, digest: diffId, sizeBytes: this.#parts.content.sizeBytes(diffId) };
       const blob = [own, plain].find((form) => this.has(form)) ?? blobsByDiffId(this.#parts).get(diffId) ?? own;
       return this.#pin({ blob, diffId, chainId: image.layers[index] ?? "" });
     });
@@ -105,7 +105,7 @@ export class LayerLease implements AsyncDisposable {
 
   async add(below: Layers, tar: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<Layer> {
     this.#hasWritten = true;
-    const blob = { mediaType: PLAIN, ...(await this.#parts.content.keep(tar, signal)) };
+    const blob = { mediaType: TAR_LAYER_TYPE, ...(await this.#parts.content.keep(tar, signal)) };
     return this.stack(below, { blob, diffId: blob.digest, origins: [] }, signal);
   }
 
@@ -164,7 +164,7 @@ export class LayerLease implements AsyncDisposable {
     const known = this.#parts.images.get(id);
     if (known !== undefined && tags.every((tag) => known.tags.includes(tag) && !known.pulledTags.includes(tag)))
       return id;
-    const chosen = made(
+    const chosen = synthesizeManifest(
       { digest: id, sizeBytes: config.length },
       layers.map(({ blob }) => blob),
     );
@@ -187,7 +187,7 @@ export class LayerLease implements AsyncDisposable {
     const bytes = layer.blob.mediaType.endsWith("gzip")
       ? layer.blob
       : await content.keep(gzip(decompress(read(layer.blob))), signal);
-    const { blob } = this.#pin({ ...layer, blob: { ...bytes, mediaType: `${PLAIN}.gzip` } });
+    const { blob } = this.#pin({ ...layer, blob: { ...bytes, mediaType: `${TAR_LAYER_TYPE}.gzip` } });
     this.#hasWritten = true;
     return { descriptor: blob, repositories: [], read: () => read(blob) };
   }
@@ -211,7 +211,7 @@ export class LayerLease implements AsyncDisposable {
   }
 }
 
-async function discard(parts: ImageParts, digests: Iterable<string>): Promise<void> {
+async function discard(parts: ImageStorage, digests: Iterable<string>): Promise<void> {
   await parts.content.remove(digests, (digest) => parts.isContent(digest));
   await parts.collect();
 }

@@ -2,9 +2,9 @@
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Descriptor, ManifestBytes } from "./content.ts";
-import { bad } from "./image-config.ts";
+import { invalidImage } from "./image-config.ts";
 import { type Manifest, mediaTypeOf, parseManifest } from "./manifest.ts";
-import { fitting, platformText, type Wanted } from "./platform.ts";
+import { matchingPlatforms, platformText, type TargetPlatform } from "./platform.ts";
 
 export interface Document {
   readonly descriptor: Descriptor;
@@ -36,12 +36,13 @@ const DOCUMENTS_MAX = 100;
  */
 export async function chooseImage(
   root: Descriptor,
-  wanted: Wanted,
+  wanted: TargetPlatform,
   documents: Documents,
 ): Promise<ChosenImage | undefined> {
   let reads = 0;
   const get: Documents["get"] = (descriptor) => {
-    if (++reads > DOCUMENTS_MAX) throw bad(`resolving it requires reading more than ${DOCUMENTS_MAX} manifests`);
+    if (++reads > DOCUMENTS_MAX)
+      throw invalidImage(`resolving it requires reading more than ${DOCUMENTS_MAX} manifests`);
     return documents.get(descriptor);
   };
   return choose(root, { wanted, documents: { ...documents, get }, above: [] });
@@ -49,7 +50,7 @@ export async function chooseImage(
 
 async function choose(
   descriptor: Descriptor,
-  at: { readonly wanted: Wanted; readonly documents: Documents; readonly above: readonly Document[] },
+  at: { readonly wanted: TargetPlatform; readonly documents: Documents; readonly above: readonly Document[] },
 ): Promise<ChosenImage | undefined> {
   const found = await at.documents.get(descriptor);
   if (found === undefined) return undefined;
@@ -62,8 +63,8 @@ async function choose(
     case "other":
       return undefined;
     case "index":
-      if (above.length > DEPTH_MAX) throw bad("its indexes are nested too deeply");
-      for (const entry of fitting(manifest.entries, at.wanted)) {
+      if (above.length > DEPTH_MAX) throw invalidImage("its indexes are nested too deeply");
+      for (const entry of matchingPlatforms(manifest.entries, at.wanted)) {
         const inner = await choose(entry.descriptor, { ...at, above });
         if (inner !== undefined) return inner;
       }
@@ -72,9 +73,9 @@ async function choose(
 }
 
 /** Returns the error for a document in which chooseImage found nothing, using Docker's text where there is one. */
-export function nothingIn(root: Manifest, wanted: Wanted): SwarmError {
+export function noMatchingImage(root: Manifest, wanted: TargetPlatform): SwarmError {
   if (root.kind === "other")
-    return bad(`it is not a runnable image (its type is ${JSON.stringify(root.what.slice(0, 100))})`);
+    return invalidImage(`it is not a runnable image (its type is ${JSON.stringify(root.what.slice(0, 100))})`);
   const all = root.kind === "image" ? [] : root.entries.flatMap(({ platform }) => platform ?? []);
   const only = all.length === 0 ? "" : `; available platforms: ${all.slice(0, 20).map(platformText).join(", ")}`;
   return new SwarmError(

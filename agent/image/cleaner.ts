@@ -12,18 +12,18 @@ import type { Sender } from "./sendable.ts";
 import type { ServiceImages } from "./service-images.ts";
 
 /** Cleanup starts at `fromPercent` disk usage and stops at `toPercent`. A `fromPercent` of 100 disables it. */
-export interface CleaningLimits {
+export interface CleanupThresholds {
   readonly fromPercent: number;
   readonly toPercent: number;
 }
 
-export interface DiskUse extends CleaningLimits {
+export interface DiskUse extends CleanupThresholds {
   readonly usedPercent: number;
   readonly freeBytes: number;
 }
 
 export interface CleanerOptions extends Sender {
-  readonly limits: CleaningLimits;
+  readonly limits: CleanupThresholds;
   readonly inUse: () => ReadonlyMap<string, number>;
   /**
    * The image references in all specs known to this node, including those of finished tasks, which an update may roll
@@ -32,19 +32,19 @@ export interface CleanerOptions extends Sender {
   readonly named: () => Iterable<string>;
   readonly services: Pick<ServiceImages, "irreplaceable">;
   /** Measures the file system. Tests override it. */
-  readonly measure?: () => Promise<Measured>;
+  readonly measure?: () => Promise<DiskSpace>;
 }
 
-export interface Measured {
+export interface DiskSpace {
   readonly usedBytes: number;
   readonly freeBytes: number;
 }
 
-const EVERY_MS = 5 * 60_000;
+const INTERVAL_MS = 5 * 60_000;
 /** Images added more recently than this are never removed. */
-const YOUNG_MS = 3_600_000;
+const MIN_AGE_MS = 3_600_000;
 /** How often the images' last-used times are saved. */
-const NOTE_MS = 10 * 60_000;
+const SAVE_INTERVAL_MS = 10 * 60_000;
 
 export class Cleaner {
   readonly #options: CleanerOptions;
@@ -66,7 +66,7 @@ export class Cleaner {
         logger.error("failed to free space on the image disk", { error: errorText(error) });
       }
       try {
-        await clock.sleep(EVERY_MS, signal);
+        await clock.sleep(INTERVAL_MS, signal);
       } catch (error) {
         if (signal.aborted) return;
         throw error;
@@ -170,7 +170,7 @@ export class Cleaner {
       !inUse().has(now.id) &&
       !this.#isNamed(now) &&
       now.tags.every((tag) => now.pulledTags.includes(tag)) &&
-      parts.clock.now() - now.cameAtMs >= YOUNG_MS;
+      parts.clock.now() - now.cameAtMs >= MIN_AGE_MS;
     if (!isFree(image) || (await this.#inRegistry(image, registries, signal)).length === 0) return undefined;
     const before = (await this.#measure()).freeBytes;
     await parts.change((images) => {
@@ -212,12 +212,12 @@ export class Cleaner {
     const { inUse, parts } = this.#options;
     const now = parts.clock.now();
     for (const id of inUse().keys()) parts.used(id);
-    if (now - this.#notedAtMs < NOTE_MS) return;
+    if (now - this.#notedAtMs < SAVE_INTERVAL_MS) return;
     this.#notedAtMs = now;
     await parts.noteUses();
   }
 
-  async #measure(): Promise<Measured> {
+  async #measure(): Promise<DiskSpace> {
     const { measure, parts } = this.#options;
     if (measure !== undefined) return measure();
     const { bavail, bfree, blocks, bsize } = await statfs(parts.dir);

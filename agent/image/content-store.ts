@@ -5,19 +5,19 @@
 import { createHash } from "node:crypto";
 import { mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { PIECE_BYTES } from "../../native/index.ts";
+import { CHUNK_BYTES } from "../../native/index.ts";
 import { abortable } from "../../proto/base/abort.ts";
-import { syncFolder } from "../../proto/base/durable.ts";
+import { syncDirectory } from "../../proto/base/durable.ts";
 import { isSwarmError, SwarmError } from "../../proto/base/errors.ts";
 import { KeyedLock } from "../../proto/base/keyed-lock.ts";
 import type { Descriptor } from "./content.ts";
 import { digestHex, isSha256 } from "./image-config.ts";
-import { type Fetching, fetchBlob } from "./fetch-blob.ts";
+import { type BlobFetchOptions, fetchBlob } from "./fetch-blob.ts";
 import { IncomingBlob } from "./incoming-blob.ts";
 
 const UNNAMED = "new-";
 
-export type Made = Pick<Descriptor, "digest" | "sizeBytes">;
+export type StoredBlob = Pick<Descriptor, "digest" | "sizeBytes">;
 
 export class ContentStore {
   readonly #dir: string;
@@ -75,7 +75,7 @@ export class ContentStore {
   }
 
   /** Fetches any missing part of a blob. If another pull is already fetching it, waits for that pull. */
-  async ensure(blob: Descriptor, fetching: Fetching, signal: AbortSignal): Promise<void> {
+  async ensure(blob: Descriptor, fetching: BlobFetchOptions, signal: AbortSignal): Promise<void> {
     if (this.has(blob.digest)) return;
     const turn = this.#lock.run(blob.digest, async () => {
       signal.throwIfAborted();
@@ -98,7 +98,7 @@ export class ContentStore {
    * Stores locally created data, whose digest is known only at the end. Until an image references it, only a sweep
    * removes it.
    */
-  async keep(stream: AsyncIterable<Uint8Array> | Iterable<Uint8Array>, signal: AbortSignal): Promise<Made> {
+  async keep(stream: AsyncIterable<Uint8Array> | Iterable<Uint8Array>, signal: AbortSignal): Promise<StoredBlob> {
     const path = join(this.#dir, "incoming", `${UNNAMED}${++this.#made}`);
     const hash = createHash("sha256");
     let sizeBytes = 0;
@@ -137,7 +137,7 @@ export class ContentStore {
     try {
       for (let at = range.from; ;) {
         signal.throwIfAborted();
-        const buffer = Buffer.allocUnsafe(PIECE_BYTES);
+        const buffer = Buffer.allocUnsafe(CHUNK_BYTES);
         const { bytesRead } = await file.read(buffer, 0, buffer.length, at);
         if (bytesRead > 0) {
           at += bytesRead;
@@ -169,7 +169,7 @@ export class ContentStore {
         this.#unsynced.delete(digest);
       });
     }
-    if (digests.length > 0) await syncFolder(join(this.#dir, "sha256"));
+    if (digests.length > 0) await syncDirectory(join(this.#dir, "sha256"));
   }
 
   /** The blobs that still need settle(). */
@@ -203,7 +203,7 @@ export class ContentStore {
   }
 
   /** Recovers blobs that a previous daemon had downloaded completely but not yet synced. */
-  async recover(blobs: Iterable<Descriptor>, fetching: Fetching, signal: AbortSignal): Promise<void> {
+  async recover(blobs: Iterable<Descriptor>, fetching: BlobFetchOptions, signal: AbortSignal): Promise<void> {
     const left = new Set(await readdir(join(this.#dir, "incoming")));
     for (const blob of blobs) {
       if (this.has(blob.digest) || !left.has(digestHex(blob.digest))) continue;

@@ -35,7 +35,7 @@ export interface Origin {
 }
 
 /** An image to be pushed or saved. All content is sent unchanged. */
-export interface Outgoing {
+export interface OutgoingImage {
   /** The document that the tag will point to: the last of `manifests`. */
   readonly root: Descriptor;
   /** Each manifest precedes any index that references it. */
@@ -82,7 +82,7 @@ export interface Registries {
   tags(reference: ImageReference, login: RegistryLogin | undefined, signal: AbortSignal): Promise<readonly string[]>;
   push(
     target: { readonly reference: ImageReference; readonly login: RegistryLogin | undefined },
-    image: Outgoing,
+    image: OutgoingImage,
     onProgress: (progress: BlobProgress) => void,
     signal: AbortSignal,
   ): Promise<Descriptor>;

@@ -3,19 +3,19 @@
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { removeTree } from "../../native/index.ts";
-import { diskError } from "../../proto/base/disk-full.ts";
-import { made } from "./archive-images.ts";
+import { wrapDiskFullError } from "../../proto/base/disk-full.ts";
+import { synthesizeManifest } from "./archive-images.ts";
 import { spool } from "./archive.ts";
 import type { Descriptor } from "./content.ts";
 import { type ImageRunConfig, parseJson, record, sha256 } from "./image-config.ts";
 import type { StoredImage } from "./image-index.ts";
-import type { ImageParts } from "./image-parts.ts";
-import type { ImageIntake } from "./intake.ts";
+import type { ImageStorage } from "./image-parts.ts";
+import type { ImageIngester } from "./intake.ts";
 import { localOrigin } from "./local-origin.ts";
-import { needImage, tagToGive } from "./naming.ts";
+import { requireImage, parseNewTag } from "./naming.ts";
 import { ProgressFeed } from "./progress-feed.ts";
 
-export const PLAIN = "application/vnd.docker.image.rootfs.diff.tar";
+export const TAR_LAYER_TYPE = "application/vnd.docker.image.rootfs.diff.tar";
 
 export interface Derivation {
   readonly baseId: string;
@@ -32,12 +32,12 @@ export interface Derivation {
 
 /** Returns the new image's ID. */
 export async function deriveImage(
-  { intake, parts }: { readonly parts: ImageParts; readonly intake: ImageIntake },
+  { intake, parts }: { readonly parts: ImageStorage; readonly intake: ImageIngester },
   step: Derivation,
   signal: AbortSignal,
 ): Promise<string> {
-  const tags = step.reference === "" ? [] : [tagToGive(step.reference)];
-  const base = needImage(parts.images, step.baseId).image;
+  const tags = step.reference === "" ? [] : [parseNewTag(step.reference)];
+  const base = requireImage(parts.images, step.baseId).image;
   const path = parts.temporary();
   try {
     return await parts.pinned(async (pins) => {
@@ -46,14 +46,14 @@ export async function deriveImage(
       const sizeBytes = await spool(step.layer, { path, onBytes: (bytes) => void hash.update(bytes) }, signal);
       const digest = `sha256:${hash.digest("hex")}`;
       const config = documentOf(base, { ...step, diffId: digest, created: new Date(parts.clock.now()).toISOString() });
-      const layers = [...layersOf(base, parts), { mediaType: PLAIN, digest, sizeBytes }];
-      const chosen = made({ digest: sha256(config), sizeBytes: config.length }, layers);
+      const layers = [...layersOf(base, parts), { mediaType: TAR_LAYER_TYPE, digest, sizeBytes }];
+      const chosen = synthesizeManifest({ digest: sha256(config), sizeBytes: config.length }, layers);
       const origins = [localOrigin((wanted) => (wanted === digest ? createReadStream(path) : [config]))];
       const arrival = { chosen, beside: [], origins, tags, repositories: [], feed: new ProgressFeed() };
       return (await intake.arrive({ ...arrival, from: "here", lacksBase: true }, signal)).id;
     });
   } catch (error) {
-    throw diskError(error, parts.dir);
+    throw wrapDiskFullError(error, parts.dir);
   } finally {
     await removeTree(path);
   }
@@ -80,12 +80,17 @@ function documentOf(
  * Returns the layers as they were received, so that a peer with the base image needs only the new layer. Missing blobs
  * are repacked when the image is sent (sendable.ts).
  */
-export function layersOf(base: StoredImage, { content }: ImageParts): readonly Descriptor[] {
+export function layersOf(base: StoredImage, { content }: ImageStorage): readonly Descriptor[] {
   const forms = base.roots.filter(({ config }) => config.digest === base.id).map(({ layers }) => layers);
   const layers = forms.findLast((form) => form.every(({ digest }) => content.has(digest))) ?? forms[0];
   if (layers === undefined)
-    return base.document.diffIds.map((digest) => ({ mediaType: PLAIN, digest, sizeBytes: content.sizeBytes(digest) }));
+    return base.document.diffIds.map((digest) => ({
+      mediaType: TAR_LAYER_TYPE,
+      digest,
+      sizeBytes: content.sizeBytes(digest),
+    }));
   // Use Docker manifest media types, which have none for zstd.
-  const typeOf = (mediaType: string): string => (mediaType.endsWith("gzip") ? `${PLAIN}.gzip` : PLAIN);
+  const typeOf = (mediaType: string): string =>
+    mediaType.endsWith("gzip") ? `${TAR_LAYER_TYPE}.gzip` : TAR_LAYER_TYPE;
   return layers.map((layer) => ({ ...layer, mediaType: typeOf(layer.mediaType) }));
 }

@@ -1,22 +1,22 @@
 // Downloads a blob from any origin that has it. Resumes interrupted transfers, moves to the next origin if one lacks
 // the blob or sends bad data, and gives up in bounded time. No origin is trusted.
 
-import { abortable, childOf } from "../../proto/base/abort.ts";
+import { abortable, childSignal } from "../../proto/base/abort.ts";
 import { Backoff } from "../../proto/base/backoff.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { errorText, isSwarmError, SwarmError } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { Origin } from "./content.ts";
-import { bad } from "./image-config.ts";
+import { invalidImage } from "./image-config.ts";
 import type { IncomingBlob } from "./incoming-blob.ts";
 
 /** Limit on consecutive attempts that make too little progress. */
-const TRIES_MAX = 5;
+const ATTEMPTS_MAX = 5;
 const RETRY = { firstMs: 250, maxMs: 5_000 };
 /** A transfer slower than this is treated as stalled. */
 const SLOWEST = { bytes: 16 * 1024, ms: 60_000 };
 
-export interface Fetching {
+export interface BlobFetchOptions {
   readonly origins: readonly Origin[];
   readonly clock: Clock;
   readonly random: Random;
@@ -27,7 +27,11 @@ export interface Fetching {
  * Rejects with the last origin's error, or with InvalidArgument if all received data was bad. In that case the file is
  * left empty.
  */
-export async function fetchBlob(incoming: IncomingBlob, fetching: Fetching, signal: AbortSignal): Promise<void> {
+export async function fetchBlob(
+  incoming: IncomingBlob,
+  fetching: BlobFetchOptions,
+  signal: AbortSignal,
+): Promise<void> {
   const { digest, sizeBytes } = incoming.blob;
   if (incoming.length === sizeBytes) {
     // A previous daemon had already downloaded all of it.
@@ -63,7 +67,7 @@ export async function fetchBlob(incoming: IncomingBlob, fetching: Fetching, sign
       if (incoming.length === sizeBytes) {
         if (incoming.finish()) return;
         if (contributors.size > 1) return fetchFromOne(incoming, { ...fetching, origins: [...left] }, signal);
-        failure = bad(`the content of ${digest} does not match its digest (from ${namesOf(contributors)})`);
+        failure = invalidImage(`the content of ${digest} does not match its digest (from ${namesOf(contributors)})`);
         left.delete(origin);
         await incoming.restart();
         contributors = new Set();
@@ -72,14 +76,14 @@ export async function fetchBlob(incoming: IncomingBlob, fetching: Fetching, sign
       if (incoming.length - before >= SLOWEST.bytes) backoff.reset();
     }
     if (left.size === 0) break;
-    if (backoff.tries >= TRIES_MAX) throw cutOff(incoming, failure);
+    if (backoff.tries >= ATTEMPTS_MAX) throw truncatedError(incoming, failure);
     await fetching.clock.sleep(backoff.nextMs(), signal);
   }
   throw failure;
 }
 
 /** Used after bytes from several origins failed verification. Tries each origin in turn for the entire blob. */
-async function fetchFromOne(incoming: IncomingBlob, fetching: Fetching, signal: AbortSignal): Promise<void> {
+async function fetchFromOne(incoming: IncomingBlob, fetching: BlobFetchOptions, signal: AbortSignal): Promise<void> {
   let failure: unknown;
   for (const origin of fetching.origins) {
     await incoming.restart();
@@ -102,7 +106,7 @@ async function receive(
   parent: AbortSignal,
 ): Promise<void> {
   const { clock, origin } = from;
-  const until = childOf(parent);
+  const until = childSignal(parent);
   let cancel = (): void => undefined;
   let done = incoming.length;
   const watch = (length: number): void => {
@@ -132,7 +136,7 @@ async function receive(
   }
 }
 
-function cutOff(incoming: IncomingBlob, failure: unknown): SwarmError {
+function truncatedError(incoming: IncomingBlob, failure: unknown): SwarmError {
   const { digest, sizeBytes } = incoming.blob;
   const why = isSwarmError(failure, "NotFound") ? "" : `: ${errorText(failure)}`;
   return new SwarmError("Unavailable", `${digest} ended after ${incoming.length} of ${sizeBytes} bytes${why}`, {

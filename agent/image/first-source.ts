@@ -2,7 +2,7 @@
 // image only once. A node that is still fetching may be unable to reach the registry, so no node relies on just one of
 // the two.
 
-import { childOf, withDeadline } from "../../proto/base/abort.ts";
+import { childSignal, withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
 import type { Descriptor, Origin } from "./content.ts";
@@ -36,7 +36,7 @@ const RECHECK_MS = 2_000;
 export async function firstSource(search: SourceSearch, parent: AbortSignal): Promise<ImageSource> {
   const { clock, registry, resolve } = search;
   const near = await search.peers(parent);
-  const child = childOf(parent);
+  const child = childSignal(parent);
   const { signal } = child;
   const fromPeers = sourceAmong(near, search, signal);
   const recheck = fromLaterPeers(search, signal);

@@ -84,10 +84,12 @@ export function parseImageDocument(bytes: Uint8Array): ImageDocument {
   const document = record(parseJson(bytes, "the image config"), "the image config");
   const rootfs = record(document["rootfs"], '"rootfs" in the image config');
   const diffIds = strings(rootfs["diff_ids"] ?? [], '"rootfs.diff_ids"');
-  if (!diffIds.every(isSha256)) throw bad('"rootfs.diff_ids" in the image config contains an invalid sha256 digest');
-  if (diffIds.length > LAYERS_MAX) throw bad(`it has ${diffIds.length} layers, but the limit is ${LAYERS_MAX}`);
+  if (!diffIds.every(isSha256))
+    throw invalidImage('"rootfs.diff_ids" in the image config contains an invalid sha256 digest');
+  if (diffIds.length > LAYERS_MAX)
+    throw invalidImage(`it has ${diffIds.length} layers, but the limit is ${LAYERS_MAX}`);
   const os = text(document["os"] ?? "linux", '"os"');
-  if (os !== "linux") throw bad(`it was built for ${JSON.stringify(os)}, but only linux images are supported`);
+  if (os !== "linux") throw invalidImage(`it was built for ${JSON.stringify(os)}, but only linux images are supported`);
   return {
     architecture: text(document["architecture"] ?? "", '"architecture"'),
     os,
@@ -116,7 +118,7 @@ function checkHealthcheck(check: Readonly<Record<string, unknown>>): void {
   for (const key of ["Interval", "Timeout", "StartPeriod", "StartInterval", "Retries"]) {
     const value = check[key] ?? 0;
     if (!Number.isFinite(value) || Number(value) < 0)
-      throw bad(`"config.Healthcheck.${key}" is not a non-negative number`);
+      throw invalidImage(`"config.Healthcheck.${key}" is not a non-negative number`);
   }
 }
 
@@ -134,23 +136,24 @@ export function parseJson(bytes: Uint8Array, what: string): unknown {
 }
 
 export function record(value: unknown, what: string): Readonly<Record<string, unknown>> {
-  if (typeof value !== "object" || value === null || Array.isArray(value)) throw bad(`${what} is not an object`);
+  if (typeof value !== "object" || value === null || Array.isArray(value))
+    throw invalidImage(`${what} is not an object`);
   return value as Readonly<Record<string, unknown>>;
 }
 
 export function strings(value: unknown, what: string): readonly string[] {
   if (!Array.isArray(value) || !value.every((item) => typeof item === "string")) {
-    throw bad(`${what} is not a list of strings`);
+    throw invalidImage(`${what} is not a list of strings`);
   }
   return value;
 }
 
 export function text(value: unknown, what: string): string {
-  if (typeof value !== "string" || value.includes("\0")) throw bad(`${what} is not a string`);
+  if (typeof value !== "string" || value.includes("\0")) throw invalidImage(`${what} is not a string`);
   return value;
 }
 
 /** Returns the error for an image with invalid content. */
-export function bad(what: string): SwarmError {
+export function invalidImage(what: string): SwarmError {
   return new SwarmError("InvalidArgument", `invalid image: ${what}`);
 }

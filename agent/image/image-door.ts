@@ -30,7 +30,7 @@ export type ImageHandlers = Pick<
   | "searchImages"
 >;
 
-export interface ImageDoorParts {
+export interface ImageHandlerDeps {
   readonly images: ImageStore;
   readonly lookup: Pick<ImageLookup, "resolve">;
   readonly transfers: Transfers;
@@ -44,8 +44,8 @@ const TERM_LENGTH_MAX = 1_000;
 const PRUNE_FILTERS = labelFilters<Labels>((labels) => labels);
 
 /** `applyChanges` evaluates the Dockerfile instructions of `import --change`. It is passed in because the builder depends on this layer. */
-export function createImageDoor(
-  { images, lookup, registries, transfers }: ImageDoorParts,
+export function createImageHandlers(
+  { images, lookup, registries, transfers }: ImageHandlerDeps,
   applyChanges: (config: ImageRunConfig, changes: readonly string[]) => ImageRunConfig,
 ): ImageHandlers {
   return {

@@ -5,7 +5,7 @@ import { readFile } from "node:fs/promises";
 import type { DurableFile } from "../../proto/base/durable.ts";
 import { errorText, isSwarmError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
-import { newerFile } from "../../proto/base/newer-file.ts";
+import { newerFileError } from "../../proto/base/newer-file.ts";
 import type { InventoryImage } from "../../proto/gen/blobs.ts";
 import type { Descriptor } from "./content.ts";
 import { parseJson, record } from "./image-config.ts";
@@ -25,7 +25,7 @@ export interface ImageRoot {
   readonly isInRegistry: boolean;
 }
 
-export interface ImageFacts {
+export interface ImageMetadata {
   /** The first root provides the image's digest. */
   readonly roots: readonly ImageRoot[];
   /** Tags that were resolved by a registry. All other tags were assigned locally. */
@@ -35,13 +35,13 @@ export interface ImageFacts {
   readonly lastUsedAtMs: number;
 }
 
-export const NO_FACTS: ImageFacts = { roots: [], pulledTags: [], cameAtMs: 0, lastUsedAtMs: 0 };
+export const NO_METADATA: ImageMetadata = { roots: [], pulledTags: [], cameAtMs: 0, lastUsedAtMs: 0 };
 
 const VERSION = 1;
 /** The leader's limit per image. */
 const PUBLISHED_IN_MAX = 10;
 
-export class FactsFile {
+export class MetadataFile {
   readonly path: string;
   readonly #logger: Logger;
 
@@ -51,7 +51,7 @@ export class FactsFile {
   }
 
   /** Returns the metadata by image ID. An unreadable file loses digests and timestamps, but no images. */
-  async read(): Promise<ReadonlyMap<string, ImageFacts>> {
+  async read(): Promise<ReadonlyMap<string, ImageMetadata>> {
     let bytes: Uint8Array;
     try {
       bytes = await readFile(this.path);
@@ -61,8 +61,8 @@ export class FactsFile {
     }
     try {
       const document = record(parseJson(bytes, this.path), this.path);
-      if (Number(document["version"]) > VERSION) throw newerFile(this.path);
-      return new Map(Object.entries(record(document["images"], "images") as Readonly<Record<string, ImageFacts>>));
+      if (Number(document["version"]) > VERSION) throw newerFileError(this.path);
+      return new Map(Object.entries(record(document["images"], "images") as Readonly<Record<string, ImageMetadata>>));
     } catch (error) {
       if (isSwarmError(error, "FailedPrecondition")) throw error;
       this.#logger.error(
@@ -77,7 +77,7 @@ export class FactsFile {
   }
 
   /** Serializes the metadata as a file to be written. */
-  file(images: Iterable<ImageFacts & { readonly id: string }>): DurableFile {
+  file(images: Iterable<ImageMetadata & { readonly id: string }>): DurableFile {
     const entries = [...images].map(({ id, roots, pulledTags, cameAtMs, lastUsedAtMs }) => {
       return [id, { roots, pulledTags, cameAtMs, lastUsedAtMs }] as const;
     });
@@ -92,7 +92,7 @@ export function contentOf(root: ImageRoot): readonly Descriptor[] {
 }
 
 /** One entry for each digest that a service can pin the image by. */
-export function inventoryOf({ roots }: ImageFacts): readonly InventoryImage[] {
+export function inventoryOf({ roots }: ImageMetadata): readonly InventoryImage[] {
   return roots.flatMap(({ isInRegistry, manifests, repositories }) =>
     manifests.map(({ digest }) => ({
       digest,
@@ -103,6 +103,6 @@ export function inventoryOf({ roots }: ImageFacts): readonly InventoryImage[] {
 }
 
 /** Returns the "sha256:<hex>" that the image's tags point to, or "" if it is unknown. */
-export function digestOf({ roots }: ImageFacts): string {
+export function digestOf({ roots }: ImageMetadata): string {
   return roots[0]?.manifests[0]?.digest ?? "";
 }

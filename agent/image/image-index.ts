@@ -6,10 +6,10 @@ import { mkdir, readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
-import { newerFile } from "../../proto/base/newer-file.ts";
+import { newerFileError } from "../../proto/base/newer-file.ts";
 import { isDiskFull } from "../../proto/base/disk-full.ts";
 import { writeAllDurably } from "../../proto/base/durable.ts";
-import { FactsFile, type ImageFacts, NO_FACTS } from "./image-facts.ts";
+import { MetadataFile, type ImageMetadata, NO_METADATA } from "./image-facts.ts";
 import {
   chainIds,
   digestHex,
@@ -23,7 +23,7 @@ import {
 } from "./image-config.ts";
 import { finishSwap, keepSpare, writeOverSpares } from "./spare-files.ts";
 
-export interface StoredImage extends ImageFacts {
+export interface StoredImage extends ImageMetadata {
   /** The "sha256:<hex>" of the config. */
   readonly id: string;
   /** Sorted, in familiar form ("web:1"). Empty if the last tag moved to another image. */
@@ -42,13 +42,13 @@ const VERSION = 1;
 export class ImageIndex {
   readonly #dir: string;
   readonly #logger: Logger;
-  readonly #metadata: FactsFile;
+  readonly #metadata: MetadataFile;
   #images: Images = new Map();
 
   constructor(options: { /** `<state>/images` */ readonly dir: string; readonly logger: Logger }) {
     this.#dir = options.dir;
     this.#logger = options.logger;
-    this.#metadata = new FactsFile({ path: join(options.dir, "content", "images.json"), logger: options.logger });
+    this.#metadata = new MetadataFile({ path: join(options.dir, "content", "images.json"), logger: options.logger });
   }
 
   get images(): Images {
@@ -145,7 +145,7 @@ export class ImageIndex {
     }
     try {
       const index = record(parseJson(bytes, this.#file), this.#file);
-      if (Number(index["version"]) > VERSION) throw newerFile(this.#file);
+      if (Number(index["version"]) > VERSION) throw newerFileError(this.#file);
       if (index["version"] !== VERSION || !Array.isArray(index["images"])) {
         throw new SwarmError("Internal", `its version is not ${VERSION}`);
       }
@@ -174,7 +174,7 @@ function listOf(images: Images): Buffer {
 export function storedImage(
   configBytes: Uint8Array,
   tags: readonly string[],
-  metadata: ImageFacts = NO_FACTS,
+  metadata: ImageMetadata = NO_METADATA,
 ): StoredImage {
   const document = parseImageDocument(configBytes);
   return {

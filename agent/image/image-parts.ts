@@ -7,7 +7,7 @@ import { LayerUnpacker } from "../../native/index.ts";
 import { abortable } from "../../proto/base/abort.ts";
 import { AssertionError } from "../../proto/base/assert.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { diskError } from "../../proto/base/disk-full.ts";
+import { wrapDiskFullError } from "../../proto/base/disk-full.ts";
 import { errorText } from "../../proto/base/errors.ts";
 import { KeyedLock } from "../../proto/base/keyed-lock.ts";
 import type { Logger } from "../../proto/base/log.ts";
@@ -28,14 +28,14 @@ export interface Pins {
   readonly layers: (chainIds: readonly string[]) => void;
 }
 
-export interface KeptLayer {
+export interface RetainedLayer {
   readonly chainId: string;
   readonly blob: Descriptor;
 }
 
-export interface ImagePartsOptions {
+export interface ImageStorageOptions {
   /** Layers to retain although no image uses them. Must return the same array until they change. */
-  readonly keptLayers?: () => readonly KeptLayer[];
+  readonly keptLayers?: () => readonly RetainedLayer[];
   /** `<state>/images` */
   readonly dir: string;
   readonly clock: Clock;
@@ -48,12 +48,12 @@ export interface ImagePartsOptions {
 /** The referenced content, cached for one snapshot of the images and retained layers. */
 interface References {
   readonly images: Images;
-  readonly kept: readonly KeptLayer[] | undefined;
+  readonly kept: readonly RetainedLayer[] | undefined;
   readonly blobs: ReadonlyMap<string, Descriptor>;
   readonly chainIds: ReadonlySet<string>;
 }
 
-export class ImageParts {
+export class ImageStorage {
   readonly dir: string;
   readonly clock: Clock;
   readonly random: Random;
@@ -72,10 +72,10 @@ export class ImageParts {
   #recovered: Promise<void> = Promise.resolve();
   /** Last-used times that have not been saved yet. */
   readonly #uses = new Map<string, number>();
-  readonly #keptLayers: ImagePartsOptions["keptLayers"];
+  readonly #keptLayers: ImageStorageOptions["keptLayers"];
   #references: References | undefined;
 
-  constructor(options: ImagePartsOptions) {
+  constructor(options: ImageStorageOptions) {
     const { dir, clock, random, logger } = options;
     this.dir = dir;
     this.clock = clock;
@@ -155,7 +155,7 @@ export class ImageParts {
     try {
       await this.#lock.run("index", () => this.#index.replace(update(this.#index.images)));
     } catch (error) {
-      throw diskError(error, this.dir);
+      throw wrapDiskFullError(error, this.dir);
     }
     this.onChange();
   }

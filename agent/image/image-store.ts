@@ -21,19 +21,19 @@ import { familiarRepository, type ImageReference, parseImageReference } from "..
 import { BuildStore } from "./build-store.ts";
 import { historyOf } from "./history.ts";
 import { missingContent } from "./content-store.ts";
-import { Cleaner, type CleaningLimits, type DiskUse } from "./cleaner.ts";
-import type { ManifestBytes, Origin, Outgoing } from "./content.ts";
+import { Cleaner, type CleanupThresholds, type DiskUse } from "./cleaner.ts";
+import type { ManifestBytes, Origin, OutgoingImage } from "./content.ts";
 import { type Derivation, deriveImage } from "./derive.ts";
 import { DOCUMENT_BYTES_MAX, type ImageDocument } from "./image-config.ts";
 import { digestOf, inventoryOf } from "./image-facts.ts";
 import { inventoryTagsOf } from "./inventory-tags.ts";
 import type { StoredImage } from "./image-index.ts";
-import { ImageParts, type ImagePartsOptions } from "./image-parts.ts";
-import { ImageIntake, type ImportOptions } from "./intake.ts";
-import { findImage, imagesByDigest, needImage, planRemoval, tagToGive, withPushed, withTags } from "./naming.ts";
+import { ImageStorage, type ImageStorageOptions } from "./image-parts.ts";
+import { ImageIngester, type ImportOptions } from "./intake.ts";
+import { findImage, imagesByDigest, requireImage, planRemoval, parseNewTag, withPushed, withTags } from "./naming.ts";
 import { mediaTypeOf } from "./manifest.ts";
-import { fitting, type Platform, type Wanted } from "./platform.ts";
-import { outgoing } from "./outgoing.ts";
+import { matchingPlatforms, type Platform, type TargetPlatform } from "./platform.ts";
+import { prepareOutgoing } from "./outgoing.ts";
 import { prunable } from "./prune.ts";
 import { pullImage } from "./pull.ts";
 import { RegistryCheck } from "./registry-check.ts";
@@ -43,7 +43,7 @@ import { type ClusterNeeds, ServiceImages } from "./service-images.ts";
 import type {
   FoundImage,
   HistoryLine,
-  ImageCalls,
+  ImageStoreApi,
   Pruned,
   PruneOptions,
   PullRequest,
@@ -52,7 +52,7 @@ import type {
 import { bytesOf, type MakeRoom } from "./take-image.ts";
 import { usageOf } from "./usage.ts";
 
-export interface ImageStoreOptions extends Pick<ImagePartsOptions, "keptLayers"> {
+export interface ImageStoreOptions extends Pick<ImageStorageOptions, "keptLayers"> {
   /** `<state>/images`. Only this store writes there. */
   readonly dir: string;
   readonly clock: Clock;
@@ -72,7 +72,7 @@ export interface ImageStoreOptions extends Pick<ImagePartsOptions, "keptLayers">
    */
   readonly registryOf?: (repository: string) => Origin | undefined;
   /** The disk usage thresholds for cleanup. If absent, cleanup is disabled. */
-  readonly cleaning?: CleaningLimits;
+  readonly cleaning?: CleanupThresholds;
   /** The architecture to select from multi-platform images, such as "amd64". Defaults to the host's. */
   readonly architecture?: string;
 }
@@ -86,12 +86,12 @@ export interface ResolvedImage {
 
 const NEVER: AbortSignal = new AbortController().signal;
 
-export class ImageStore implements ImageCalls {
+export class ImageStore implements ImageStoreApi {
   readonly building: BuildStore;
   readonly #options: ImageStoreOptions;
-  readonly #machine: Wanted;
-  readonly #parts: ImageParts;
-  readonly #intake: ImageIntake;
+  readonly #machine: TargetPlatform;
+  readonly #parts: ImageStorage;
+  readonly #intake: ImageIngester;
   readonly #sender: Sender;
   readonly #cleaner: Cleaner;
   readonly #services: ServiceImages;
@@ -100,7 +100,7 @@ export class ImageStore implements ImageCalls {
     this.#options = options;
     const architecture = options.architecture ?? HOST_ARCHITECTURE;
     this.#machine = { os: "linux", architecture, variant: "", isExact: false };
-    this.#parts = new ImageParts(options);
+    this.#parts = new ImageStorage(options);
     const {
       cleaning = { fromPercent: 100, toPercent: 100 },
       inUse,
@@ -113,7 +113,7 @@ export class ImageStore implements ImageCalls {
     const cleaner = new Cleaner({ ...this.#sender, inUse, named, services, limits: cleaning });
     this.#cleaner = cleaner;
     const makeRoom: MakeRoom = (bytes, signal) => cleaner.makeRoom(bytes, signal);
-    this.#intake = new ImageIntake({ parts: this.#parts, machine: this.#machine, makeRoom });
+    this.#intake = new ImageIngester({ parts: this.#parts, machine: this.#machine, makeRoom });
     this.building = new BuildStore({ ...this.#sender, intake: this.#intake });
   }
 
@@ -202,7 +202,7 @@ export class ImageStore implements ImageCalls {
 
   /** Rejects with NotFound. `ref` is a name, an ID or an ID prefix. */
   inspect(ref: string): Promise<Image> {
-    return Promise.try(() => this.#describe(needImage(this.#parts.images, ref).image));
+    return Promise.try(() => this.#describe(requireImage(this.#parts.images, ref).image));
   }
 
   find(ref: string): Promise<FoundImage | undefined> {
@@ -219,7 +219,7 @@ export class ImageStore implements ImageCalls {
   /** If the digest is an index, prefers the stored image that matches this node's platform. */
   #byDigest(digest: string): FoundImage | undefined {
     const all = imagesByDigest(this.#parts.images, digest);
-    const own = fitting(all.map(withPlatform), this.#machine)[0]?.image;
+    const own = matchingPlatforms(all.map(withPlatform), this.#machine)[0]?.image;
     const image = own ?? all[0];
     if (image === undefined) return undefined;
     const isPulled = image.roots.some(({ isInRegistry }) => isInRegistry);
@@ -231,7 +231,7 @@ export class ImageStore implements ImageCalls {
   /** Returns the image's history, newest step first. Rejects with NotFound. */
   history(ref: string): Promise<readonly HistoryLine[]> {
     return Promise.try(() =>
-      historyOf(needImage(this.#parts.images, ref).image, (chainId) => this.#parts.layers.sizeBytes(chainId)),
+      historyOf(requireImage(this.#parts.images, ref).image, (chainId) => this.#parts.layers.sizeBytes(chainId)),
     );
   }
 
@@ -239,8 +239,8 @@ export class ImageStore implements ImageCalls {
    * Prepares an image for a push. Missing or uncompressed layers are packed first, which takes time. Rejects with
    * NotFound.
    */
-  async outgoing(ref: string, signal: AbortSignal): Promise<Outgoing> {
-    return outgoing(this.#sender, needImage(this.#parts.images, ref), signal);
+  async outgoing(ref: string, signal: AbortSignal): Promise<OutgoingImage> {
+    return prepareOutgoing(this.#sender, requireImage(this.#parts.images, ref), signal);
   }
 
   /** Records that a registry now has the image under this name and digest. */
@@ -318,7 +318,7 @@ export class ImageStore implements ImageCalls {
   /** Returns the config and layers needed to run a container. Rejects with NotFound. */
   resolve(ref: string): Promise<ResolvedImage> {
     return Promise.try(() => {
-      const { image } = needImage(this.#parts.images, ref);
+      const { image } = requireImage(this.#parts.images, ref);
       this.#parts.used(image.id);
       const layers = image.layers.map((chainId) => this.#parts.layers.folder(chainId)).reverse();
       return { id: image.id, config: image.document, layers };
@@ -327,8 +327,8 @@ export class ImageStore implements ImageCalls {
 
   /** Adds a tag, moving it from any other image that has it. Rejects with NotFound or InvalidArgument. */
   async tag(ref: string, target: string): Promise<void> {
-    const tag = tagToGive(target);
-    await this.#parts.change((images) => withTags(images, needImage(images, ref).image, [tag]));
+    const tag = parseNewTag(target);
+    await this.#parts.change((images) => withTags(images, requireImage(images, ref).image, [tag]));
   }
 
   /**
@@ -346,7 +346,7 @@ export class ImageStore implements ImageCalls {
       const { images } = this.#parts;
       const removal = planRemoval(images, { ref, force: false, containers });
       await this.#services.checkRemoval(
-        needImage(images, ref).image,
+        requireImage(images, ref).image,
         { removal, registries: this.#registryCheck() },
         signal,
       );

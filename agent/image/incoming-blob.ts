@@ -3,10 +3,10 @@
 
 import { createHash, type Hash } from "node:crypto";
 import { type FileHandle, open } from "node:fs/promises";
-import { freePieces } from "../../native/index.ts";
+import { collectChunks } from "../../native/index.ts";
 import { abortable } from "../../proto/base/abort.ts";
 import type { Descriptor } from "./content.ts";
-import { bad } from "./image-config.ts";
+import { invalidImage } from "./image-config.ts";
 
 const READ_BYTES = 1024 * 1024;
 /** Writes are batched up to this size, because each call has a fixed cost. */
@@ -60,12 +60,12 @@ export class IncomingBlob {
    */
   async write(bytes: Uint8Array): Promise<void> {
     if (this.#length + this.#heldBytes + bytes.length > this.blob.sizeBytes) {
-      throw bad(`${this.blob.digest} is larger than its declared size of ${this.blob.sizeBytes} bytes`);
+      throw invalidImage(`${this.blob.digest} is larger than its declared size of ${this.blob.sizeBytes} bytes`);
     }
     this.#hash.update(bytes);
     this.#held.push(bytes);
     this.#heldBytes += bytes.length;
-    freePieces(bytes.length);
+    collectChunks(bytes.length);
     if (this.#heldBytes < FLUSH_BYTES && !this.#isAwaited) return;
     this.#isAwaited = false;
     await this.flush();

@@ -4,23 +4,23 @@
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { removeTree } from "../../native/index.ts";
-import { diskError } from "../../proto/base/disk-full.ts";
+import { wrapDiskFullError } from "../../proto/base/disk-full.ts";
 import { isSwarmError, SwarmError } from "../../proto/base/errors.ts";
 import { ImageProgress } from "../../proto/gen/local.ts";
 import { Archive, spool } from "./archive.ts";
 import { ArchiveContent, type ArchiveImage } from "./archive-image.ts";
-import { archiveImages, made } from "./archive-images.ts";
+import { archiveImages, synthesizeManifest } from "./archive-images.ts";
 import type { ChosenImage } from "./choose-image.ts";
 import type { Descriptor, Origin } from "./content.ts";
-import type { ImageParts } from "./image-parts.ts";
+import type { ImageStorage } from "./image-parts.ts";
 import type { ImageRoot } from "./image-facts.ts";
 import { type ImageRunConfig, sha256 } from "./image-config.ts";
 import { storedImage } from "./image-index.ts";
-import { localOrigin, noted } from "./local-origin.ts";
-import { tagToGive, withTags } from "./naming.ts";
-import type { Wanted } from "./platform.ts";
+import { localOrigin, withUseTracking } from "./local-origin.ts";
+import { parseNewTag, withTags } from "./naming.ts";
+import type { TargetPlatform } from "./platform.ts";
 import { ProgressFeed } from "./progress-feed.ts";
-import { fetchBeside, type MakeRoom, takeImage } from "./take-image.ts";
+import { fetchRelated, type MakeRoom, fetchImage } from "./take-image.ts";
 
 export interface ImportOptions {
   /** For example "web:1". If empty, the image is untagged. */
@@ -33,7 +33,7 @@ export interface ImportOptions {
 const LOADS_MAX = 8;
 const MESSAGE_LENGTH_MAX = 65_536;
 
-export interface Arrival {
+export interface IngestRequest {
   readonly chosen: ChosenImage;
   readonly beside: readonly Descriptor[];
   readonly origins: readonly Origin[];
@@ -51,19 +51,23 @@ export interface Arrival {
   readonly isRepeatable?: boolean;
 }
 
-export interface Arrived {
+export interface IngestResult {
   readonly id: string;
   /** The tags that moved from other images. */
   readonly renamed: readonly { readonly tag: string; readonly id: string }[];
 }
 
-export class ImageIntake {
-  readonly #parts: ImageParts;
-  readonly #machine: Wanted;
+export class ImageIngester {
+  readonly #parts: ImageStorage;
+  readonly #machine: TargetPlatform;
   readonly #makeRoom: MakeRoom;
   #loads = 0;
 
-  constructor(options: { readonly parts: ImageParts; readonly machine: Wanted; readonly makeRoom: MakeRoom }) {
+  constructor(options: {
+    readonly parts: ImageStorage;
+    readonly machine: TargetPlatform;
+    readonly makeRoom: MakeRoom;
+  }) {
     this.#parts = options.parts;
     this.#machine = options.machine;
     this.#makeRoom = options.makeRoom;
@@ -82,7 +86,7 @@ export class ImageIntake {
   }
 
   /** Fetches an image and adds it to the index. */
-  async arrive(arrival: Arrival, signal: AbortSignal): Promise<Arrived> {
+  async arrive(arrival: IngestRequest, signal: AbortSignal): Promise<IngestResult> {
     const parts = this.#parts;
     const { chosen, tags } = arrival;
     const documents = chosen.documents.map(({ descriptor }) => descriptor);
@@ -100,7 +104,7 @@ export class ImageIntake {
     try {
       const arrived = await parts.pinned(async (pins) => {
         pins.content(all);
-        const origins = arrival.origins.map((origin) => noted(origin, () => used.add(origin)));
+        const origins = arrival.origins.map((origin) => withUseTracking(origin, () => used.add(origin)));
         const taking = {
           chosen,
           origins,
@@ -108,8 +112,8 @@ export class ImageIntake {
           feed: arrival.feed,
           makeRoom: this.#makeRoom,
         };
-        const { configBytes } = await takeImage(parts, taking, pins.layers, signal);
-        await fetchBeside(parts, { blobs: arrival.beside, origins }, signal);
+        const { configBytes } = await fetchImage(parts, taking, pins.layers, signal);
+        await fetchRelated(parts, { blobs: arrival.beside, origins }, signal);
         // The user may not have another copy, so it must survive a power failure. A registry's image can be pulled
         // again.
         if ((isLocal && arrival.isRepeatable !== true) || arrival.isReplica === true) await parts.settle(signal);
@@ -118,7 +122,7 @@ export class ImageIntake {
         const isInRegistry = [...used].some(({ repository }) => repository !== undefined);
         const metadata = { roots: [{ ...root, isInRegistry }], pulledTags: [], cameAtMs: now, lastUsedAtMs: now };
         const image = storedImage(configBytes, [], metadata);
-        let renamed: Arrived["renamed"] = [];
+        let renamed: IngestResult["renamed"] = [];
         await parts.change((images) => {
           renamed = [...images.values()]
             .filter((other) => other.id !== image.id)
@@ -134,7 +138,7 @@ export class ImageIntake {
       if (isLocal || isSwarmError(error, "InvalidArgument")) {
         await parts.content.remove(all, (digest) => parts.isContent(digest));
       }
-      throw diskError(error, parts.dir);
+      throw wrapDiskFullError(error, parts.dir);
     }
   }
 
@@ -152,7 +156,7 @@ export class ImageIntake {
       signal.throwIfAborted();
       yield* take(file);
     } catch (error) {
-      throw diskError(error, this.#parts.dir);
+      throw wrapDiskFullError(error, this.#parts.dir);
     } finally {
       this.#loads--;
       await removeTree(file);
@@ -176,7 +180,7 @@ export class ImageIntake {
     }
   }
 
-  #keep(image: ArchiveImage, content: ArchiveContent, signal: AbortSignal): Promise<Arrived> {
+  #keep(image: ArchiveImage, content: ArchiveContent, signal: AbortSignal): Promise<IngestResult> {
     const arrival = { ...image, origins: [content], from: "here", repositories: [], feed: new ProgressFeed() } as const;
     return this.arrive(arrival, signal);
   }
@@ -187,7 +191,7 @@ export class ImageIntake {
     signal: AbortSignal,
   ): AsyncGenerator<ImageProgress> {
     const { clock, layers } = this.#parts;
-    const tags = options.reference === "" ? [] : [tagToGive(options.reference)];
+    const tags = options.reference === "" ? [] : [parseNewTag(options.reference)];
     if (options.message.length > MESSAGE_LENGTH_MAX) {
       throw new SwarmError("InvalidArgument", `the message is longer than ${MESSAGE_LENGTH_MAX} characters`);
     }
@@ -215,7 +219,7 @@ export class ImageIntake {
       const configBytes = Buffer.from(JSON.stringify(document));
       const kind = digest === diffId ? "" : ".gzip";
       const layer = { mediaType: `application/vnd.docker.image.rootfs.diff.tar${kind}`, digest, sizeBytes: length };
-      const chosen = made({ digest: sha256(configBytes), sizeBytes: configBytes.length }, [layer]);
+      const chosen = synthesizeManifest({ digest: sha256(configBytes), sizeBytes: configBytes.length }, [layer]);
       const origin = localOrigin((wanted) => (wanted === digest ? createReadStream(file) : [configBytes]));
       const feed = new ProgressFeed();
       const arrival = { chosen, beside: [], origins: [origin], tags, from: "here", repositories: [], feed } as const;

@@ -20,7 +20,7 @@ export interface LayerSource extends ArchivePart {
   readonly file: string;
 }
 
-interface LayerFacts {
+interface LayerMetadata {
   readonly diffId: string;
   /** The total size of the layer's files. */
   readonly sizeBytes: number;
@@ -32,7 +32,7 @@ const TEMPORARY = ".tmp-";
 /**
  * Decompression limit: the larger of a fixed size and a multiple of the input. Only images of empty disks come close.
  */
-const PLAIN = { always: 4 * 1024 ** 3, ratio: 250 };
+const UNPACK_LIMIT = { always: 4 * 1024 ** 3, ratio: 250 };
 const BOOT_ID = "/proc/sys/kernel/random/boot_id";
 
 export class LayerStore {
@@ -41,7 +41,7 @@ export class LayerStore {
   readonly #random: Random;
   readonly #logger: Logger;
   readonly #lock = new KeyedLock();
-  readonly #layers = new Map<string, LayerFacts>();
+  readonly #layers = new Map<string, LayerMetadata>();
   /** The number of loads in progress that depend on each layer, by chain ID. */
   readonly #pins = new Map<string, number>();
   #boot = "";
@@ -185,7 +185,7 @@ export class LayerStore {
     source: LayerSource,
     target: { readonly name: string; readonly diffId: string | undefined; readonly below: readonly string[] },
     signal: AbortSignal,
-  ): Promise<{ readonly folder: string; readonly metadata: LayerFacts }> {
+  ): Promise<{ readonly folder: string; readonly metadata: LayerMetadata }> {
     const folder = this.#temporary(target.name);
     try {
       await mkdir(folder, { mode: 0o700 });
@@ -194,7 +194,7 @@ export class LayerStore {
       // Independent of the umask: this is the mode of a container's root unless the image sets one.
       await chmod(root, 0o755);
       const { below, diffId } = target;
-      const plainBytesMax = Math.max(PLAIN.always, source.length * PLAIN.ratio);
+      const plainBytesMax = Math.max(UNPACK_LIMIT.always, source.length * UNPACK_LIMIT.ratio);
       const result = await this.#unpacker.unpack({ ...source, folder: root, below, diffId, plainBytesMax }, signal);
       const metadata = { diffId: result.diffId, sizeBytes: result.fileBytes, boot: this.#boot };
       await writeFile(join(folder, "layer.json"), JSON.stringify(metadata), { mode: 0o600 });
@@ -205,7 +205,7 @@ export class LayerStore {
     }
   }
 
-  async #keep(chainId: string, made: { readonly folder: string; readonly metadata: LayerFacts }): Promise<void> {
+  async #keep(chainId: string, made: { readonly folder: string; readonly metadata: LayerMetadata }): Promise<void> {
     try {
       await rename(made.folder, join(this.#dir, digestHex(chainId)));
     } catch (error) {
@@ -222,13 +222,13 @@ export class LayerStore {
     );
   }
 
-  async #readMetadata(name: string): Promise<LayerFacts | undefined> {
+  async #readMetadata(name: string): Promise<LayerMetadata | undefined> {
     try {
       const metadata = record(
         parseJson(await readFile(join(this.#dir, name, "layer.json")), "layer.json"),
         "layer.json",
       );
-      const { diffId, sizeBytes, boot } = metadata as Partial<LayerFacts>;
+      const { diffId, sizeBytes, boot } = metadata as Partial<LayerMetadata>;
       if (typeof diffId !== "string" || typeof sizeBytes !== "number")
         throw new SwarmError("Internal", "its metadata is incomplete");
       if (boot === undefined) return { diffId, sizeBytes };

@@ -20,7 +20,7 @@ export function localOrigin(read: (digest: string) => AsyncIterable<Uint8Array> 
 }
 
 /** Calls `onUse` whenever the origin delivers data. */
-export function noted(origin: Origin, onUse: () => void): Origin {
+export function withUseTracking(origin: Origin, onUse: () => void): Origin {
   return {
     name: origin.name,
     repository: origin.repository,

@@ -6,21 +6,21 @@ import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import type { PinnedImage, ResolveImageResponse } from "../../proto/gen/local.ts";
 import type { LocalImage } from "../../proto/gen/specs.ts";
 import { parseImageReference, registryOfImage, tagOfImage } from "../../proto/model/image-reference.ts";
-import { isSameTag, leavesLocalImage } from "../../proto/model/service-image.ts";
+import { isSameTag, localImageWarning } from "../../proto/model/service-image.ts";
 import type { Descriptor } from "./content.ts";
 import type { ImageStore } from "./image-store.ts";
 import { type ClusterNames, localElsewhere } from "./local-names.ts";
 import * as say from "./lookup-messages.ts";
-import { heldPlatforms } from "./platforms.ts";
+import { localPlatforms } from "./platforms.ts";
 import { type LookupRequest, type RegistryLookupOptions, RegistryLookup } from "./registry-lookup.ts";
-import type { FoundImage, ImageCalls } from "./store-calls.ts";
+import type { FoundImage, ImageStoreApi } from "./store-calls.ts";
 
 export interface ImageLookupOptions extends RegistryLookupOptions, ClusterNames {
-  readonly images: Pick<ImageCalls, "find" | "manifest" | "blob"> & Pick<ImageStore, "inspect">;
+  readonly images: Pick<ImageStoreApi, "find" | "manifest" | "blob"> & Pick<ImageStore, "inspect">;
   readonly hostname: string;
 }
 
-export interface LookupAnswer extends ResolveImageResponse {
+export interface LookupResult extends ResolveImageResponse {
   /** The index or manifest, if a registry has just resolved it. */
   readonly root?: Descriptor;
 }
@@ -40,7 +40,7 @@ export class ImageLookup {
    * Throws InvalidArgument for an invalid name, and FailedPrecondition if the only available image may be older than
    * the service's.
    */
-  async resolve(request: LookupRequest, signal: AbortSignal): Promise<LookupAnswer> {
+  async resolve(request: LookupRequest, signal: AbortSignal): Promise<LookupResult> {
     const { reference: name, current } = request;
     const { digest: named } = parseImageReference(name);
     const held = await this.#options.images.find(name);
@@ -61,7 +61,7 @@ export class ImageLookup {
     try {
       const found = await this.#registry.ask(request, { heldDigest: held?.digest }, signal);
       if (found === undefined) return UNPINNED;
-      return { ...found, warning: leavesLocalImage(elsewhere ?? current, { image: name, digest: found.digest }) };
+      return { ...found, warning: localImageWarning(elsewhere ?? current, { image: name, digest: found.digest }) };
     } catch (error) {
       signal.throwIfAborted();
       const failure = errorText(error);
@@ -78,7 +78,7 @@ export class ImageLookup {
   }
 
   async #local(name: string, digest: string, signal: AbortSignal): Promise<ResolveImageResponse> {
-    const platforms = await heldPlatforms(this.#options.images, { ref: name, digest }, signal);
+    const platforms = await localPlatforms(this.#options.images, { ref: name, digest }, signal);
     if (digest === "") return { digest, platforms, warning: say.withoutDigest(name) };
     return { digest, platforms, warning: "", local: await this.#madeHere(name) };
   }

@@ -1,7 +1,7 @@
 // Parses and validates manifests and indexes from registries, archives and other nodes. Pure.
 
 import { TAR_LIMITS } from "../../native/index.ts";
-import { bad, isSha256, parseJson, record, text } from "./image-config.ts";
+import { invalidImage, isSha256, parseJson, record, text } from "./image-config.ts";
 import type { Descriptor, ManifestBytes } from "./content.ts";
 import type { Platform } from "./platform.ts";
 
@@ -44,7 +44,7 @@ export function parseManifest(
 ): Manifest {
   const document = record(parseJson(manifest.bytes, "its manifest"), "its manifest");
   if (document["schemaVersion"] === 1) {
-    throw bad(
+    throw invalidImage(
       "it uses manifest schema 1 (Docker before 1.10), which is no longer supported: push it again with a current Docker",
     );
   }
@@ -81,7 +81,7 @@ export function entriesOf(
 }
 
 /** Returns every descriptor that a document references, of any type. */
-export function partsOf(
+export function referencedDescriptors(
   manifest: ManifestBytes,
   sizeOf: (digest: string) => number | undefined,
 ): readonly Descriptor[] {
@@ -107,11 +107,12 @@ function descriptorOf(value: unknown, sizeOf: (digest: string) => number | undef
   const entry = record(value, "a descriptor");
   const { digest, urls } = entry;
   if (!isSha256(digest))
-    throw bad(`it references the invalid sha256 digest ${JSON.stringify(digest ?? "").slice(0, 100)}`);
+    throw invalidImage(`it references the invalid sha256 digest ${JSON.stringify(digest ?? "").slice(0, 100)}`);
   const sizeBytes = entry["size"] ?? sizeOf(digest);
-  if (!Number.isSafeInteger(sizeBytes) || Number(sizeBytes) < 0) throw bad(`it declares no valid size for ${digest}`);
+  if (!Number.isSafeInteger(sizeBytes) || Number(sizeBytes) < 0)
+    throw invalidImage(`it declares no valid size for ${digest}`);
   if (Number(sizeBytes) > TAR_LIMITS.archiveBytesMax) {
-    throw bad(`the declared size of ${digest} exceeds ${TAR_LIMITS.archiveBytesMax} bytes`);
+    throw invalidImage(`the declared size of ${digest} exceeds ${TAR_LIMITS.archiveBytesMax} bytes`);
   }
   return {
     mediaType: text(entry["mediaType"] ?? "", '"mediaType"'),
@@ -122,7 +123,7 @@ function descriptorOf(value: unknown, sizeOf: (digest: string) => number | undef
 }
 
 function list(value: unknown, what: string): readonly unknown[] {
-  if (!Array.isArray(value)) throw bad(`${what} is not a list`);
-  if (value.length > ENTRIES_MAX) throw bad(`${what} has more than ${ENTRIES_MAX} entries`);
+  if (!Array.isArray(value)) throw invalidImage(`${what} is not a list`);
+  if (value.length > ENTRIES_MAX) throw invalidImage(`${what} has more than ${ENTRIES_MAX} entries`);
   return value;
 }

@@ -7,7 +7,7 @@ import { noSuchImage } from "../../proto/model/no-such-image.ts";
 import type { ImageRoot } from "./image-facts.ts";
 import type { Images, StoredImage } from "./image-index.ts";
 
-export type Found =
+export type ImageMatch =
   | { readonly kind: "tag"; readonly image: StoredImage; readonly tag: string }
   /** Found by the digest of an index or a manifest. `repository` is set if the reference included a name. */
   | { readonly kind: "digest"; readonly image: StoredImage; readonly digest: string; readonly repository?: string }
@@ -22,7 +22,7 @@ const ID_PREFIX = /^(?:sha256:)?([0-9a-f]{1,64})$/;
  * Resolves `ref` as a full ID or digest, then as a name, then as an ID prefix. Throws InvalidArgument if it is
  * malformed.
  */
-export function findImage(images: Images, ref: string): Found | undefined {
+export function findImage(images: Images, ref: string): ImageMatch | undefined {
   const whole = ID.exec(ref)?.[1];
   if (whole !== undefined) {
     const image = images.get(`sha256:${whole}`);
@@ -48,7 +48,7 @@ export function findImage(images: Images, ref: string): Found | undefined {
 function byDigest(
   images: Images,
   wanted: { readonly digest: string; readonly repository?: string },
-): Found | undefined {
+): ImageMatch | undefined {
   const [image] = imagesByDigest(images, wanted.digest);
   return image === undefined ? undefined : { kind: "digest", image, ...wanted };
 }
@@ -60,14 +60,14 @@ export function imagesByDigest(images: Images, digest: string): readonly StoredI
 }
 
 /** Like findImage, but throws if there is no such image. */
-export function needImage(images: Images, ref: string): Found {
+export function requireImage(images: Images, ref: string): ImageMatch {
   const found = findImage(images, ref);
   if (found === undefined) throw noSuchImage(ref);
   return found;
 }
 
 /** Validates a new tag and returns it in familiar form. Throws InvalidArgument. */
-export function tagToGive(text: string): string {
+export function parseNewTag(text: string): string {
   const reference = parseImageReference(text);
   if (reference.digest !== undefined) {
     throw new SwarmError("InvalidArgument", `refusing to create a tag with a digest reference (${text})`);
@@ -108,7 +108,7 @@ export function withTags(
  */
 export function withPushed(
   images: Images,
-  found: Found,
+  found: ImageMatch,
   to: { readonly repository: string; readonly digest: string },
 ): Images {
   const { image } = found;
@@ -151,7 +151,7 @@ export function planRemoval(
   images: Images,
   options: { readonly ref: string; readonly force: boolean; readonly containers: (id: string) => number },
 ): Removal {
-  const found = needImage(images, options.ref);
+  const found = requireImage(images, options.ref);
   const { image } = found;
   const shortId = image.id.slice("sha256:".length, "sha256:".length + 12);
   const users = options.containers(image.id);

@@ -4,18 +4,18 @@
 import { type ArchiveContent, type ArchiveImage, familiarTags } from "./archive-image.ts";
 import { type ChosenImage, chooseImage, type Document } from "./choose-image.ts";
 import type { Descriptor } from "./content.ts";
-import { bad, parseJson, record } from "./image-config.ts";
-import { entriesOf, type IndexEntry, isDocument, parseManifest, partsOf } from "./manifest.ts";
-import { fitting, platformText, type Wanted } from "./platform.ts";
+import { invalidImage, parseJson, record } from "./image-config.ts";
+import { entriesOf, type IndexEntry, isDocument, parseManifest, referencedDescriptors } from "./manifest.ts";
+import { matchingPlatforms, platformText, type TargetPlatform } from "./platform.ts";
 
 /** Limit on the documents read from one archive. */
 const DOCUMENTS_MAX = 10_000;
 
 /** Throws InvalidArgument if there is no image for the platform. */
-export async function ociImages(content: ArchiveContent, wanted: Wanted): Promise<readonly ArchiveImage[]> {
+export async function ociImages(content: ArchiveContent, wanted: TargetPlatform): Promise<readonly ArchiveImage[]> {
   const top = await listed(content);
   const images: ArchiveImage[] = [];
-  for (const { descriptor, annotations } of forMachine(top, wanted)) {
+  for (const { descriptor, annotations } of forPlatform(top, wanted)) {
     // Entries of index.json must exist. The entries of a nested index may be missing, because indexes are archived
     // unchanged.
     await content.manifest(descriptor.digest);
@@ -26,12 +26,12 @@ export async function ociImages(content: ArchiveContent, wanted: Wanted): Promis
     if (chosen === undefined) continue;
     const name = annotatedName(annotations);
     const tags = familiarTags(name === undefined ? [] : [name]);
-    images.push({ chosen, beside: await besides(content, chosen), tags });
+    images.push({ chosen, beside: await relatedContent(content, chosen), tags });
   }
   if (images.length > 0) return images;
   const others = top.flatMap(({ platform }) => (platform === undefined ? [] : [platformText(platform)]));
   const only = others.length === 0 ? "" : `, only for ${others.join(", ")}`;
-  throw bad(`the archive has no image for ${wanted.architecture}${only}`);
+  throw invalidImage(`the archive has no image for ${wanted.architecture}${only}`);
 }
 
 /** Returns the chain of documents to the image with that config, if the layout has one. */
@@ -58,7 +58,7 @@ export async function ociImageOf(content: ArchiveContent, configDigest: string):
 }
 
 /** Returns the archive's content under an image's root that does not belong to the image itself. */
-export async function besides(content: ArchiveContent, chosen: ChosenImage): Promise<readonly Descriptor[]> {
+export async function relatedContent(content: ArchiveContent, chosen: ChosenImage): Promise<readonly Descriptor[]> {
   const own = new Set(
     [...chosen.documents.map(({ descriptor }) => descriptor), chosen.config, ...chosen.layers].map(
       ({ digest }) => digest,
@@ -68,7 +68,7 @@ export async function besides(content: ArchiveContent, chosen: ChosenImage): Pro
   const queue = chosen.documents.map(({ descriptor }) => descriptor);
   for (let next = queue.shift(); next !== undefined && found.size < DOCUMENTS_MAX; next = queue.shift()) {
     if (!own.has(next.digest) && !isDocument(next.mediaType)) continue;
-    const parts = partsOf(await content.manifest(next.digest), (digest) => content.sizeOf(digest) ?? 0);
+    const parts = referencedDescriptors(await content.manifest(next.digest), (digest) => content.sizeOf(digest) ?? 0);
     for (const part of parts) {
       if (own.has(part.digest) || found.has(part.digest) || !content.has(part.digest)) continue;
       found.set(part.digest, part);
@@ -84,11 +84,11 @@ async function listed(content: ArchiveContent): Promise<readonly IndexEntry[]> {
 }
 
 /** Picks the best entry for this platform among those with the same name, plus all entries without a platform. */
-function forMachine(all: readonly IndexEntry[], wanted: Wanted): readonly IndexEntry[] {
+function forPlatform(all: readonly IndexEntry[], wanted: TargetPlatform): readonly IndexEntry[] {
   return all.filter((one) => {
     if (one.platform === undefined) return true;
     const same = all.filter((other) => annotatedName(other.annotations) === annotatedName(one.annotations));
-    return fitting(same, wanted)[0] === one;
+    return matchingPlatforms(same, wanted)[0] === one;
   });
 }
 

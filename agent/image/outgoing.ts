@@ -2,16 +2,16 @@
 // platforms were never stored.
 
 import { SwarmError } from "../../proto/base/errors.ts";
-import type { Descriptor, Outgoing, OutgoingBlob } from "./content.ts";
+import type { Descriptor, OutgoingImage, OutgoingBlob } from "./content.ts";
 import { contentOf, type ImageRoot } from "./image-facts.ts";
-import { isDocument, partsOf } from "./manifest.ts";
-import type { Found } from "./naming.ts";
+import { isDocument, referencedDescriptors } from "./manifest.ts";
+import type { ImageMatch } from "./naming.ts";
 import { originOf, sendable, type Sender } from "./sendable.ts";
 import { bytesOf } from "./take-image.ts";
 
 type Documents = Map<string, { readonly descriptor: Descriptor; readonly bytes: Uint8Array }>;
 
-export async function outgoing(sender: Sender, found: Found, signal: AbortSignal): Promise<Outgoing> {
+export async function prepareOutgoing(sender: Sender, found: ImageMatch, signal: AbortSignal): Promise<OutgoingImage> {
   const { notes, root } = await sendable(sender, found.image, "registry", signal);
   const top = root.manifests[0];
   const own = root.manifests.at(-1);
@@ -30,7 +30,7 @@ async function everything(
   sender: Sender,
   from: { readonly root: ImageRoot; readonly top: Descriptor },
   signal: AbortSignal,
-): Promise<Pick<Outgoing, "manifests" | "blobs"> | undefined> {
+): Promise<Pick<OutgoingImage, "manifests" | "blobs"> | undefined> {
   const { content } = sender.parts;
   const documents: Documents = new Map();
   const blobs = new Map<string, OutgoingBlob>();
@@ -43,7 +43,9 @@ async function everything(
     }
     if (!content.has(descriptor.digest)) return false;
     const bytes = await bytesOf(content, descriptor.digest, signal);
-    const parts = partsOf({ mediaType: descriptor.mediaType, bytes }, (digest) => content.sizeBytes(digest));
+    const parts = referencedDescriptors({ mediaType: descriptor.mediaType, bytes }, (digest) =>
+      content.sizeBytes(digest),
+    );
     for (const part of parts) if (!(await visit(part))) return false;
     documents.set(descriptor.digest, { descriptor, bytes });
     return true;

@@ -2,7 +2,7 @@
 // Pure.
 
 import { SwarmError } from "../../proto/base/errors.ts";
-import { architectureOf } from "../../proto/model/architecture.ts";
+import { normalizeArchitecture } from "../../proto/model/architecture.ts";
 
 export interface Platform {
   readonly os: string;
@@ -12,13 +12,13 @@ export interface Platform {
   readonly variant: string;
 }
 
-export interface Wanted extends Platform {
+export interface TargetPlatform extends Platform {
   /** The user specified the platform, so other compatible platforms are not accepted. */
   readonly isExact: boolean;
 }
 
 /** Parses "arm64", "linux/arm64" or "linux/arm/v7". Throws InvalidArgument. */
-export function parsePlatform(text: string): Wanted {
+export function parsePlatform(text: string): TargetPlatform {
   const parts = text.toLowerCase().split("/");
   const [os, architecture, variant = ""] = parts.length === 1 ? ["linux", ...parts] : parts;
   if (
@@ -32,7 +32,7 @@ export function parsePlatform(text: string): Wanted {
       `invalid platform ${JSON.stringify(text.slice(0, 80))}: expected a form such as linux/amd64 or linux/arm/v7`,
     );
   }
-  return { os, architecture: architectureOf(architecture), variant, isExact: true };
+  return { os, architecture: normalizeArchitecture(architecture), variant, isExact: true };
 }
 
 /** "linux/arm/v7" */
@@ -41,9 +41,9 @@ export function platformText({ os, architecture, variant }: Platform): string {
 }
 
 /** Returns the compatible entries, best first. Entries without a platform match too, but come last. */
-export function fitting<T extends { readonly platform: Platform | undefined }>(
+export function matchingPlatforms<T extends { readonly platform: Platform | undefined }>(
   entries: readonly T[],
-  wanted: Wanted,
+  wanted: TargetPlatform,
 ): readonly T[] {
   return entries
     .map((entry) => ({ entry, rank: entry.platform === undefined ? LAST : rankOf(entry.platform, wanted) }))
@@ -57,8 +57,8 @@ const LAST = 1_000;
 const FOREIGN = 100;
 
 /** Lower is better. Undefined means incompatible. */
-function rankOf(platform: Platform, wanted: Wanted): number | undefined {
-  const architecture = architectureOf(platform.architecture);
+function rankOf(platform: Platform, wanted: TargetPlatform): number | undefined {
+  const architecture = normalizeArchitecture(platform.architecture);
   if ((platform.os || "linux") !== wanted.os) return undefined;
   const level = levelOf(architecture, platform.variant);
   const best = levelOf(wanted.architecture, wanted.variant);

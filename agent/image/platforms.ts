@@ -5,7 +5,7 @@ import type { ImageVolumes, Platform } from "../../proto/gen/specs.ts";
 import { declaredVolumes } from "../../proto/model/image-volumes.ts";
 import type { Descriptor, Origin } from "./content.ts";
 import { DOCUMENT_BYTES_MAX, parseJson, record, sha256 } from "./image-config.ts";
-import type { ImageCalls } from "./store-calls.ts";
+import type { ImageStoreApi } from "./store-calls.ts";
 
 type Document = Readonly<Record<string, unknown>>;
 
@@ -101,8 +101,8 @@ function distinct(all: readonly (Platform | undefined)[]): readonly Platform[] {
  * Returns the platforms of an image on this node. An archive may have provided several, and other nodes can fetch each
  * of them.
  */
-export async function heldPlatforms(
-  images: Pick<ImageCalls, "manifest" | "blob"> & { inspect(ref: string): Promise<Platform> },
+export async function localPlatforms(
+  images: Pick<ImageStoreApi, "manifest" | "blob"> & { inspect(ref: string): Promise<Platform> },
   { digest, ref }: { readonly ref: string; readonly digest: string },
   signal: AbortSignal,
 ): Promise<readonly Platform[]> {

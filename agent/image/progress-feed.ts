@@ -1,13 +1,13 @@
 // Merges progress lines from concurrent work for one reader. Only the latest version of an unread line is retained,
 // which limits memory without blocking the work.
 
-import { Notice } from "../../proto/base/notice.ts";
+import { Notifier } from "../../proto/base/notice.ts";
 import { ImageProgress } from "../../proto/gen/local.ts";
 
 export class ProgressFeed {
   /** Keyed by layer and status, in order of first appearance. */
   readonly #unread = new Map<string, ImageProgress>();
-  readonly #notice = new Notice();
+  readonly #notice = new Notifier();
 
   /** `layer` is a digest, or "" for a line about the image. */
   say(line: {

@@ -6,7 +6,7 @@ import { defined } from "../../proto/base/assert.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
-import { Slots } from "../../proto/base/slots.ts";
+import { Semaphore } from "../../proto/base/slots.ts";
 import type { ContainerSpec, RegistryLogin } from "../../proto/gen/specs.ts";
 import {
   type ImageReference,
@@ -21,14 +21,14 @@ import { imageDigestOf } from "../../proto/model/service-image.ts";
 import type { Descriptor, Origin, Registries } from "./content.ts";
 import { firstSource } from "./first-source.ts";
 import type { ImageStore, ResolvedImage } from "./image-store.ts";
-import { type Bytes, PullProgress } from "./pull-progress.ts";
+import { type ByteProgress, PullProgress } from "./pull-progress.ts";
 import { RegistryAccess } from "./registry-access.ts";
 import { RegistryOutages } from "./registry-outages.ts";
 import { SharedWork, type Work } from "./shared-work.ts";
-import type { FoundImage, ImageCalls } from "./store-calls.ts";
+import type { FoundImage, ImageStoreApi } from "./store-calls.ts";
 
 /** The image as specified in a service. */
-export type WantedImage = Pick<ContainerSpec, "image" | "imageDigest" | "localImage"> & {
+export type RequestedImage = Pick<ContainerSpec, "image" | "imageDigest" | "localImage"> & {
   /** The service whose credentials apply. */
   readonly serviceId?: string;
 };
@@ -44,7 +44,7 @@ export interface PeerOrigins {
 }
 
 export interface ImageProviderOptions {
-  readonly images: Pick<ImageCalls, "find" | "pull"> & Pick<ImageStore, "resolve">;
+  readonly images: Pick<ImageStoreApi, "find" | "pull"> & Pick<ImageStore, "resolve">;
   readonly registries: Pick<Registries, "resolve" | "origin">;
   readonly peers: PeerOrigins;
   /** Returns the credentials for a registry ("docker.io"), best first. Empty means anonymous access. */
@@ -70,9 +70,9 @@ interface Pull {
 
 export class ImageProvider {
   readonly #options: ImageProviderOptions;
-  readonly #fetches = new SharedWork<Bytes>();
+  readonly #fetches = new SharedWork<ByteProgress>();
   readonly #lookups = new SharedWork<Descriptor>();
-  readonly #pulls = new Slots(PULLS_MAX);
+  readonly #pulls = new Semaphore(PULLS_MAX);
   readonly #outages: RegistryOutages;
 
   constructor(options: ImageProviderOptions) {
@@ -84,7 +84,7 @@ export class ImageProvider {
    * `say` receives messages for the task's status. Rejects with the registry's message, as Unavailable if a retry may
    * succeed.
    */
-  async provide(wanted: WantedImage, say: (message: string) => void, signal: AbortSignal): Promise<ResolvedImage> {
+  async provide(wanted: RequestedImage, say: (message: string) => void, signal: AbortSignal): Promise<ResolvedImage> {
     const { images } = this.#options;
     const digest = imageDigestOf(wanted);
     const here = await this.#find(wanted);
@@ -148,7 +148,7 @@ export class ImageProvider {
   #pull(pull: Pull, say: (message: string) => void, signal: AbortSignal): Promise<void> {
     const { reference, root } = pull;
     say(pullingMessage());
-    const work: Work<Bytes> = (tell, until) => this.#pulls.run(() => this.#fetch(pull, tell, until), until);
+    const work: Work<ByteProgress> = (tell, until) => this.#pulls.run(() => this.#fetch(pull, tell, until), until);
     const key = reference.digest ?? `${fullReference(reference)} ${root?.digest ?? ""}`;
     return this.#fetches.join(key, { work, onNews: (bytes) => say(pullingMessage(bytes)) }, signal);
   }
@@ -159,7 +159,7 @@ export class ImageProvider {
   }
 
   /** Looks up by digest only, if there is one. An image loaded before digests were recorded is matched by name. */
-  async #find(wanted: WantedImage): Promise<FoundImage | undefined> {
+  async #find(wanted: RequestedImage): Promise<FoundImage | undefined> {
     const { images } = this.#options;
     const digest = imageDigestOf(wanted);
     if (digest === undefined) return images.find(wanted.image);
@@ -171,7 +171,7 @@ export class ImageProvider {
   }
 
   /** Explains why an image with the same name on this node was not used. */
-  async #explained(wanted: WantedImage, error: unknown): Promise<unknown> {
+  async #explained(wanted: RequestedImage, error: unknown): Promise<unknown> {
     const named = wanted.image.includes("@") ? undefined : await this.#options.images.find(wanted.image);
     if (named === undefined || !isSwarmError(error)) return error;
     const other = `this node has a different image with that name (${named.digest})`;
@@ -179,7 +179,7 @@ export class ImageProvider {
   }
 
   /** Tries other nodes first, and the registry for anything they lack. */
-  async #fetch(pull: Pull, tell: (bytes: Bytes) => void, signal: AbortSignal): Promise<void> {
+  async #fetch(pull: Pull, tell: (bytes: ByteProgress) => void, signal: AbortSignal): Promise<void> {
     const { clock, images, peers } = this.#options;
     const { isLocal, reference } = pull;
     const registry = await this.#registry(pull, signal);

@@ -2,17 +2,17 @@
 
 import type { ImageProgress } from "../../proto/gen/local.ts";
 
-export interface Bytes {
+export interface ByteProgress {
   readonly done: number;
   readonly total: number;
 }
 
 export class PullProgress {
   /** The download progress of each layer. */
-  readonly #layers = new Map<string, Bytes>();
+  readonly #layers = new Map<string, ByteProgress>();
 
   /** Applies a progress line and returns the new totals. */
-  add({ doneBytes, layer, status, totalBytes }: ImageProgress): Bytes {
+  add({ doneBytes, layer, status, totalBytes }: ImageProgress): ByteProgress {
     const before = this.#layers.get(layer);
     if (layer !== "" && status === "Downloading") this.#layers.set(layer, { done: doneBytes, total: totalBytes });
     // The download is complete. Later lines count unpacked bytes instead.

@@ -1,24 +1,24 @@
 // Pulls an image from any origin: selects the manifest for this platform and ingests it.
 
-import { childOf } from "../../proto/base/abort.ts";
+import { childSignal } from "../../proto/base/abort.ts";
 import { isSwarmError, SwarmError } from "../../proto/base/errors.ts";
 import type { ImageProgress } from "../../proto/gen/local.ts";
 import { familiarReference, type ImageReference } from "../../proto/model/image-reference.ts";
-import { chooseImage, nothingIn } from "./choose-image.ts";
+import { chooseImage, noMatchingImage } from "./choose-image.ts";
 import type { Descriptor, ManifestBytes, Origin } from "./content.ts";
-import type { ImageParts } from "./image-parts.ts";
-import { bad, DOCUMENT_BYTES_MAX, sha256 } from "./image-config.ts";
-import type { Arrival, ImageIntake } from "./intake.ts";
+import type { ImageStorage } from "./image-parts.ts";
+import { invalidImage, DOCUMENT_BYTES_MAX, sha256 } from "./image-config.ts";
+import type { IngestRequest, ImageIngester } from "./intake.ts";
 import { parseManifest } from "./manifest.ts";
-import { parsePlatform, type Wanted } from "./platform.ts";
+import { parsePlatform, type TargetPlatform } from "./platform.ts";
 import { ProgressFeed } from "./progress-feed.ts";
 import type { PullRequest } from "./store-calls.ts";
 import { bytesOf } from "./take-image.ts";
 
 export interface Puller {
-  readonly parts: ImageParts;
-  readonly intake: ImageIntake;
-  readonly machine: Wanted;
+  readonly parts: ImageStorage;
+  readonly intake: ImageIngester;
+  readonly machine: TargetPlatform;
 }
 
 export async function* pullImage(
@@ -27,7 +27,7 @@ export async function* pullImage(
   signal: AbortSignal,
 ): AsyncGenerator<ImageProgress> {
   const feed = new ProgressFeed();
-  const until = childOf(signal);
+  const until = childSignal(signal);
   try {
     yield* feed.until(pull(puller, { ...request, feed }, until.signal), () =>
       until.abort(new Error("the pull is no longer needed")),
@@ -50,9 +50,9 @@ async function pull(
   if (chosen === undefined) {
     const found = await get(root);
     if (found === undefined) throw new SwarmError("NotFound", `manifest for ${nameOf(reference)} not found`);
-    throw nothingIn(parseManifest(found), wanted);
+    throw noMatchingImage(parseManifest(found), wanted);
   }
-  const arrival: Arrival = {
+  const arrival: IngestRequest = {
     ...{ chosen, origins, feed, beside: [], from: "registry" as const },
     isReplica: request.isReplica === true,
     tags: reference.digest === undefined ? [nameOf(reference)] : [],
@@ -68,7 +68,7 @@ function nameOf(reference: ImageReference): string {
 
 /** Reads a manifest from the store, or else from the first origin that has it. Returns undefined if none does. */
 async function manifestOf(
-  parts: ImageParts,
+  parts: ImageStorage,
   of: { readonly descriptor: Descriptor; readonly origins: readonly Origin[] },
   signal: AbortSignal,
 ): Promise<ManifestBytes | undefined> {
@@ -78,9 +78,10 @@ async function manifestOf(
   for (const origin of of.origins) {
     try {
       const found = await origin.manifest(digest, signal);
-      if (found.bytes.length > DOCUMENT_BYTES_MAX) throw bad(`${digest} is larger than ${DOCUMENT_BYTES_MAX} bytes`);
+      if (found.bytes.length > DOCUMENT_BYTES_MAX)
+        throw invalidImage(`${digest} is larger than ${DOCUMENT_BYTES_MAX} bytes`);
       if (sha256(found.bytes) === digest) return found;
-      throw bad(`the content of ${digest} does not match its digest (from ${origin.name})`);
+      throw invalidImage(`the content of ${digest} does not match its digest (from ${origin.name})`);
     } catch (error) {
       signal.throwIfAborted();
       if (!isSwarmError(error)) throw error;

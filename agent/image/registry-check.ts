@@ -11,7 +11,7 @@ export interface RegistryCheckOptions extends Pick<Sender, "registryOf"> {
   readonly clock: Clock;
 }
 
-const ANSWER_MS = 5_000;
+const TIMEOUT_MS = 5_000;
 
 export class RegistryCheck {
   readonly #options: RegistryCheckOptions;
@@ -37,7 +37,7 @@ export class RegistryCheck {
     const origin = registryOf(image.repository);
     if (origin === undefined || this.#unreachable.has(origin.name)) return false;
     try {
-      const deadline = { clock, ms: ANSWER_MS, what: `the request to ${origin.name}`, parent: signal };
+      const deadline = { clock, ms: TIMEOUT_MS, what: `the request to ${origin.name}`, parent: signal };
       await withDeadline(deadline, (until) => origin.manifest(image.digest, until));
     } catch (error) {
       signal.throwIfAborted();

@@ -6,7 +6,7 @@ import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import type { ResolveImageRequest, ResolveImageResponse } from "../../proto/gen/local.ts";
 import type { RegistryLogin } from "../../proto/gen/specs.ts";
 import { type ImageReference, fullReference, parseImageReference } from "../../proto/model/image-reference.ts";
-import { isSameLogin } from "../../proto/model/logins.ts";
+import { isSameCredential } from "../../proto/model/logins.ts";
 import type { Descriptor, Registries } from "./content.ts";
 import { platformsOf, volumesOf } from "./platforms.ts";
 import { RegistryAccess } from "./registry-access.ts";
@@ -113,7 +113,7 @@ export class RegistryLookup {
     return withDeadline(limit, async (signal) => {
       const own = loginFor(reference, login);
       const others = await loginsFor(reference.domain, current?.serviceId ?? "", signal);
-      const logins = own === undefined ? others : [own, ...others.filter((other) => !isSameLogin(other, own))];
+      const logins = own === undefined ? others : [own, ...others.filter((other) => !isSameCredential(other, own))];
       return action(new RegistryAccess({ registries, reference, logins }), signal);
     });
   }

@@ -2,14 +2,14 @@
 // Each blob is included once and unchanged, so loading the tar elsewhere preserves the digests.
 
 import { SwarmError } from "../../proto/base/errors.ts";
-import { memberBlocks, memberHeader, padded, TAR_END } from "../../proto/base/tar-blocks.ts";
+import { memberBlocks, memberHeader, padToBlock, TAR_END } from "../../proto/base/tar-blocks.ts";
 import { fullReference, parseImageReference } from "../../proto/model/image-reference.ts";
 import type { Descriptor, OutgoingBlob } from "./content.ts";
 import { digestHex } from "./image-config.ts";
 import { contentOf } from "./image-facts.ts";
 import type { Images, StoredImage } from "./image-index.ts";
 import { OCI_INDEX } from "./manifest.ts";
-import { needImage } from "./naming.ts";
+import { requireImage } from "./naming.ts";
 import { blobOf } from "./outgoing.ts";
 import { sendable, type Sender } from "./sendable.ts";
 
@@ -74,7 +74,7 @@ function ofRef(images: Images, ref: string): readonly Chosen[] {
     });
     if (named.length > 0) return named;
   }
-  const found = needImage(images, ref);
+  const found = requireImage(images, ref);
   return [{ image: found.image, tags: found.kind === "tag" ? [found.tag] : [] }];
 }
 
@@ -98,7 +98,7 @@ async function* member(path: string, blob: OutgoingBlob, signal: AbortSignal): A
     yield piece;
   }
   if (done !== sizeBytes) throw new SwarmError("Unavailable", `${digest} ended after ${done} of ${sizeBytes} bytes`);
-  yield padded(Buffer.alloc(sizeBytes % 512)).subarray(sizeBytes % 512);
+  yield padToBlock(Buffer.alloc(sizeBytes % 512)).subarray(sizeBytes % 512);
 }
 
 function pathOf(digest: string): string {

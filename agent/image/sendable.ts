@@ -3,16 +3,16 @@
 
 import { createReadStream } from "node:fs";
 import { decompress, gzip, removeTree } from "../../native/index.ts";
-import { made } from "./archive-images.ts";
+import { synthesizeManifest } from "./archive-images.ts";
 import type { Descriptor, Origin } from "./content.ts";
 import { parseJson, record } from "./image-config.ts";
 import type { ImageRoot } from "./image-facts.ts";
 import type { StoredImage } from "./image-index.ts";
-import type { ImageParts } from "./image-parts.ts";
+import type { ImageStorage } from "./image-parts.ts";
 import { withTags } from "./naming.ts";
 
 export interface Sender {
-  readonly parts: ImageParts;
+  readonly parts: ImageStorage;
   /** Returns the origin for content that is no longer stored, or undefined if it cannot be refetched. */
   readonly registryOf: (repository: string) => Origin | undefined;
 }
@@ -77,7 +77,7 @@ function isForRegistries(mediaType: string): boolean {
 }
 
 /** Returns the stored layer blobs of all images. */
-export function blobsByDiffId(parts: ImageParts): ReadonlyMap<string, Descriptor> {
+export function blobsByDiffId(parts: ImageStorage): ReadonlyMap<string, Descriptor> {
   const here = new Map<string, Descriptor>();
   for (const other of parts.images.values()) {
     for (const { config, layers } of other.roots) {
@@ -93,7 +93,7 @@ export function blobsByDiffId(parts: ImageParts): ReadonlyMap<string, Descriptor
 /**
  * Assembles a root from other images' blobs for the same layers. The image keeps its ID but gets a different digest.
  */
-async function borrowed(parts: ImageParts, image: StoredImage, signal: AbortSignal): Promise<ImageRoot | undefined> {
+async function borrowed(parts: ImageStorage, image: StoredImage, signal: AbortSignal): Promise<ImageRoot | undefined> {
   const here = blobsByDiffId(parts);
   const layers = image.document.diffIds.flatMap((diffId) => here.get(diffId) ?? []);
   if (layers.length < image.document.diffIds.length) return undefined;
@@ -101,7 +101,7 @@ async function borrowed(parts: ImageParts, image: StoredImage, signal: AbortSign
 }
 
 /** Returns a root with the same layers, compressed. */
-async function compressed(parts: ImageParts, root: ImageRoot, signal: AbortSignal): Promise<ImageRoot> {
+async function compressed(parts: ImageStorage, root: ImageRoot, signal: AbortSignal): Promise<ImageRoot> {
   const recompressed = new Map<string, Descriptor>();
   for (const { digest, mediaType } of root.layers) {
     if (recompressed.has(digest) || isForRegistries(mediaType)) continue;
@@ -113,7 +113,7 @@ async function compressed(parts: ImageParts, root: ImageRoot, signal: AbortSigna
 }
 
 /** Repacks the layers from their unpacked directories and creates a config that lists them. */
-async function packed(parts: ImageParts, image: StoredImage, signal: AbortSignal): Promise<ImageRoot> {
+async function packed(parts: ImageStorage, image: StoredImage, signal: AbortSignal): Promise<ImageRoot> {
   return parts.pinned(async (pins) => {
     pins.layers(image.layers);
     const layers: Descriptor[] = [];
@@ -135,11 +135,11 @@ async function packed(parts: ImageParts, image: StoredImage, signal: AbortSignal
 }
 
 async function formOf(
-  parts: ImageParts,
+  parts: ImageStorage,
   of: { readonly config: Pick<Descriptor, "digest" | "sizeBytes">; readonly layers: readonly Descriptor[] },
   signal: AbortSignal,
 ): Promise<ImageRoot> {
-  const { config, documents, layers } = made(of.config, of.layers);
+  const { config, documents, layers } = synthesizeManifest(of.config, of.layers);
   await parts.content.keep(
     documents.map(({ bytes }) => bytes),
     signal,

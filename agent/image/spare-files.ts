@@ -5,7 +5,7 @@
 import { constants, existsSync } from "node:fs";
 import { open, rename, stat } from "node:fs/promises";
 import { dirname } from "node:path";
-import { type DurableFile, syncFolder } from "../../proto/base/durable.ts";
+import { type DurableFile, syncDirectory } from "../../proto/base/durable.ts";
 
 const BLOCK_BYTES = 4_096;
 
@@ -39,7 +39,7 @@ export async function writeOverSpares(files: readonly DurableFile[]): Promise<vo
     } finally {
       await finishSwap(path);
     }
-    await syncFolder(dirname(path));
+    await syncDirectory(dirname(path));
   }
 }
 

@@ -3,7 +3,7 @@
 import type { ImageProgress } from "../../proto/gen/local.ts";
 import type { Labels } from "../../proto/model/filters.ts";
 import type { ImageReference } from "../../proto/model/image-reference.ts";
-import type { Descriptor, ManifestBytes, Origin, Outgoing } from "./content.ts";
+import type { Descriptor, ManifestBytes, Origin, OutgoingImage } from "./content.ts";
 
 export interface PullRequest {
   /** The name to store the image under. A reference with a digest is recorded as such and moves no tag. */
@@ -82,13 +82,13 @@ export interface StoreUsage {
   readonly reclaimableBytes: number;
 }
 
-export interface ImageCalls {
+export interface ImageStoreApi {
   /**
    * Yields Docker's progress lines for each layer, then "Digest: sha256:...". The image is stored when the stream ends.
    */
   pull(request: PullRequest, signal: AbortSignal): AsyncIterable<ImageProgress>;
   /** Prepares an image for a push. Rejects with NotFound. */
-  outgoing(ref: string, signal: AbortSignal): Promise<Outgoing>;
+  outgoing(ref: string, signal: AbortSignal): Promise<OutgoingImage>;
   /** Writes a `docker save` tar that is also an OCI layout. */
   save(refs: readonly string[], signal: AbortSignal): AsyncIterable<Uint8Array>;
   history(ref: string): Promise<readonly HistoryLine[]>;

@@ -2,7 +2,7 @@
 // each layer while later ones download. The caller adds the image to the index afterwards.
 
 import { statfs } from "node:fs/promises";
-import { abortable, childOf } from "../../proto/base/abort.ts";
+import { abortable, childSignal } from "../../proto/base/abort.ts";
 import { assert } from "../../proto/base/assert.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -11,7 +11,7 @@ import type { Random } from "../../proto/base/random.ts";
 import type { ChosenImage } from "./choose-image.ts";
 import type { ContentStore } from "./content-store.ts";
 import type { Descriptor, Origin } from "./content.ts";
-import { bad, chainIds, DOCUMENT_BYTES_MAX, type ImageDocument, parseImageDocument } from "./image-config.ts";
+import { invalidImage, chainIds, DOCUMENT_BYTES_MAX, type ImageDocument, parseImageDocument } from "./image-config.ts";
 import type { LayerStore } from "./layer-store.ts";
 import { localOrigin } from "./local-origin.ts";
 import type { ProgressFeed } from "./progress-feed.ts";
@@ -24,7 +24,7 @@ const ROOM_FACTOR = 3;
 /** Limit on the progress lines for one layer's download. */
 const STEPS = 100;
 
-export interface TakeOptions {
+export interface FetchImageDeps {
   readonly content: ContentStore;
   readonly layers: LayerStore;
   readonly clock: Clock;
@@ -33,7 +33,7 @@ export interface TakeOptions {
   readonly dir: string;
 }
 
-export interface Taking {
+export interface FetchImageRequest {
   readonly chosen: ChosenImage;
   readonly origins: readonly Origin[];
   /** Fetches compressed layers even if they are already unpacked, because their origin will not be available later. */
@@ -45,18 +45,18 @@ export interface Taking {
 /** Tries to make this many bytes available. */
 export type MakeRoom = (bytes: number, signal: AbortSignal) => Promise<void>;
 
-export interface Taken {
+export interface FetchedImage {
   readonly configBytes: Uint8Array;
   readonly document: ImageDocument;
 }
 
 /** The caller must pin all of the image's content. `pinLayers` is called as soon as the layers' IDs are known. */
-export async function takeImage(
-  options: TakeOptions,
-  taking: Taking,
+export async function fetchImage(
+  options: FetchImageDeps,
+  taking: FetchImageRequest,
   pinLayers: (chain: readonly string[]) => void,
   signal: AbortSignal,
-): Promise<Taken> {
+): Promise<FetchedImage> {
   const { chosen, feed } = taking;
   const { content, layers } = options;
   const fetching = { ...options, origins: taking.origins, onBytes: () => undefined };
@@ -65,13 +65,13 @@ export async function takeImage(
     await content.ensure(document.descriptor, { ...fetching, origins }, signal);
   }
   if (chosen.config.sizeBytes > DOCUMENT_BYTES_MAX) {
-    throw bad(`its config is larger than ${DOCUMENT_BYTES_MAX} bytes`);
+    throw invalidImage(`its config is larger than ${DOCUMENT_BYTES_MAX} bytes`);
   }
   await content.ensure(chosen.config, fetching, signal);
   const configBytes = await bytesOf(content, chosen.config.digest, signal);
   const document = parseImageDocument(configBytes);
   if (document.diffIds.length !== chosen.layers.length) {
-    throw bad(`it has ${chosen.layers.length} layers, but its config lists ${document.diffIds.length}`);
+    throw invalidImage(`it has ${chosen.layers.length} layers, but its config lists ${document.diffIds.length}`);
   }
   const chain = chainIds(document.diffIds);
   pinLayers(chain);
@@ -118,7 +118,7 @@ export async function takeImage(
 
 /** Waits briefly for the lowest layer. With a fast registry, that layer is then unpacked while the others download. */
 async function headStart(lowest: Promise<undefined> | undefined, clock: Clock, signal: AbortSignal): Promise<void> {
-  const wait = childOf(signal);
+  const wait = childSignal(signal);
   try {
     await Promise.race([lowest, clock.sleep(HEAD_START_MS, wait.signal)]);
   } finally {
@@ -128,8 +128,8 @@ async function headStart(lowest: Promise<undefined> | undefined, clock: Clock, s
 }
 
 /** Fetches content that came with the image but is not part of it. */
-export async function fetchBeside(
-  options: TakeOptions,
+export async function fetchRelated(
+  options: FetchImageDeps,
   from: { readonly blobs: readonly Descriptor[]; readonly origins: readonly Origin[] },
   signal: AbortSignal,
 ): Promise<void> {

@@ -1,10 +1,10 @@
 // Pulls and pushes images. Connects the image store and the registry client, which do not depend on each other.
 
-import { childOf } from "../../proto/base/abort.ts";
+import { childSignal } from "../../proto/base/abort.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { ImageProgress, type PullImageRequest, type PushImageRequest } from "../../proto/gen/local.ts";
 import type { RegistryLogin } from "../../proto/gen/specs.ts";
-import { architectureOf } from "../../proto/model/architecture.ts";
+import { normalizeArchitecture } from "../../proto/model/architecture.ts";
 import {
   type ImageReference,
   familiarReference,
@@ -15,10 +15,10 @@ import type { BlobProgress, Registries } from "./content.ts";
 import type { ImageStore } from "./image-store.ts";
 import { parsePlatform } from "./platform.ts";
 import { ProgressFeed } from "./progress-feed.ts";
-import type { ImageCalls } from "./store-calls.ts";
+import type { ImageStoreApi } from "./store-calls.ts";
 
 export interface TransfersOptions {
-  readonly images: Pick<ImageCalls, "find" | "pull" | "outgoing"> & Pick<ImageStore, "inspect" | "list" | "pushed">;
+  readonly images: Pick<ImageStoreApi, "find" | "pull" | "outgoing"> & Pick<ImageStore, "inspect" | "list" | "pushed">;
   readonly registries: Registries;
 }
 
@@ -83,7 +83,7 @@ export class Transfers {
         const counts = status === "Pushing" ? { doneBytes, totalBytes } : {};
         if (layers.has(digest)) feed.say({ layer: digest, status, ...counts });
       };
-      const until = childOf(signal);
+      const until = childSignal(signal);
       try {
         const work = registries
           .push(target, image, report, until.signal)
@@ -100,7 +100,7 @@ export class Transfers {
   async #otherPlatform(name: string, wanted: string): Promise<string | undefined> {
     const { architecture, os } = await this.#options.images.inspect(name);
     const { architecture: other, os: otherOs } = parsePlatform(wanted);
-    if (architecture === "" || (architectureOf(architecture) === other && os === otherOs)) return undefined;
+    if (architecture === "" || (normalizeArchitecture(architecture) === other && os === otherOs)) return undefined;
     return `WARNING: image with reference ${name} was found but does not match the specified platform: wanted ${wanted}, actual: ${os}/${architecture}`;
   }
 

@@ -1,6 +1,6 @@
 // Samples one container's usage from its cgroup (v1 or v2) and network namespace.
 
-import { type CgroupMeter, type CgroupUsage, type Container, readBriefly } from "../../native/index.ts";
+import { type CgroupMeter, type CgroupUsage, type Container, readEssentialStats } from "../../native/index.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
 import { PERIOD_US, specResources } from "../container/spec-limits.ts";
 import type { ContainerView } from "../engine/types.ts";
@@ -17,7 +17,7 @@ export function sampleContainer(
   if (view.owner === "build") return undefined;
   const { period = PERIOD_US, quota } = specResources(view.config).cpu ?? {};
   try {
-    const usage = running.usage(meter?.read ?? readBriefly);
+    const usage = running.usage(meter?.read ?? readEssentialStats);
     // The process count is read last. If it is not zero, the cgroup still existed for all earlier reads.
     if (usage.pids.current === 0) return undefined;
     const { details, usedBytes } = usage.memory;

@@ -1,18 +1,18 @@
 // Records the final usage of exited containers, so that jobs and crash loops between two samples are counted. Memory
 // and network counters are already gone by then.
 
-import { readBriefly } from "../../native/index.ts";
+import { readEssentialStats } from "../../native/index.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { MINUTE_MS } from "../../proto/model/figures.ts";
 import type { EngineContainer } from "../engine/types.ts";
 import { taskOf, totalsOf } from "./container.ts";
 import type { Run, Span } from "./types.ts";
 
-const KEPT_MS = 2 * MINUTE_MS;
+const RETENTION_MS = 2 * MINUTE_MS;
 /** Beyond this limit, the oldest runs are dropped. */
 const RUNS_MAX = 5_000;
 
-export class EndedRuns {
+export class ExitedRuns {
   readonly #clock: Clock;
   readonly #runs = new Map<string, Run & { readonly endMs: number }>();
 
@@ -26,9 +26,9 @@ export class EndedRuns {
     const run = { id: view.id, startedAtMs: view.state.startedAtMs, task: taskOf(view), endMs };
     const runId = `${run.id} ${run.startedAtMs}`;
     if (running === undefined || view.owner === "build" || this.#runs.has(runId)) return;
-    this.#runs.set(runId, { ...run, ...totalsOf(running.usage(readBriefly)) });
+    this.#runs.set(runId, { ...run, ...totalsOf(running.usage(readEssentialStats)) });
     for (const [key, oldest] of this.#runs) {
-      if (this.#runs.size <= RUNS_MAX && oldest.endMs > endMs - KEPT_MS) break;
+      if (this.#runs.size <= RUNS_MAX && oldest.endMs > endMs - RETENTION_MS) break;
       this.#runs.delete(key);
     }
   }

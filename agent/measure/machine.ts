@@ -4,9 +4,9 @@ import { readFileSync } from "node:fs";
 import { statfs } from "node:fs/promises";
 import { freemem, totalmem } from "node:os";
 import { TICK_MS } from "../engine/usage/proc.ts";
-import type { MachineSample } from "./types.ts";
+import type { HostSample } from "./types.ts";
 
-export async function sampleMachine(stateDir: string): Promise<MachineSample> {
+export async function sampleHost(stateDir: string): Promise<HostSample> {
   const { bavail, bfree, blocks, bsize } = await statfs(stateDir);
   const stat = readFileSync("/proc/stat", "utf8");
   const [, user = 0, nice = 0, system = 0, , , irq = 0, softirq = 0] = stat.split(/\s+/, 8).map(Number);

@@ -7,7 +7,7 @@ import type { Clock } from "../../proto/base/clock.ts";
 import { openFilesHard } from "../container/default-ulimits.ts";
 import type { ContainerView, Engine, EngineContainer } from "../engine/types.ts";
 import { sampleContainer } from "./container.ts";
-import { sampleMachine } from "./machine.ts";
+import { sampleHost } from "./machine.ts";
 import { Meters } from "./meters.ts";
 import type { DetailedSample, PortSample, Sampler } from "./types.ts";
 
@@ -32,7 +32,7 @@ export function createSampler(options: SamplerOptions): Sampler<DetailedSample> 
     async sample(signal) {
       const moment = { atMs: clock.now(), monotonicMs: clock.monotonicMs() };
       const [machine, ports, containers] = await Promise.all([
-        sampleMachine(stateDir),
+        sampleHost(stateDir),
         options.ports(signal),
         sampleContainers(options, meters, signal),
       ]);

@@ -41,7 +41,7 @@ export interface ContainerSample {
 export interface DetailedSample extends ContainerSample {
   readonly view: ContainerView;
   readonly cpuLimit: { readonly quotaUs: number; readonly periodUs: number } | undefined;
-  /** Lacks the fields that `readBriefly` skips. */
+  /** Lacks the fields that `readEssentialStats` skips. */
   readonly usage: CgroupUsage;
   readonly interfaces: StatsSample["interfaces"];
 }
@@ -59,7 +59,7 @@ export interface PortSample {
   readonly sentBytes: number;
 }
 
-export interface MachineSample {
+export interface HostSample {
   readonly cpus: number;
   /** Busy time, summed over all CPUs. */
   readonly cpuUs: number;
@@ -73,7 +73,7 @@ export interface MachineSample {
 export interface NodeSample<Container = ContainerSample> {
   readonly atMs: UnixMs;
   readonly monotonicMs: number;
-  readonly machine: MachineSample;
+  readonly machine: HostSample;
   /** Running containers only. */
   readonly containers: readonly Container[];
   readonly ports: readonly PortSample[];

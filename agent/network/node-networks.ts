@@ -2,36 +2,42 @@
 // the leader's network table. Changes are serialized. After a restart, a container's attachments are recovered from its
 // task and the kernel.
 
-import { type NetworkPart, type NetworkTable, type Resolver, type Wiring, isEnclosed } from "./part.ts";
+import {
+  type NetworkComponent,
+  type NetworkTable,
+  type Resolver,
+  type NetworkSandbox,
+  isInternalOnly,
+} from "./part.ts";
 import { abortable, withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
-import { Notice } from "../../proto/base/notice.ts";
-import { Slots } from "../../proto/base/slots.ts";
+import { Notifier } from "../../proto/base/notice.ts";
+import { Semaphore } from "../../proto/base/slots.ts";
 import type { DataPath } from "../../proto/gen/objects.ts";
 import type { NetworkEntry, NetworkTableMessage, NodeEntry } from "../../proto/gen/networks.ts";
 import { type PortConfig, PortConfig_PublishMode } from "../../proto/gen/specs.ts";
 import type { ProbeOpen, StreamFrame } from "../../proto/gen/streams.ts";
 import { HOST_DRIVER, NULL_DRIVER } from "../../proto/model/network-driver.ts";
-import type { GuestLink } from "../../proto/model/guest-link.ts";
-import { type OwnPort, ownPorts } from "../../proto/model/own-ports.ts";
+import type { AttachmentClient } from "../../proto/model/guest-link.ts";
+import { type ReservedPort, reservedPorts } from "../../proto/model/own-ports.ts";
 import type { NodeAddress } from "./path/data-path.ts";
 import { isMacvlan } from "./device/macvlan.ts";
-import type { NodeNetwork } from "./bridge/node-network.ts";
-import { Survey, type SurveyedNode } from "./path/survey.ts";
-import type { ContainerWires, NetworkRequest, Reservation, TaskWires } from "./request.ts";
-import { Parts } from "./parts.ts";
+import type { DefaultBridge } from "./bridge/node-network.ts";
+import { NetworkDiagnostics, type DiagnosedNode } from "./path/survey.ts";
+import type { NetworkAttachRequest, NetworkRequest, Reservation, TaskNetworkState } from "./request.ts";
+import { NetworkComponents } from "./parts.ts";
 import { watchRules } from "./rules-watch.ts";
 import { TableFile } from "./table/table-file.ts";
 import { NetworkTableCopy } from "./table/table.ts";
 
-export interface NodeNetworksOptions {
+export interface ClusterNetworksOptions {
   /** `<state>/network`. */
   readonly dir: string;
-  readonly bridge: NodeNetwork;
+  readonly bridge: DefaultBridge;
   /** Creates the components once the table has this node's data path and ingress addresses. */
-  readonly parts: (self: NodeEntry) => readonly NetworkPart[];
+  readonly parts: (self: NodeEntry) => readonly NetworkComponent[];
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -43,7 +49,7 @@ export interface ClusterListener {
 }
 
 /** Asks the leader to stop routing traffic to a task. */
-export type Uplink = (taskId: string, signal: AbortSignal) => Promise<void>;
+export type WithdrawTask = (taskId: string, signal: AbortSignal) => Promise<void>;
 
 /** Interval between comparisons of the kernel with the table. */
 const REPAIR_MS = 10_000;
@@ -55,43 +61,43 @@ const TABLE_MS_MAX = 10_000;
  */
 const DRAIN_MS = 200;
 
-export class NodeNetworks {
-  readonly #options: NodeNetworksOptions;
+export class ClusterNetworks {
+  readonly #options: ClusterNetworksOptions;
   readonly #file: TableFile;
   #table: NetworkTableCopy = new NetworkTableCopy();
   /** Serializes changes. */
-  readonly #turn: Slots = new Slots(1);
+  readonly #turn: Semaphore = new Semaphore(1);
   /** Running tasks by container ID. */
-  readonly #running: Map<string, Pick<TaskWires, "namespace" | "pid">> = new Map();
+  readonly #running: Map<string, Pick<TaskNetworkState, "namespace" | "pid">> = new Map();
   /** IDs of containers that can receive traffic through published ports or networks. */
   readonly #reachable: Set<string> = new Set();
   /** Waiters to notify when the table changes. */
-  readonly #newer: Set<Notice> = new Set();
-  readonly #parts: Parts;
-  #uplink: Uplink | undefined;
+  readonly #newer: Set<Notifier> = new Set();
+  readonly #parts: NetworkComponents;
+  #uplink: WithdrawTask | undefined;
   /** Reports `programPorts` to the leader. */
   #reportPorts: (() => Promise<void>) | undefined;
-  #leader: GuestLink | undefined;
+  #leader: AttachmentClient | undefined;
   #listener: ClusterListener | undefined;
   #nodeId: string | undefined;
   #listenAddr = "";
   #address: NodeAddress = { advertised: "", dataPathAddr: "" };
   #stopRepairs: () => void = () => undefined;
   #stopWatch: () => void = () => undefined;
-  readonly #survey: Survey;
+  readonly #survey: NetworkDiagnostics;
 
-  constructor(options: NodeNetworksOptions) {
+  constructor(options: ClusterNetworksOptions) {
     this.#options = options;
     const { bridge, clock, logger } = options;
-    const node = (): SurveyedNode => ({
+    const node = (): DiagnosedNode => ({
       id: this.#nodeId,
       address: this.#address,
       self: this.#parts.self,
       table: this.#table,
       parts: this.#parts.all,
     });
-    this.#survey = new Survey({ worker: bridge.worker, clock, logger, node });
-    this.#parts = new Parts({ make: options.parts, table: () => this.#table, logger });
+    this.#survey = new NetworkDiagnostics({ worker: bridge.worker, clock, logger, node });
+    this.#parts = new NetworkComponents({ make: options.parts, table: () => this.#table, logger });
     this.#file = new TableFile(options);
   }
 
@@ -140,7 +146,7 @@ export class NodeNetworks {
   }
 
   /** Sets the links to the leader. They are undefined while no manager is connected. */
-  connect(uplink: Uplink | undefined, reportPorts?: () => Promise<void>, leader?: GuestLink): void {
+  connect(uplink: WithdrawTask | undefined, reportPorts?: () => Promise<void>, leader?: AttachmentClient): void {
     this.#uplink = uplink;
     this.#leader = leader;
     this.#reportPorts = reportPorts;
@@ -194,7 +200,7 @@ export class NodeNetworks {
   }
 
   /** For a container that is already attached, this repairs its attachments. */
-  async attach(wires: ContainerWires, signal: AbortSignal): Promise<void> {
+  async attach(wires: NetworkAttachRequest, signal: AbortSignal): Promise<void> {
     const { containerId, network, pid } = wires;
     if (!(await this.#enter(wires, signal))) return;
     if (this.#isBridged(network)) await this.#options.bridge.attach(containerId, pid, signal);
@@ -202,7 +208,7 @@ export class NodeNetworks {
   }
 
   /** Adopts a container from a previous daemon. The default bridge restores its own state. */
-  async resume(wires: ContainerWires, signal: AbortSignal): Promise<void> {
+  async resume(wires: NetworkAttachRequest, signal: AbortSignal): Promise<void> {
     if (!(await this.#enter(wires, signal))) return;
     this.#note(wires.containerId, wires.network);
     await this.#attachNetworks(wires, signal);
@@ -268,9 +274,13 @@ export class NodeNetworks {
   }
 
   /** Returns the ports reserved for the cluster. */
-  ownPorts(imagePort: number): readonly OwnPort[] {
+  ownPorts(imagePort: number): readonly ReservedPort[] {
     if (!this.isInCluster()) return [];
-    return ownPorts({ listeners: [this.#listenAddr], dataPathPort: this.#parts.self?.dataPathPort ?? 0, imagePort });
+    return reservedPorts({
+      listeners: [this.#listenAddr],
+      dataPathPort: this.#parts.self?.dataPathPort ?? 0,
+      imagePort,
+    });
   }
 
   listen(listener: ClusterListener): void {
@@ -281,7 +291,7 @@ export class NodeNetworks {
     return this.#leader !== undefined;
   }
 
-  leader(signal: AbortSignal): Promise<GuestLink> {
+  leader(signal: AbortSignal): Promise<AttachmentClient> {
     return this.#until(() => this.#leader, "a network lookup on a manager", signal);
   }
 
@@ -294,7 +304,7 @@ export class NodeNetworks {
   }
 
   /** Attaches a standalone container to exactly these networks. */
-  async attachStandalone(wiring: Wiring, signal: AbortSignal): Promise<void> {
+  async attachStandalone(wiring: NetworkSandbox, signal: AbortSignal): Promise<void> {
     const ids = wiring.attachments.map(({ network }) => network.id);
     if (ids.length > 0) await this.#untilKnown(ids, signal);
     await this.detach(wiring.containerId, signal);
@@ -302,7 +312,7 @@ export class NodeNetworks {
   }
 
   /** Does not wait for the table. Components that are created later attach the container then. */
-  resumeStandalone(wiring: Wiring, signal: AbortSignal): Promise<void> {
+  resumeStandalone(wiring: NetworkSandbox, signal: AbortSignal): Promise<void> {
     return this.#turn.run(() => this.#parts.attach(wiring, signal), signal);
   }
 
@@ -311,7 +321,7 @@ export class NodeNetworks {
     return wiring && this.#parts.all.flatMap((part) => part.resolver?.(wiring) ?? [])[0];
   }
 
-  taskWires(containerId: string): TaskWires | undefined {
+  taskWires(containerId: string): TaskNetworkState | undefined {
     const running = this.#running.get(containerId);
     if (running === undefined) return undefined;
     const bridged = this.#options.bridge.reservedFor(containerId) ?? { addresses: [], ports: [], gateway: "" };
@@ -336,7 +346,7 @@ export class NodeNetworks {
   }
 
   /** Records the container and returns whether it has its own namespace to configure. */
-  async #enter({ containerId, network, pid }: ContainerWires, signal: AbortSignal): Promise<boolean> {
+  async #enter({ containerId, network, pid }: NetworkAttachRequest, signal: AbortSignal): Promise<boolean> {
     const namespace = await this.#namespaceOf(network, signal);
     this.#running.set(containerId, { namespace, pid });
     return namespace === "own";
@@ -363,14 +373,14 @@ export class NodeNetworks {
   #isBridged(request: NetworkRequest): boolean {
     const known = this.#known(request);
     const hasOwnGateway = known.some((network) => isMacvlan(network) && !network.internal);
-    return !isEnclosed(known) && (!hasOwnGateway || request.ports.some(isHostPort));
+    return !isInternalOnly(known) && (!hasOwnGateway || request.ports.some(isHostPort));
   }
 
   #known({ networks }: NetworkRequest): readonly NetworkEntry[] {
     return networks.flatMap(({ networkId }) => this.#table.networks.get(networkId) ?? []);
   }
 
-  async #attachNetworks({ containerId, network, pid }: ContainerWires, signal: AbortSignal): Promise<void> {
+  async #attachNetworks({ containerId, network, pid }: NetworkAttachRequest, signal: AbortSignal): Promise<void> {
     const { dnsServers, networks, taskId } = network;
     if (networks.length === 0) return;
     const ids = networks.map(({ networkId }) => networkId);
@@ -394,7 +404,7 @@ export class NodeNetworks {
 
   /** Calls `look` after each table update until it returns a value. */
   async #until<T>(look: () => T | undefined, what: string, signal: AbortSignal): Promise<T> {
-    const notice = new Notice();
+    const notice = new Notifier();
     this.#newer.add(notice);
     try {
       return await withDeadline(

@@ -19,19 +19,19 @@ export interface NetworkTable {
 export type TableChanges = { readonly [Kind in keyof NetworkTable]: ReadonlySet<string> };
 
 /** A local container's network namespace and attachments. */
-export interface Wiring {
+export interface NetworkSandbox {
   readonly containerId: string;
   readonly taskId: string;
   /** A process in its network namespace. */
   readonly pid: number;
-  readonly attachments: readonly WiredNetwork[];
+  readonly attachments: readonly AttachedNetwork[];
   /** Upstream DNS servers. If empty, the host's are used. */
   readonly dnsServers: readonly string[];
   /** Set for a standalone container, whose DNS server is run by the local networks. */
   readonly isStandalone?: true;
 }
 
-export interface WiredNetwork {
+export interface AttachedNetwork {
   readonly network: NetworkEntry;
   /** In CIDR notation, IPv4 first. */
   readonly addresses: readonly string[];
@@ -63,22 +63,22 @@ export interface Tunnel {
 }
 
 /** Whether the container's process has exited, in which case its namespace needs no repair. */
-export function hasEnded(pid: number): boolean {
+export function hasProcessExited(pid: number): boolean {
   return !existsSync(`/proc/${pid}/ns/net`);
 }
 
 /** Whether a container on these networks has no external access, because all of them except ingress are internal. */
-export function isEnclosed(networks: readonly NetworkEntry[]): boolean {
+export function isInternalOnly(networks: readonly NetworkEntry[]): boolean {
   const own = networks.filter(({ ingress }) => !ingress);
   return own.length > 0 && own.every(({ internal }) => internal);
 }
 
-export interface NetworkPart {
+export interface NetworkComponent {
   readonly name: string;
   /** Adopts the previous daemon's kernel state and creates what is missing. */
   start(table: NetworkTable, signal: AbortSignal): Promise<void>;
   /** Attaches a container, or repairs its attachments. A restarted daemon calls this for running containers. */
-  attach(wiring: Wiring, table: NetworkTable, signal: AbortSignal): Promise<void>;
+  attach(wiring: NetworkSandbox, table: NetworkTable, signal: AbortSignal): Promise<void>;
   /** Called after the container has exited. Idempotent. */
   detach(containerId: string, signal: AbortSignal): Promise<void>;
   /** Resolves once the kernel and DNS reflect the table. */
@@ -88,7 +88,7 @@ export interface NetworkPart {
   /** Returns the component's tunnel, or undefined if it is not set up. */
   tunnel?(): Tunnel | undefined;
   /** Returns the names that the container can resolve. */
-  resolver?(wiring: Wiring): Resolver;
+  resolver?(wiring: NetworkSandbox): Resolver;
   /** Returns the published ports that host processes have bound, such as "22/tcp". */
   programPorts?(): readonly string[];
   /** `remove` deletes all kernel state. Without it, traffic keeps flowing. */

@@ -4,26 +4,26 @@
 import { errorText } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { NodeEntry } from "../../proto/gen/networks.ts";
-import type { NetworkPart, NetworkTable, TableChanges, Wiring } from "./part.ts";
+import type { NetworkComponent, NetworkTable, TableChanges, NetworkSandbox } from "./part.ts";
 
-export interface PartsOptions {
-  readonly make: (self: NodeEntry) => readonly NetworkPart[];
+export interface NetworkComponentsOptions {
+  readonly make: (self: NodeEntry) => readonly NetworkComponent[];
   readonly table: () => NetworkTable;
   readonly logger: Logger;
 }
 
-export class Parts {
+export class NetworkComponents {
   /** Keyed by container ID. */
-  readonly wired: Map<string, Wiring> = new Map();
-  readonly #options: PartsOptions;
+  readonly wired: Map<string, NetworkSandbox> = new Map();
+  readonly #options: NetworkComponentsOptions;
   #self: NodeEntry | undefined;
-  #parts: readonly NetworkPart[] = [];
+  #parts: readonly NetworkComponent[] = [];
 
-  constructor(options: PartsOptions) {
+  constructor(options: NetworkComponentsOptions) {
     this.#options = options;
   }
 
-  get all(): readonly NetworkPart[] {
+  get all(): readonly NetworkComponent[] {
     return this.#parts;
   }
 
@@ -32,7 +32,7 @@ export class Parts {
     return this.#self;
   }
 
-  async attach(wiring: Wiring, signal: AbortSignal): Promise<void> {
+  async attach(wiring: NetworkSandbox, signal: AbortSignal): Promise<void> {
     this.wired.set(wiring.containerId, wiring);
     for (const part of this.#parts) await part.attach(wiring, this.#options.table(), signal);
   }
@@ -70,13 +70,13 @@ export class Parts {
     return followed;
   }
 
-  #make(self: NodeEntry): readonly NetworkPart[] {
+  #make(self: NodeEntry): readonly NetworkComponent[] {
     this.#self = self;
     this.#parts = this.#options.make(self);
     return this.#parts;
   }
 
-  async #begin(part: NetworkPart, signal: AbortSignal): Promise<void> {
+  async #begin(part: NetworkComponent, signal: AbortSignal): Promise<void> {
     await part.start(this.#options.table(), signal);
     for (const wiring of this.wired.values()) await part.attach(wiring, this.#options.table(), signal);
   }

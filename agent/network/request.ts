@@ -4,7 +4,7 @@
 import type { NetworkPlace, PublishedPort } from "../../proto/gen/containers.ts";
 import type { NetworkAttachment } from "../../proto/gen/objects.ts";
 import type { PortConfig } from "../../proto/gen/specs.ts";
-import type { WiredNetwork } from "./part.ts";
+import type { AttachedNetwork } from "./part.ts";
 
 export interface NetworkRequest {
   /** Empty if the container is not a task. */
@@ -16,10 +16,10 @@ export interface NetworkRequest {
   /** Upstream DNS servers. If empty, the host's are used. */
   readonly dnsServers: readonly string[];
   /** Set for a standalone container, absent for a task. */
-  readonly machine?: MachineRequest;
+  readonly machine?: StandaloneNetworkRequest;
 }
 
-export interface MachineRequest {
+export interface StandaloneNetworkRequest {
   /** As `ContainerConfig.network_mode`. */
   readonly mode: string;
   readonly places: readonly NetworkPlace[];
@@ -43,15 +43,15 @@ export interface Reservation {
 }
 
 /** The network state of a running task's container. */
-export interface TaskWires extends Reservation {
+export interface TaskNetworkState extends Reservation {
   readonly namespace: "own" | "host" | "none";
   readonly pid: number;
   /** The default bridge's gateway, or empty if the container is not on that bridge. */
   readonly gateway: string;
-  readonly attachments: readonly WiredNetwork[];
+  readonly attachments: readonly AttachedNetwork[];
 }
 
-export interface ContainerWires {
+export interface NetworkAttachRequest {
   readonly containerId: string;
   /** A process in its network namespace. */
   readonly pid: number;

@@ -3,7 +3,7 @@
 import { expressions, nftables, statements, u16be } from "../../native/index.ts";
 import { ipBytes, netmaskOf, networkOf, toBytes, toIpRange } from "../../proto/base/ip.ts";
 import { PROTOCOL_NUMBER } from "../../proto/model/port.ts";
-import type { MeshPort, Pair } from "./mesh/mesh-plan.ts";
+import type { MeshPort, AddressPair } from "./mesh/mesh-plan.ts";
 
 const { CT, NF_FAMILY } = statements;
 const { COMPARE, META, compare, conntrack, mask, meta, payload } = expressions;
@@ -42,13 +42,13 @@ export const TRANSLATED: readonly Expression[] = [
   compare(R.A, ZERO, COMPARE.NEQ),
 ];
 /** Matches established and related connections. */
-export const KNOWN: readonly Expression[] = [
+export const ESTABLISHED: readonly Expression[] = [
   conntrack(CT.STATE, R.A),
   mask(R.A, STATE_KNOWN),
   compare(R.A, ZERO, COMPARE.NEQ),
 ];
 /** Matches packets that are not DNATed, established or related. */
-export const UNASKED: readonly Expression[] = [
+export const UNSOLICITED: readonly Expression[] = [
   ...[conntrack(CT.STATUS, R.A), mask(R.A, STATUS_DNAT), compare(R.A, ZERO)],
   ...[conntrack(CT.STATE, R.A), mask(R.A, STATE_KNOWN), compare(R.A, ZERO)],
 ];
@@ -60,7 +60,7 @@ export function hostU32(value: number): Buffer {
 }
 
 /** Matches one address family. */
-export function ofFamily(family: keyof Pair): readonly Expression[] {
+export function ofFamily(family: keyof AddressPair): readonly Expression[] {
   return [meta(META.NFPROTO, R.A), compare(R.A, Buffer.from([family === "v4" ? NF_FAMILY.IPV4 : NF_FAMILY.IPV6]))];
 }
 
@@ -78,7 +78,7 @@ export function within(subnet: string, offset: typeof SOURCE | typeof DESTINATIO
  * Exempts two kinds of local IPv6 address from DNAT. The kernel drops replies to ::1 from other interfaces, so a relay
  * listens there instead. Link-local addresses are only valid on one link.
  */
-export function notLedOn<Chain extends string>(chains: {
+export function dnatExemptions<Chain extends string>(chains: {
   readonly incoming: Chain;
   readonly own: Chain;
 }): readonly TableRule<Chain>[] {
@@ -115,10 +115,10 @@ export function elementKey({ port, protocol }: Pick<MeshPort, "port" | "protocol
 }
 
 /** Encodes a DNAT target as a map value. */
-export function placeBytes({ address, port }: { readonly address: string; readonly port: number }): Buffer {
+export function dnatTargetBytes({ address, port }: { readonly address: string; readonly port: number }): Buffer {
   return Buffer.concat([ipBytes(address), u16be(port), Buffer.alloc(2)]);
 }
 
-export function lengthOf(family: keyof Pair): number {
+export function lengthOf(family: keyof AddressPair): number {
   return family === "v4" ? 4 : 16;
 }

@@ -8,7 +8,7 @@ import { HOST_TABLE } from "./mesh/mesh-rules.ts";
 import { TABLES } from "./bridge/rules.ts";
 import type { TableName } from "./rule-parts.ts";
 
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 const WATCHED = [TABLES.v4, TABLES.v6, HOST_TABLE];
 
 export interface RulesWatchOptions {
@@ -33,7 +33,7 @@ export function watchRules({ clock, repair, tables, worker }: RulesWatchOptions)
     if (isGone && !ended) await repair();
   };
   const again = (): void => {
-    cancel = clock.after(LOOK_MS, () => {
+    cancel = clock.after(POLL_MS, () => {
       void look()
         .catch(() => undefined)
         .finally(() => {

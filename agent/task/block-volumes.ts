@@ -6,19 +6,19 @@ import { withDeadline } from "../../proto/base/abort.ts";
 import { AssertionError } from "../../proto/base/assert.ts";
 import { errorText, isSwarmError } from "../../proto/base/errors.ts";
 import { Mount_Type } from "../../proto/gen/specs.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { isBlockDevice } from "../../proto/model/volume.ts";
-import { CLEANUP_MS_MAX } from "../container/unit.ts";
-import { filledIn } from "./fill-in.ts";
-import type { TaskParts } from "./parts.ts";
+import { CLEANUP_TIMEOUT_MS } from "../container/unit.ts";
+import { expandTask } from "./fill-in.ts";
+import type { TaskDeps } from "./parts.ts";
 
 const RETRY_MS = 2_000;
 
 /** An existing volume uses the options that it was created with, not those in the service. */
-export function usesBlockDevice({ node, volumes }: TaskParts, task: WholeTask): boolean {
+export function usesBlockDevice({ node, volumes }: TaskDeps, task: NormalizedTask): boolean {
   if (!task.spec.container.mounts.some(({ type }) => type === Mount_Type.VOLUME)) return false;
   try {
-    return filledIn(task, node).spec.container.mounts.some(
+    return expandTask(task, node).spec.container.mounts.some(
       ({ source, type, volumeOptions }) =>
         type === Mount_Type.VOLUME && isBlockDevice(volumes.optionsOf(source) ?? volumeOptions),
     );
@@ -33,9 +33,9 @@ export function usesBlockDevice({ node, volumes }: TaskParts, task: WholeTask): 
  * Resolves once an exited task's volumes are unmounted, or held only by other containers. Retries until `signal`
  * aborts.
  */
-export async function untilUnmounted(parts: TaskParts, taskId: string, signal: AbortSignal): Promise<void> {
+export async function untilUnmounted(parts: TaskDeps, taskId: string, signal: AbortSignal): Promise<void> {
   const { clock, logger, volumes } = parts;
-  const bound = { clock, ms: CLEANUP_MS_MAX, what: "unmounting a volume", parent: signal };
+  const bound = { clock, ms: CLEANUP_TIMEOUT_MS, what: "unmounting a volume", parent: signal };
   for (;;) {
     try {
       await withDeadline(bound, (soon) => volumes.release(containerIdOf(taskId), soon));

@@ -4,7 +4,7 @@ import { type ExitRecord, readLogs } from "../../native/index.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import type { ContainerStatus } from "../../proto/gen/objects.ts";
 import type { Capsule, LogLine } from "../../proto/gen/streams.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import { exitError } from "../exec/exit-error.ts";
 import type { HealthResult } from "../container/health-log.ts";
@@ -14,7 +14,7 @@ const LOG_BYTES_MAX = 65_536;
 const LOG_LINES_MAX = 4_096;
 
 export interface CapsuleSource {
-  readonly task: WholeTask;
+  readonly task: NormalizedTask;
   readonly exit: ExitRecord;
   readonly status: ContainerStatus | undefined;
   readonly checks: readonly HealthResult[];

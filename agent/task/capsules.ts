@@ -8,9 +8,9 @@ import { writeAtomic } from "../../proto/base/durable.ts";
 import { errorText } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { Capsule, type CapsulesOpen } from "../../proto/gen/streams.ts";
-import { isWantedCapsule } from "../../proto/model/capsules.ts";
+import { matchesCapsuleQuery } from "../../proto/model/capsules.ts";
 
-export interface CapsuleFolderOptions {
+export interface CapsuleStoreOptions {
   /** `<state>/capsules`. */
   readonly dir: string;
   readonly clock: Clock;
@@ -23,14 +23,14 @@ const AGE_MS_MAX = 7 * 86_400_000;
 /** `<exit time in ms, 15 digits>-<task ID>`, so that names sort by age. */
 const NAME = /^(\d{15})-([0-9a-z]{1,64})$/;
 
-export class CapsuleFolder {
-  readonly #options: CapsuleFolderOptions;
+export class CapsuleStore {
+  readonly #options: CapsuleStoreOptions;
   /** File sizes by name, read from disk once. */
   #sizes: Map<string, number> | undefined;
   /** Serializes changes. */
   #turn: Promise<void> = Promise.resolve();
 
-  constructor(options: CapsuleFolderOptions) {
+  constructor(options: CapsuleStoreOptions) {
     this.#options = options;
   }
 
@@ -54,7 +54,7 @@ export class CapsuleFolder {
   async *read(wanted: CapsulesOpen): AsyncGenerator<Capsule, void, undefined> {
     for (const name of (await this.#names()).reverse()) {
       const capsule = await this.#read(name);
-      if (capsule === undefined || !isWantedCapsule(capsule, wanted)) continue;
+      if (capsule === undefined || !matchesCapsuleQuery(capsule, wanted)) continue;
       yield wanted.withLog ? capsule : { ...capsule, log: [] };
     }
   }

@@ -5,54 +5,54 @@
 import { join } from "node:path";
 import type { Container, ExitRecord } from "../../native/index.ts";
 import { containerIdOf } from "../../proto/base/container-id.ts";
-import { abortable, childOf, withDeadline } from "../../proto/base/abort.ts";
+import { abortable, childSignal, withDeadline } from "../../proto/base/abort.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
-import type { Slots } from "../../proto/base/slots.ts";
+import type { Semaphore } from "../../proto/base/slots.ts";
 import type { ContainerUsage } from "../../proto/gen/local.ts";
 import { type ContainerStatus, ContainerStatus_Health } from "../../proto/gen/objects.ts";
 import type { ContainerSpec, PortConfig } from "../../proto/gen/specs.ts";
 import type { StreamFrame, StreamOpen } from "../../proto/gen/streams.ts";
 import { offerCapsule } from "../../proto/model/capsules.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
-import { REDIS_DRIVER, logBounds } from "../../proto/model/log-driver.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
+import { REDIS_DRIVER, logLimits } from "../../proto/model/log-driver.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { taskName } from "../../proto/model/task-name.ts";
-import { TaskState, isEnded } from "../../proto/model/task-state.ts";
-import type { Found } from "../container/adopt.ts";
+import { TaskState, isTerminal } from "../../proto/model/task-state.ts";
+import type { FoundContainer } from "../container/adopt.ts";
 import { containerUsage } from "../container/disk-usage.ts";
 import { LOG_FILE } from "../container/files.ts";
 import { type HealthRecord, writeHealth } from "../container/health-file.ts";
 import type { HealthResult } from "../container/health-log.ts";
 import { HealthMonitor } from "../container/health-monitor.ts";
 import type { ContainerImage } from "../container/parts.ts";
-import { CLEANUP_MS_MAX, ContainerUnit, notDone } from "../container/unit.ts";
-import type { GuestContainer } from "../engine/guest.ts";
+import { CLEANUP_TIMEOUT_MS, ContainerUnit, withoutAlreadyExists } from "../container/unit.ts";
+import type { TaskContainer } from "../engine/guest.ts";
 import { healthView } from "../engine/view.ts";
 import type { Controller } from "../exec/executor.ts";
 import { untilUnmounted, usesBlockDevice } from "./block-volumes.ts";
 import { capsuleOf } from "./capsule.ts";
-import { guestOf } from "./guest.ts";
+import { taskContainerSource } from "./guest.ts";
 import type { TaskFiles } from "./files/task-files.ts";
-import type { TaskParts } from "./parts.ts";
+import type { TaskDeps } from "./parts.ts";
 import { serveStream } from "./streams.ts";
 import { mayHaveTrial, needsTrial, withoutNetworks } from "./trial.ts";
 
 const SIGKILL = 9;
 /** How long a stop waits for traffic to drain. */
-const WITHDRAW_MS_MAX = 30_000;
+const DRAIN_TIMEOUT_MS = 30_000;
 
-interface Making {
-  readonly task: WholeTask;
+interface CreateOptions {
+  readonly task: NormalizedTask;
   readonly say: (message: string) => void;
   readonly isTrial?: boolean;
 }
 
 export class ContainerController implements Controller {
-  readonly #parts: TaskParts;
+  readonly #parts: TaskDeps;
   readonly #unit: ContainerUnit;
-  readonly #engineView: GuestContainer | undefined;
+  readonly #engineView: TaskContainer | undefined;
   readonly #files: TaskFiles;
-  #task: WholeTask;
+  #task: NormalizedTask;
   readonly #onClose: (controller: ContainerController) => void;
   /** Undefined if there is no health check. */
   #health: HealthRecord | undefined;
@@ -64,12 +64,12 @@ export class ContainerController implements Controller {
   #readyImage: ContainerImage | undefined;
 
   constructor(options: {
-    readonly parts: TaskParts;
-    readonly task: WholeTask;
-    readonly found: Found;
+    readonly parts: TaskDeps;
+    readonly task: NormalizedTask;
+    readonly found: FoundContainer;
     readonly files: TaskFiles;
     /** Limits concurrent creations. */
-    readonly making: Slots;
+    readonly making: Semaphore;
     readonly onClose: (controller: ContainerController) => void;
   }) {
     const { found, making, parts, task } = options;
@@ -91,7 +91,7 @@ export class ContainerController implements Controller {
       },
     });
     this.#engineView = parts.engine?.show({
-      ...guestOf(task, parts.node),
+      ...taskContainerSource(task, parts.node),
       unit: this.#unit,
       health: () =>
         healthView({ health: this.#healthNow(), failures: this.#monitor?.failures ?? 0 }, this.healthResults),
@@ -130,7 +130,7 @@ export class ContainerController implements Controller {
     return containerUsage({ id, dir, name, spec: spec.container, createdAtMs: meta.createdAtMs, isRunning }, signal);
   }
 
-  update(task: WholeTask): void {
+  update(task: NormalizedTask): void {
     this.#task = task;
   }
 
@@ -188,7 +188,7 @@ export class ContainerController implements Controller {
     return serveStream(
       {
         open,
-        isLogged: logBounds(this.#task.spec.container) !== undefined,
+        isLogged: logLimits(this.#task.spec.container) !== undefined,
         container: existing.kind === "running" ? existing.container : undefined,
         logPath: join(dir, LOG_FILE),
         ended: () => this.#isLogComplete(),
@@ -221,7 +221,11 @@ export class ContainerController implements Controller {
     }
   }
 
-  async #create(image: ContainerImage, { task, say, isTrial = false }: Making, signal: AbortSignal): Promise<void> {
+  async #create(
+    image: ContainerImage,
+    { task, say, isTrial = false }: CreateOptions,
+    signal: AbortSignal,
+  ): Promise<void> {
     const check = await this.#files.provide(
       task,
       { make: (request) => this.#unit.make({ ...request, isTrial }, image, signal), say },
@@ -280,7 +284,7 @@ export class ContainerController implements Controller {
       say("preparing");
       return image;
     } catch (error) {
-      throw notDone(error);
+      throw withoutAlreadyExists(error);
     }
   }
 
@@ -294,7 +298,7 @@ export class ContainerController implements Controller {
 
   #isLogComplete(): boolean {
     const { existing, hasFailed } = this.#unit;
-    if (existing.kind === "none") return hasFailed || isEnded(this.#task.status.state);
+    if (existing.kind === "none") return hasFailed || isTerminal(this.#task.status.state);
     return existing.kind === "ended" || existing.kind === "lost";
   }
 
@@ -341,7 +345,7 @@ export class ContainerController implements Controller {
   ): Promise<void> {
     const monitor = this.#monitor;
     if (monitor === undefined) return this.#unit.ended(signal);
-    const child = childOf(signal);
+    const child = childSignal(signal);
     const { HEALTHY, UNHEALTHY } = ContainerStatus_Health;
     const waits = [
       this.#unit.ended(child.signal),
@@ -381,7 +385,7 @@ export class ContainerController implements Controller {
     if (this.#withdrawn) return;
     const { clock, logger, network } = this.#parts;
     try {
-      await withDeadline({ clock, ms: WITHDRAW_MS_MAX, what: "draining traffic", parent: signal }, (soon) =>
+      await withDeadline({ clock, ms: DRAIN_TIMEOUT_MS, what: "draining traffic", parent: signal }, (soon) =>
         abortable(network.withdraw(this.#unit.id, soon), soon),
       );
     } catch (error) {
@@ -415,7 +419,7 @@ export class ContainerController implements Controller {
     }
     await send(SIGKILL);
     const what = "waiting for a killed container to exit";
-    await withDeadline({ clock, ms: CLEANUP_MS_MAX, what, parent: signal }, (soon) => this.#unit.ended(soon));
+    await withDeadline({ clock, ms: CLEANUP_TIMEOUT_MS, what, parent: signal }, (soon) => this.#unit.ended(soon));
   }
 
   /** Saves a capsule, so that users can investigate after the container is gone. */
@@ -424,7 +428,7 @@ export class ContainerController implements Controller {
     const monitor = this.#monitor;
     const isUnhealthy = monitor?.health === ContainerStatus_Health.UNHEALTHY;
     try {
-      await withDeadline({ clock, ms: CLEANUP_MS_MAX, what: "reading the log tail" }, async (signal) => {
+      await withDeadline({ clock, ms: CLEANUP_TIMEOUT_MS, what: "reading the log tail" }, async (signal) => {
         const source = {
           task: this.#task,
           exit,

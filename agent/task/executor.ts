@@ -7,26 +7,26 @@ import { removeTree } from "../../native/index.ts";
 import { containerIdOf } from "../../proto/base/container-id.ts";
 import { withDeadline } from "../../proto/base/abort.ts";
 import { errorText } from "../../proto/base/errors.ts";
-import { Slots } from "../../proto/base/slots.ts";
+import { Semaphore } from "../../proto/base/slots.ts";
 import type { ContainerUsage } from "../../proto/gen/local.ts";
 import type { NodeDescription } from "../../proto/gen/objects.ts";
 import type { Capsule, CapsulesOpen } from "../../proto/gen/streams.ts";
 import type { ImageNeed } from "../../proto/model/image-needs.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { imageDigestOf } from "../../proto/model/service-image.ts";
 import type { Controller, Executor, ReadTaskFiles } from "../exec/executor.ts";
 import { findContainer } from "../container/adopt.ts";
 import { ContainerController } from "./controller.ts";
-import type { ContainerWires } from "../network/request.ts";
-import { MAKING_MAX } from "../container/unit.ts";
+import type { NetworkAttachRequest } from "../network/request.ts";
+import { CONCURRENT_CREATES_MAX } from "../container/unit.ts";
 import { TaskFiles } from "./files/task-files.ts";
-import type { TaskParts } from "./parts.ts";
+import type { TaskDeps } from "./parts.ts";
 import { networkRequestOf } from "./request.ts";
 
 /** Timeout for removing a leftover container. */
 const REMOVE_MS_MAX = 30_000;
 
-export interface ContainerExecutorOptions extends TaskParts {
+export interface ContainerExecutorOptions extends TaskDeps {
   /** Describes this node (agent/describe.ts). */
   readonly describe: () => Promise<NodeDescription>;
   readonly isDiskNearlyFull?: () => Promise<boolean>;
@@ -36,7 +36,7 @@ export class ContainerExecutor implements Executor {
   readonly isDiskNearlyFull: Executor["isDiskNearlyFull"];
   readonly #options: ContainerExecutorOptions;
   readonly #controllers = new Set<ContainerController>();
-  readonly #making = new Slots(MAKING_MAX);
+  readonly #making = new Semaphore(CONCURRENT_CREATES_MAX);
   /** Tasks that were known to the sweep and have no controller yet. Undefined before the sweep. */
   #awaited: Set<string> | undefined;
   readonly #files: TaskFiles;
@@ -64,7 +64,7 @@ export class ContainerExecutor implements Executor {
     return this.#options.capsules.read(wanted);
   }
 
-  async controller(task: WholeTask, signal: AbortSignal): Promise<Controller> {
+  async controller(task: NormalizedTask, signal: AbortSignal): Promise<Controller> {
     const containerId = containerIdOf(task.id);
     const found = await findContainer(this.#options, containerId, signal);
     const { kind } = found.existing;
@@ -117,7 +117,7 @@ export class ContainerExecutor implements Executor {
   }
 
   /** Not awaited, because the container keeps running whether or not its networks can be resumed now. */
-  #resume(wires: ContainerWires, signal: AbortSignal): void {
+  #resume(wires: NetworkAttachRequest, signal: AbortSignal): void {
     this.#options.network.resume(wires, signal).catch((error: unknown) => {
       if (signal.aborted) return;
       this.#options.logger.error("failed to resume the networks of a running container", {

@@ -2,24 +2,27 @@
 // expect.
 
 import { ContainerConfig, NetworkPlace } from "../../proto/gen/containers.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { taskName } from "../../proto/model/task-name.ts";
-import { isEnded } from "../../proto/model/task-state.ts";
-import { wholeConfig } from "../engine/config.ts";
-import type { Guest } from "../engine/guest.ts";
-import type { WholeConfig } from "../engine/types.ts";
-import type { NodeFacts } from "../../proto/model/task-facts.ts";
-import { filledIn } from "./fill-in.ts";
+import { isTerminal } from "../../proto/model/task-state.ts";
+import { normalizeConfig } from "../engine/config.ts";
+import type { TaskContainerSource } from "../engine/guest.ts";
+import type { NormalizedConfig } from "../engine/types.ts";
+import type { TemplateNode } from "../../proto/model/task-facts.ts";
+import { expandTask } from "./fill-in.ts";
 
-export function guestOf(task: WholeTask, node: NodeFacts): Omit<Guest, "unit" | "health" | "quiesce"> {
+export function taskContainerSource(
+  task: NormalizedTask,
+  node: TemplateNode,
+): Omit<TaskContainerSource, "unit" | "health" | "quiesce"> {
   const name = `${taskName(task)}.${task.id}`;
   const { createdAtMs } = task.meta;
   const startedAtMs = task.runningAtMs || task.status.atMs;
-  const endedAtMs = isEnded(task.status.state) ? task.status.atMs : 0;
-  return { name, createdAtMs, startedAtMs, endedAtMs, config: () => configOf(filledIn(task, node), name) };
+  const endedAtMs = isTerminal(task.status.state) ? task.status.atMs : 0;
+  return { name, createdAtMs, startedAtMs, endedAtMs, config: () => configOf(expandTask(task, node), name) };
 }
 
-function configOf(task: WholeTask, name: string): WholeConfig {
+function configOf(task: NormalizedTask, name: string): NormalizedConfig {
   const { container, limits } = task.spec;
   const labels = {
     ...container.labels,
@@ -32,5 +35,5 @@ function configOf(task: WholeTask, name: string): WholeConfig {
   };
   const places = task.networks.map(({ networkId }) => NetworkPlace.create({ network: networkId }));
   const plain = ContainerConfig.create({ networkMode: "bridge" });
-  return wholeConfig({ ...plain, container: { ...container, labels }, limits, places });
+  return normalizeConfig({ ...plain, container: { ...container, labels }, limits, places });
 }

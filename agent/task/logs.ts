@@ -2,10 +2,10 @@
 // to rotation are reported at the gap.
 
 import { type LogLineRecord, readLogs } from "../../native/index.ts";
-import { childOf } from "../../proto/base/abort.ts";
+import { childSignal } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { Notice } from "../../proto/base/notice.ts";
+import { Notifier } from "../../proto/base/notice.ts";
 import type { LogLine, LogsOpen, StreamFrame } from "../../proto/gen/streams.ts";
 
 /** A batch is full at this size. With one more line of 16 KiB, a frame stays within 64 KiB. */
@@ -28,7 +28,7 @@ export async function* serveLogs(
   signal: AbortSignal,
 ): AsyncGenerator<StreamFrame, void, undefined> {
   const both = !open.stdout && !open.stderr;
-  const child = childOf(signal);
+  const child = childSignal(signal);
   const lines = readLogs(
     {
       path: source.logPath,
@@ -42,7 +42,7 @@ export async function* serveLogs(
     },
     child.signal,
   );
-  const gathered = new Gathered();
+  const gathered = new LineBuffer();
   const pumping = pump(lines, gathered, child.signal);
   try {
     for (;;) {
@@ -60,10 +60,10 @@ export async function* serveLogs(
 }
 
 /** A bounded buffer between the file and the frames, so that a slow client slows down reading. */
-class Gathered {
+class LineBuffer {
   /** Raised when there are records, or at the end. */
-  readonly more = new Notice();
-  readonly #room = new Notice();
+  readonly more = new Notifier();
+  readonly #room = new Notifier();
   #records: LogLineRecord[] = [];
   #bytes = 0;
   #over = false;
@@ -101,7 +101,7 @@ class Gathered {
   }
 }
 
-async function pump(lines: AsyncIterable<LogLineRecord>, gathered: Gathered, signal: AbortSignal): Promise<void> {
+async function pump(lines: AsyncIterable<LogLineRecord>, gathered: LineBuffer, signal: AbortSignal): Promise<void> {
   try {
     for await (const record of lines) await gathered.put(record, signal);
   } finally {

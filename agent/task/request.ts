@@ -4,16 +4,16 @@
 import { containerIdOf } from "../../proto/base/container-id.ts";
 import { MachineOptions } from "../../proto/gen/containers.ts";
 import { resourceVariables } from "../../proto/model/generic-resource.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../proto/model/stack.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import type { ContainerRequest } from "../container/request.ts";
-import type { NodeFacts } from "../../proto/model/task-facts.ts";
-import { filledIn } from "./fill-in.ts";
+import type { TemplateNode } from "../../proto/model/task-facts.ts";
+import { expandTask } from "./fill-in.ts";
 
 /** Throws InvalidArgument if a template expands to an invalid value. */
-export function requestOf(requested: WholeTask, node: NodeFacts): ContainerRequest {
-  const task = filledIn(requested, node);
+export function requestOf(requested: NormalizedTask, node: TemplateNode): ContainerRequest {
+  const task = expandTask(requested, node);
   const { container, limits } = task.spec;
   const name = taskName(task);
   return {
@@ -38,6 +38,6 @@ export function requestOf(requested: WholeTask, node: NodeFacts): ContainerReque
   };
 }
 
-export function networkRequestOf({ id, networks, ports, spec }: WholeTask): ContainerRequest["network"] {
+export function networkRequestOf({ id, networks, ports, spec }: NormalizedTask): ContainerRequest["network"] {
   return { taskId: id, networks, ports, dnsServers: spec.container.dnsServers };
 }

@@ -3,7 +3,7 @@
 
 import type { Container, Session } from "../../native/index.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { Notice } from "../../proto/base/notice.ts";
+import { Notifier } from "../../proto/base/notice.ts";
 import type { ExecOpen, StreamFrame, StreamOpen } from "../../proto/gen/streams.ts";
 import { type LogSource, serveLogs } from "./logs.ts";
 
@@ -111,7 +111,7 @@ async function feed(session: Session, input: AsyncIterable<StreamFrame>): Promis
 
 /** Yields stdout and stderr in arrival order, as far as it is known. */
 async function* output(session: Session, signal: AbortSignal): AsyncGenerator<StreamFrame, void, undefined> {
-  const changed = new Notice();
+  const changed = new Notifier();
   const sources = [
     { name: "stdout", stream: session.stdout },
     { name: "stderr", stream: session.stderr },

@@ -2,19 +2,19 @@
 // without networks and then removed, which reveals problems with the image, mounts, user or disk space. The real
 // container is created when the task starts.
 
-import type { WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { isFixedPort } from "../../proto/model/port.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
 
-export function needsTrial(task: WholeTask): boolean {
+export function needsTrial(task: NormalizedTask): boolean {
   return task.desiredState === TaskState.READY && mayHaveTrial(task);
 }
 
 /** Does not change during the task's life, so it also works after a daemon restart. */
-export function mayHaveTrial({ ports, replaces }: WholeTask): boolean {
+export function mayHaveTrial({ ports, replaces }: NormalizedTask): boolean {
   return replaces !== "" && ports.some(isFixedPort);
 }
 
-export function withoutNetworks(task: WholeTask): WholeTask {
+export function withoutNetworks(task: NormalizedTask): NormalizedTask {
   return { ...task, networks: [], ports: [] };
 }

@@ -4,7 +4,7 @@ import { lookup } from "node:dns/promises";
 import { lstat, mkdir, opendir, rename } from "node:fs/promises";
 import { isIP } from "node:net";
 import { join } from "node:path";
-import type { ImageFolder, VolumeTool } from "../../native/index.ts";
+import type { ImageDirectory, VolumeTool } from "../../native/index.ts";
 import { withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { diskErrorCode } from "../../proto/base/disk.ts";
@@ -17,7 +17,7 @@ const MOUNT_MS_MAX = 60_000;
 /** Marks a copy that is complete but not yet moved into place (native/volume/staging.c). */
 const FILLED = ".tsswarm-filled";
 /** File systems whose addr option can be a hostname, which the kernel does not resolve. */
-const OF_SERVERS: readonly string[] = ["nfs", "nfs4", "cifs"];
+const NETWORK_FILE_SYSTEMS: readonly string[] = ["nfs", "nfs4", "cifs"];
 const ADDR = "addr=";
 
 type Tool = Pick<VolumeTool, "fill" | "mount" | "unmount">;
@@ -60,7 +60,7 @@ export class VolumeContent {
    */
   async fill(
     record: VolumeRecord,
-    from: { readonly path: string; readonly scratch: string; readonly image: ImageFolder | undefined },
+    from: { readonly path: string; readonly scratch: string; readonly image: ImageDirectory | undefined },
     signal: AbortSignal,
   ): Promise<void> {
     const { image, path, scratch } = from;
@@ -94,7 +94,7 @@ async function withAddress(mount: VolumeMount): Promise<VolumeMount> {
   const words = mount.data.split(",");
   const at = words.findIndex((word) => word.startsWith(ADDR));
   const name = words[at]?.slice(ADDR.length) ?? "";
-  if (name === "" || isIP(name) !== 0 || !OF_SERVERS.includes(mount.type)) return mount;
+  if (name === "" || isIP(name) !== 0 || !NETWORK_FILE_SYSTEMS.includes(mount.type)) return mount;
   const { address } = await lookup(name);
   return { ...mount, data: words.with(at, `${ADDR}${address}`).join() };
 }

@@ -3,12 +3,12 @@
 import type { StreamFrame } from "../../proto/gen/streams.ts";
 import { NodeVolume, type VolumeReport, type VolumesOpen } from "../../proto/gen/volumes.ts";
 import { byLabels, compileFilters } from "../../proto/model/filters.ts";
-import { portionsOf } from "../../proto/rpc/pages.ts";
+import { batchesOf } from "../../proto/rpc/pages.ts";
 import { isEmpty } from "./content.ts";
 import type { LocalVolumes } from "./local.ts";
 import type { VolumeRecord } from "./record.ts";
 import type { Removal } from "./removals.ts";
-import { folderBytes } from "./size.ts";
+import { directoryBytes } from "./size.ts";
 
 /** Limit on previously empty volumes to recheck in one pass. Beyond it, they are rechecked in rotation. */
 const RECHECKS_MAX = 256;
@@ -54,9 +54,9 @@ export class VolumeInventory {
     const label = byLabels((record: VolumeRecord) => record.labels);
     const records = this.#volumes.named().filter(compileFilters([{ key: "label", values: labels }], { label }));
     const listed = records.map((record) => ({ name: record.name, shared: isShared(record) }));
-    for (const volumes of portionsOf<NodeVolume>(listed, NodeVolume)) yield frameOf(volumes);
+    for (const volumes of batchesOf<NodeVolume>(listed, NodeVolume)) yield frameOf(volumes);
     for (const volume of sizes ? listed.filter(({ shared }) => !shared) : [])
-      yield frameOf([{ ...volume, sizeBytes: await folderBytes(this.#volumes.folderOf(volume.name), signal) }]);
+      yield frameOf([{ ...volume, sizeBytes: await directoryBytes(this.#volumes.folderOf(volume.name), signal) }]);
     yield { frame: { $case: "exit", value: { code: 0 } } };
   }
 

@@ -7,20 +7,20 @@
 import { createHash } from "node:crypto";
 import { mkdir, readdir, rename } from "node:fs/promises";
 import { join } from "node:path";
-import { type ImageFolder, VolumeTool, removeTree } from "../../native/index.ts";
+import { type ImageDirectory, VolumeTool, removeTree } from "../../native/index.ts";
 import { abortable } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { diskError } from "../../proto/base/disk-full.ts";
+import { wrapDiskFullError } from "../../proto/base/disk-full.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import { KeyedLock } from "../../proto/base/keyed-lock.ts";
 import type { Logger } from "../../proto/base/log.ts";
-import { Notice } from "../../proto/base/notice.ts";
+import { Notifier } from "../../proto/base/notice.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { VOLUMES_MAX, checkVolumeDriver, checkVolumeName, volumeMount } from "../../proto/model/volume.ts";
 import { VolumeContent } from "./content.ts";
-import { DATA, type VolumeRecord, hasDataFolder, makeVolume, readVolume } from "./record.ts";
+import { DATA, type VolumeRecord, hasDataDir, createVolumeDir, readVolume } from "./record.ts";
 import { type Removal, VolumeRemovals } from "./removals.ts";
-import { folderBytes } from "./size.ts";
+import { directoryBytes } from "./size.ts";
 import { type VolumeUser, VolumeUsers } from "./users.ts";
 
 export interface LocalVolumesOptions {
@@ -45,7 +45,7 @@ export interface VolumeUse extends VolumeRequest {
   /** The path in the container. */
   readonly target: string;
   /** The image directory from which an empty volume is populated. */
-  readonly image: ImageFolder | undefined;
+  readonly image: ImageDirectory | undefined;
 }
 
 export interface HoldRequest {
@@ -75,7 +75,7 @@ export function isAnonymous({ labels }: VolumeRecord): boolean {
 
 export class LocalVolumes {
   /** Raised when a named volume was created or removed, or may have been written to. */
-  readonly changed: Notice = new Notice();
+  readonly changed: Notifier = new Notifier();
   readonly #options: LocalVolumesOptions;
   readonly #content: VolumeContent;
   readonly #users: VolumeUsers;
@@ -159,7 +159,7 @@ export class LocalVolumes {
 
   /** The size of the contents, or 0 for a mounted file system, whose data is not deleted with the volume. */
   async sizeBytes({ mountpoint, options }: Volume, signal: AbortSignal): Promise<number> {
-    return volumeMount(options) === undefined ? folderBytes(mountpoint, signal) : 0;
+    return volumeMount(options) === undefined ? directoryBytes(mountpoint, signal) : 0;
   }
 
   /** Removes the matching volumes that no container uses, and yields the size of each. */
@@ -201,7 +201,9 @@ export class LocalVolumes {
    */
   async hold({ containerId, required = [], task, uses }: HoldRequest, signal: AbortSignal): Promise<readonly string[]> {
     if (uses.length === 0) return [];
-    const named = uses.map((use) => (use.name === "" ? anonymous(use, ownName(containerId, use.target)) : use));
+    const named = uses.map((use) =>
+      use.name === "" ? anonymous(use, anonymousVolumeName(containerId, use.target)) : use,
+    );
     const volumes = named.map(({ name }) => name);
     await this.#users.put({ containerId, task, volumes, hasEnded: false });
     for (const name of required) await this.#withLock(name, () => this.#require(name), signal);
@@ -276,7 +278,7 @@ export class LocalVolumes {
   async #require(name: string): Promise<void> {
     checkVolumeName(name);
     await this.#reread(name);
-    if (this.#volumes.has(name) ? await hasDataFolder(this.#path(name)) : this.#removals.wasRequested(name)) return;
+    if (this.#volumes.has(name) ? await hasDataDir(this.#path(name)) : this.#removals.wasRequested(name)) return;
     this.changed.raise();
     throw new SwarmError(
       "FailedPrecondition",
@@ -318,9 +320,9 @@ export class LocalVolumes {
       );
     const record: VolumeRecord = { name, labels, options, createdAtMs: this.#options.clock.now(), containerId };
     try {
-      await makeVolume(record, { path: this.#path(name), temporary: this.#temporary() });
+      await createVolumeDir(record, { path: this.#path(name), temporary: this.#temporary() });
     } catch (error) {
-      throw notMade(error, this.#path(name));
+      throw creationError(error, this.#path(name));
     }
     this.#volumes.set(name, record);
     this.#removals.created(name);
@@ -394,13 +396,13 @@ function inUse(name: string, users: readonly VolumeUser[]): SwarmError {
 }
 
 /** The name of an anonymous volume. It is deterministic, so that a recreated container can find or remove it. */
-export function ownName(containerId: string, target: string): string {
+export function anonymousVolumeName(containerId: string, target: string): string {
   return createHash("sha256").update(`tsswarm volume ${containerId} ${target}`).digest("hex");
 }
 
-function notMade(error: unknown, path: string): unknown {
+function creationError(error: unknown, path: string): unknown {
   const { code } = error as NodeJS.ErrnoException;
-  if (code !== "ENOTEMPTY" && code !== "EEXIST") return diskError(error, path);
+  if (code !== "ENOTEMPTY" && code !== "EEXIST") return wrapDiskFullError(error, path);
   return new SwarmError(
     "FailedPrecondition",
     `${path} exists but is not a valid volume: its volume.json is corrupt; move the directory away or repair the file`,

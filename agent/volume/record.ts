@@ -3,7 +3,7 @@
 
 import { mkdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { syncFolder, writeAtomic } from "../../proto/base/durable.ts";
+import { syncDirectory, writeAtomic } from "../../proto/base/durable.ts";
 
 export interface VolumeRecord {
   readonly name: string;
@@ -23,7 +23,7 @@ const FILE = "volume.json";
  * Creates the volume's directory by renaming `temporary`, which must be on the same disk. A volume owned by a container
  * is not synced, because it need not survive a power failure.
  */
-export async function makeVolume(
+export async function createVolumeDir(
   record: VolumeRecord,
   at: { readonly path: string; readonly temporary: string },
 ): Promise<void> {
@@ -40,10 +40,10 @@ export async function makeVolume(
     await rm(temporary, { recursive: true, force: true });
     throw error;
   }
-  if (isLasting) await syncFolder(dirname(path));
+  if (isLasting) await syncDirectory(dirname(path));
 }
 
-export async function hasDataFolder(path: string): Promise<boolean> {
+export async function hasDataDir(path: string): Promise<boolean> {
   try {
     return (await stat(join(path, DATA))).isDirectory();
   } catch (error) {

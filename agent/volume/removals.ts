@@ -4,7 +4,7 @@
 
 import { lstat, mkdir, readdir, rename } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { syncFolder } from "../../proto/base/durable.ts";
+import { syncDirectory } from "../../proto/base/durable.ts";
 import { VOLUMES_MAX } from "../../proto/model/volume.ts";
 
 /** Each removal is a distinct object, so that acknowledging one does not drop a later removal of the same name. */
@@ -80,7 +80,7 @@ export class VolumeRemovals {
     if (!isRecorded) return;
     this.#recorded.add(name);
     await this.#empty(name);
-    await unlessFull(Promise.all([syncFolder(dir), syncFolder(dirname(path))]));
+    await unlessFull(Promise.all([syncDirectory(dir), syncDirectory(dirname(path))]));
   }
 
   async drop(removal: Removal): Promise<void> {
@@ -90,7 +90,7 @@ export class VolumeRemovals {
     this.#pending.delete(name);
     if (!this.#recorded.delete(name)) return;
     await discard(join(dir, name));
-    await unlessFull(syncFolder(dir));
+    await unlessFull(syncDirectory(dir));
   }
 
   async #empty(name: string): Promise<void> {

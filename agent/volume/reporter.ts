@@ -11,7 +11,7 @@ import type { StreamFrame } from "../../proto/gen/streams.ts";
 import type { VolumeReport, VolumesOpen } from "../../proto/gen/volumes.ts";
 import { VOLUME_PAGE_MAX } from "../../proto/model/volume.ts";
 import type { Client } from "../../proto/rpc/methods.ts";
-import { isUnknownCall } from "../../proto/rpc/status.ts";
+import { isUnimplemented } from "../../proto/rpc/status.ts";
 import { VolumeInventory } from "./inventory.ts";
 import type { LocalVolumes } from "./local.ts";
 
@@ -104,7 +104,7 @@ export class VolumeReporter {
           try {
             if (this.#leader !== undefined) return (await this.#leader.neededVolumes({ names }, { signal })).names;
           } catch (error) {
-            if (isUnknownCall(error)) return "older leader";
+            if (isUnimplemented(error)) return "older leader";
             if (!isSwarmError(error)) throw error;
           }
           await clock.sleep(ASK_AGAIN_MS, signal);
@@ -136,7 +136,7 @@ export class VolumeReporter {
       const answer = await leader
         .reportVolumes({ sessionId, volumes: page, complete }, { signal, timeoutMs: REPORT_MS_MAX })
         .catch((error: unknown) => {
-          if (isUnknownCall(error)) return { stored: false };
+          if (isUnimplemented(error)) return { stored: false };
           throw error;
         });
       if (!answer.stored) {

@@ -7,7 +7,7 @@ import { join } from "node:path";
  * The total size of the files under `path`. Files that disappear during the scan, or whose path is too long, are not
  * counted.
  */
-export async function folderBytes(path: string, signal: AbortSignal): Promise<number> {
+export async function directoryBytes(path: string, signal: AbortSignal): Promise<number> {
   let bytes = 0;
   const folders = [path];
   for (let folder = folders.pop(); folder !== undefined; folder = folders.pop()) {

@@ -7,7 +7,7 @@ import { labelFilters } from "../../proto/model/prune-filters.ts";
 import { selectVolumes } from "../../proto/model/volume-filters.ts";
 import { VOLUME_DRIVER } from "../../proto/model/volume.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
-import { pagesOf } from "../../proto/rpc/pages.ts";
+import { paginate } from "../../proto/rpc/pages.ts";
 import { type LocalVolumes, type Volume as FoundVolume, isAnonymous } from "./local.ts";
 import { type ClusterLink, pruneUnneeded } from "./prune.ts";
 
@@ -22,7 +22,7 @@ const LABEL_LENGTH_MAX = 4_096;
 const PRUNE_FILTERS = labelFilters<FoundVolume>(({ labels }) => labels);
 
 /** `clusterOf` returns undefined while this node is not in a cluster. */
-export function createVolumeDoor(volumes: LocalVolumes, clusterOf: () => ClusterLink | undefined): VolumeHandlers {
+export function createVolumeHandlers(volumes: LocalVolumes, clusterOf: () => ClusterLink | undefined): VolumeHandlers {
   /** Report now, so that the next command on any node sees the homes released. */
   const reportRemovals = async (signal: AbortSignal): Promise<void> => {
     const removals = volumes.removals();
@@ -40,7 +40,8 @@ export function createVolumeDoor(volumes: LocalVolumes, clusterOf: () => Cluster
     // eslint-disable-next-line @typescript-eslint/require-await -- a stream of what is at hand
     listVolumes: async function* ({ filters }) {
       const found = selectVolumes(volumes.list(), filters);
-      for (const page of pagesOf(found.map(volumeMessage), Volume)) yield ListVolumesResponse.create({ volumes: page });
+      for (const page of paginate(found.map(volumeMessage), Volume))
+        yield ListVolumesResponse.create({ volumes: page });
     },
     inspectVolume: ({ name }) => Promise.try(() => ({ volume: volumeMessage(volumes.get(name)) })),
     removeVolume: async ({ name }, { signal }) => {

@@ -26,7 +26,7 @@ export async function saveArchive(
 
 async function writeArchive(output: Output, pieces: AsyncIterable<Uint8Array>): Promise<void> {
   const { path } = output;
-  const isInPlace = await mustBeWritable(output);
+  const isInPlace = await checkOutputPath(output);
   const draft = isInPlace ? path : join(dirname(path), `.${basename(path)}.${randomBytes(6).toString("hex")}`);
   try {
     const file = await open(draft, "w", 0o600).catch((error: unknown) => {
@@ -49,7 +49,7 @@ async function writeArchive(output: Output, pieces: AsyncIterable<Uint8Array>): 
 /**
  * Returns true for a device or pipe, which is written in place. Throws InvalidArgument if the path cannot hold a file.
  */
-async function mustBeWritable({ doing, path }: Output): Promise<boolean> {
+async function checkOutputPath({ doing, path }: Output): Promise<boolean> {
   const directory = dirname(path);
   const isDirectory = await stat(directory).then(
     (found) => found.isDirectory(),

@@ -4,7 +4,7 @@
 
 import { type Command, InvalidArgumentError, type Option } from "commander";
 import { isSwarmError } from "../../proto/base/errors.ts";
-import { INSTEAD } from "./instead.ts";
+import { ALTERNATIVES } from "./instead.ts";
 import { UsageError, endsInCommand, nameOf, pathOf, visibleCommands } from "./usage.ts";
 
 /** Exit code for an invalid flag, as in Docker. Other usage errors exit with 1. */
@@ -191,7 +191,7 @@ function shownName(option: Option): string {
 
 function unknownCommand(command: Command, name: string): UsageError {
   const path = pathOf(command);
-  const instead = command.parent === null ? INSTEAD.get(name) : undefined;
+  const instead = command.parent === null ? ALTERNATIVES.get(name) : undefined;
   const hint = instead === undefined ? "" : `\n${instead}`;
   return new UsageError(command, `tsswarm: unknown command: ${path} ${name}${hint}`, CALL_EXIT);
 }

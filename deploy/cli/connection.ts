@@ -20,8 +20,8 @@ export function openConnection(path: string, sudoUser = ""): Connection {
   const user = sudoUser === "" || sudoUser === "root" ? undefined : `${sudoUser} (as root)`;
   const channel = unixChannel(rpcSocketOf(path));
   return {
-    local: naming(createClient(LocalService, channel), { path, peer: channel.peer }, user),
-    control: naming(createClient(ControlService, channel), { path, peer: channel.peer }, user),
+    local: wrapClient(createClient(LocalService, channel), { path, peer: channel.peer }, user),
+    control: wrapClient(createClient(ControlService, channel), { path, peer: channel.peer }, user),
     close: () => channel.close(),
   };
 }
@@ -29,7 +29,7 @@ export function openConnection(path: string, sudoUser = ""): Connection {
 type Method = (request: unknown, options: unknown) => Promise<unknown> | AsyncIterable<unknown>;
 
 /** Wraps a client to send the user's name, mark the daemon's errors as such and explain an unreachable daemon. */
-function naming<C extends object>(
+function wrapClient<C extends object>(
   client: C,
   daemon: { readonly path: string; readonly peer: string },
   user: string | undefined,

@@ -3,7 +3,7 @@
 
 import type { Readable, Writable } from "node:stream";
 import { errorText, isSwarmError } from "../../proto/base/errors.ts";
-import { plainText } from "../../proto/base/plain-text.ts";
+import { sanitizeText } from "../../proto/base/plain-text.ts";
 import type { DaemonClient } from "./client/client.ts";
 
 export interface Context extends DaemonClient {
@@ -30,12 +30,12 @@ export function print(context: Context, text: string): void {
 }
 
 export function warn(context: Context, text: string): void {
-  const plain = plainText(text);
+  const plain = sanitizeText(text);
   context.stderr.write(plain.endsWith("\n") ? plain : `${plain}\n`);
 }
 
 /** Formats an error for the user, with a prefix if the daemon reported it. */
 export function failureText(error: unknown): string {
   const isDaemons = isSwarmError(error) && error.details["from"] === "daemon";
-  return `${isDaemons ? "Error response from daemon: " : ""}${plainText(errorText(error))}`;
+  return `${isDaemons ? "Error response from daemon: " : ""}${sanitizeText(errorText(error))}`;
 }

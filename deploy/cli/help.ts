@@ -2,7 +2,7 @@
 
 import type { Command, Option } from "commander";
 import { EXAMPLES } from "./examples.ts";
-import { namesOfVerb } from "./short-forms.ts";
+import { commandAliases } from "./short-forms.ts";
 import { nameOf, pathOf, usageOf, visibleCommands, visibleOptions } from "./usage.ts";
 
 /** The last line may be this much longer than the others, to avoid a lone word. */
@@ -52,7 +52,7 @@ export function helpText(command: Command, width: number): string {
 export function aliasesOf(command: Command): readonly string[] {
   if (command.parent === null) return [];
   const [program = "", ...words] = pathOf(command).split(" ");
-  const known = namesOfVerb(words.join(" "));
+  const known = commandAliases(words.join(" "));
   const [parent, names] =
     known.length > 0 ? [program, known] : [pathOf(command.parent), [command.name(), ...command.aliases()]];
   return names.length < 2 ? [] : names.map((name) => `${parent} ${name}`);

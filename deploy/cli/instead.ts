@@ -4,7 +4,7 @@ const STACK = "Compose files are deployed as stacks: `tsswarm stack deploy -c co
 const BUILD = "`tsswarm build` takes the flags of `docker buildx build`, and `tsswarm builder` manages its cache";
 
 /** Keyed by the Docker command. */
-export const INSTEAD: ReadonlyMap<string, string> = new Map([
+export const ALTERNATIVES: ReadonlyMap<string, string> = new Map([
   ["buildx", BUILD],
   ["compose", STACK],
 ]);

@@ -6,13 +6,13 @@ import { openClient } from "./client/open.ts";
 import { type Context, failureText } from "./context.ts";
 import { readCommandLine, readFlags } from "./command-line.ts";
 import { helpText, terminalWidth } from "./help.ts";
-import { NOUNS, createProgram } from "./program.ts";
-import { checkWords } from "./text.ts";
+import { TOP_LEVEL_COMMANDS, createProgram } from "./program.ts";
+import { checkArgumentEncoding } from "./text.ts";
 import { UsageError } from "./usage.ts";
 
 /** The hidden command that shell completion scripts call. */
 const COMPLETE = "__complete";
-const PASSED_ON = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGUSR1", "SIGUSR2"] as const;
+const FORWARDED_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGUSR1", "SIGUSR2"] as const;
 
 /** Creates this process's context. The daemon connection opens on first use. */
 function openContext(
@@ -24,7 +24,7 @@ function openContext(
     ...client,
     signal,
     takeSignals: (handler) => {
-      for (const name of PASSED_ON) process.on(name, () => handler(name)).removeListener(name, stop);
+      for (const name of FORWARDED_SIGNALS) process.on(name, () => handler(name)).removeListener(name, stop);
     },
     // Opening stdin takes milliseconds, and few commands read it.
     get stdin() {
@@ -59,7 +59,7 @@ function withoutHelpWord(words: readonly string[]): readonly string[] {
 }
 
 async function run(words: readonly string[], signal: AbortSignal): Promise<void> {
-  checkWords(words);
+  checkArgumentEncoding(words);
   const program = createProgram();
   const isTyping = words[0] === COMPLETE;
   const { flags, args } = readFlags(program, isTyping ? words.slice(1, -1) : words);
@@ -68,10 +68,10 @@ async function run(words: readonly string[], signal: AbortSignal): Promise<void>
   try {
     if (isTyping) {
       const { printSuggestions } = await import("./completion/completion.ts");
-      await printSuggestions({ program, nouns: NOUNS }, words.slice(1), context);
+      await printSuggestions({ program, nouns: TOP_LEVEL_COMMANDS }, words.slice(1), context);
       return;
     }
-    const noun = NOUNS.find(({ name }) => name === args[0]);
+    const noun = TOP_LEVEL_COMMANDS.find(({ name }) => name === args[0]);
     const command = program.commands.find((each) => each.name() === noun?.name);
     if (noun !== undefined && command !== undefined) (await noun.load())(command, context);
     const line = readCommandLine(program, words);

@@ -5,7 +5,7 @@ import { isSwarmError } from "../../proto/base/errors.ts";
 const ATTEMPTS_MAX = 5;
 
 /** `change` reads and writes the object. Throws OutOfSequence if every attempt conflicts. */
-export async function onNewest<T>(change: () => Promise<T>): Promise<T> {
+export async function retryOnConflict<T>(change: () => Promise<T>): Promise<T> {
   for (let attempt = 1; ; attempt += 1) {
     try {
       return await change();

@@ -19,7 +19,7 @@ export function collect(value: string, previous: readonly string[] | undefined):
  * Returns a commander parser that validates a value with `read` and leaves it unchanged, so that the error names the
  * flag.
  */
-export function readableBy(read: (value: string) => unknown): (value: string) => string {
+export function validatedBy(read: (value: string) => unknown): (value: string) => string {
   return (value) => {
     read(value);
     return value;
@@ -27,7 +27,7 @@ export function readableBy(read: (value: string) => unknown): (value: string) =>
 }
 
 /** Parses an integer in a range. Throws InvalidArgument naming the flag. */
-export function wholeNumber(
+export function parseIntegerFlag(
   text: string,
   range: { readonly flag: string; readonly min: number; readonly max: number },
 ): number {
@@ -103,7 +103,11 @@ export function addSwitch(command: Command, option: { readonly flag: string; rea
  * Adds hidden Docker flags that fail as unsupported. `reasons` maps a form such as "--isolation <value>" to its
  * explanation.
  */
-export function addAbsentFlags(command: Command, reasons: Readonly<Record<string, string>>, exitCode = 1): Command {
+export function addUnsupportedFlags(
+  command: Command,
+  reasons: Readonly<Record<string, string>>,
+  exitCode = 1,
+): Command {
   for (const [form, why] of Object.entries(reasons)) {
     const name = new Option(form).long ?? form;
     const refuse = (): never => {

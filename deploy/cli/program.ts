@@ -2,13 +2,13 @@
 
 import { Command } from "commander";
 import { VERSION } from "../version.ts";
-import type { Noun } from "./command-types.ts";
+import type { TopLevelCommand } from "./command-types.ts";
 import { withAt } from "./past/at.ts";
 import { SHORT_FORMS } from "./short-forms.ts";
 
 const MANAGEMENT = "Management Commands";
 
-export const NOUNS: readonly Noun[] = [
+export const TOP_LEVEL_COMMANDS: readonly TopLevelCommand[] = [
   {
     name: "swarm",
     group: MANAGEMENT,
@@ -31,13 +31,13 @@ export const NOUNS: readonly Noun[] = [
     name: "secret",
     group: MANAGEMENT,
     description: "Manage secrets",
-    load: async () => withAt((await import("./files/files.ts")).fileVerbs("secret"), ["ls"]),
+    load: async () => withAt((await import("./files/files.ts")).fileCommands("secret"), ["ls"]),
   },
   {
     name: "config",
     group: MANAGEMENT,
     description: "Manage configs",
-    load: async () => withAt((await import("./files/files.ts")).fileVerbs("config"), ["ls"]),
+    load: async () => withAt((await import("./files/files.ts")).fileCommands("config"), ["ls"]),
   },
   {
     name: "stack",
@@ -153,7 +153,7 @@ export function createProgram(): Command {
     .helpOption(false)
     .helpCommand(false)
     .exitOverride();
-  for (const { name, description, group } of NOUNS) {
+  for (const { name, description, group } of TOP_LEVEL_COMMANDS) {
     const command = program.command(name).description(description);
     if (group !== undefined) command.helpGroup(group);
   }

@@ -1,6 +1,6 @@
 // Displays changing status lines. A terminal is redrawn in place, and other outputs get only new lines.
 
-import { plainLine } from "../../proto/base/plain-text.ts";
+import { sanitizeLine } from "../../proto/base/plain-text.ts";
 import type { Context } from "./context.ts";
 
 export const CLEAR_SCREEN = "\x1b[H\x1b[J";
@@ -14,7 +14,7 @@ export class Screen {
   }
 
   show(texts: readonly string[]): void {
-    const lines = texts.map(plainLine);
+    const lines = texts.map(sanitizeLine);
     const { stdout } = this.#context;
     if (stdout.isTTY === true) {
       // A terminal of unknown size reports 0.

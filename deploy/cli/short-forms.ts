@@ -1,10 +1,10 @@
 // Top-level shortcuts for subcommands, as in Docker: `tsswarm pull` is `tsswarm image pull`.
 
 import type { ShortForm } from "./command-types.ts";
-import { CONTAINER_VERBS } from "./container/verbs.ts";
+import { CONTAINER_COMMANDS } from "./container/verbs.ts";
 
 export const SHORT_FORMS: readonly ShortForm[] = [
-  ...CONTAINER_VERBS.filter(({ name }) => name !== "diff"),
+  ...CONTAINER_COMMANDS.filter(({ name }) => name !== "diff"),
   {
     name: "diff",
     is: ["container diff"],
@@ -80,7 +80,7 @@ export const SHORT_FORMS: readonly ShortForm[] = [
 ];
 
 /** Returns all names of a command that has a shortcut, such as "image pull" and "pull". */
-export function namesOfVerb(path: string): readonly string[] {
+export function commandAliases(path: string): readonly string[] {
   const form = SHORT_FORMS.find(({ is, name }) => name === path || is.includes(path));
   return form === undefined ? [] : [...form.is, form.name];
 }

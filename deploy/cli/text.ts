@@ -48,7 +48,7 @@ function isUtf16(bytes: Buffer): boolean {
 /**
  * Throws InvalidArgument if an argument of this process is not UTF-8, in which case Node has replaced characters in it.
  */
-export function checkWords(words: readonly string[]): void {
+export function checkArgumentEncoding(words: readonly string[]): void {
   const strange = words.find((word) => word.includes(REPLACEMENT));
   if (strange === undefined || isUtf8(readFileSync("/proc/self/cmdline"))) return;
   throw new SwarmError(

@@ -4,7 +4,7 @@ import { SwarmError } from "../../proto/base/errors.ts";
 import { parseWord } from "../../proto/fields/text-forms.ts";
 import type { ServiceSpec, VolumePolicy } from "../../proto/gen/specs.ts";
 import { VOLUME_POLICY } from "../../proto/model/features.ts";
-import { levelOfVersion, releaseOf } from "../../proto/model/levels.ts";
+import { levelOfVersion, firstReleaseOfLevel } from "../../proto/model/levels.ts";
 import { VOLUME_POLICIES, setsVolumePolicy } from "../../proto/model/volume-policy.ts";
 import type { Context } from "./context.ts";
 
@@ -32,6 +32,6 @@ export async function checkVolumePolicyKnown(
   if (levelOfVersion(version) >= VOLUME_POLICY.level) return;
   throw new SwarmError(
     "FailedPrecondition",
-    `${VOLUME_POLICY.what} needs tsswarm ${releaseOf(VOLUME_POLICY.level)} or later, and the local daemon runs ${version}: upgrade it first`,
+    `${VOLUME_POLICY.what} needs tsswarm ${firstReleaseOfLevel(VOLUME_POLICY.level)} or later, and the local daemon runs ${version}: upgrade it first`,
   );
 }

@@ -4,13 +4,13 @@ import type { Command } from "commander";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { humanDuration } from "../../proto/base/units.ts";
 import type { NodeVerdict, WhyResponse, WhyTask } from "../../proto/gen/control.ts";
-import { type WholeTask, wholeTask } from "../../proto/model/objects.ts";
+import { type NormalizedTask, normalizeTask } from "../../proto/model/objects.ts";
 import { taskName } from "../../proto/model/task-name.ts";
-import { TaskState, isEnded, taskStateName } from "../../proto/model/task-state.ts";
+import { TaskState, isTerminal, taskStateName } from "../../proto/model/task-state.ts";
 import { taskJson } from "../docker/objects.ts";
 import type { Json } from "../docker/json.ts";
 import { type Context, print } from "./context.ts";
-import { warnOfServices } from "./service/program-ports.ts";
+import { checkPortConflicts } from "./service/program-ports.ts";
 import { table } from "./format/table.ts";
 
 export function addWhy(command: Command, context: Context): void {
@@ -25,7 +25,7 @@ export function addWhy(command: Command, context: Context): void {
       const answer = await control.why({ ref }, { signal: context.signal });
       if (format === "json") print(context, JSON.stringify(whyJson(answer), null, 4));
       else print(context, whyText(answer, { ref, nowMs: context.now() }));
-      await warnOfServices(context, new Set(answer.tasks.flatMap(({ task }) => task?.serviceId ?? [])));
+      await checkPortConflicts(context, new Set(answer.tasks.flatMap(({ task }) => task?.serviceId ?? [])));
     });
 }
 
@@ -36,10 +36,10 @@ export function whyText(answer: WhyResponse, options: { readonly ref: string; re
 }
 
 function taskText(why: WhyTask, nowMs: number): string {
-  const task = wholeTask(why.task ?? noTask());
+  const task = normalizeTask(why.task ?? noTask());
   const lines = [`${title(task)}: ${stateText(task, { hostname: why.hostname, nowMs })}`];
   if (why.reason !== "") lines.push(`  ${why.reason}`);
-  const history = why.history.map((each) => wholeTask(each)).filter(({ id }) => id !== task.id);
+  const history = why.history.map((each) => normalizeTask(each)).filter(({ id }) => id !== task.id);
   return [
     `${lines.join("\n")}\n`,
     ...(why.verdicts.length === 0 ? [] : [indented(verdictsTable(why.verdicts))]),
@@ -48,18 +48,18 @@ function taskText(why: WhyTask, nowMs: number): string {
   ].join("");
 }
 
-function title(task: WholeTask): string {
+function title(task: NormalizedTask): string {
   return `${taskName(task)} (${task.id})`;
 }
 
-function stateText(task: WholeTask, facts: { readonly hostname: string; readonly nowMs: number }): string {
+function stateText(task: NormalizedTask, facts: { readonly hostname: string; readonly nowMs: number }): string {
   const { state, atMs } = task.status;
   const where = state < TaskState.ASSIGNED || facts.hostname === "" ? "" : ` on ${facts.hostname}`;
   const time = humanDuration(Math.max(0, facts.nowMs - atMs)).toLowerCase();
-  return `${taskStateName(state)}${where} ${isEnded(state) ? `${time} ago` : `for ${time}`}`;
+  return `${taskStateName(state)}${where} ${isTerminal(state) ? `${time} ago` : `for ${time}`}`;
 }
 
-function endText({ status }: WholeTask, nowMs: number): string {
+function endText({ status }: NormalizedTask, nowMs: number): string {
   const code = status.container?.exitCode;
   const what = [status.error, code === undefined ? "" : `exit code ${code}`].filter((text) => text !== "").join(", ");
   return `${taskStateName(status.state)} ${humanDuration(Math.max(0, nowMs - status.atMs)).toLowerCase()} ago${what === "" ? "" : `: ${what}`}`;
@@ -88,7 +88,7 @@ function whyJson({ reason, tasks }: WhyResponse): Json {
   return {
     Reason: reason,
     Tasks: tasks.map((why) => {
-      const task = wholeTask(why.task ?? noTask());
+      const task = normalizeTask(why.task ?? noTask());
       return {
         Task: taskJson(task),
         Name: taskName(task),
@@ -101,7 +101,7 @@ function whyJson({ reason, tasks }: WhyResponse): Json {
           Refusals: refusals,
         })),
         Remedies: why.remedies,
-        History: why.history.map((each) => taskJson(wholeTask(each))),
+        History: why.history.map((each) => taskJson(normalizeTask(each))),
       };
     }),
   };

@@ -4,17 +4,17 @@
 import { basename, dirname, resolve } from "node:path";
 import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
 import { Notes } from "./notes.ts";
-import { refusal, said } from "./place.ts";
-import { type Combining, combineForCompose, combineForStack } from "./project/combine.ts";
+import { errorAt, withLocation } from "./place.ts";
+import { type CombineContext, combineForCompose, combineForStack } from "./project/combine.ts";
 import { withEnvFiles } from "./project/environment.ts";
-import { checkProject, settleResources } from "./project/references.ts";
+import { checkProject, resolveResources } from "./project/references.ts";
 import { type Source, Sources } from "./project/sources.ts";
-import type { Dialect, Files, Reading, Variables } from "./reading.ts";
+import type { Dialect, Files, ReadContext, Variables } from "./reading.ts";
 import { member } from "./schema/field.ts";
 import { text } from "./schema/values.ts";
 import type { Model } from "./types.ts";
 
-export interface Request {
+export interface LoadRequest {
   /** As typed by the user. "-" is stdin. */
   readonly paths: readonly string[];
   readonly envFiles: readonly string[];
@@ -29,19 +29,19 @@ export interface Request {
 
 export interface Project {
   readonly model: Model;
-  readonly reading: Reading;
+  readonly reading: ReadContext;
 }
 
 const VALUES_MAX = 500_000;
 
 /** Throws SwarmError, naming the file and the line. */
-export function loadProject(request: Request): Project {
-  if (request.paths.length === 0) throw refusal(undefined, "Specify a Compose file (with --compose-file)");
+export function loadProject(request: LoadRequest): Project {
+  if (request.paths.length === 0) throw errorAt(undefined, "Specify a Compose file (with --compose-file)");
   const sources = new Sources(request.files, request.cwd);
   const files = request.paths.map((path) => ({ path: path === "-" ? path : resolve(request.cwd, path) }));
   try {
     const how = begin(request, sources, "stack");
-    return { model: settleResources(combineForStack(files, how), { keepsUnused: true }), reading: how.reading };
+    return { model: resolveResources(combineForStack(files, how), { keepsUnused: true }), reading: how.reading };
   } catch (error) {
     if (!isSwarmError(error, "InvalidArgument", "NotFound")) throw error;
   }
@@ -50,10 +50,10 @@ export function loadProject(request: Request): Project {
   const reading = { ...how.reading, env };
   const model = combineForCompose(files, { ...how, reading });
   checkProject(model);
-  return { model: settleResources(model, { keepsUnused: false }), reading };
+  return { model: resolveResources(model, { keepsUnused: false }), reading };
 }
 
-function begin(request: Request, sources: Sources, dialect: Dialect): Combining {
+function begin(request: LoadRequest, sources: Sources, dialect: Dialect): CombineContext {
   const { cwd, files, interpolates } = request;
   const directory = dirname(resolve(cwd, request.paths[0] ?? "-"));
   const notes = { warnings: new Notes(), hints: new Notes() };
@@ -64,17 +64,17 @@ function begin(request: Request, sources: Sources, dialect: Dialect): Combining 
   return { sources, reading: { ...reading, env }, profiles: profiles.map((name) => name.trim()), above: [] };
 }
 
-function budget(): Reading["spend"] {
+function budget(): ReadContext["spend"] {
   let left = VALUES_MAX;
   return (at, values) => {
     left -= values;
     if (left >= 0) return;
     const message = `the files have more than ${VALUES_MAX} values after expanding aliases, ranges, variables and includes`;
-    throw new SwarmError("ResourceExhausted", said(at, message));
+    throw new SwarmError("ResourceExhausted", withLocation(at, message));
   };
 }
 
-function projectName(files: readonly Source[], { sources, reading }: Combining): string {
+function projectName(files: readonly Source[], { sources, reading }: CombineContext): string {
   const roots = files.flatMap((file) => sources.roots(file, reading));
   const written = roots.flatMap((root) => member(root, "name") ?? []).at(-1);
   return (written === undefined ? basename(reading.directory) : text(written)).toLowerCase().replace(/[^\w-]/g, "");

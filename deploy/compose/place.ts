@@ -3,7 +3,7 @@
 
 import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
 
-export interface Place {
+export interface SourceLocation {
   /** The path as the user gave it. */
   readonly file: string;
   readonly line: number;
@@ -14,38 +14,38 @@ export interface Place {
 export const ORIGIN: unique symbol = Symbol("origin");
 
 export interface Origin {
-  readonly at: Place;
-  readonly keys: ReadonlyMap<string, Place>;
+  readonly at: SourceLocation;
+  readonly keys: ReadonlyMap<string, SourceLocation>;
   /** "fields" if the format defines the keys, "names" if the user chooses them. */
   readonly kind: "fields" | "names";
 }
 
-export type Placed = {
+export type Located = {
   readonly [ORIGIN]?: Origin | undefined;
 };
 
-export type Named<T> = Readonly<Record<string, T>> & Placed;
+export type Named<T> = Readonly<Record<string, T>> & Located;
 
 /** The location of a key, or of the mapping itself if the key is absent. */
-export function placeOf(mapping: Placed, key = ""): Place | undefined {
+export function locationOf(mapping: Located, key = ""): SourceLocation | undefined {
   return mapping[ORIGIN]?.keys.get(key) ?? mapping[ORIGIN]?.at;
 }
 
-export function said(at: Place | undefined, message: string): string {
+export function withLocation(at: SourceLocation | undefined, message: string): string {
   return at === undefined ? message : `${at.file}:${at.line}: ${message}`;
 }
 
-export function refusal(at: Place | undefined, message: string): SwarmError {
-  return new SwarmError("InvalidArgument", said(at, message));
+export function errorAt(at: SourceLocation | undefined, message: string): SwarmError {
+  return new SwarmError("InvalidArgument", withLocation(at, message));
 }
 
 /** Runs `work`, and prefixes any SwarmError that it throws with the location and `what`. */
-export function within<T>(at: Place | undefined, what: string, work: () => T): T {
+export function withErrorContext<T>(at: SourceLocation | undefined, what: string, work: () => T): T {
   try {
     return work();
   } catch (error) {
     if (!isSwarmError(error)) throw error;
-    throw new SwarmError(error.code, said(at, `${what}: ${error.message}`), { cause: error });
+    throw new SwarmError(error.code, withLocation(at, `${what}: ${error.message}`), { cause: error });
   }
 }
 

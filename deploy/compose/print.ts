@@ -5,7 +5,7 @@
 import { Scalar, stringify } from "yaml";
 import type { Project } from "./load.ts";
 import { ORIGIN, isMapping, mapNamed, sortedBy } from "./place.ts";
-import type { Reading } from "./reading.ts";
+import type { ReadContext } from "./reading.ts";
 import { SERVICE_KEYS } from "./schema/service.ts";
 import { plainScalar } from "./text/scalar.ts";
 import type { Service } from "./types.ts";
@@ -35,7 +35,7 @@ export function printProject({ model, reading }: Project): string {
   const services = mapNamed(model.services, (service: Service) =>
     inOrder({ ...service, env_file: service.env_file?.map(({ path }) => path) }, SERVICE_KEYS),
   );
-  const document = shown(inOrder({ ...model, services }, TOP_KEYS), "", reading);
+  const document = printable(inOrder({ ...model, services }, TOP_KEYS), "", reading);
   return stringify(document, {
     compat: "yaml-1.1",
     lineWidth: 0,
@@ -50,21 +50,21 @@ function inOrder(mapping: object, keys: readonly string[]): object {
   return { ...Object.fromEntries(keys.map((key) => [key, undefined])), ...mapping };
 }
 
-function shown(value: unknown, path: string, reading: Reading): unknown {
+function printable(value: unknown, path: string, reading: ReadContext): unknown {
   const isCompose = reading.dialect === "compose";
   if (typeof value === "string") return asText(isCompose && reading.interpolates ? value.split("$").join("$$") : value);
-  if (Array.isArray(value)) return value.map((item) => shown(item, path, reading));
+  if (Array.isArray(value)) return value.map((item) => printable(item, path, reading));
   if (!isMapping(value)) return value;
   const entries = Object.entries(value).filter(([, each]) => each !== undefined);
   if (value[ORIGIN]?.kind !== "fields")
     return new Map(
-      sortedBy(entries, ([name]) => name).map(([name, each]) => [asText(name), shown(each, `${path}.*`, reading)]),
+      sortedBy(entries, ([name]) => name).map(([name, each]) => [asText(name), printable(each, `${path}.*`, reading)]),
     );
   const kept = new Map<string, unknown>();
   for (const [key, each] of entries) {
     const at = `${path}.${key}`;
     if (!isCompose && (ONLY_WITH_COMPOSE.test(at) || BUILD_ONLY_WITH_COMPOSE.test(at))) continue;
-    const inner = shown(each, at, reading);
+    const inner = printable(each, at, reading);
     if (!isEmpty(inner, key) || ALWAYS.test(at) || (isCompose && WITH_COMPOSE.test(at))) kept.set(key, inner);
   }
   return kept;

@@ -3,7 +3,7 @@
 
 import { join, resolve } from "node:path";
 import type { Notes } from "./notes.ts";
-import type { Place } from "./place.ts";
+import type { SourceLocation } from "./place.ts";
 
 export type Variables = Readonly<Record<string, string | undefined>>;
 
@@ -20,7 +20,7 @@ export interface Files {
  */
 export type Dialect = "stack" | "compose";
 
-export interface Reading {
+export interface ReadContext {
   readonly dialect: Dialect;
   readonly files: Files;
   readonly env: Variables;
@@ -32,14 +32,14 @@ export interface Reading {
   /** Warnings about input that may not be read as intended. */
   readonly hints: Notes;
   /** Counts produced values, and throws if aliases, ranges or includes expand to too many. */
-  spend(at: Place | undefined, values: number): void;
+  spend(at: SourceLocation | undefined, values: number): void;
 }
 
 /** A string counts as one value per this many characters. */
 export const CHARACTERS_PER_VALUE = 64;
 
 /** Absolute paths are unchanged, and "~" is the user's home directory. */
-export function absolutePath(path: string, { directory, env }: Reading): string {
+export function absolutePath(path: string, { directory, env }: ReadContext): string {
   const home = env["HOME"];
   if (path.startsWith("~") && home !== undefined) return join(home, path.slice(1));
   return path.startsWith("/") ? path : resolve(directory, path);

@@ -2,14 +2,14 @@
 // it. Keys are spelled as in the file. Durations are strings in Go's format, and sizes are byte counts as strings. Keys
 // that are only printed, or only read through the field table, need not be listed.
 
-import type { Named, Placed } from "./place.ts";
+import type { Named, Located } from "./place.ts";
 
 /** A mapping defined by the format, in which every key is optional. */
-export type Said<T> = { readonly [K in keyof T]?: T[K] | undefined } & Placed;
+export type Mapping<T> = { readonly [K in keyof T]?: T[K] | undefined } & Located;
 
 type Texts = readonly string[];
 
-export type Model = Said<{
+export type Model = Mapping<{
   version: string;
   include: readonly Include[];
   services: Named<Service>;
@@ -19,9 +19,9 @@ export type Model = Said<{
   configs: Named<FileObject>;
 }>;
 
-export type Include = Said<{ path: Texts; env_file: Texts; project_directory: string }>;
+export type Include = Mapping<{ path: Texts; env_file: Texts; project_directory: string }>;
 
-export type Service = Said<
+export type Service = Mapping<
   Record<"image" | "restart" | "stop_grace_period", string> &
     Record<
       "network_mode" | "platform" | "runtime" | "cpus" | "mem_limit" | "mem_reservation" | "memswap_limit",
@@ -43,10 +43,10 @@ export type Service = Said<
       environment: Named<string | null>;
       env_file: readonly EnvFile[];
       label_file: readonly EnvFile[];
-      extends: Said<{ service: string; file: string }>;
+      extends: Mapping<{ service: string; file: string }>;
       healthcheck: Health;
       labels: Named<string>;
-      logging: Said<{ driver: string; options: Named<string> }>;
+      logging: Mapping<{ driver: string; options: Named<string> }>;
       networks: Named<Attachment | null>;
       ports: readonly Port[];
       secrets: readonly FileUse[];
@@ -62,14 +62,14 @@ export type Extension = Named<
 >;
 export type ExtensionScalar = string | number;
 
-export type Attachment = Said<{ aliases: Texts; ipv4_address: string }>;
-export type Dependency = Said<{
+export type Attachment = Mapping<{ aliases: Texts; ipv4_address: string }>;
+export type Dependency = Mapping<{
   condition: "service_started" | "service_healthy" | "service_completed_successfully";
   required: boolean;
 }>;
-export type EnvFile = Said<{ path: string; required: boolean; format: "raw" }> & { readonly absolute: string };
-export type FileUse = Said<{ source: string; target: string; uid: string; gid: string; mode: number }>;
-export type Build = Said<
+export type EnvFile = Mapping<{ path: string; required: boolean; format: "raw" }> & { readonly absolute: string };
+export type FileUse = Mapping<{ source: string; target: string; uid: string; gid: string; mode: number }>;
+export type Build = Mapping<
   Record<"context" | "dockerfile" | "dockerfile_inline" | "network" | "target" | "shm_size", string> &
     Record<"cache_from" | "cache_to" | "entitlements" | "extra_hosts" | "platforms" | "ssh" | "tags", Texts> &
     Record<"no_cache" | "pull" | "privileged", boolean> &
@@ -80,9 +80,9 @@ export type Build = Said<
     }
 >;
 
-export type Ulimit = number | Said<{ soft: number; hard: number }>;
+export type Ulimit = number | Mapping<{ soft: number; hard: number }>;
 
-type Health = Said<
+type Health = Mapping<
   Record<"timeout" | "interval" | "start_period" | "start_interval", string> & {
     test: Texts;
     retries: number;
@@ -90,7 +90,7 @@ type Health = Said<
   }
 >;
 
-export type Port = Said<{
+export type Port = Mapping<{
   name: string;
   mode: string;
   host_ip: string;
@@ -100,38 +100,38 @@ export type Port = Said<{
   protocol: string;
 }>;
 
-export type ServiceMount = Said<{
+export type ServiceMount = Mapping<{
   type: string;
   source: string;
   target: string;
   read_only: boolean;
-  bind: Said<{ propagation: string; create_host_path: boolean; recursive: string }>;
-  volume: Said<{ nocopy: boolean; subpath: string; labels: Named<string> }>;
-  tmpfs: Said<{ size: number; mode: number }>;
+  bind: Mapping<{ propagation: string; create_host_path: boolean; recursive: string }>;
+  volume: Mapping<{ nocopy: boolean; subpath: string; labels: Named<string> }>;
+  tmpfs: Mapping<{ size: number; mode: number }>;
 }>;
 
-export type Deploy = Said<{
+export type Deploy = Mapping<{
   mode: string;
   replicas: number;
   labels: Named<string>;
-  resources: Said<{ limits: Amounts; reservations: Amounts }>;
-  restart_policy: Said<{ condition: string; delay: string; max_attempts: number; window: string }>;
-  placement: Said<{
+  resources: Mapping<{ limits: Amounts; reservations: Amounts }>;
+  restart_policy: Mapping<{ condition: string; delay: string; max_attempts: number; window: string }>;
+  placement: Mapping<{
     constraints: Texts;
-    preferences: readonly Said<{ spread: string }>[];
+    preferences: readonly Mapping<{ spread: string }>[];
     max_replicas_per_node: number;
   }>;
 }>;
 
-type Amounts = Said<{
+type Amounts = Mapping<{
   cpus: string;
   memory: string;
   pids: number;
-  generic_resources: readonly Said<{ discrete_resource_spec: Said<{ kind: string; value: number }> }>[];
+  generic_resources: readonly Mapping<{ discrete_resource_spec: Mapping<{ kind: string; value: number }> }>[];
 }>;
 
 /** The keys that networks, volumes, secrets and configs share. */
-export type Resource = Said<{
+export type Resource = Mapping<{
   name: string;
   external: boolean;
   labels: Named<string>;
@@ -140,8 +140,11 @@ export type Resource = Said<{
 }>;
 
 export type Volume = Resource;
-export type FileObject = Resource & Said<Record<"file" | "environment" | "content" | "template_driver", string>>;
+export type FileObject = Resource & Mapping<Record<"file" | "environment" | "content" | "template_driver", string>>;
 export type Network = Resource &
-  Said<Record<"internal" | "attachable" | "enable_ipv4" | "enable_ipv6", boolean> & { ipam: Ipam }>;
+  Mapping<Record<"internal" | "attachable" | "enable_ipv4" | "enable_ipv6", boolean> & { ipam: Ipam }>;
 
-type Ipam = Said<{ driver: string; config: readonly Said<{ subnet: string; gateway: string; ip_range: string }>[] }>;
+type Ipam = Mapping<{
+  driver: string;
+  config: readonly Mapping<{ subnet: string; gateway: string; ip_range: string }>[];
+}>;

@@ -28,7 +28,7 @@ export async function readConfig(path: string): Promise<Json> {
     const bytes = await readFile(path);
     if (bytes.length > BYTES_MAX) throw new Error(`the file is larger than ${BYTES_MAX} bytes`);
     const text = bytes.toString("utf8").replace(/^\uFEFF/, "");
-    return text.trim() === "" ? {} : asObject(parsedConfig(text), "the content");
+    return text.trim() === "" ? {} : asObject(parseConfig(text), "the content");
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return {};
     throw new SwarmError("FailedPrecondition", `cannot read ${path}: ${errorText(error)}`, { cause: error });
@@ -58,7 +58,7 @@ export async function writeConfig(path: string, config: Json): Promise<void> {
  * Throws FailedPrecondition with the position of a syntax error. The parser's own message is dropped, because it may
  * quote a password.
  */
-export function parsedConfig(text: string): unknown {
+export function parseConfig(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {

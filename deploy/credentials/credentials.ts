@@ -8,14 +8,14 @@ import {
   type Json,
   asObject,
   configPath,
-  parsedConfig,
+  parseConfig,
   readConfig,
   writeConfig,
 } from "./config-file.ts";
 import { type HelperCall, callHelper } from "./helper.ts";
 import { keyOf, registryOf } from "./registry-name.ts";
 
-export interface Surroundings {
+export interface CredentialContext {
   readonly env: Environment;
   readonly signal: AbortSignal;
   /** Timeout for a credential helper. */
@@ -23,7 +23,7 @@ export interface Surroundings {
 }
 
 /** Where credentials were stored. */
-export type Kept =
+export type CredentialLocation =
   | { readonly kind: "helper"; readonly name: string }
   | { readonly kind: "file"; readonly path: string };
 
@@ -34,23 +34,29 @@ const TOKEN_USER = "<token>";
  * Returns the credentials for a registry ("docker.io"), or undefined for anonymous access. Throws FailedPrecondition if
  * they cannot be read.
  */
-export async function loginFor(registry: string, surroundings: Surroundings): Promise<RegistryLogin | undefined> {
+export async function readCredentials(
+  registry: string,
+  surroundings: CredentialContext,
+): Promise<RegistryLogin | undefined> {
   const { env } = surroundings;
   // Image references may spell the host in upper case.
   const host = registryOf(registry);
   const given = entryFor(host, environmentAuths(env));
-  if (given !== undefined) return loginIn(given, { registry, where: "DOCKER_AUTH_CONFIG" });
+  if (given !== undefined) return parseEntry(given, { registry, where: "DOCKER_AUTH_CONFIG" });
   const path = configPath(env);
   const config = await readConfig(path);
   const helper = helperFor(host, config);
   if (helper !== undefined)
-    return helpersLogin(await ask({ helper, action: "get", input: keyOf(host) }, surroundings), registry);
+    return parseHelperResponse(await runHelper({ helper, action: "get", input: keyOf(host) }, surroundings), registry);
   const entry = entryFor(host, section(config, "auths"));
-  return entry === undefined ? undefined : loginIn(entry, { registry, where: path });
+  return entry === undefined ? undefined : parseEntry(entry, { registry, where: path });
 }
 
 /** Stores credentials, replacing earlier ones. Throws FailedPrecondition. */
-export async function keepLogin(login: RegistryLogin, surroundings: Surroundings): Promise<Kept> {
+export async function storeCredentials(
+  login: RegistryLogin,
+  surroundings: CredentialContext,
+): Promise<CredentialLocation> {
   const { identityToken, password, registry, username } = login;
   const path = configPath(surroundings.env);
   const config = await readConfig(path);
@@ -62,25 +68,25 @@ export async function keepLogin(login: RegistryLogin, surroundings: Surroundings
   }
   const [user, secret] = identityToken === "" ? [username, password] : [TOKEN_USER, identityToken];
   const input = JSON.stringify({ ServerURL: key, Username: user, Secret: secret });
-  await ask({ helper, action: "store", input }, surroundings);
+  await runHelper({ helper, action: "store", input }, surroundings);
   // Docker adds an empty entry for each registry that a helper stores.
   await writeConfig(path, withEntry(config, registry, {}));
   return { kind: "helper", name: helper };
 }
 
 /** Removes a registry's credentials under all its aliases. Throws FailedPrecondition. */
-export async function forgetLogin(registry: string, surroundings: Surroundings): Promise<void> {
+export async function removeCredentials(registry: string, surroundings: CredentialContext): Promise<void> {
   const path = configPath(surroundings.env);
   const config = await readConfig(path);
   const helper = helperFor(registry, config);
-  if (helper !== undefined) await ask({ helper, action: "erase", input: keyOf(registry) }, surroundings);
+  if (helper !== undefined) await runHelper({ helper, action: "erase", input: keyOf(registry) }, surroundings);
   if (entryFor(registry, section(config, "auths")) !== undefined)
     await writeConfig(path, withEntry(config, registry, undefined));
 }
 
-function ask(
+function runHelper(
   { action, helper, input }: { readonly helper: string; readonly action: HelperCall["action"]; readonly input: string },
-  { env, helperMs, signal }: Surroundings,
+  { env, helperMs, signal }: CredentialContext,
 ): Promise<string | undefined> {
   return callHelper({ name: helper, action, input, env, timeoutMs: helperMs }, signal);
 }
@@ -110,7 +116,7 @@ function environmentAuths(env: Environment): Json {
   const text = env["DOCKER_AUTH_CONFIG"] ?? "";
   if (text.trim() === "") return {};
   try {
-    return section(asObject(parsedConfig(text), "the value"), "auths");
+    return section(asObject(parseConfig(text), "the value"), "auths");
   } catch (error) {
     throw new SwarmError("FailedPrecondition", `cannot read DOCKER_AUTH_CONFIG: ${errorText(error)}`, {
       cause: error,
@@ -125,7 +131,7 @@ function entryOf({ identityToken, password, registryToken, username }: RegistryL
 }
 
 /** Returns undefined for an empty entry. */
-function loginIn(
+function parseEntry(
   value: unknown,
   { registry, where }: { readonly registry: string; readonly where: string },
 ): RegistryLogin | undefined {
@@ -152,11 +158,11 @@ function loginIn(
   return isEmpty ? undefined : login;
 }
 
-function helpersLogin(answer: string | undefined, registry: string): RegistryLogin | undefined {
+function parseHelperResponse(answer: string | undefined, registry: string): RegistryLogin | undefined {
   if (answer === undefined) return undefined;
   let said: Json;
   try {
-    said = asObject(parsedConfig(answer), "the response");
+    said = asObject(parseConfig(answer), "the response");
   } catch (error) {
     throw new SwarmError("FailedPrecondition", `the credential helper for ${registry} did not return a JSON object`, {
       cause: error,

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { HOST_ARCHITECTURE } from "../../proto/base/host-architecture.ts";
-import { debianTerms, printTerms } from "./debian-terms.ts";
+import { debianLicenses, formatLicenses } from "./debian-terms.ts";
 import { type TarMember, writeTar } from "./tar-writer.ts";
 
 export interface DemoImageOptions {
@@ -52,8 +52,8 @@ function baseLayer(busybox: string): Buffer {
     .filter((name) => /^[\w.[-]+$/.test(name) && name !== "busybox")
     .sort();
   return writeTar([
-    ...["bin", "dev", "etc", "proc", "root", "sys", "usr", "var"].map((name) => folder(name, 0o755)),
-    folder("tmp", 0o1777),
+    ...["bin", "dev", "etc", "proc", "root", "sys", "usr", "var"].map((name) => directory(name, 0o755)),
+    directory("tmp", 0o1777),
     { path: "usr/bin", type: "2", linkPath: "../bin", mode: 0o777, mtimeS: BUILT_AT_S },
     file("bin/busybox", readFileSync(busybox), 0o755),
     ...applets.map((name) => ({
@@ -65,12 +65,12 @@ function baseLayer(busybox: string): Buffer {
     })),
     file("etc/passwd", "root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/false\n"),
     file("etc/group", "root:x:0:\nnogroup:x:65534:\n"),
-    ...["usr/share", "usr/share/doc"].map((name) => folder(name, 0o755)),
-    file("usr/share/doc/copyright", printTerms(debianTerms())),
+    ...["usr/share", "usr/share/doc"].map((name) => directory(name, 0o755)),
+    file("usr/share/doc/copyright", formatLicenses(debianLicenses())),
   ]);
 }
 
-function folder(path: string, mode: number): TarMember {
+function directory(path: string, mode: number): TarMember {
   return { path, type: "5", mode, mtimeS: BUILT_AT_S };
 }
 

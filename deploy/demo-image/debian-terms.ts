@@ -5,7 +5,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { SwarmError } from "../../proto/base/errors.ts";
 
-export interface Terms {
+export interface LicenseNotice {
   readonly name: string;
   readonly texts: readonly string[];
 }
@@ -30,11 +30,11 @@ const DEBIAN = "/etc/debian_version";
  * Returns nothing on other distributions, whose builds are for local use only. Throws NotFound if a license text is
  * missing.
  */
-export function debianTerms(): readonly Terms[] {
-  return existsSync(DEBIAN) ? PACKAGES.map(termsOf) : [];
+export function debianLicenses(): readonly LicenseNotice[] {
+  return existsSync(DEBIAN) ? PACKAGES.map(licenseOf) : [];
 }
 
-function termsOf({ name, about, licenses }: (typeof PACKAGES)[number]): Terms {
+function licenseOf({ name, about, licenses }: (typeof PACKAGES)[number]): LicenseNotice {
   const paths = [`/usr/share/doc/${name}/copyright`, ...licenses.map((each) => `/usr/share/common-licenses/${each}`)];
   const missing = paths.find((path) => !existsSync(path));
   if (missing !== undefined)
@@ -54,7 +54,7 @@ function termsOf({ name, about, licenses }: (typeof PACKAGES)[number]): Terms {
 }
 
 /** Formats the licenses as one plain-text document. */
-export function printTerms(all: readonly Terms[]): string {
+export function formatLicenses(all: readonly LicenseNotice[]): string {
   const rule = "=".repeat(80);
   return all.map(({ name, texts }) => `${rule}\n${name}\n${rule}\n\n${texts.join("\n\n")}\n`).join("\n");
 }

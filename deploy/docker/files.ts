@@ -2,7 +2,7 @@
 
 import type { FileDetails } from "../../proto/gen/files.ts";
 import type { FileSpec } from "../../proto/gen/specs.ts";
-import { wholeFile } from "../../proto/model/objects.ts";
+import { normalizeFile } from "../../proto/model/objects.ts";
 import type { Fields } from "./fields.ts";
 import { metaFields } from "./objects.ts";
 import type { Json } from "./json.ts";
@@ -10,7 +10,7 @@ import type { Json } from "./json.ts";
 export const NO_DRIVERS = "secret drivers are not supported; the managers store all secrets";
 
 export function fileJson({ data, file }: FileDetails): Json {
-  const { id, meta, spec } = wholeFile(file);
+  const { id, meta, spec } = normalizeFile(file);
   return {
     ID: id,
     ...metaFields(meta),

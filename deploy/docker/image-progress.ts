@@ -12,7 +12,7 @@ export function progressText(
   { doneBytes, totalBytes }: ImageProgress,
   { withBar }: { readonly withBar: boolean },
 ): string {
-  const bytes = figuresOf(doneBytes, totalBytes);
+  const bytes = bytesText(doneBytes, totalBytes);
   return withBar && totalBytes > 0 ? `${barOf(doneBytes / totalBytes)} ${bytes}` : bytes;
 }
 
@@ -32,7 +32,7 @@ export function progressJson(step: ImageProgress): readonly (ProgressMessage & R
     : [{ status }, { progressDetail: {}, aux: { Tag, Digest, Size: Number(size) } }];
 }
 
-function figuresOf(doneBytes: number, totalBytes: number): string {
+function bytesText(doneBytes: number, totalBytes: number): string {
   if (doneBytes <= 0 && totalBytes <= 0) return "";
   const done = printDecimalBytes(doneBytes, 4).padStart(8);
   return totalBytes <= 0 || doneBytes > totalBytes ? done : `${done}/${printDecimalBytes(totalBytes, 4)}`;

@@ -2,14 +2,21 @@
 
 import type { Filter } from "../../proto/gen/control.ts";
 import type { FoundRepository, PruneImagesRequest } from "../../proto/gen/local.ts";
-import { type FilterTable, allOf, byBoolean, invalidFilter, takeBoolean, valuesOf } from "../../proto/model/filters.ts";
+import {
+  type FilterTable,
+  allOf,
+  byBoolean,
+  invalidFilter,
+  takeBoolean,
+  filterValues,
+} from "../../proto/model/filters.ts";
 import { checkPruneFilters, parseUntil } from "../../proto/model/prune-filters.ts";
 
 /** `dangling=false` prunes tagged images too. Throws InvalidArgument. */
 export function pruneRequest(filters: readonly Filter[], nowMs: number): PruneImagesRequest {
   const { isOn: onlyDangling = true, others } = takeBoolean(filters, "dangling");
   checkPruneFilters(others, nowMs);
-  const until = valuesOf(others, "until");
+  const until = filterValues(others, "until");
   return {
     all: !onlyDangling,
     filters: others.filter(({ key }) => key !== "until"),

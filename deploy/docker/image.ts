@@ -2,7 +2,7 @@
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Image, ImageStep } from "../../proto/gen/local.ts";
-import { architectureOf } from "../../proto/model/architecture.ts";
+import { normalizeArchitecture } from "../../proto/model/architecture.ts";
 import { type Json, isoTime } from "./json.ts";
 
 type JsonObject = Readonly<Record<string, Json>>;
@@ -17,7 +17,7 @@ interface Configuration {
 }
 
 /** Clients read these fields without checking that they exist. */
-const UNSAID: JsonObject = {
+const CONFIG_DEFAULTS: JsonObject = {
   Cmd: null,
   Entrypoint: null,
   Env: null,
@@ -29,8 +29,8 @@ const UNSAID: JsonObject = {
 };
 
 /** Before API 1.50, an image's configuration had the shape of a container's. */
-const UNSAID_OLD: JsonObject = {
-  ...UNSAID,
+const LEGACY_CONFIG_DEFAULTS: JsonObject = {
+  ...CONFIG_DEFAULTS,
   ...{ Hostname: "", Domainname: "", Image: "", Tty: false, OpenStdin: false, StdinOnce: false },
   ...{ AttachStdin: false, AttachStdout: false, AttachStderr: false },
 };
@@ -61,12 +61,12 @@ export function imageDetailsJson(image: Image, version: number): JsonObject {
     Parent: "",
     Comment: comment ?? history?.[history.length - 1]?.comment ?? "",
     DockerVersion: builder ?? "",
-    Config: { ...(version < 50 ? UNSAID_OLD : UNSAID), ...config },
+    Config: { ...(version < 50 ? LEGACY_CONFIG_DEFAULTS : CONFIG_DEFAULTS), ...config },
     ...(variant === undefined ? {} : { Variant: variant }),
     GraphDriver: { Name: "overlay2", Data: {} },
     Metadata: { LastTagTime: "0001-01-01T00:00:00Z" },
     ...(version < 44 ? { VirtualSize: image.sizeBytes } : {}),
-    ...(version < 45 ? { Container: "", ContainerConfig: UNSAID_OLD } : {}),
+    ...(version < 45 ? { Container: "", ContainerConfig: LEGACY_CONFIG_DEFAULTS } : {}),
   };
 }
 
@@ -105,7 +105,7 @@ export function checkImagePlatform(
   const parts = platform.toLowerCase().split("/");
   const [os, architecture = image.architecture] =
     parts.length === 1 && parts[0] !== "linux" ? ["linux", ...parts] : parts;
-  if (image.os !== os || architectureOf(architecture) !== architectureOf(image.architecture))
+  if (image.os !== os || normalizeArchitecture(architecture) !== normalizeArchitecture(image.architecture))
     throw new SwarmError(
       "NotFound",
       `the local image ${ref} is for ${image.os}/${image.architecture}, not for ${platform}`,

@@ -5,7 +5,7 @@ import { SCHEDULE } from "../../proto/fields/mode.ts";
 import { typeOf } from "../../proto/fields/values.ts";
 import type { JobStatus } from "../../proto/gen/objects.ts";
 import type { CronSchedule, CronSchedule_Concurrency } from "../../proto/gen/specs.ts";
-import type { WholeServiceSpec } from "../../proto/model/objects.ts";
+import type { NormalizedServiceSpec } from "../../proto/model/objects.ts";
 import { maxConcurrentOf } from "../../proto/model/service-mode.ts";
 import { type Json, compact, isoTime } from "./json.ts";
 
@@ -13,7 +13,7 @@ export function policyName(policy: CronSchedule_Concurrency): string {
   return typeOf(SCHEDULE.rows.concurrency).print(policy);
 }
 
-export function modeJson(spec: WholeServiceSpec): Json {
+export function modeJson(spec: NormalizedServiceSpec): Json {
   const { mode } = spec;
   switch (mode.$case) {
     case "replicated":

@@ -6,9 +6,9 @@ import type { NetworkDetails, NetworkTask } from "../../proto/gen/control.ts";
 import type { VirtualAddress } from "../../proto/gen/networks.ts";
 import { type Endpoint, Network, type NetworkAttachment } from "../../proto/gen/objects.ts";
 import type { EndpointSpec } from "../../proto/gen/specs.ts";
-import { isHostIn } from "../../proto/model/ipam.ts";
+import { isHostAddress } from "../../proto/model/ipam.ts";
 import { networkScope } from "../../proto/model/network-driver.ts";
-import { type WholeNetwork, wholeNetwork, wholeService } from "../../proto/model/objects.ts";
+import { type NormalizedNetwork, normalizeNetwork, normalizeService } from "../../proto/model/objects.ts";
 import { type Json, isoTime } from "./json.ts";
 import { endpointSpecJson, portJson } from "./spec.ts";
 
@@ -28,9 +28,9 @@ export interface ListedNetwork {
 
 /** `verbose` adds the network's services and their tasks. */
 export function networkJson(details: NetworkDetails, options: { readonly verbose: boolean }): Json {
-  const network = wholeNetwork(details.network ?? Network.create());
+  const network = normalizeNetwork(details.network ?? Network.create());
   return {
-    ...networkFactsJson(network),
+    ...networkMetadataJson(network),
     Containers: Object.fromEntries(details.tasks.map((task) => [task.id, containerJson(task)])),
     Use: details.use.map(({ subnet, total, used }) => ({ Subnet: subnet, Addresses: total, InUse: used })),
     ...(options.verbose ? { Services: networkServicesJson(details, network.id) } : {}),
@@ -38,12 +38,12 @@ export function networkJson(details: NetworkDetails, options: { readonly verbose
 }
 
 /** The network without its containers. `auxiliary` maps names to reserved addresses, which have no prefix length. */
-export function networkFactsJson(
-  network: WholeNetwork,
+export function networkMetadataJson(
+  network: NormalizedNetwork,
   auxiliary: Readonly<Record<string, string>> = {},
 ): ListedNetwork & Readonly<Record<string, Json>> {
   const keptIn = (subnet: string): Readonly<Record<string, Json>> => {
-    const kept = Object.entries(auxiliary).filter(([, address]) => isHostIn({ subnet, address }));
+    const kept = Object.entries(auxiliary).filter(([, address]) => isHostAddress({ subnet, address }));
     return kept.length === 0 ? {} : { AuxiliaryAddresses: Object.fromEntries(kept) };
   };
   const { ipam, meta, spec, vni } = network;
@@ -115,7 +115,7 @@ function macOf(addresses: readonly string[]): string {
 export function networkServicesJson({ services, tasks }: NetworkDetails, networkId: string): Json {
   return Object.fromEntries(
     services.map((service) => {
-      const { endpoint, id, spec } = wholeService(service);
+      const { endpoint, id, spec } = normalizeService(service);
       const mine = (at: VirtualAddress): boolean => at.networkId === networkId;
       const json = {
         VIP: (endpoint?.virtualAddresses ?? []).find(mine)?.address.replace(/\/\d+$/, "") ?? "",

@@ -8,8 +8,8 @@ import {
   UpdateStatus_State,
 } from "../../proto/gen/objects.ts";
 import { type ClusterSpec, NodeRole, NodeSpec_Availability } from "../../proto/gen/specs.ts";
-import { inForce } from "../../proto/model/in-force.ts";
-import type { WholeNode, WholeService, WholeTask } from "../../proto/model/objects.ts";
+import { effectivePolicy } from "../../proto/model/in-force.ts";
+import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { taskStateName } from "../../proto/model/task-state.ts";
 import { updateStateName } from "../../proto/model/update-plan.ts";
 import { healthName } from "./health.ts";
@@ -64,7 +64,7 @@ export function metaFields(meta: Meta): Record<string, Json> {
   };
 }
 
-export function serviceJson(service: WholeService): Json {
+export function serviceJson(service: NormalizedService): Json {
   const { updateStatus } = service;
   return {
     ID: service.id,
@@ -86,9 +86,9 @@ export function serviceJson(service: WholeService): Json {
   };
 }
 
-/** The effective settings of an inspected service. InForce is a tsswarm extension. */
-export function inForceJson({ spec }: WholeService, cluster: ClusterSpec | undefined): Json {
-  const { drainOrder, rollbackOrder, updateOrder, volumePolicy } = inForce(spec, cluster);
+/** The effective settings of an inspected service. EffectivePolicy is a tsswarm extension. */
+export function effectiveSettingsJson({ spec }: NormalizedService, cluster: ClusterSpec | undefined): Json {
+  const { drainOrder, rollbackOrder, updateOrder, volumePolicy } = effectivePolicy(spec, cluster);
   return {
     InForce: compact({
       UpdateOrder: updateOrder,
@@ -99,7 +99,7 @@ export function inForceJson({ spec }: WholeService, cluster: ClusterSpec | undef
   };
 }
 
-export function taskJson(task: WholeTask): Json {
+export function taskJson(task: NormalizedTask): Json {
   const { container } = task.status;
   return {
     ID: task.id,
@@ -136,7 +136,7 @@ export function taskJson(task: WholeTask): Json {
   };
 }
 
-export function nodeJson(node: WholeNode): Json {
+export function nodeJson(node: NormalizedNode): Json {
   const { description, status, managerStatus } = node;
   return {
     ID: node.id,

@@ -4,14 +4,14 @@ import type { NetworkSpec } from "../../proto/gen/specs.ts";
 import { BRIDGE_DRIVER, OVERLAY_DRIVER } from "../../proto/model/network-driver.ts";
 import type { Fields } from "./fields.ts";
 
-export interface AskedNetwork {
+export interface NetworkRequest {
   readonly scope: "local" | "swarm";
   readonly spec: NetworkSpec;
   /** Reserved addresses by name, without a prefix length. They are never assigned to containers. */
   readonly auxiliary: Readonly<Record<string, string>>;
 }
 
-export function readNetwork(body: Fields): AskedNetwork {
+export function readNetwork(body: Fields): NetworkRequest {
   const ipam = body.object("IPAM");
   const configs = ipam.objects("Config");
   const driver = body.string("Driver") || BRIDGE_DRIVER;

@@ -24,9 +24,9 @@ import {
   type UpdateConfig,
 } from "../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
-import type { WholeServiceSpec, WholeTaskSpec } from "../../proto/model/objects.ts";
+import type { NormalizedServiceSpec, NormalizedTaskSpec } from "../../proto/model/objects.ts";
 import { protocolName } from "../../proto/model/port.ts";
-import { imageText } from "../../proto/model/service-image.ts";
+import { imageWithDigest } from "../../proto/model/service-image.ts";
 import { isJob } from "../../proto/model/service-mode.ts";
 import { volumePolicyOf } from "../../proto/model/storage.ts";
 import { swapOf } from "../../proto/model/swap.ts";
@@ -54,11 +54,11 @@ export function endpointSpecJson(endpoint: EndpointSpec): Json {
 }
 
 /** Addresses is a tsswarm extension. */
-function placeJson({ addresses, aliases, target }: NetworkAttachmentConfig): Json {
+function attachmentJson({ addresses, aliases, target }: NetworkAttachmentConfig): Json {
   return compact({ Target: target, Aliases: aliases, Addresses: addresses });
 }
 
-export function serviceSpecJson(spec: WholeServiceSpec): Json {
+export function serviceSpecJson(spec: NormalizedServiceSpec): Json {
   const { rebalance, rollback, update } = spec;
   return messageJson(SERVICE, spec, {
     task: { TaskTemplate: taskSpecJson(spec.task) },
@@ -75,7 +75,7 @@ export function serviceSpecJson(spec: WholeServiceSpec): Json {
   });
 }
 
-export function taskSpecJson(spec: WholeTaskSpec): Json {
+export function taskSpecJson(spec: NormalizedTaskSpec): Json {
   const { container, limits, networks, reservations } = spec;
   return messageJson(TASK, spec, {
     container: { ContainerSpec: containerJson(container) },
@@ -89,7 +89,7 @@ export function taskSpecJson(spec: WholeTaskSpec): Json {
     restart: { RestartPolicy: messageJson(RESTART, spec.restart, {}) },
     placement: { Placement: placementJson(spec.placement) },
     forceUpdate: { ForceUpdate: spec.forceUpdate, ...logDriverJson(container) },
-    networks: compact({ Networks: networks.map(placeJson) }),
+    networks: compact({ Networks: networks.map(attachmentJson) }),
   });
 }
 
@@ -135,7 +135,7 @@ function disconnectJson({ action, replaceAfterMs }: DisconnectPolicy): Readonly<
 
 function containerJson(container: ContainerSpec): Json {
   const json = messageJson(CONTAINER, container, {
-    image: { Image: imageText(container) },
+    image: { Image: imageWithDigest(container) },
     mounts: { Mounts: container.mounts.map(mountJson) },
     secrets: { Secrets: referencesJson(container.secrets, "Secret") },
     configs: { Configs: referencesJson(container.configs, "Config") },

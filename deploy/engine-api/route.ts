@@ -10,7 +10,7 @@ import type { Handlers } from "../../proto/rpc/methods.ts";
 import type { CheckedResponses } from "../docker/responses.ts";
 import type { Machine } from "../node/machine.ts";
 import type { DaemonOptions } from "../node/options.ts";
-import type { Answer, JsonAnswer } from "./http/answer.ts";
+import type { ApiResponse, JsonResponse } from "./http/answer.ts";
 import type { ApiRequest } from "./http/request.ts";
 
 /** Handlers are called in-process with the request as their context: `control.getCluster({}, request)`. */
@@ -29,12 +29,15 @@ export interface Backend {
 }
 
 /** A thrown SwarmError or HttpError becomes the response (http/errors.ts). */
-export type Route<Result extends Answer = Answer> = (request: ApiRequest, backend: Backend) => Result | Promise<Result>;
+export type Route<Result extends ApiResponse = ApiResponse> = (
+  request: ApiRequest,
+  backend: Backend,
+) => Result | Promise<Result>;
 
 /** The response of a route that the CLI reads. */
-export type AnswerOf<Key extends keyof CheckedResponses> = JsonAnswer<CheckedResponses[Key]>;
+export type RouteResponse<Key extends keyof CheckedResponses> = JsonResponse<CheckedResponses[Key]>;
 
-export type CheckedRoute<Key extends keyof CheckedResponses> = Route<AnswerOf<Key>>;
+export type CheckedRoute<Key extends keyof CheckedResponses> = Route<RouteResponse<Key>>;
 
 /**
  * Keyed by "METHOD /path". A single `{ref}` in the path matches any text, including slashes, and becomes `request.ref`.

@@ -1,7 +1,7 @@
 // The routes for /secrets and /configs, which behave identically.
 
-import { FILE_KINDS, type FileNoun } from "../../proto/model/files.ts";
-import { gather } from "../../proto/rpc/pages.ts";
+import { FILE_KINDS, type FileKindName } from "../../proto/model/files.ts";
+import { collectPages } from "../../proto/rpc/pages.ts";
 import { fileJson, readFile } from "../docker/files.ts";
 import { empty, json } from "./http/answer.ts";
 import type { Route, Routes } from "./route.ts";
@@ -9,12 +9,12 @@ import { versionOf } from "./swarm/asked.ts";
 
 export const SECRET_ROUTES: Routes = { ...routesOf("secret"), ...routesOf("config") };
 
-function routesOf(noun: FileNoun): Readonly<Record<string, Route>> {
+function routesOf(noun: FileKindName): Readonly<Record<string, Route>> {
   const kind = FILE_KINDS[noun];
   return {
     [`GET /${noun}s`]: async (request, { control }) => {
       const filters = request.query.filters();
-      const { files } = await gather(control.listFiles({ kind, filters, withData: true }, request));
+      const { files } = await collectPages(control.listFiles({ kind, filters, withData: true }, request));
       return json(files.map(fileJson));
     },
     [`POST /${noun}s/create`]: async (request, { control }) => {

@@ -3,7 +3,7 @@
 import { isSwarmError } from "../../proto/base/errors.ts";
 import { Volume } from "../../proto/gen/local.ts";
 import { takeBoolean } from "../../proto/model/filters.ts";
-import { gather } from "../../proto/rpc/pages.ts";
+import { collectPages } from "../../proto/rpc/pages.ts";
 import { volumeJson } from "../docker/volume.ts";
 import { empty, json } from "./http/answer.ts";
 import { HttpError } from "./http/errors.ts";
@@ -14,7 +14,7 @@ const NO_CLUSTER_VOLUMES = "cluster volumes are not supported: use a local volum
 export const VOLUME_ROUTES: Routes = {
   "GET /volumes": async (request, { local }) => {
     const filters = request.query.filters();
-    const { volumes } = await gather(local.listVolumes({ filters }, request));
+    const { volumes } = await collectPages(local.listVolumes({ filters }, request));
     return json({ Volumes: volumes.map(volumeJson), Warnings: null });
   },
   "GET /volumes/{ref}": async (request, { local }) => {

@@ -9,11 +9,11 @@ import { SwarmError } from "../../proto/base/errors.ts";
 import { humanDuration, parseDuration } from "../../proto/base/units.ts";
 import { type Context, print } from "../cli/context.ts";
 import { formatList } from "../cli/format/list.ts";
-import { collect, wholeNumber } from "../cli/options.ts";
+import { collect, parseIntegerFlag } from "../cli/options.ts";
 import { untilUp } from "./cluster.ts";
-import { type Lab, MANAGERS_MAX, NODES_MAX, listLabs, nodeOf, placesOf, planLab, readLab } from "./lab.ts";
+import { type Lab, MANAGERS_MAX, NODES_MAX, listLabs, nodeOf, labNodePaths, planLab, readLab } from "./lab.ts";
 import { type Direction, cutNode, healNode } from "./network.ts";
-import { BIN_DIR, daemonPid, forgetPid, killDaemon, powerOff, startDaemon } from "./process.ts";
+import { BIN_DIR, daemonPid, removePidFile, killDaemon, powerOff, startDaemon } from "./process.ts";
 import { labDown, labUp } from "./up-down.ts";
 
 interface Named {
@@ -56,8 +56,8 @@ export function addLab(command: Command, context: Context): void {
     .option("--metrics", "Serve metrics on port 9323 of every node")
     .action(async (options: UpOptions) => {
       mustBeRoot();
-      const managers = wholeNumber(options.managers, { flag: "--managers", min: 1, max: MANAGERS_MAX });
-      const workers = wholeNumber(options.workers, { flag: "--workers", min: 0, max: NODES_MAX });
+      const managers = parseIntegerFlag(options.managers, { flag: "--managers", min: 1, max: MANAGERS_MAX });
+      const workers = parseIntegerFlag(options.workers, { flag: "--workers", min: 0, max: NODES_MAX });
       const heartbeat = options.dispatcherHeartbeat;
       const heartbeatPeriodMs = heartbeat === undefined ? undefined : parseDuration(heartbeat);
       const lab = planLab({
@@ -124,7 +124,7 @@ export function addLab(command: Command, context: Context): void {
   });
   onNode("heal", "Reconnect a node to the network", (lab, node) => healNode(lab, node, signal));
   onNode("logs", "Show the log of a node's daemon", async (lab, node) => {
-    await pipeline(createReadStream(placesOf(lab.name, node).log), context.stdout, { end: false, signal });
+    await pipeline(createReadStream(labNodePaths(lab.name, node).log), context.stdout, { end: false, signal });
   });
 
   named(command.command("cut").description("Disconnect a node by silently dropping its packets"))
@@ -151,7 +151,7 @@ export function addLab(command: Command, context: Context): void {
 }
 
 async function forgetPidIfDead(lab: Lab, node: string): Promise<void> {
-  if (daemonPid(lab, node) === undefined) await forgetPid(lab, node);
+  if (daemonPid(lab, node) === undefined) await removePidFile(lab, node);
 }
 
 function mustBeRoot(): void {
@@ -167,7 +167,7 @@ async function execOn(
   context: Context,
   request: { readonly lab: Lab; readonly node: string; readonly words: readonly string[] },
 ): Promise<void> {
-  const places = placesOf(request.lab.name, request.node);
+  const places = labNodePaths(request.lab.name, request.node);
   const env = {
     ...context.env,
     TSSWARM_HOST: `unix://${places.socket}`,

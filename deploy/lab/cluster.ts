@@ -10,8 +10,8 @@ import { ClusterSpec, NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { createClient } from "../../proto/rpc/call.ts";
 import { type RpcChannel, unixChannel } from "../../proto/rpc/channel.ts";
 import type { Client } from "../../proto/rpc/methods.ts";
-import { gather } from "../../proto/rpc/pages.ts";
-import { type Lab, type LabNode, placesOf } from "./lab.ts";
+import { collectPages } from "../../proto/rpc/pages.ts";
+import { type Lab, type LabNode, labNodePaths } from "./lab.ts";
 
 const UP_WITHIN_MS = 30_000;
 const POLL_MS = 25;
@@ -24,7 +24,7 @@ export async function withNode<T>(
   node: LabNode,
   body: (local: Client<typeof LocalService>, channel: RpcChannel) => Promise<T>,
 ): Promise<T> {
-  const channel = unixChannel(placesOf(lab.name, node.name).socket);
+  const channel = unixChannel(labNodePaths(lab.name, node.name).socket);
   try {
     return await body(createClient(LocalService, channel), channel);
   } finally {
@@ -44,7 +44,7 @@ export async function untilUp(lab: Lab, node: LabNode, signal: AbortSignal): Pro
       if (systemClock.monotonicMs() > deadline) {
         throw new SwarmError(
           "DeadlineExceeded",
-          `timed out waiting for the daemon on ${node.name} to start: ${errorText(error)}; last log line: ${lastLine(placesOf(lab.name, node.name).log)}`,
+          `timed out waiting for the daemon on ${node.name} to start: ${errorText(error)}; last log line: ${lastLine(labNodePaths(lab.name, node.name).log)}`,
           { cause: error },
         );
       }
@@ -149,7 +149,7 @@ async function untilNodes(
     const control = createClient(ControlService, channel);
     const deadline = systemClock.monotonicMs() + UP_WITHIN_MS;
     for (;;) {
-      const { nodes } = await gather(control.listNodes({ filters: [] }, { signal }));
+      const { nodes } = await collectPages(control.listNodes({ filters: [] }, { signal }));
       const reached = nodes.filter(count).length;
       if (reached === wanted) return;
       if (systemClock.monotonicMs() > deadline)

@@ -39,7 +39,7 @@ export const NODES_MAX = 100;
 export const MANAGERS_MAX = 9;
 
 /** A node's paths and kernel object names. Names are short, because interface names are limited to 15 characters. */
-export interface NodePlaces {
+export interface LabNodePaths {
   readonly stateDir: string;
   readonly runDir: string;
   readonly socket: string;
@@ -65,7 +65,7 @@ export function cgroupRoot(lab: string): string {
   return `/tsswarm-lab-${lab}`;
 }
 
-export function placesOf(lab: string, node: string): NodePlaces {
+export function labNodePaths(lab: string, node: string): LabNodePaths {
   const dir = join(labDir(lab), node);
   const run = join(runDir(lab), node);
   return {
@@ -110,13 +110,13 @@ export function planLab(options: {
     name,
     createdAtMs: options.nowMs,
     ...(heartbeatPeriodMs === undefined ? {} : { heartbeatPeriodMs }),
-    ...(genericResources.length === 0 ? {} : { genericResources: declaredBy(nodes, genericResources) }),
+    ...(genericResources.length === 0 ? {} : { genericResources: resourcesByNode(nodes, genericResources) }),
     ...(options.metrics === true ? { metrics: true } : {}),
     nodes: nodes.map((node, index) => ({ ...node, address: `10.77.0.${11 + index}` })),
   };
 }
 
-function declaredBy(
+function resourcesByNode(
   nodes: readonly { readonly name: string }[],
   given: readonly string[],
 ): Readonly<Record<string, readonly string[]>> {

@@ -2,7 +2,7 @@
 // drop rule on the bridge, so that nodes see packet loss and their links stay up.
 
 import { existsSync } from "node:fs";
-import { type Lab, type LabNode, placesOf, switchNamespace } from "./lab.ts";
+import { type Lab, type LabNode, labNodePaths, switchNamespace } from "./lab.ts";
 import { run } from "./run.ts";
 
 export type Direction = "in" | "out" | "both";
@@ -11,7 +11,7 @@ const BRIDGE = "br0";
 const PREFIX = 24;
 const GATEWAY = "10.77.0.1";
 
-export async function makeSwitch(lab: Lab, signal: AbortSignal): Promise<void> {
+export async function createSwitch(lab: Lab, signal: AbortSignal): Promise<void> {
   const namespace = switchNamespace(lab.name);
   await run("ip", ["netns", "add", namespace], { signal });
   await run("ip", ["-n", namespace, "link", "add", BRIDGE, "type", "bridge"], { signal });
@@ -19,8 +19,8 @@ export async function makeSwitch(lab: Lab, signal: AbortSignal): Promise<void> {
   await run("ip", ["-n", namespace, "link", "set", BRIDGE, "up"], { signal });
 }
 
-export async function plugNode(lab: Lab, node: LabNode, signal: AbortSignal): Promise<void> {
-  const { netns } = placesOf(lab.name, node.name);
+export async function connectNode(lab: Lab, node: LabNode, signal: AbortSignal): Promise<void> {
+  const { netns } = labNodePaths(lab.name, node.name);
   const ip = (...args: readonly string[]): Promise<string> => run("ip", args, { signal });
   await ip("netns", "add", netns);
   await ip("-n", netns, "link", "set", "lo", "up");
@@ -45,8 +45,8 @@ export async function plugNode(lab: Lab, node: LabNode, signal: AbortSignal): Pr
 }
 
 /** Deletes the namespaces, which also deletes their interfaces. Missing namespaces are ignored. */
-export async function removeWires(lab: Lab, signal: AbortSignal): Promise<void> {
-  const namespaces = [...lab.nodes.map((node) => placesOf(lab.name, node.name).netns), switchNamespace(lab.name)];
+export async function removeNamespaces(lab: Lab, signal: AbortSignal): Promise<void> {
+  const namespaces = [...lab.nodes.map((node) => labNodePaths(lab.name, node.name).netns), switchNamespace(lab.name)];
   for (const namespace of namespaces) {
     if (existsSync(`/run/netns/${namespace}`)) await run("ip", ["netns", "delete", namespace], { signal });
   }
@@ -67,7 +67,7 @@ export async function cutNode(
   // Traffic to and from the bridge's own address passes the input and output hooks instead of forward.
   const chains = ["forward", "input", "output"].map(
     (hook) =>
-      `chain ${hook} {\ntype filter hook ${hook} priority 0\n${rules.filter((rule) => fits(rule, hook)).join("\n")}\n}`,
+      `chain ${hook} {\ntype filter hook ${hook} priority 0\n${rules.filter((rule) => appliesToHook(rule, hook)).join("\n")}\n}`,
   );
   const script = `table bridge ${table} {}\ndelete table bridge ${table}\ntable bridge ${table} {\n${chains.join("\n")}\n}\n`;
   await nft(lab, script, signal);
@@ -82,7 +82,7 @@ function cutTable(node: string): string {
   return `cut_${node}`;
 }
 
-function fits(rule: string, hook: string): boolean {
+function appliesToHook(rule: string, hook: string): boolean {
   if (hook === "input") return rule.startsWith("iifname");
   return hook === "output" ? rule.startsWith("oifname") : true;
 }

@@ -9,7 +9,7 @@ import { fileURLToPath } from "node:url";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import { NetworkWorker, VolumeTool, openCgroups } from "../../native/index.ts";
 import { systemClock } from "../../proto/base/clock.ts";
-import { LAB_NETWORK, type Lab, type LabNode, placesOf } from "./lab.ts";
+import { LAB_NETWORK, type Lab, type LabNode, labNodePaths } from "./lab.ts";
 
 const WAIT_STEP_MS = 20;
 const GONE_WITHIN_MS = 10_000;
@@ -22,7 +22,7 @@ export const BIN_DIR: string = fileURLToPath(
 
 /** Starts the node's daemon detached, with its output in the node's log file. */
 export async function startDaemon(lab: Lab, node: LabNode): Promise<void> {
-  const places = placesOf(lab.name, node.name);
+  const places = labNodePaths(lab.name, node.name);
   if (daemonPid(lab, node.name) !== undefined)
     throw new SwarmError("FailedPrecondition", `the daemon on ${node.name} is already running`);
   await mkdir(places.stateDir, { recursive: true, mode: 0o700 });
@@ -58,7 +58,7 @@ export async function startDaemon(lab: Lab, node: LabNode): Promise<void> {
 
 /** Returns the PID of the node's daemon, if it is running. */
 export function daemonPid(lab: Lab, node: string): number | undefined {
-  const { pidFile, stateDir } = placesOf(lab.name, node);
+  const { pidFile, stateDir } = labNodePaths(lab.name, node);
   if (!existsSync(pidFile)) return undefined;
   const pid = Number(readFileSync(pidFile, "utf8"));
   // The PID may have been reused. The daemon has its state directory in its command line.
@@ -75,7 +75,7 @@ export async function killDaemon(lab: Lab, node: string): Promise<void> {
 
 /** Kills the daemon, shims and containers, as a power failure would. */
 export async function powerOff(lab: Lab, node: string): Promise<void> {
-  const { netns, cgroupParent, runDir, stateDir } = placesOf(lab.name, node);
+  const { netns, cgroupParent, runDir, stateDir } = labNodePaths(lab.name, node);
   const inode = namespaceInode(`/run/netns/${netns}`);
   const killed = new Set<number>();
   await untilGone(() => {
@@ -89,16 +89,16 @@ export async function powerOff(lab: Lab, node: string): Promise<void> {
     group?.kill();
     return [...own, ...(group?.procs() ?? []).filter((pid) => isRunning(pid))];
   }, node);
-  await letGoPins(runDir);
-  await letGoMounts(runDir);
-  await letGoMounts(join(stateDir, "volumes"));
+  await unpinNamespaces(runDir);
+  await unmountAll(runDir);
+  await unmountAll(join(stateDir, "volumes"));
 }
 
 /**
  * Releases the network namespaces that the daemon pinned under a directory, which would otherwise survive the power
  * failure.
  */
-async function letGoPins(folder: string): Promise<void> {
+async function unpinNamespaces(folder: string): Promise<void> {
   const pins = mountPoints(folder, " - nsfs ");
   if (pins.length === 0) return;
   const worker = new NetworkWorker();
@@ -113,7 +113,7 @@ async function letGoPins(folder: string): Promise<void> {
  * Unmounts everything under a directory, as a power failure would. This also keeps `lab down` from deleting the data
  * behind mounted volumes.
  */
-async function letGoMounts(folder: string): Promise<void> {
+async function unmountAll(folder: string): Promise<void> {
   const tool = new VolumeTool({ clock: systemClock });
   for (const path of mountPoints(folder, "")) await tool.unmount(path, AbortSignal.timeout(UNMOUNT_MS_MAX));
 }
@@ -132,8 +132,8 @@ export async function removeCgroups(parent: string, signal: AbortSignal): Promis
   await openCgroups().removeTree(parent, signal);
 }
 
-export async function forgetPid(lab: Lab, node: string): Promise<void> {
-  await rm(placesOf(lab.name, node).pidFile, { force: true });
+export async function removePidFile(lab: Lab, node: string): Promise<void> {
+  await rm(labNodePaths(lab.name, node).pidFile, { force: true });
 }
 
 function kill(pid: number): void {

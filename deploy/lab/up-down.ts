@@ -8,7 +8,7 @@ import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import { DEMO_IMAGE } from "../demo-image/shipped.ts";
 import { formCluster, loadImage, untilUp } from "./cluster.ts";
 import { type Lab, cgroupRoot, labDir, runDir, saveLab } from "./lab.ts";
-import { makeSwitch, plugNode, removeWires } from "./network.ts";
+import { createSwitch, connectNode, removeNamespaces } from "./network.ts";
 import { powerOff, removeCgroups, startDaemon } from "./process.ts";
 
 export async function labUp(lab: Lab, signal: AbortSignal): Promise<void> {
@@ -30,8 +30,8 @@ export async function labUp(lab: Lab, signal: AbortSignal): Promise<void> {
 /** Creates the nodes and starts their daemons, without forming a cluster or loading images. */
 export async function startNodes(lab: Lab, signal: AbortSignal): Promise<void> {
   await saveLab(lab);
-  await makeSwitch(lab, signal);
-  for (const node of lab.nodes) await plugNode(lab, node, signal);
+  await createSwitch(lab, signal);
+  for (const node of lab.nodes) await connectNode(lab, node, signal);
   await Promise.all(
     lab.nodes.map(async (node) => {
       await startDaemon(lab, node);
@@ -51,7 +51,7 @@ export async function labDown(lab: Lab, signal: AbortSignal): Promise<void> {
     }
   };
   for (const node of lab.nodes) await attempt(() => powerOff(lab, node.name));
-  await attempt(() => removeWires(lab, signal));
+  await attempt(() => removeNamespaces(lab, signal));
   await attempt(() => removeCgroups(cgroupRoot(lab.name), signal));
   await attempt(() => rm(runDir(lab.name), { recursive: true, force: true }));
   if (failures.length === 0) await attempt(() => rm(labDir(lab.name), { recursive: true, force: true }));

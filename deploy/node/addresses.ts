@@ -16,7 +16,7 @@ export function joinHostPort(part: { readonly host: string; readonly port: numbe
 }
 
 /** Returns the address at which this host can reach its own listener, whatever its IP addresses are. */
-export function ownListener(listenAddr: string): string {
+export function localListenerAddr(listenAddr: string): string {
   const { host, port } = splitHostPort(listenAddr, { flag: "--listen-addr" });
   const isAny = host === "" || host === "0.0.0.0";
   return joinHostPort({ host: isAny ? "127.0.0.1" : host === "::" ? "::1" : host, port });
@@ -78,7 +78,7 @@ export function chooseAdvertiseAddr(options: {
   if (others.length > 0) {
     throw new SwarmError(
       "FailedPrecondition",
-      `could not choose an IP address to advertise since this system has multiple addresses on different interfaces (${describe([only, ...others])}): specify one with --advertise-addr`,
+      `could not choose an IP address to advertise since this system has multiple addresses on different interfaces (${describeAddresses([only, ...others])}): specify one with --advertise-addr`,
     );
   }
   return joinHostPort({ host: only.address, port: listenPort });
@@ -99,7 +99,7 @@ export function chooseDataPathAddr(options: {
   if (addresses.every((each) => each.address !== address))
     throw new SwarmError(
       "InvalidArgument",
-      `${flag} "${wanted}" is not an address of this host, which has ${describe(addresses)}`,
+      `${flag} "${wanted}" is not an address of this host, which has ${describeAddresses(addresses)}`,
     );
   return address;
 }
@@ -117,19 +117,19 @@ function addressOf(
   if (only === undefined) {
     throw new SwarmError(
       "InvalidArgument",
-      `${flag} "${host}" is neither an IP address nor an interface with one; this host has ${describe(addresses)}`,
+      `${flag} "${host}" is neither an IP address nor an interface with one; this host has ${describeAddresses(addresses)}`,
     );
   }
   if (others.some((each) => isIPv6(each.address) === isIPv6(only.address))) {
     throw new SwarmError(
       "FailedPrecondition",
-      `interface ${host} has several addresses (${describe(own)}): specify one with ${flag}`,
+      `interface ${host} has several addresses (${describeAddresses(own)}): specify one with ${flag}`,
     );
   }
   return only.address;
 }
 
-export function describe(addresses: readonly HostAddress[]): string {
+export function describeAddresses(addresses: readonly HostAddress[]): string {
   if (addresses.length === 0) return "no addresses";
   return addresses.map((each) => `${each.address} on ${each.interfaceName}`).join(", ");
 }

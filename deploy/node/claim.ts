@@ -29,7 +29,7 @@ export async function claimSocket(path: string, flag: "--socket" | "--docker-soc
   // Bind-mounting a missing socket into a container leaves an empty directory at its path.
   if (found.isDirectory() ? readdirSync(path).length > 0 : found.size > 0)
     throw new SwarmError("FailedPrecondition", `${path} is not a socket; remove it, or choose another ${flag}`);
-  if (await answers(path)) {
+  if (await isListening(path)) {
     throw new SwarmError(
       "FailedPrecondition",
       `another daemon is listening on ${path}; stop it, or choose another ${flag}`,
@@ -38,7 +38,7 @@ export async function claimSocket(path: string, flag: "--socket" | "--docker-soc
   rmSync(path, { recursive: true });
 }
 
-function answers(path: string): Promise<boolean> {
+function isListening(path: string): Promise<boolean> {
   return new Promise((resolve) => {
     const probe = createConnection(path);
     probe.once("connect", () => {

@@ -49,7 +49,7 @@ export async function writeAddresses(dir: string, addresses: NodeAddresses): Pro
  * Deletes all cluster state: the identity and addresses, the Raft log, the agent's journal and task containers.
  * Node-local state stays.
  */
-export async function forgetCluster(stateDir: string): Promise<void> {
+export async function removeClusterState(stateDir: string): Promise<void> {
   for (const name of ["manager", "agent", "containers", "node"]) {
     await rm(join(stateDir, name), { recursive: true, force: true });
   }

@@ -3,7 +3,7 @@
 
 import { containerUsage, volumeMessage } from "../../agent/index.ts";
 import { DiskUsageResponse, ImageUsage } from "../../proto/gen/local.ts";
-import { portionsOf } from "../../proto/rpc/pages.ts";
+import { batchesOf } from "../../proto/rpc/pages.ts";
 import type { Machine } from "./machine.ts";
 
 export async function* diskUsage(
@@ -19,7 +19,7 @@ export async function* diskUsage(
     return { image, sizeBytes: size, sharedBytes };
   });
   const empty = DiskUsageResponse.create();
-  for (const page of portionsOf(all, ImageUsage)) yield { ...empty, images: page };
+  for (const page of batchesOf(all, ImageUsage)) yield { ...empty, images: page };
   for await (const container of executor.usage(signal)) yield { ...empty, containers: [container] };
   for (const view of engine.list().map((container) => container.view())) {
     if (view.owner === "task") continue;

@@ -23,7 +23,7 @@ export function localAccess<S extends object>(service: S): Access<S> {
   return Object.fromEntries(Object.keys(service).map((name) => [name, LOCAL_ONLY])) as unknown as Access<S>;
 }
 
-export function controlDoor(node: SwarmNode): Handlers<typeof ControlService> {
+export function controlHandlers(node: SwarmNode): Handlers<typeof ControlService> {
   const entries = Object.keys(ControlService).map((name) => [
     name,
     (input: never, context: CallContext) => {
@@ -43,7 +43,7 @@ export function withNetworkService(deps: NetworkServiceDeps): Handlers<typeof Co
   };
 }
 
-export function localDoor(node: SwarmNode): Handlers<typeof LocalService> {
+export function localHandlers(node: SwarmNode): Handlers<typeof LocalService> {
   return {
     ...node.imageHandlers,
     ...node.volumeHandlers,

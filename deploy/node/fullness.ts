@@ -6,11 +6,11 @@ import type { StatsFs } from "node:fs";
 /** Image garbage collection starts earlier, if there are images to remove. */
 const FULL_PERCENT = 90;
 /** The disk counts as nearly full until usage drops below this. */
-const ROOM_PERCENT = 85;
+const RECOVERED_PERCENT = 85;
 
 type Counts = Pick<StatsFs, "bavail" | "bfree" | "blocks" | "ffree" | "files">;
 
-export class Fullness {
+export class DiskPressure {
   readonly #measure: () => Promise<Counts>;
   #isNearlyFull = false;
 
@@ -23,7 +23,7 @@ export class Fullness {
     // Computes space as df does. A file system without an inode limit reports 0 of 0.
     const space = (100 * (blocks - bfree)) / Math.max(1, blocks - bfree + bavail);
     const usedPercent = Math.max(space, (100 * (files - ffree)) / Math.max(1, files));
-    this.#isNearlyFull = usedPercent >= (this.#isNearlyFull ? ROOM_PERCENT : FULL_PERCENT);
+    this.#isNearlyFull = usedPercent >= (this.#isNearlyFull ? RECOVERED_PERCENT : FULL_PERCENT);
     return this.#isNearlyFull;
   }
 }

@@ -7,16 +7,16 @@ import { createClient } from "../../proto/rpc/call.ts";
 import { tlsChannel } from "../../proto/rpc/channel.ts";
 import { clientCredentials } from "../../proto/rpc/tls.ts";
 
-const ANSWER_MS_MAX = 3_000;
+const REPLY_TIMEOUT_MS = 3_000;
 
 /** Calls the first manager (host:port), which forwards the request. */
-export async function giveUpManager(identity: NodeIdentity, managers: readonly string[]): Promise<void> {
+export async function abortManagerJoin(identity: NodeIdentity, managers: readonly string[]): Promise<void> {
   const [first] = managers;
   if (first === undefined) return;
   const channel = tlsChannel(first, clientCredentials(identity.tls));
   try {
     const { signal } = new AbortController();
-    await createClient(RaftMembershipService, channel).leave({}, { signal, timeoutMs: ANSWER_MS_MAX });
+    await createClient(RaftMembershipService, channel).leave({}, { signal, timeoutMs: REPLY_TIMEOUT_MS });
   } finally {
     channel.close();
   }

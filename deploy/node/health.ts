@@ -7,7 +7,7 @@ import type { Machine } from "./machine.ts";
 import type { Membership } from "./membership.ts";
 
 /** Resolves once the daemon has answered a call on its own socket, as it would for the CLI. */
-export async function answersAt(socket: string, signal: AbortSignal): Promise<void> {
+export async function pingSocket(socket: string, signal: AbortSignal): Promise<void> {
   const channel = unixChannel(socket);
   try {
     await createClient(LocalService, channel).version({}, { signal });

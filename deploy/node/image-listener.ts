@@ -8,12 +8,12 @@ import { BULK_BLOBS } from "../../proto/rpc/bulk-blobs.ts";
 import { createClient } from "../../proto/rpc/call.ts";
 import { tlsChannel } from "../../proto/rpc/channel.ts";
 import { RpcServer } from "../../proto/rpc/serve.ts";
-import { callerOf } from "../../proto/rpc/tls-caller.ts";
+import { tlsCallerOf } from "../../proto/rpc/tls-caller.ts";
 import { peerCredentials, serverCredentials } from "../../proto/rpc/tls.ts";
 import { joinHostPort, splitHostPort } from "./addresses.ts";
-import type { Surroundings } from "./machine.ts";
+import type { DaemonContext } from "./machine.ts";
 
-export interface ImageListenerOptions extends Surroundings {
+export interface ImageListenerOptions extends DaemonContext {
   readonly identity: NodeIdentity;
   readonly peers: ImagePeers;
   /** The host:port of the cluster listener. Images are served on the same host. */
@@ -35,7 +35,7 @@ export async function openImageListener(options: ImageListenerOptions): Promise<
   });
   if (port === 0) return () => Promise.try(leave);
   const credentials = serverCredentials(() => identity.tls);
-  const server = new RpcServer({ logger: logger.child("images"), callerOf });
+  const server = new RpcServer({ logger: logger.child("images"), callerOf: tlsCallerOf });
   server.add(BULK_BLOBS, peers.handlers, { read: ["worker", "manager"] });
   const forget = identity.onChange(() => credentials.reload());
   const { host } = splitHostPort(listenAddr, { flag: "--listen-addr" });

@@ -5,7 +5,7 @@ import { withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { errorText } from "../../proto/base/errors.ts";
 import { InfoResponse, InfoResponse_LocalNodeState, type ManagerInfo } from "../../proto/gen/local.ts";
-import { gather } from "../../proto/rpc/pages.ts";
+import { collectPages } from "../../proto/rpc/pages.ts";
 import { VERSION } from "../version.ts";
 import { splitHostPort } from "./addresses.ts";
 import type { Machine } from "./machine.ts";
@@ -84,7 +84,7 @@ async function countNodes(membership: Membership, clock: Clock): Promise<number 
     const options = { clock, ms: NODES_MS, what: "fetching the nodes from the leader" };
     const caller = { kind: "local" } as const;
     const { nodes } = await withDeadline(options, (signal) =>
-      gather(manager.control.listNodes({ filters: [] }, { caller, signal })),
+      collectPages(manager.control.listNodes({ filters: [] }, { caller, signal })),
     );
     return nodes.length;
   } catch (error) {

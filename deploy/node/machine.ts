@@ -3,23 +3,23 @@
 import { statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { type AgentComponents, type AgentComponentsOptions, openAgentComponents } from "../../agent/index.ts";
-import type { LookupFacts } from "../../manager/index.ts";
+import type { ImageLookupState } from "../../manager/index.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { RegistryLogin } from "../../proto/gen/specs.ts";
-import type { OwnPort } from "../../proto/model/own-ports.ts";
+import type { ReservedPort } from "../../proto/model/own-ports.ts";
 import { VERSION } from "../version.ts";
-import { loginFor } from "../credentials/credentials.ts";
-import { Fullness } from "./fullness.ts";
+import { readCredentials } from "../credentials/credentials.ts";
+import { DiskPressure } from "./fullness.ts";
 import type { DaemonOptions } from "./options.ts";
 import { registryOptions } from "./registry-settings.ts";
 
 /** A credential helper may have to query an external password store. */
 const CREDENTIAL_HELPER_MS = 10_000;
 
-export interface Surroundings {
+export interface DaemonContext {
   readonly options: DaemonOptions;
   readonly clock: Clock;
   readonly random: Random;
@@ -29,16 +29,16 @@ export interface Surroundings {
 export type Machine = AgentComponents;
 
 export async function openMachine(
-  context: Surroundings &
+  context: DaemonContext &
     Pick<AgentComponentsOptions, "askSoleManager"> & {
       /** Undefined on a node that is not a manager. */
-      readonly lookupFacts: () => LookupFacts | undefined;
+      readonly lookupFacts: () => ImageLookupState | undefined;
     },
   signal: AbortSignal,
 ): Promise<Machine> {
   const { options, lookupFacts, ...shared } = context;
   const registryLogger = shared.logger.child("registries");
-  const diskPressure = new Fullness(() => statfs(join(options.stateDir, "images")));
+  const diskPressure = new DiskPressure(() => statfs(join(options.stateDir, "images")));
   return openAgentComponents(
     {
       ...options,
@@ -48,7 +48,7 @@ export async function openMachine(
       dockerSocket: options.api.sockets[0],
       keepsStatsFilesOpen: options.metricsAddr !== undefined,
       registries: await registryOptions({ flags: options, environment: process.env }, registryLogger),
-      hostCredentials: (registry, until) => ownLogins(registry, registryLogger, until),
+      hostCredentials: (registry, until) => readHostCredentials(registry, registryLogger, until),
       managerCredentials: (registry, serviceId) => lookupFacts()?.loginsFor(registry, serviceId) ?? [],
       pinnedAs: (tag) => lookupFacts()?.pinnedAs(tag) ?? [],
       isDiskNearlyFull: () => diskPressure.check(),
@@ -57,8 +57,8 @@ export async function openMachine(
   );
 }
 
-function daemonPorts(options: DaemonOptions): readonly OwnPort[] {
-  const ports = options.api.ports.map(({ port }): OwnPort => ({
+function daemonPorts(options: DaemonOptions): readonly ReservedPort[] {
+  const ports = options.api.ports.map(({ port }): ReservedPort => ({
     port,
     protocol: "tcp",
     use: "the Docker API is served there",
@@ -69,9 +69,13 @@ function daemonPorts(options: DaemonOptions): readonly OwnPort[] {
 }
 
 /** Returns the credentials that root has stored on this host. */
-async function ownLogins(registry: string, logger: Logger, signal: AbortSignal): Promise<readonly RegistryLogin[]> {
+async function readHostCredentials(
+  registry: string,
+  logger: Logger,
+  signal: AbortSignal,
+): Promise<readonly RegistryLogin[]> {
   try {
-    const login = await loginFor(registry, { env: process.env, signal, helperMs: CREDENTIAL_HELPER_MS });
+    const login = await readCredentials(registry, { env: process.env, signal, helperMs: CREDENTIAL_HELPER_MS });
     return login === undefined ? [] : [login];
   } catch (error) {
     signal.throwIfAborted();

@@ -4,7 +4,7 @@
 import { chmod } from "node:fs/promises";
 import { CommanderError } from "commander";
 import type { GroupManager } from "../../manager/index.ts";
-import { forbidCoreFiles, sendNotice } from "../../native/index.ts";
+import { disableCoreDumps, sdNotify } from "../../native/index.ts";
 import { aborted } from "../../proto/base/abort.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { errorText, isSwarmError } from "../../proto/base/errors.ts";
@@ -16,8 +16,8 @@ import { RpcServer, localCaller } from "../../proto/rpc/serve.ts";
 import { VERSION } from "../version.ts";
 import { openEngineApi } from "./api/api.ts";
 import { claimSocket, claimStateDir } from "./claim.ts";
-import { controlDoor, localAccess, localDoor, withNetworkService } from "./door.ts";
-import { answersAt } from "./health.ts";
+import { controlHandlers, localAccess, localHandlers, withNetworkService } from "./door.ts";
+import { pingSocket } from "./health.ts";
 import { openMachine } from "./machine.ts";
 import { SwarmNode } from "./node.ts";
 import { claimStateLevel } from "./state-level.ts";
@@ -28,7 +28,7 @@ import { reportTo, takeSupervisor } from "./supervisor.ts";
 const CLOSE_GRACE_MS = 1_000;
 
 async function serve(options: DaemonOptions): Promise<void> {
-  forbidCoreFiles();
+  disableCoreDumps();
   const logger = createLogger({
     component: "tsswarmd",
     level: options.logLevel,
@@ -72,8 +72,8 @@ async function serve(options: DaemonOptions): Promise<void> {
   const imageGc = machine.images.run(stopping.signal);
   await node.start(stopping.signal);
   metrics?.ready({ machine, node });
-  const local = localDoor(node);
-  const services = { control: controlDoor(node), machine, role: () => node.role(), clock: systemClock };
+  const local = localHandlers(node);
+  const services = { control: controlHandlers(node), machine, role: () => node.role(), clock: systemClock };
   const manager = (): GroupManager | undefined => (node.role() === "manager" ? node.manager() : undefined);
   const serving = api.run({ ...services, local, manager }, stopping.signal);
   const server = new RpcServer({ logger: logger.child("rpc"), callerOf: localCaller });
@@ -84,11 +84,11 @@ async function serve(options: DaemonOptions): Promise<void> {
   machine.engine.beginRestarts();
   logger.info("ready", { socket: options.socket });
   const health = async (signal: AbortSignal): Promise<string> => {
-    await answersAt(options.socket, signal);
+    await pingSocket(options.socket, signal);
     return node.health();
   };
   if (supervisor === undefined) await aborted(stopping.signal);
-  else await reportTo(supervisor, { ...context, send: sendNotice, health }, stopping.signal);
+  else await reportTo(supervisor, { ...context, send: sdNotify, health }, stopping.signal);
   logger.info("stopping; containers keep running");
   await machine.endBuilds();
   await serving;

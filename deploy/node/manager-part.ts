@@ -8,14 +8,14 @@ import type { GroupManager, GroupManagerOptions, GroupManagers } from "../../man
 import { Group } from "../../proto/base/group.ts";
 import { tlsChannel } from "../../proto/rpc/channel.ts";
 import { RpcServer } from "../../proto/rpc/serve.ts";
-import { callerOf } from "../../proto/rpc/tls-caller.ts";
+import { tlsCallerOf } from "../../proto/rpc/tls-caller.ts";
 import { clientCredentials, serverCredentials } from "../../proto/rpc/tls.ts";
 import type { NodeAddresses } from "./config.ts";
-import type { Machine, Surroundings } from "./machine.ts";
+import type { Machine, DaemonContext } from "./machine.ts";
 import { webhookPoster } from "./post-webhook.ts";
 import { registryOptions } from "./registry-settings.ts";
 
-export interface ManagerPartOptions extends Surroundings {
+export interface ManagerServerOptions extends DaemonContext {
   readonly machine: Machine;
   readonly identity: NodeIdentity;
   readonly addresses: NodeAddresses;
@@ -25,9 +25,9 @@ export interface ManagerPartOptions extends Surroundings {
 const CLOSE_GRACE_MS = 500;
 
 /** Timeout for transferring leadership before closing. An election takes about as long. */
-const HAND_OVER_MS = 2_000;
+const LEADERSHIP_TRANSFER_MS = 2_000;
 
-export class ManagerPart {
+export class ManagerServer {
   readonly manager: GroupManager;
   readonly #server: RpcServer;
   readonly #group: Group = new Group(new AbortController().signal);
@@ -44,12 +44,12 @@ export class ManagerPart {
   }
 
   /** Opens the listener for an open manager. Closes the manager on failure. */
-  static async over(options: ManagerPartOptions, manager: GroupManager): Promise<ManagerPart> {
+  static async over(options: ManagerServerOptions, manager: GroupManager): Promise<ManagerServer> {
     const listener = createListener(options);
     try {
       manager.register(listener.server);
       await listener.listen();
-      return new ManagerPart(manager, listener);
+      return new ManagerServer(manager, listener);
     } catch (error) {
       listener.forget();
       await manager.close();
@@ -59,10 +59,10 @@ export class ManagerPart {
 
   /** Joins the Raft group of the given managers (host:port). They probe this node's listener first. */
   static async join(
-    options: ManagerPartOptions,
+    options: ManagerServerOptions,
     contacts: readonly string[],
     signal: AbortSignal,
-  ): Promise<ManagerPart> {
+  ): Promise<ManagerServer> {
     const managers = await loadManagers();
     const listener = createListener(options);
     try {
@@ -74,7 +74,7 @@ export class ManagerPart {
         signal,
       );
       manager.register(listener.server);
-      return new ManagerPart(manager, listener);
+      return new ManagerServer(manager, listener);
     } catch (error) {
       listener.forget();
       await listener.server.close(0);
@@ -90,7 +90,7 @@ export class ManagerPart {
 
   /** Transfers leadership if possible, stops calls and loops, and closes the log. */
   async close(): Promise<void> {
-    await this.manager.handOver(AbortSignal.timeout(HAND_OVER_MS));
+    await this.manager.handOver(AbortSignal.timeout(LEADERSHIP_TRANSFER_MS));
     this.#group.stop();
     this.#unsubscribe();
     await this.#server.close(CLOSE_GRACE_MS);
@@ -108,7 +108,7 @@ export async function loadManagers(): Promise<GroupManagers> {
 
 /** `identity` is called for each connection, because the identity may not exist yet and gets renewed. */
 export function managerOptions(
-  options: Omit<ManagerPartOptions, "identity">,
+  options: Omit<ManagerServerOptions, "identity">,
   identity: () => NodeIdentity,
 ): GroupManagerOptions {
   const { addresses, clock, logger, random } = options;
@@ -128,7 +128,7 @@ export function managerOptions(
 }
 
 /** Deletes the manager's state. Its log must be closed. */
-export async function forgetManager(stateDir: string): Promise<void> {
+export async function removeManagerState(stateDir: string): Promise<void> {
   await rm(join(stateDir, "manager"), { recursive: true, force: true });
 }
 
@@ -140,10 +140,10 @@ interface Listener {
   forget(): void;
 }
 
-function createListener({ addresses, identity, logger }: ManagerPartOptions): Listener {
+function createListener({ addresses, identity, logger }: ManagerServerOptions): Listener {
   const credentials = serverCredentials(() => identity.tls);
   const forget = identity.onChange(() => credentials.reload());
-  const server = new RpcServer({ logger: logger.child("rpc"), callerOf });
+  const server = new RpcServer({ logger: logger.child("rpc"), callerOf: tlsCallerOf });
   const listen = async (): Promise<void> => {
     await server.listenTls(addresses.listenAddr, credentials);
     logger.info("listening for nodes", { addr: addresses.listenAddr });

@@ -4,14 +4,14 @@
 
 import { hostname } from "node:os";
 import { join } from "node:path";
-import { Agent, MinuteFile, NodeFigures, type NodeIdentity, receiveImage, renewingIssuer } from "../../agent/index.ts";
+import { Agent, MinuteFile, NodeStats, type NodeIdentity, receiveImage, renewingIssuer } from "../../agent/index.ts";
 import type { GroupManager } from "../../manager/index.ts";
 import { AssertionError } from "../../proto/base/assert.ts";
-import { childOf } from "../../proto/base/abort.ts";
+import { childSignal } from "../../proto/base/abort.ts";
 import { Backoff } from "../../proto/base/backoff.ts";
 import { errorText } from "../../proto/base/errors.ts";
 import { Group } from "../../proto/base/group.ts";
-import { Notice } from "../../proto/base/notice.ts";
+import { Notifier } from "../../proto/base/notice.ts";
 import { ImageSourcesService } from "../../proto/gen/blobs.ts";
 import { DispatcherService } from "../../proto/gen/dispatcher.ts";
 import { NetworksService } from "../../proto/gen/networks.ts";
@@ -19,18 +19,18 @@ import { NodeRole } from "../../proto/gen/specs.ts";
 import { createClient } from "../../proto/rpc/call.ts";
 import { type RpcChannel, tlsChannel } from "../../proto/rpc/channel.ts";
 import { type ClientSecurity, clientCredentials } from "../../proto/rpc/tls.ts";
-import { ownListener, splitHostPort } from "./addresses.ts";
+import { localListenerAddr, splitHostPort } from "./addresses.ts";
 import type { NodeAddresses } from "./config.ts";
 import { openImageListener } from "./image-listener.ts";
-import type { Machine, Surroundings } from "./machine.ts";
-import { ManagerPart, forgetManager, loadManagers, managerOptions } from "./manager-part.ts";
+import type { Machine, DaemonContext } from "./machine.ts";
+import { ManagerServer, removeManagerState, loadManagers, managerOptions } from "./manager-part.ts";
 
-export interface MembershipOptions extends Surroundings {
+export interface MembershipOptions extends DaemonContext {
   readonly machine: Machine;
   readonly identity: NodeIdentity;
   readonly addresses: NodeAddresses;
   /** Set if the node is already a manager. */
-  readonly part: ManagerPart | undefined;
+  readonly part: ManagerServer | undefined;
   /** Called when a component fails and the daemon cannot continue. */
   readonly onFailure: (error: unknown) => void;
 }
@@ -42,13 +42,13 @@ const RETRY_MAX_MS = 30_000;
 export class Membership {
   readonly identity: NodeIdentity;
   readonly agent: Agent;
-  readonly #stats: NodeFigures;
+  readonly #stats: NodeStats;
   readonly #options: MembershipOptions;
   readonly #group: Group = new Group(new AbortController().signal);
   /** Raised when the certificate is renewed or this manager is removed from the Raft group. */
-  readonly #roleChanged: Notice = new Notice();
+  readonly #roleChanged: Notifier = new Notifier();
   #addresses: NodeAddresses;
-  #managerServer: ManagerPart | undefined;
+  #managerServer: ManagerServer | undefined;
   /** Serializes starting and stopping the manager. */
   #lock: Promise<void> = Promise.resolve();
   #problem = "";
@@ -61,7 +61,7 @@ export class Membership {
     this.identity = identity;
     this.#addresses = addresses;
     const dir = join(options.options.stateDir, "agent");
-    this.#stats = new NodeFigures({
+    this.#stats = new NodeStats({
       node: { id: identity.facts.nodeId, name: hostname() },
       file: new MinuteFile(dir),
       hasAdopted: () => machine.executor.hasAdopted,
@@ -126,7 +126,7 @@ export class Membership {
   readonly #dial = (address: string, security: ClientSecurity): RpcChannel => {
     const { advertiseAddr, listenAddr } = this.#addresses;
     return tlsChannel(
-      this.#managerServer !== undefined && address === advertiseAddr ? ownListener(listenAddr) : address,
+      this.#managerServer !== undefined && address === advertiseAddr ? localListenerAddr(listenAddr) : address,
       security,
     );
   };
@@ -158,7 +158,7 @@ export class Membership {
           managerOptions(options, () => this.identity),
           signal,
         );
-        this.#startManager(await ManagerPart.over(options, manager));
+        this.#startManager(await ManagerServer.over(options, manager));
       } finally {
         // After a failure, this retries opening the state on disk.
         this.#roleChanged.raise();
@@ -207,7 +207,7 @@ export class Membership {
   async #followRole(signal: AbortSignal): Promise<void> {
     const { clock, logger, options, random } = this.#options;
     const backoff = new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: RETRY_MAX_MS, random });
-    if (this.identity.facts.role === "worker") await forgetManager(options.stateDir);
+    if (this.identity.facts.role === "worker") await removeManagerState(options.stateDir);
     for (;;) {
       let retryMs: number | undefined;
       try {
@@ -239,7 +239,7 @@ export class Membership {
       if (role === "manager" && !removed) return "";
       await this.#managerServer.close();
       this.#managerServer = undefined;
-      await forgetManager(options.stateDir);
+      await removeManagerState(options.stateDir);
       logger.warn(
         "this node is no longer a manager (demoted or removed from the Raft group); its containers keep running",
       );
@@ -252,10 +252,10 @@ export class Membership {
     return "";
   }
 
-  async #becomeManager(signal: AbortSignal): Promise<ManagerPart> {
+  async #becomeManager(signal: AbortSignal): Promise<ManagerServer> {
     const { identity } = this;
     const options = { ...this.#options, addresses: this.#addresses };
-    const child = childOf(signal);
+    const child = childSignal(signal);
     const unsubscribe = identity.onChange(() => {
       if (identity.facts.role === "worker") child.abort(new Error("this node was demoted to a worker"));
     });
@@ -265,16 +265,16 @@ export class Membership {
         managerOptions(options, () => identity),
         child.signal,
       );
-      if (own !== undefined) return await ManagerPart.over(options, own);
+      if (own !== undefined) return await ManagerServer.over(options, own);
       const contacts = this.#issuers().filter((addr) => addr !== this.#addresses.advertiseAddr);
-      return await ManagerPart.join(options, contacts, child.signal);
+      return await ManagerServer.join(options, contacts, child.signal);
     } finally {
       unsubscribe();
       child.release();
     }
   }
 
-  #startManager(part: ManagerPart): void {
+  #startManager(part: ManagerServer): void {
     this.#managerServer = part;
     const { removed } = part.manager;
     // A removal recorded in the log is signaled before a listener can be added.

@@ -4,7 +4,7 @@
 import { isIP } from "node:net";
 import { errorText } from "../../proto/base/errors.ts";
 import { isInRange, parseIpRange } from "../../proto/base/ip.ts";
-import { type HostAddress, chooseAdvertiseAddr, describe, joinHostPort, splitHostPort } from "./addresses.ts";
+import { type HostAddress, chooseAdvertiseAddr, describeAddresses, joinHostPort, splitHostPort } from "./addresses.ts";
 import type { NodeAddresses } from "./config.ts";
 
 /** An address with its prefix length, such as "10.0.0.5/24". */
@@ -12,21 +12,21 @@ export interface HostNetwork extends HostAddress {
   readonly cidr: string;
 }
 
-export type Followed =
+export type AddressCheck =
   | { readonly kind: "same" }
   | { readonly kind: "moved"; readonly addresses: NodeAddresses }
   /** The address is not local, but may still be correct, such as that of a NAT router. */
   | { readonly kind: "foreign"; readonly advice: string };
 
 /** `flag` is the daemon's --advertise-addr, or empty. */
-export function followAddress(
+export function checkAdvertisedAddress(
   known: NodeAddresses,
   machine: { readonly flag: string; readonly addresses: readonly HostNetwork[] },
-): Followed {
+): AddressCheck {
   const { addresses, flag } = machine;
   const { host, port } = splitHostPort(known.advertiseAddr, { flag: "--advertise-addr" });
   if (isIP(host) === 0 || addresses.some(({ address }) => address === host)) return { kind: "same" };
-  const moved = (wanted: string): Followed => {
+  const moved = (wanted: string): AddressCheck => {
     const advertiseAddr = chooseAdvertiseAddr({ wanted, listenPort: port, addresses });
     const dataPathAddr = known.dataPathAddr === host ? splitHostPort(advertiseAddr, { flag }).host : known.dataPathAddr;
     return advertiseAddr === known.advertiseAddr
@@ -50,9 +50,9 @@ export function followAddress(
   return moved(joinHostPort({ host: only.address, port }));
 }
 
-function foreign(known: NodeAddresses, addresses: readonly HostAddress[]): Followed & { readonly kind: "foreign" } {
+function foreign(known: NodeAddresses, addresses: readonly HostAddress[]): AddressCheck & { readonly kind: "foreign" } {
   return {
     kind: "foreign",
-    advice: `the advertised address ${known.advertiseAddr} is not an address of this host, which has ${describe(addresses)}: if it is out of date, other nodes cannot reach this one; in that case start the daemon with --advertise-addr ADDRESS`,
+    advice: `the advertised address ${known.advertiseAddr} is not an address of this host, which has ${describeAddresses(addresses)}: if it is out of date, other nodes cannot reach this one; in that case start the daemon with --advertise-addr ADDRESS`,
   };
 }

@@ -7,14 +7,14 @@ import { join } from "node:path";
 import {
   type IssuedIdentity,
   NodeIdentity,
-  createImageDoor,
-  createVolumeDoor,
-  endStrays,
+  createImageHandlers,
+  createVolumeHandlers,
+  killOrphans,
   joinCluster,
   withChanges,
 } from "../../agent/index.ts";
 import type {
-  Bootstrapped,
+  BootstrapResult,
   ClusterControl,
   GroupManager,
   GroupManagerOptions,
@@ -39,20 +39,20 @@ import { parseJoinToken } from "../../proto/model/join-token.ts";
 import { tlsChannel } from "../../proto/rpc/channel.ts";
 import { certificateDigest } from "../../proto/rpc/tls.ts";
 import { managerAddr } from "./addresses.ts";
-import { type NodeAddresses, forgetCluster, writeAddresses } from "./config.ts";
+import { type NodeAddresses, removeClusterState, writeAddresses } from "./config.ts";
 import { diskUsage } from "./disk-usage.ts";
 import { notManager } from "./not-manager.ts";
-import { giveUpManager } from "./give-up-manager.ts";
+import { abortManagerJoin } from "./give-up-manager.ts";
 import { healthOf } from "./health.ts";
 import { withImageEvents } from "./image-events.ts";
 import { nodeInfo } from "./info.ts";
 import { leaveWarning } from "./leave-warning.ts";
-import type { Machine, Surroundings } from "./machine.ts";
-import { ManagerPart, loadManagers, managerOptions } from "./manager-part.ts";
+import type { Machine, DaemonContext } from "./machine.ts";
+import { ManagerServer, loadManagers, managerOptions } from "./manager-part.ts";
 import { Membership } from "./membership.ts";
-import { NOTHING_WANTED, currentAddresses, newAddresses } from "./own-addresses.ts";
+import { UNSET_ADDRESSES, currentAddresses, newAddresses } from "./own-addresses.ts";
 
-export interface SwarmNodeOptions extends Surroundings {
+export interface SwarmNodeOptions extends DaemonContext {
   readonly machine: Machine;
   /** Called when a required component fails. The daemon exits so that it can be restarted. */
   readonly onFailure: (error: unknown) => void;
@@ -69,14 +69,14 @@ const LEAVE_MS = 60_000;
 const LEAVE_GROUP_MS = 15_000;
 
 /** Reports whether a node that cannot reach any manager is joining its own cluster again. */
-function isLost({ agent, identity }: Membership, token: string): boolean {
+function isRejoin({ agent, identity }: Membership, token: string): boolean {
   if (agent.connection.kind === "connected") return false;
   return parseJoinToken(token).caDigest === certificateDigest(identity.tls.caPem);
 }
 
 export class SwarmNode {
-  readonly imageHandlers: ReturnType<typeof createImageDoor>;
-  readonly volumeHandlers: ReturnType<typeof createVolumeDoor>;
+  readonly imageHandlers: ReturnType<typeof createImageHandlers>;
+  readonly volumeHandlers: ReturnType<typeof createVolumeHandlers>;
   readonly #options: SwarmNodeOptions;
   #membership: Membership | undefined;
   #busy = false;
@@ -85,8 +85,11 @@ export class SwarmNode {
 
   constructor(options: SwarmNodeOptions) {
     this.#options = options;
-    this.imageHandlers = withImageEvents(createImageDoor(options.machine, withChanges), options.machine.engine.events);
-    this.volumeHandlers = createVolumeDoor(options.machine.volumes, () =>
+    this.imageHandlers = withImageEvents(
+      createImageHandlers(options.machine, withChanges),
+      options.machine.engine.events,
+    );
+    this.volumeHandlers = createVolumeHandlers(options.machine.volumes, () =>
       this.#membership === undefined && this.#startError === "" ? undefined : options.machine.volumeReporter,
     );
   }
@@ -116,7 +119,7 @@ export class SwarmNode {
     const addresses = await currentAddresses(this.#nodeDir, this.#options);
     const { nodeId, role } = identity.facts;
     logger.info("this node is a member of a cluster", { node: nodeId, role });
-    let part: ManagerPart | undefined;
+    let part: ManagerServer | undefined;
     if (role === "manager") {
       const managers = await loadManagers();
       const options = { ...this.#options, addresses };
@@ -125,7 +128,7 @@ export class SwarmNode {
         signal,
       );
       // A manager that crashed while joining has no log yet, and resumes the join.
-      if (manager !== undefined) part = await ManagerPart.over({ ...options, identity }, manager);
+      if (manager !== undefined) part = await ManagerServer.over({ ...options, identity }, manager);
     }
     await this.#open(identity, { addresses, part }, signal);
     await this.#until(() => this.#options.machine.executor.hasAdopted, ADOPTION_MS, signal);
@@ -190,7 +193,7 @@ export class SwarmNode {
     return this.#exclusively(async () => {
       this.#requireNoCluster();
       const { backup, header } = request;
-      const addresses = newAddresses(this.#options.options, { ...NOTHING_WANTED, ...header });
+      const addresses = newAddresses(this.#options.options, { ...UNSET_ADDRESSES, ...header });
       const nodeId = newId(this.#options.random);
       const availability = NodeSpec_Availability.ACTIVE;
       const { clusterId } = await this.#bootstrap(addresses, signal, (managers, options, csrPem) =>
@@ -215,7 +218,7 @@ export class SwarmNode {
   join(request: SwarmJoinRequest, signal: AbortSignal): Promise<SwarmJoinResponse> {
     return this.#exclusively(async () => {
       const found = this.#membership;
-      if (found !== undefined && isLost(found, request.token)) return this.#rejoin(found, request, signal);
+      if (found !== undefined && isRejoin(found, request.token)) return this.#rejoin(found, request, signal);
       this.#requireNoCluster();
       const addresses = newAddresses(this.#options.options, request);
       const { token, availability } = request;
@@ -261,7 +264,7 @@ export class SwarmNode {
       await machine.volumes.reconcile(new Set(), until);
       await machine.archive.close();
       machine.archive.use(undefined);
-      await forgetCluster(options.stateDir);
+      await removeClusterState(options.stateDir);
       // A node that failed to start has no agent to stop its tasks.
       await this.#stopOrphans(signal);
       this.#startError = "";
@@ -290,10 +293,10 @@ export class SwarmNode {
       managers: GroupManagers,
       options: GroupManagerOptions,
       csrPem: string,
-    ) => Promise<{ readonly manager: GroupManager; readonly made: Bootstrapped }>,
-  ): Promise<Bootstrapped> {
+    ) => Promise<{ readonly manager: GroupManager; readonly made: BootstrapResult }>,
+  ): Promise<BootstrapResult> {
     let identity: NodeIdentity | undefined;
-    let bootstrapped: { readonly manager: GroupManager; readonly made: Bootstrapped } | undefined;
+    let bootstrapped: { readonly manager: GroupManager; readonly made: BootstrapResult } | undefined;
     const ownIdentity = (): NodeIdentity => {
       assert(identity !== undefined, "no peer is dialed before this node has its certificate");
       return identity;
@@ -315,7 +318,7 @@ export class SwarmNode {
     }
     try {
       assert(bootstrapped !== undefined, "the certificate is issued when the group is created");
-      const part = await ManagerPart.over({ ...options, identity }, bootstrapped.manager);
+      const part = await ManagerServer.over({ ...options, identity }, bootstrapped.manager);
       await this.#untilSession(await this.#open(identity, { addresses, part }, signal), signal);
       return bootstrapped.made;
     } catch (error) {
@@ -363,12 +366,12 @@ export class SwarmNode {
     identity: NodeIdentity,
     at: { readonly addresses: NodeAddresses; readonly remotes: readonly string[] },
     signal: AbortSignal,
-  ): Promise<ManagerPart> {
+  ): Promise<ManagerServer> {
     const { addresses, remotes } = at;
     try {
-      return await ManagerPart.join({ ...this.#options, identity, addresses }, remotes, signal);
+      return await ManagerServer.join({ ...this.#options, identity, addresses }, remotes, signal);
     } catch (error) {
-      await giveUpManager(identity, remotes).catch((failure: unknown) =>
+      await abortManagerJoin(identity, remotes).catch((failure: unknown) =>
         this.#options.logger.warn("failed to notify the cluster of the aborted join", {
           error: errorText(failure),
         }),
@@ -400,7 +403,7 @@ export class SwarmNode {
 
   async #open(
     identity: NodeIdentity,
-    parts: { readonly addresses: NodeAddresses; readonly part: ManagerPart | undefined },
+    parts: { readonly addresses: NodeAddresses; readonly part: ManagerServer | undefined },
     signal: AbortSignal,
   ): Promise<Membership> {
     const membership = await Membership.open({ ...this.#options, ...parts, identity }, signal);
@@ -435,7 +438,7 @@ export class SwarmNode {
       logger.error("failed to remove the cluster's networks after a failed join", { error: errorText(error) });
     });
     machine.archive.use(undefined);
-    await forgetCluster(this.#options.options.stateDir);
+    await removeClusterState(this.#options.options.stateDir);
   }
 
   #untilSession({ agent }: Membership, signal: AbortSignal): Promise<void> {
@@ -462,7 +465,7 @@ export class SwarmNode {
     const { clock, logger, options } = this.#options;
     const { cgroupParent, stateDir } = options;
     const dirs = ["containers", "engine"].map((name) => join(stateDir, name));
-    return endStrays({ dirs, cgroupParent, clock, logger }, signal);
+    return killOrphans({ dirs, cgroupParent, clock, logger }, signal);
   }
 
   #requireNoCluster(): void {

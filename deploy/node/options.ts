@@ -161,7 +161,7 @@ function optionsOf(command: Command): DaemonOptions {
     registryMirrors: given.registryMirror.map(checkMirror),
     insecureRegistries: given.insecureRegistry.map(checkInsecure),
     buildCacheBytes: given.buildCacheSize,
-    imageCleaning: cleaningOf(given.imageGcHighThreshold, given.imageGcLowThreshold),
+    imageCleaning: parseGcThresholds(given.imageGcHighThreshold, given.imageGcLowThreshold),
   };
   const containers = { cgroupParent, labels, genericResources, defaultUlimits };
   return {
@@ -182,7 +182,7 @@ function parsePort(text: string): number {
   throw new SwarmError("InvalidArgument", `invalid --image-port "${text}": it must be a port, or 0 to disable`);
 }
 
-function cleaningOf(high: string, low: string): DaemonOptions["imageCleaning"] {
+function parseGcThresholds(high: string, low: string): DaemonOptions["imageCleaning"] {
   const fromPercent = Number(high);
   // Capped, so that lowering only the high threshold works.
   const toPercent = Math.min(Number(low), fromPercent);

@@ -3,10 +3,10 @@
 import { networkInterfaces } from "node:os";
 import { chooseAdvertiseAddr, chooseDataPathAddr, joinHostPort, splitHostPort } from "./addresses.ts";
 import { type NodeAddresses, readAddresses, writeAddresses } from "./config.ts";
-import type { Surroundings } from "./machine.ts";
-import { type HostNetwork, followAddress } from "./moved-address.ts";
+import type { DaemonContext } from "./machine.ts";
+import { type HostNetwork, checkAdvertisedAddress } from "./moved-address.ts";
 
-export const NOTHING_WANTED: NodeAddresses = { listenAddr: "", advertiseAddr: "", dataPathAddr: "" };
+export const UNSET_ADDRESSES: NodeAddresses = { listenAddr: "", advertiseAddr: "", dataPathAddr: "" };
 /** Interfaces created by tsswarm. Other nodes cannot use their addresses. */
 const OWN_INTERFACE = /^ts(swarm|m)\d+$/;
 
@@ -14,7 +14,7 @@ const OWN_INTERFACE = /^ts(swarm|m)\d+$/;
  * Chooses the addresses for a node that enters a cluster. Empty fields of `wanted` come from the daemon's flags or are
  * detected. Throws if they are invalid.
  */
-export function newAddresses(options: Surroundings["options"], wanted: NodeAddresses): NodeAddresses {
+export function newAddresses(options: DaemonContext["options"], wanted: NodeAddresses): NodeAddresses {
   const listen = splitHostPort(wanted.listenAddr === "" ? options.listenAddr : wanted.listenAddr, {
     flag: "--listen-addr",
   });
@@ -28,11 +28,11 @@ export function newAddresses(options: Surroundings["options"], wanted: NodeAddre
 /** Returns the stored addresses, updated if the host's address has changed. `dir` is `<state>/node`. */
 export async function currentAddresses(
   dir: string,
-  { logger, options }: Pick<Surroundings, "logger" | "options">,
+  { logger, options }: Pick<DaemonContext, "logger" | "options">,
 ): Promise<NodeAddresses> {
   const known = await readAddresses(dir);
-  if (known === null) return newAddresses(options, NOTHING_WANTED);
-  const followed = followAddress(known, { flag: options.advertiseAddr, addresses: hostNetworks() });
+  if (known === null) return newAddresses(options, UNSET_ADDRESSES);
+  const followed = checkAdvertisedAddress(known, { flag: options.advertiseAddr, addresses: hostNetworks() });
   if (followed.kind === "foreign") logger.warn(followed.advice);
   if (followed.kind !== "moved") return known;
   const { advertiseAddr } = followed.addresses;

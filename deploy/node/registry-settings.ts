@@ -4,7 +4,7 @@ import { readFile } from "node:fs/promises";
 import { type Environment, type RegistrySettings, checkInsecure, checkMirror } from "../../agent/index.ts";
 import { errorText } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
-import { parsedConfig } from "../credentials/config-file.ts";
+import { parseConfig } from "../credentials/config-file.ts";
 
 const DOCKER_FILE = "/etc/docker/daemon.json";
 const ENTRIES_MAX = 1_000;
@@ -14,7 +14,7 @@ interface FileSettings extends RegistrySettings {
   readonly proxies: Readonly<Record<string, string>>;
 }
 
-const NOTHING: FileSettings = { mirrors: [], insecure: [], proxies: {} };
+const NO_SETTINGS: FileSettings = { mirrors: [], insecure: [], proxies: {} };
 /** Maps the keys of "proxies" to environment variables. */
 const PROXIES = { "http-proxy": "HTTP_PROXY", "https-proxy": "HTTPS_PROXY", "no-proxy": "NO_PROXY" } as const;
 
@@ -39,7 +39,7 @@ export async function registryOptions(
   const { flags, environment } = given;
   const { mirrors, insecure, proxies } = await fileSettings(file).catch((error: unknown) => {
     logger.warn(`ignoring the registry settings in ${file}: ${errorText(error)}`);
-    return NOTHING;
+    return NO_SETTINGS;
   });
   return {
     settings: {
@@ -56,11 +56,11 @@ async function fileSettings(file: string): Promise<FileSettings> {
     throw error;
   });
   // Some editors start a file with a byte order mark.
-  const keys = objectOf(parsedConfig(text.replace(/^\uFEFF/, "").trim() || "{}"), "it");
+  const keys = objectOf(parseConfig(text.replace(/^\uFEFF/, "").trim() || "{}"), "it");
   const proxies = objectOf(keys["proxies"] ?? {}, '"proxies"');
   return {
-    mirrors: textsOf(keys, "registry-mirrors").map(checkMirror),
-    insecure: textsOf(keys, "insecure-registries").map(checkInsecure),
+    mirrors: stringsOf(keys, "registry-mirrors").map(checkMirror),
+    insecure: stringsOf(keys, "insecure-registries").map(checkInsecure),
     proxies: Object.fromEntries(
       Object.entries(PROXIES).flatMap(([key, variable]) => {
         const value = proxies[key];
@@ -76,7 +76,7 @@ function objectOf(value: unknown, what: string): Readonly<Record<string, unknown
   return value as Readonly<Record<string, unknown>>;
 }
 
-function textsOf(keys: Readonly<Record<string, unknown>>, key: string): readonly string[] {
+function stringsOf(keys: Readonly<Record<string, unknown>>, key: string): readonly string[] {
   const value = keys[key] ?? [];
   const isList = Array.isArray(value) && value.length <= ENTRIES_MAX && value.every((each) => typeof each === "string");
   if (!isList) throw new Error(`"${key}" must be a list of strings`);

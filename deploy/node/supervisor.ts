@@ -7,7 +7,7 @@ import { errorText } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 
 export interface Supervisor {
-  /** In the format that native's sendNotice takes. */
+  /** In the format that native's sdNotify takes. */
   readonly socket: string;
   /** The interval between notifications. */
   readonly everyMs: number;
@@ -22,7 +22,7 @@ export interface Reporting {
 }
 
 /** Pings per watchdog timeout, so that one or two late ones do no harm. */
-const SIGNS = 4;
+const PINGS_PER_TIMEOUT = 4;
 /** The status update interval when there is no watchdog. */
 const STATUS_MS = 30_000;
 /** The interval between readiness checks. */
@@ -38,7 +38,7 @@ export function takeSupervisor(env: NodeJS.ProcessEnv, pid: number): Supervisor 
   delete env["WATCHDOG_PID"];
   if (socket === "") return undefined;
   const watchdogMs = watched === "" || Number(watched) === pid ? Number(usec) / 1_000 : 0;
-  return { socket, everyMs: watchdogMs > 0 ? watchdogMs / SIGNS : STATUS_MS };
+  return { socket, everyMs: watchdogMs > 0 ? watchdogMs / PINGS_PER_TIMEOUT : STATUS_MS };
 }
 
 /** Reports until the signal aborts. Never rejects, because a failed notification must not stop the daemon. */
@@ -52,7 +52,11 @@ export async function reportTo(supervisor: Supervisor, reporting: Reporting, sig
     );
     try {
       const status = await abortable(health(signal), signal);
-      tell(supervisor, reporting, `${isReady ? "WATCHDOG=1" : "READY=1"}\nSTATUS=${status.replaceAll("\n", " ")}`);
+      sendNotification(
+        supervisor,
+        reporting,
+        `${isReady ? "WATCHDOG=1" : "READY=1"}\nSTATUS=${status.replaceAll("\n", " ")}`,
+      );
       isReady = true;
     } catch (error) {
       if (error !== signal.reason)
@@ -63,10 +67,10 @@ export async function reportTo(supervisor: Supervisor, reporting: Reporting, sig
     // Rejects only when the signal aborts.
     await clock.sleep(isReady ? everyMs : READY_MS, signal).catch(() => undefined);
   }
-  tell(supervisor, reporting, "STOPPING=1\nSTATUS=Stopping; containers keep running");
+  sendNotification(supervisor, reporting, "STOPPING=1\nSTATUS=Stopping; containers keep running");
 }
 
-function tell({ socket }: Supervisor, { logger, send }: Reporting, text: string): void {
+function sendNotification({ socket }: Supervisor, { logger, send }: Reporting, text: string): void {
   try {
     if (!send(socket, text)) logger.warn("systemd is not reading notifications; a message was dropped");
   } catch (error) {

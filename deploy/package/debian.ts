@@ -4,10 +4,10 @@ import { lstatSync, readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { HOST_ARCHITECTURE } from "../../proto/base/host-architecture.ts";
 import { VERSION } from "../version.ts";
-import { TERMS_NAME } from "./licenses.ts";
-import { layTree, writeFile } from "./tree.ts";
+import { LICENSES_FILE_NAME } from "./licenses.ts";
+import { writeInstallTree, writeFile } from "./tree.ts";
 
-const PLACES = {
+const DEBIAN_PATHS = {
   programs: "/usr/lib/tsswarm",
   commands: "/usr/bin",
   units: "/usr/lib/systemd/system",
@@ -19,10 +19,10 @@ const PLACES = {
 };
 
 /** Writes the tree for dpkg-deb and returns the package's file name. */
-export function layDebian(root: string): { readonly name: string } {
-  layTree(root, PLACES);
-  const programs = join(root, PLACES.programs);
-  const terms = ["LICENSE", TERMS_NAME].map((name) => readFileSync(join(programs, name), "utf8"));
+export function writeDebianTree(root: string): { readonly name: string } {
+  writeInstallTree(root, DEBIAN_PATHS);
+  const programs = join(root, DEBIAN_PATHS.programs);
+  const terms = ["LICENSE", LICENSES_FILE_NAME].map((name) => readFileSync(join(programs, name), "utf8"));
   writeFile(join(root, "usr/share/doc/tsswarm/copyright"), terms.join("\n"));
   const architecture = HOST_ARCHITECTURE;
   writeFile(join(root, "DEBIAN/control"), control(architecture, kibibytes(root)));

@@ -4,27 +4,27 @@
 import { existsSync, readFileSync, readdirSync } from "node:fs";
 import { basename, join } from "node:path";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { type Terms, debianTerms, printTerms } from "../demo-image/debian-terms.ts";
+import { type LicenseNotice, debianLicenses, formatLicenses } from "../demo-image/debian-terms.ts";
 
-const TERMS_FILE = /^(licen[cs]e|notice|copying|copyright)/i;
+const LICENSE_FILE_PATTERN = /^(licen[cs]e|notice|copying|copyright)/i;
 
 /** This file ships next to the binaries, also in the npm package. */
-export const TERMS_NAME = "THIRD-PARTY-LICENSES";
+export const LICENSES_FILE_NAME = "THIRD-PARTY-LICENSES";
 
 /** Returns the licenses of everything in the bundle at `dist`. */
 export function licensesOfBundle(dist: string): string {
   const all = [
-    ...bundledPackages(dist).map(({ folder, files }) => termsOfFolder(folder, files)),
-    ...shippedFolders(join(dist, "node_modules")).map((folder) => termsOfFolder(folder, [])),
-    ...debianTerms(),
+    ...bundledPackages(dist).map(({ folder, files }) => readLicense(folder, files)),
+    ...unbundledPackages(join(dist, "node_modules")).map((folder) => readLicense(folder, [])),
+    ...debianLicenses(),
   ];
   const unique = [...new Map(all.map((terms) => [terms.name, terms])).values()];
-  return `tsswarm is licensed under the Apache License 2.0 (see LICENSE). It includes third-party software under the following licenses:\n\n${printTerms(unique)}`;
+  return `tsswarm is licensed under the Apache License 2.0 (see LICENSE). It includes third-party software under the following licenses:\n\n${formatLicenses(unique)}`;
 }
 
 /** Returns the license of a package that ships unbundled, such as Node in the archive and the Debian package. */
 export function licensesOfPackage(folder: string): string {
-  return printTerms([termsOfFolder(folder, [])]);
+  return formatLicenses([readLicense(folder, [])]);
 }
 
 interface BundledPackage {
@@ -51,15 +51,15 @@ function bundledPackages(dist: string): readonly BundledPackage[] {
 }
 
 /** Lists the packages that ship unbundled, such as "koffi" and "@koromix/koffi-linux-x64". */
-function shippedFolders(folder: string): readonly string[] {
+function unbundledPackages(folder: string): readonly string[] {
   const names = readdirSync(folder).sort();
-  return names.flatMap((name) => (name.startsWith("@") ? shippedFolders(join(folder, name)) : [join(folder, name)]));
+  return names.flatMap((name) => (name.startsWith("@") ? unbundledPackages(join(folder, name)) : [join(folder, name)]));
 }
 
 /** Reads a package's license files or, if it has none, the copyright headers of its source files. */
-function termsOfFolder(folder: string, files: readonly string[]): Terms {
+function readLicense(folder: string, files: readonly string[]): LicenseNotice {
   const about = JSON.parse(readFileSync(join(folder, "package.json"), "utf8")) as Readonly<Record<string, string>>;
-  const own = readdirSync(folder).filter((name) => TERMS_FILE.test(name));
+  const own = readdirSync(folder).filter((name) => LICENSE_FILE_PATTERN.test(name));
   const texts = own.map((name) => readFileSync(join(folder, name), "utf8").trim());
   const notices = texts.length > 0 ? [] : [...new Set(files.filter((file) => existsSync(file)).map(noticeOf))];
   const license = about["license"] ?? "";

@@ -8,8 +8,8 @@ import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import { VERSION } from "../version.ts";
-import { layDebian } from "./debian.ts";
-import { ROOT, layTree } from "./tree.ts";
+import { writeDebianTree } from "./debian.ts";
+import { ROOT, writeInstallTree } from "./tree.ts";
 
 /** The archive installs under /usr/local, which distributions leave to the administrator. */
 const LOCAL = {
@@ -24,7 +24,7 @@ const LOCAL = {
 };
 
 /** Returns SOURCE_DATE_EPOCH or the last commit's time, in Unix seconds. */
-function timeOfSources(): string {
+function sourceDateEpoch(): string {
   const given = process.env["SOURCE_DATE_EPOCH"];
   if (given !== undefined) return given;
   try {
@@ -45,7 +45,7 @@ function run(program: string, args: readonly string[], env: NodeJS.ProcessEnv = 
 /** Returns the archive's path. */
 function makeArchive(folder: string, { out, time }: { readonly out: string; readonly time: string }): string {
   const name = `tsswarm-${VERSION}-linux-${process.arch}`;
-  layTree(join(folder, name, "files"), LOCAL);
+  writeInstallTree(join(folder, name, "files"), LOCAL);
   copyFileSync(join(import.meta.dirname, "install.sh"), join(folder, name, "install.sh"));
   const archive = join(out, `${name}.tar.gz`);
   const same = ["--sort=name", "--format=gnu", "--owner=0", "--group=0", "--numeric-owner", "--mode=u=rwX,go=rX"];
@@ -54,7 +54,7 @@ function makeArchive(folder: string, { out, time }: { readonly out: string; read
 }
 
 function makeDebianPackage(folder: string, { out, time }: { readonly out: string; readonly time: string }): string {
-  const { name } = layDebian(join(folder, "debian"));
+  const { name } = writeDebianTree(join(folder, "debian"));
   const path = join(out, name);
   const words = ["--root-owner-group", "-Zzstd", "--build", join(folder, "debian"), path];
   run("dpkg-deb", words, { SOURCE_DATE_EPOCH: time });
@@ -68,7 +68,7 @@ const folder = mkdtempSync(join(tmpdir(), "tsswarm-package-"));
 process.umask(0o022);
 try {
   mkdirSync(out, { recursive: true });
-  const made = { out, time: timeOfSources() };
+  const made = { out, time: sourceDateEpoch() };
   console.log(makeArchive(folder, made));
   console.log(makeDebianPackage(folder, made));
 } finally {

@@ -5,7 +5,7 @@ import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "nod
 import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { SHELLS } from "../cli/completion/scripts.ts";
-import { TERMS_NAME, licensesOfPackage } from "./licenses.ts";
+import { LICENSES_FILE_NAME, licensesOfPackage } from "./licenses.ts";
 
 export const ROOT: string = fileURLToPath(new URL("../..", import.meta.url));
 /** The npm package that contains Node. */
@@ -13,10 +13,10 @@ const NODE = `node-linux-${process.arch}`;
 /** The installation directory in deploy/tsswarmd.service. */
 const UNIT_PROGRAMS = "/opt/tsswarm";
 /** Source maps are only for debugging. The licenses file is rewritten below to include Node's. */
-const NOT_SHIPPED = new RegExp(`\\.map$|/${TERMS_NAME}$`);
+const NOT_SHIPPED = new RegExp(`\\.map$|/${LICENSES_FILE_NAME}$`);
 
 /** Absolute paths on the target host. */
-export interface Places {
+export interface InstallPaths {
   readonly programs: string;
   readonly commands: string;
   readonly units: string;
@@ -25,7 +25,7 @@ export interface Places {
 }
 
 /** Writes the files under `root`, which represents the target's "/". */
-export function layTree(root: string, places: Places): void {
+export function writeInstallTree(root: string, places: InstallPaths): void {
   const programs = join(root, places.programs);
   const { files } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as {
     readonly files: readonly string[];
@@ -39,10 +39,10 @@ export function layTree(root: string, places: Places): void {
     });
   cpSync(join(import.meta.dirname, "may-remove.sh"), join(programs, "may-remove.sh"));
   const terms = [
-    readFileSync(join(ROOT, "dist", TERMS_NAME), "utf8"),
+    readFileSync(join(ROOT, "dist", LICENSES_FILE_NAME), "utf8"),
     licensesOfPackage(join(ROOT, "node_modules", NODE)),
   ];
-  writeFile(join(programs, TERMS_NAME), terms.join("\n"));
+  writeFile(join(programs, LICENSES_FILE_NAME), terms.join("\n"));
   for (const name of ["tsswarm", "tsswarmd"]) {
     mkdirSync(join(root, places.commands), { recursive: true });
     const program = relative(places.commands, join(places.programs, "deploy/bin", name));

@@ -6,10 +6,10 @@ import { type IpRange, networkOf, overlaps, parseCidr, printCidr } from "../../p
 import type { AddressPool, IpamConfig, NetworkSpec } from "../../proto/gen/specs.ts";
 import type { Network } from "../../proto/gen/objects.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
-import { complete, partsOf } from "../../proto/model/ipam.ts";
-import type { WholeNetwork, WholeNode } from "../../proto/model/objects.ts";
+import { withIpamDefaults, splitSubnet } from "../../proto/model/ipam.ts";
+import type { NormalizedNetwork, NormalizedNode } from "../../proto/model/objects.ts";
 import { MACVLAN_DRIVER } from "../../proto/model/network-driver.ts";
-import { holdOf } from "../../proto/model/restore.ts";
+import { restoreHoldOf } from "../../proto/model/restore.ts";
 import type { ReadTx } from "../store/tx.ts";
 
 /**
@@ -29,18 +29,18 @@ const TRIES_MAX = 65_536;
 const WIDE = { 32: 8, 128: 16 } as const;
 
 /** A network or node that already uses a subnet. */
-export interface Holder {
+export interface SubnetHolder {
   readonly range: IpRange;
   /** For example "network web" or "node m1". */
   readonly name: string;
 }
 
-export type Allotment = Pick<Network, "ipam" | "vni">;
+export type SubnetAllocation = Pick<Network, "ipam" | "vni">;
 
 /**
  * Lists the subnets of networks and the routes of nodes. A node's route to a cluster network counts as the network's.
  */
-export function holdersOf(view: Pick<ReadTx, "networks" | "nodes">): readonly Holder[] {
+export function holdersOf(view: Pick<ReadTx, "networks" | "nodes">): readonly SubnetHolder[] {
   const networks = networkHolders(view);
   const ours = new Set(networks.map(({ range }) => printCidr(range)));
   return [
@@ -52,7 +52,7 @@ export function holdersOf(view: Pick<ReadTx, "networks" | "nodes">): readonly Ho
   ];
 }
 
-export function networkHolders(view: Pick<ReadTx, "networks">): readonly Holder[] {
+export function networkHolders(view: Pick<ReadTx, "networks">): readonly SubnetHolder[] {
   return view.networks.all().flatMap((network) => holdings(network));
 }
 
@@ -60,21 +60,21 @@ export function networkHolders(view: Pick<ReadTx, "networks">): readonly Holder[
  * Allocates subnets and a VNI. Throws InvalidArgument for an overlapping subnet and ResourceExhausted if the pools are
  * full.
  */
-export function allot(
+export function allocateSubnets(
   view: Pick<ReadTx, "clusters" | "networks" | "nodes">,
   spec: NetworkSpec,
   pools: readonly AddressPool[],
-): Allotment {
+): SubnetAllocation {
   const holders = holdersOf(view);
-  const vni = freeVni(view.networks.all(), holdOf(view) === undefined ? 0 : RESTORE_VNI_GAP);
+  const vni = freeVni(view.networks.all(), restoreHoldOf(view) === undefined ? 0 : RESTORE_VNI_GAP);
   // A macvlan network uses the nodes' own LAN, so it may overlap their routes.
   const others = spec.driver === MACVLAN_DRIVER ? networkHolders(view) : holders;
   for (const { subnet } of spec.ipam) checkFree(subnet, others);
   const has = (bits: 32 | 128): boolean => spec.ipam.some(({ subnet }) => parseCidr(subnet)?.bits === bits);
-  const given = spec.ipam.map((config) => complete(config));
+  const given = spec.ipam.map((config) => withIpamDefaults(config));
   const ipv4 = has(32) ? [] : [{ subnet: fromPools(pools, [holders, networkHolders(view)]), ipRange: "", gateway: "" }];
   const ipv6 = spec.ipv6 && !has(128) ? [{ subnet: localSubnet(vni, holders), ipRange: "", gateway: "" }] : [];
-  const all = [...given, ...[...ipv4, ...ipv6].map((config) => complete(config))];
+  const all = [...given, ...[...ipv4, ...ipv6].map((config) => withIpamDefaults(config))];
   return { vni, ipam: all.sort((a, b) => bitsOf(a) - bitsOf(b)) };
 }
 
@@ -84,7 +84,7 @@ export function poolsOf(view: Pick<ReadTx, "clusters">): readonly AddressPool[] 
 }
 
 /** Returns the first candidate that overlaps no holder. */
-export function firstFree(candidates: Iterable<IpRange>, holders: readonly Holder[]): IpRange | undefined {
+export function firstFree(candidates: Iterable<IpRange>, holders: readonly SubnetHolder[]): IpRange | undefined {
   for (const range of candidates) if (!holders.some((holder) => overlaps(holder.range, range))) return range;
   return undefined;
 }
@@ -93,7 +93,7 @@ function bitsOf({ subnet }: IpamConfig): number {
   return parseCidr(subnet)?.bits ?? 0;
 }
 
-function holdings({ ipam, spec }: WholeNetwork): Holder[] {
+function holdings({ ipam, spec }: NormalizedNetwork): SubnetHolder[] {
   return ipam.flatMap(({ subnet }) => {
     const range = parseCidr(subnet);
     return range === undefined ? [] : [{ range: networkOf(range), name: `network ${spec.name}` }];
@@ -101,7 +101,7 @@ function holdings({ ipam, spec }: WholeNetwork): Holder[] {
 }
 
 /** Ignores default routes, including those split into a few very wide ones. */
-function routes({ description }: WholeNode): Holder[] {
+function routes({ description }: NormalizedNode): SubnetHolder[] {
   return (description.dataPath?.subnets ?? []).flatMap((subnet) => {
     const range = parseCidr(subnet);
     if (range === undefined || range.prefix < WIDE[range.bits]) return [];
@@ -109,7 +109,7 @@ function routes({ description }: WholeNode): Holder[] {
   });
 }
 
-function checkFree(subnet: string, holders: readonly Holder[]): void {
+function checkFree(subnet: string, holders: readonly SubnetHolder[]): void {
   const range = parseCidr(subnet);
   const holder = holders.find((each) => range !== undefined && overlaps(each.range, range));
   if (holder === undefined) return;
@@ -121,11 +121,11 @@ function checkFree(subnet: string, holders: readonly Holder[]): void {
 }
 
 /** Avoids all holders if possible, otherwise only networks, so that one node's routes cannot exhaust the pools. */
-function fromPools(pools: readonly AddressPool[], choices: readonly (readonly Holder[])[]): string {
+function fromPools(pools: readonly AddressPool[], choices: readonly (readonly SubnetHolder[])[]): string {
   for (const holders of choices) {
     for (const { base, size } of pools) {
       const range = parseCidr(base);
-      const free = range === undefined ? undefined : firstFree(partsOf(range, size), holders);
+      const free = range === undefined ? undefined : firstFree(splitSubnet(range, size), holders);
       if (free !== undefined) return printCidr(free);
     }
   }
@@ -136,7 +136,7 @@ function fromPools(pools: readonly AddressPool[], choices: readonly (readonly Ho
   );
 }
 
-function localSubnet(vni: number, holders: readonly Holder[]): string {
+function localSubnet(vni: number, holders: readonly SubnetHolder[]): string {
   const candidates = function* (): Generator<IpRange, void, undefined> {
     for (let next = vni; next < vni + TRIES_MAX; next += 1)
       yield { bits: 128, prefix: ULA.prefix, address: ULA.address + (BigInt(next) << 64n) };
@@ -151,7 +151,7 @@ function localSubnet(vni: number, holders: readonly Holder[]): string {
  * Takes the VNI after the highest in use, to avoid reusing one that was just released. At the end, takes the first free
  * one.
  */
-function freeVni(networks: readonly WholeNetwork[], gap: number): number {
+function freeVni(networks: readonly NormalizedNetwork[], gap: number): number {
   const used = new Set(networks.map(({ vni }) => vni));
   const next = Math.max(VNI_MIN - 1, ...used) + 1 + gap;
   if (next <= VNI_MAX) return next;

@@ -5,7 +5,7 @@ import type { TestWebhookResponse, Webhook } from "../../proto/gen/alerts.ts";
 import { Meta } from "../../proto/gen/objects.ts";
 import { newId } from "../../proto/model/ids.ts";
 import { type MetricFamily, counter } from "../../proto/model/metrics.ts";
-import { wants } from "../../proto/model/webhook.ts";
+import { subscribesTo } from "../../proto/model/webhook.ts";
 import { messageBody } from "./message.ts";
 import { memoryOutbox, storedOutbox } from "./outbox.ts";
 import { type QuorumOptions, derivedId, watchQuorum } from "./quorum.ts";
@@ -44,7 +44,7 @@ export class Alerts {
       const [view, atMs] = [store.view(), clock.now()];
       const body = messageBody(view, { event: alert.event, status, alerts: [alert], atMs });
       const meta = Meta.create({ createdAtMs: atMs });
-      for (const { id } of view.webhooks.all().filter((webhook) => wants(webhook, alert.event)))
+      for (const { id } of view.webhooks.all().filter((webhook) => subscribesTo(webhook, alert.event)))
         outbox.add({ id: derivedId([alert.id, status, id]), meta, webhookId: id, body });
       isResolved = status === "resolved";
       marker.set(outage);

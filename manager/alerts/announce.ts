@@ -4,7 +4,7 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { WebhookMessage } from "../../proto/gen/alerts.ts";
 import { withMeta } from "../../proto/model/stack.ts";
-import { type WholeAlert, wants } from "../../proto/model/webhook.ts";
+import { type NormalizedAlert, subscribesTo } from "../../proto/model/webhook.ts";
 import { type NewId, type Pass, earlier } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { WriteTx } from "../store/tx.ts";
@@ -34,7 +34,7 @@ export class AnnouncePass implements Pass {
 
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
     if (this.#next !== null && this.#next <= now)
-      this.#next = tx.webhooks.count() === 0 ? forget(tx, now, limit) : this.#announceDue(tx, now, limit);
+      this.#next = tx.webhooks.count() === 0 ? removeAllAlerts(tx, now, limit) : this.#announceDue(tx, now, limit);
     return this.#next;
   }
 
@@ -61,14 +61,14 @@ export class AnnouncePass implements Pass {
   /** Returns false if the transaction is full. */
   #announce(
     tx: WriteTx,
-    { alerts, first }: { readonly first: WholeAlert; readonly alerts: readonly WholeAlert[] },
+    { alerts, first }: { readonly first: NormalizedAlert; readonly alerts: readonly NormalizedAlert[] },
     limit: number,
   ): boolean {
     const { announced, event } = first;
     const body = messageBody(tx, { event, status: announced ? "resolved" : "firing", alerts, atMs: tx.atMs });
     const messages = tx.webhooks
       .all()
-      .filter((webhook) => wants(webhook, event))
+      .filter((webhook) => subscribesTo(webhook, event))
       .map(({ id }) => withMeta(WebhookMessage.create({ id: this.#newId(), webhookId: id, body })));
     if (!tx.fits(limit, [...messages, ...alerts])) return false;
     for (const message of messages) tx.webhookMessages.create(message);
@@ -81,7 +81,7 @@ export class AnnouncePass implements Pass {
 }
 
 /** Removes all alerts once the last webhook is gone. */
-function forget(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
+function removeAllAlerts(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
   for (const alert of tx.alerts.all()) {
     if (!tx.fits(limit, [alert])) return now;
     tx.alerts.remove(alert.id);

@@ -3,10 +3,10 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { DeploymentState } from "../../proto/model/stack.ts";
 import { TaskState, isFailed, wantsToRun } from "../../proto/model/task-state.ts";
-import { isPaused, isUnderWay, stoppedByFailures } from "../../proto/model/update-plan.ts";
+import { isPaused, isUpdateInProgress, stoppedByFailures } from "../../proto/model/update-plan.ts";
 import type { AlertEvent } from "../../proto/model/webhook.ts";
 import { CANCELLED_BY, IS_REMOVING, deploymentOf } from "../control/stack/deployments.ts";
 import { LEFT_MESSAGE } from "../dispatcher/node-life.ts";
@@ -16,9 +16,9 @@ import { slotKey } from "../store/slot-name.ts";
 import type { ReadTx } from "../store/tx.ts";
 
 /** "undecided" neither raises nor resolves an alert. */
-export type Finding = "well" | "undecided" | Trouble;
+export type Finding = "well" | "undecided" | AlertCondition;
 
-export interface Trouble {
+export interface AlertCondition {
   readonly objectName: string;
   readonly reason: string;
   readonly occurrence?: string;
@@ -49,7 +49,10 @@ const WINDOW_MS = 600_000;
 const STEADY_MS = 300_000;
 
 /** Returns the object that must be rechecked after a change. */
-export function concerned({ kind, object }: StoreEvent): { readonly type: string; readonly id: string } | undefined {
+export function affectedObject({
+  kind,
+  object,
+}: StoreEvent): { readonly type: string; readonly id: string } | undefined {
   if (kind === "node" || kind === "service") return { type: kind, id: object.id };
   if (kind === "deployment") return { type: "stack", id: object.stack };
   if (kind === "task" && (hasCrashed(object) || object.quickFailures >= FAILURES))
@@ -83,23 +86,23 @@ function crashLoop(view: ReadTx, id: string, now: UnixMs): Finding {
     const failed = slot.filter((task) => hasCrashed(task) && task.specVersion === newest.specVersion);
     const recent = failed.filter((task) => task.endedAtMs > newest.meta.createdAtMs - WINDOW_MS);
     if (Math.max(newest.quickFailures, recent.length) >= FAILURES)
-      return { objectName: service.spec.name, reason: howItEnded(failed[0]) };
+      return { objectName: service.spec.name, reason: exitReason(failed[0]) };
   }
   return "well";
 }
 
 /** Whether the task has crashed (possibly with no restarts left) or has not yet run long enough to count as stable. */
-function isUnsettled(task: WholeTask, now: UnixMs): boolean {
+function isUnsettled(task: NormalizedTask, now: UnixMs): boolean {
   if (hasCrashed(task)) return task.desiredState !== TaskState.REMOVE;
   if (!wantsToRun(task.desiredState) || task.status.state > TaskState.RUNNING) return false;
   return task.status.state < TaskState.RUNNING || now - task.runningAtMs < STEADY_MS;
 }
 
-function hasCrashed(task: WholeTask): boolean {
+function hasCrashed(task: NormalizedTask): boolean {
   return isFailed(task.status.state) || (task.jobIteration === 0 && exitedEarly(task));
 }
 
-function howItEnded(task: WholeTask | undefined): string {
+function exitReason(task: NormalizedTask | undefined): string {
   return task?.status.state === TaskState.COMPLETE
     ? "it exits with code 0 right after starting"
     : (task?.status.error ?? "");
@@ -110,7 +113,7 @@ function updateFailed(view: ReadTx, id: string): Finding {
   if (service?.updateStatus === undefined || service.pendingDelete) return "well";
   const { spec, updateStatus: status } = service;
   if (stoppedByFailures(status)) return { objectName: spec.name, reason: status.reason, occurrence: status.reason };
-  return isUnderWay(status) || isPaused(status) ? "undecided" : "well";
+  return isUpdateInProgress(status) || isPaused(status) ? "undecided" : "well";
 }
 
 function deployFailed(view: ReadTx, stack: string): Finding {

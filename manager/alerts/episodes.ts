@@ -2,20 +2,20 @@
 // updates and restart tasks, so a failure and its alert are committed together.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
-import { plainLine } from "../../proto/base/plain-text.ts";
+import { sanitizeLine } from "../../proto/base/plain-text.ts";
 import { Alert } from "../../proto/gen/alerts.ts";
 import { withMeta } from "../../proto/model/stack.ts";
-import { outsideReason } from "../../proto/model/outside-reason.ts";
+import { redactReason } from "../../proto/model/outside-reason.ts";
 import { type NewId, type Pass, earlier, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
-import { CHECKS, type Check, concerned } from "./detect.ts";
+import { CHECKS, type Check, affectedObject } from "./detect.ts";
 
 /** A condition that recurs within this time belongs to the same incident. */
-const CALM_MS = 60_000;
+const RESOLVE_DELAY_MS = 60_000;
 const REASON_LENGTH_MAX = 300;
 
-export class EpisodePass implements Pass {
+export class AlertPass implements Pass {
   readonly name = "alerts";
   readonly carriesOn = true;
   readonly #newId: NewId;
@@ -30,7 +30,7 @@ export class EpisodePass implements Pass {
   }
 
   observe(event: StoreEvent): void {
-    const object = this.#isOn ? concerned(event) : undefined;
+    const object = this.#isOn ? affectedObject(event) : undefined;
     if (object !== undefined) this.#mark(object);
   }
 
@@ -84,13 +84,13 @@ export class EpisodePass implements Pass {
     if (finding === "well") {
       if (stored === undefined || stored.resolved) return true;
       this.#healthySince.set(key, wellSince);
-      this.#wakes.set(key, wellSince + CALM_MS);
-      return now < wellSince + CALM_MS || write({ resolved: true });
+      this.#wakes.set(key, wellSince + RESOLVE_DELAY_MS);
+      return now < wellSince + RESOLVE_DELAY_MS || write({ resolved: true });
     }
     if (everyMs !== undefined) this.#wakes.set(key, now + everyMs);
     const { objectName, occurrence = "" } = finding;
     if (stored?.occurrence === occurrence) return !stored.resolved || write({ resolved: false });
-    const reason = plainLine(outsideReason(finding.reason)).slice(0, REASON_LENGTH_MAX).toWellFormed();
+    const reason = sanitizeLine(redactReason(finding.reason)).slice(0, REASON_LENGTH_MAX).toWellFormed();
     return write({ objectName, occurrence, reason, announced: false, resolved: false });
   }
 }

@@ -4,12 +4,12 @@
 
 import { createHmac } from "node:crypto";
 import type { UnixMs } from "../../proto/base/clock.ts";
-import { plainLine } from "../../proto/base/plain-text.ts";
+import { sanitizeLine } from "../../proto/base/plain-text.ts";
 import type { Alert, WebhookMessage } from "../../proto/gen/alerts.ts";
 import { signingKey } from "../../proto/model/webhook.ts";
 import type { ReadTx } from "../store/tx.ts";
 
-export interface News {
+export interface AlertNotification {
   readonly event: string;
   readonly status: "firing" | "resolved";
   readonly alerts: readonly Alert[];
@@ -22,7 +22,7 @@ const LINES_MAX = 10;
 /**
  * These follow the object's name. Removing an object also resolves its alert, so no phrase claims that it is healthy.
  */
-const WORDS: Readonly<Record<string, Readonly<Record<News["status"], string>>>> = {
+const PHRASES: Readonly<Record<string, Readonly<Record<AlertNotification["status"], string>>>> = {
   "crash-loop": { firing: "is in a crash loop", resolved: "is no longer in a crash loop" },
   "node-down": { firing: "is down", resolved: "is no longer down" },
   disk: { firing: "is nearly out of disk space", resolved: "is no longer low on disk space" },
@@ -30,10 +30,10 @@ const WORDS: Readonly<Record<string, Readonly<Record<News["status"], string>>>> 
   "no-quorum": { firing: "cannot reach a quorum of managers", resolved: "has a quorum of managers again" },
 };
 
-export function messageBody(view: ReadTx, { alerts, atMs, event, status }: News): string {
+export function messageBody(view: ReadTx, { alerts, atMs, event, status }: AlertNotification): string {
   const lines = alerts.slice(0, LINES_MAX).map(({ objectName, objectType, reason }) => {
     const why = status === "firing" && reason !== "" ? `: ${quoted(reason)}` : "";
-    return `[${status.toUpperCase()}] ${objectType} ${quoted(objectName)} ${WORDS[event]?.[status] ?? event}${why}`;
+    return `[${status.toUpperCase()}] ${objectType} ${quoted(objectName)} ${PHRASES[event]?.[status] ?? event}${why}`;
   });
   if (alerts.length > LINES_MAX) lines.push(`and ${alerts.length - LINES_MAX} more`);
   return JSON.stringify({
@@ -59,6 +59,6 @@ export function signedHeaders({ body, id }: Message, secret: string, atMs: UnixM
 
 /** Formats text as code, so that chat servers do not turn it into a mention or a link. */
 function quoted(text: string): string {
-  const escaped = plainLine(text).replaceAll("&", "&amp;").replaceAll("<", "&lt;").replaceAll(">", "&gt;");
+  const escaped = sanitizeLine(text).replaceAll("&", "&amp;").replaceAll("<", "&lt;").replaceAll(">", "&gt;");
   return `\`${escaped.replaceAll("`", "'")}\``;
 }

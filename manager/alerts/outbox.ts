@@ -1,7 +1,7 @@
 // Queues of undelivered webhook messages: one in the store, and one in memory for a manager that has no quorum.
 
-import { Notice } from "../../proto/base/notice.ts";
-import type { WholeWebhookMessage } from "../../proto/model/webhook.ts";
+import { Notifier } from "../../proto/base/notice.ts";
+import type { NormalizedWebhookMessage } from "../../proto/model/webhook.ts";
 import type { Store } from "../store/store.ts";
 
 export interface Outcome {
@@ -10,16 +10,16 @@ export interface Outcome {
 }
 
 export interface Outbox {
-  readonly changed: Notice;
+  readonly changed: Notifier;
   /** Oldest first. */
-  waiting(): readonly WholeWebhookMessage[];
+  waiting(): readonly NormalizedWebhookMessage[];
   /** A failed message stays in the queue. */
-  record(message: WholeWebhookMessage, outcome: Outcome): Promise<void>;
+  record(message: NormalizedWebhookMessage, outcome: Outcome): Promise<void>;
 }
 
 export function storedOutbox(store: Store): Outbox {
   return {
-    changed: new Notice(),
+    changed: new Notifier(),
     waiting: () =>
       store
         .view()
@@ -37,9 +37,9 @@ export function storedOutbox(store: Store): Outbox {
   };
 }
 
-export function memoryOutbox(onRemove: () => void): Outbox & { add(message: WholeWebhookMessage): void } {
-  const messages = new Set<WholeWebhookMessage>();
-  const changed = new Notice();
+export function memoryOutbox(onRemove: () => void): Outbox & { add(message: NormalizedWebhookMessage): void } {
+  const messages = new Set<NormalizedWebhookMessage>();
+  const changed = new Notifier();
   return {
     changed,
     add: (message) => {

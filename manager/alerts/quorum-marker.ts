@@ -3,7 +3,7 @@
 
 import { type Disk, diskErrorCode } from "../../proto/base/disk.ts";
 import type { Logger } from "../../proto/base/log.ts";
-import { Notice } from "../../proto/base/notice.ts";
+import { Notifier } from "../../proto/base/notice.ts";
 import type { Outage } from "./quorum.ts";
 
 export interface MarkerOptions {
@@ -16,7 +16,7 @@ const NAME = /^no-quorum-v1-(\d{1,15})-(\w+)$/;
 
 export class QuorumMarker {
   readonly #options: MarkerOptions;
-  readonly #changed = new Notice();
+  readonly #changed = new Notifier();
   #outage: Outage | undefined;
 
   constructor(options: MarkerOptions) {

@@ -6,9 +6,9 @@ import type { Clock, UnixMs } from "../../proto/base/clock.ts";
 import { Alert } from "../../proto/gen/alerts.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
 import type { GroupLog } from "../group-log.ts";
-import { noLeader } from "../no-leader.ts";
+import { noLeaderError } from "../no-leader.ts";
 import type { Store } from "../store/store.ts";
-import type { News } from "./message.ts";
+import type { AlertNotification } from "./message.ts";
 
 export interface Outage {
   readonly id: string;
@@ -32,14 +32,14 @@ const STEADY_MS = 15_000;
 /** Returns a function that stops watching. */
 export function watchQuorum(
   options: QuorumOptions,
-  tell: (news: Pick<News, "status"> & { readonly alert: Alert; readonly outage: Outage }) => void,
+  tell: (news: Pick<AlertNotification, "status"> & { readonly alert: Alert; readonly outage: Outage }) => void,
 ): () => void {
   const { clock, log, store } = options;
   let open = options.unresolved;
-  let told: News["status"] | undefined = open === undefined ? "resolved" : undefined;
-  let seen: News["status"] | undefined = told;
+  let told: AlertNotification["status"] | undefined = open === undefined ? "resolved" : undefined;
+  let seen: AlertNotification["status"] | undefined = told;
   let cancel: (() => void) | undefined;
-  const turn = (status: News["status"]): void => {
+  const turn = (status: AlertNotification["status"]): void => {
     const outage = open ?? newOutage(options);
     open = status === "firing" ? outage : undefined;
     told = status;
@@ -77,7 +77,7 @@ function newOutage({ clock, log, store }: QuorumOptions): Outage {
   return { id: derivedId([clusters.all()[0]?.id, log.status().term, version]), sinceMs: clock.now() - STEADY_MS };
 }
 
-function noQuorum({ log, store }: QuorumOptions, outage: Outage, status: News["status"]): Alert {
+function noQuorum({ log, store }: QuorumOptions, outage: Outage, status: AlertNotification["status"]): Alert {
   const view = store.view();
   const nameOf = (id: string): string => {
     const node = view.nodes.get(id);
@@ -90,6 +90,6 @@ function noQuorum({ log, store }: QuorumOptions, outage: Outage, status: News["s
     objectType: "node",
     objectId: log.self.nodeId,
     objectName: nameOf(log.self.nodeId),
-    reason: status === "firing" ? noLeader(log.members(), nameOf).message : "",
+    reason: status === "firing" ? noLeaderError(log.members(), nameOf).message : "",
   });
 }

@@ -7,7 +7,7 @@ import type { Clock } from "../../proto/base/clock.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
 import { Group } from "../../proto/base/group.ts";
 import type { Logger } from "../../proto/base/log.ts";
-import { Notice } from "../../proto/base/notice.ts";
+import { Notifier } from "../../proto/base/notice.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { Webhook } from "../../proto/gen/alerts.ts";
 import { URL_LOST } from "../../proto/model/webhook.ts";
@@ -132,7 +132,7 @@ export class Sender {
 
   /** Waits for part of `waitMs` and returns the remainder. */
   async #pause(webhookId: string, waitMs: number, signal: AbortSignal): Promise<number> {
-    const over = new Notice();
+    const over = new Notifier();
     let leftMs = waitMs - COUNT_EVERY_MS;
     const end = (): void => {
       leftMs = 0;

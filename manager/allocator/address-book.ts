@@ -2,18 +2,23 @@
 // Services hold their virtual IPs, nodes their ingress addresses, and tasks their addresses until they exit.
 
 import type { NetworkAttachment } from "../../proto/gen/objects.ts";
-import type { WholeAttachment, WholeNode, WholeService, WholeTask } from "../../proto/model/objects.ts";
-import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import type {
+  NormalizedAttachment,
+  NormalizedNode,
+  NormalizedService,
+  NormalizedTask,
+} from "../../proto/model/objects.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
 import { spanOf } from "../addresses/span.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { AddressSet } from "./address-set.ts";
 
 /** Objects read per `sync`, about a millisecond or two. An object without addresses counts as a fraction. */
-const LOOKS_MAX = 500;
-const SKIP_LOOKS = 0.1;
+const READS_MAX = 500;
+const SKIP_COST = 0.1;
 
-type Holder = WholeAttachment | WholeNode | WholeService | WholeTask;
+type Holder = NormalizedAttachment | NormalizedNode | NormalizedService | NormalizedTask;
 
 interface Held {
   readonly networkId: string;
@@ -58,11 +63,11 @@ export class AddressBook {
       const object = next.value;
       const isFree = "networks" in object && object.networks.length === 0;
       if (!isFree) this.#read(tx, object.id);
-      looks += isFree ? SKIP_LOOKS : 1;
-      if (looks >= LOOKS_MAX) return false;
+      looks += isFree ? SKIP_COST : 1;
+      if (looks >= READS_MAX) return false;
     }
     for (const id of this.#stale) {
-      if (looks >= LOOKS_MAX) return false;
+      if (looks >= READS_MAX) return false;
       this.#read(tx, id);
       looks += 1;
     }
@@ -136,7 +141,7 @@ export class AddressBook {
     return this.#heldAt([{ networkId: this.#ingressId, addresses }]);
   }
 
-  #heldByService({ endpoint, pendingDelete, spec }: WholeService): readonly Held[] {
+  #heldByService({ endpoint, pendingDelete, spec }: NormalizedService): readonly Held[] {
     const virtual = (endpoint?.virtualAddresses ?? []).map(({ networkId, address }) => ({
       networkId,
       addresses: [address],
@@ -160,7 +165,7 @@ export class AddressBook {
 }
 
 /** The virtual IPs of a service that is known only from a task kept by a restore. */
-function keptVirtual({ kept }: WholeTask): readonly NetworkAttachment[] {
+function keptVirtual({ kept }: NormalizedTask): readonly NetworkAttachment[] {
   return (kept?.service?.virtualAddresses ?? []).map(({ networkId, address }) => ({ networkId, addresses: [address] }));
 }
 
@@ -171,8 +176,8 @@ function* chained<T>(lists: readonly (readonly T[])[]): Generator<T, void, undef
 /**
  * An assigned task holds its addresses until it exits or is orphaned. An unassigned one holds them while it should run.
  */
-export function holdsAddresses({ desiredState, status }: WholeTask): boolean {
-  if (isEnded(status.state)) return false;
+export function holdsAddresses({ desiredState, status }: NormalizedTask): boolean {
+  if (isTerminal(status.state)) return false;
   return status.state >= TaskState.ASSIGNED || wantsToRun(desiredState);
 }
 

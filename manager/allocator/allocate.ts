@@ -3,7 +3,7 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { Endpoint, NodeStatus_State } from "../../proto/gen/objects.ts";
-import type { WholeNetwork, WholeService, WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedNetwork, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isIngressPort } from "../../proto/model/port.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
@@ -17,14 +17,14 @@ import { missingNetworks } from "./cluster-networks.ts";
 import { Leftovers } from "./leftovers.ts";
 import { PortBook } from "./ports.ts";
 import { liveTasks, portsOfNewTask, withChangedPorts } from "./task-ports.ts";
-import { Waiting } from "./waiting.ts";
+import { WaitList } from "./waiting.ts";
 
 /** Wait keys: a published port that is in use, a missing ingress network, and a held restore. */
 const PORTS = "ports";
 const INGRESS = "ingress";
 const RESTORE = "restore";
 /** The cost of comparing one task's ports, as a fraction of a step. */
-const TASK_LOOKS = 0.1;
+const TASK_COST = 0.1;
 
 interface Run {
   readonly now: UnixMs;
@@ -34,7 +34,7 @@ interface Run {
 }
 
 /** What blocks a service, and therefore its tasks. */
-interface Trouble {
+interface Blocker {
   readonly error: string;
   /** The ID of a network, service or task, or one of the wait keys above. */
   readonly waitsFor: string;
@@ -52,9 +52,9 @@ export class AllocatePass implements Pass {
   readonly #services = new Set<string>();
   readonly #nodes = new Set<string>();
   readonly #attachments = new Set<string>();
-  readonly #waiting = new Waiting();
+  readonly #waiting = new WaitList();
   readonly #leftovers = new Leftovers();
-  readonly #troubles = new Map<string, Trouble>();
+  readonly #troubles = new Map<string, Blocker>();
   #ingressId = "";
 
   constructor(newNetworkId: NewId) {
@@ -168,15 +168,15 @@ export class AllocatePass implements Pass {
       tx.tasks.update(task);
     }
     this.#leftovers.note(changed, { tasks, now: run.now });
-    return 1 + tasks.length * TASK_LOOKS;
+    return 1 + tasks.length * TASK_COST;
   }
 
   /** Computes the service's endpoint. Whatever cannot be allocated now keeps its current value. */
   #endpointOf(
     tx: ReadTx,
-    { service, tasks }: { readonly service: WholeService; readonly tasks: readonly WholeTask[] },
+    { service, tasks }: { readonly service: NormalizedService; readonly tasks: readonly NormalizedTask[] },
     { gate, now }: Run,
-  ): { readonly endpoint: Endpoint; readonly trouble: Trouble | undefined } {
+  ): { readonly endpoint: Endpoint; readonly trouble: Blocker | undefined } {
     const before = service.endpoint ?? Endpoint.create();
     // A removed service releases its ports at once, but keeps its addresses until it is deleted.
     if (service.pendingDelete) return { endpoint: { ...before, ports: [] }, trouble: undefined };
@@ -235,7 +235,11 @@ export class AllocatePass implements Pass {
   }
 
   /** Records in the task's status what it is waiting for, and parks it. */
-  #hold(tx: WriteTx, task: WholeTask, { error, limit, waitsFor }: Trouble & { readonly limit: number }): StepResult {
+  #hold(
+    tx: WriteTx,
+    task: NormalizedTask,
+    { error, limit, waitsFor }: Blocker & { readonly limit: number },
+  ): StepResult {
     if (task.status.error !== error) {
       const held = { ...task, status: { ...task.status, error } };
       if (!tx.fits(limit, [held])) return "full";
@@ -265,7 +269,7 @@ export class AllocatePass implements Pass {
     return ["ingress", "host", "none"].every((name) => tx.networks.byName(name).length > 0);
   }
 
-  #ingress(tx: ReadTx): WholeNetwork | undefined {
+  #ingress(tx: ReadTx): NormalizedNetwork | undefined {
     const known = tx.networks.get(this.#ingressId) ?? tx.networks.all().find(({ spec }) => spec.ingress);
     this.#ingressId = known?.id ?? "";
     return known;

@@ -4,9 +4,9 @@ import { parseAddress, printAddress, printCidr } from "../../proto/base/ip.ts";
 import type { NetworkAttachment, Task } from "../../proto/gen/objects.ts";
 import type { VirtualAddress } from "../../proto/gen/networks.ts";
 import { EndpointSpec_Mode, type NetworkAttachmentConfig } from "../../proto/gen/specs.ts";
-import type { WholeNetwork, WholeService, WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedNetwork, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { taskName } from "../../proto/model/task-name.ts";
-import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
 import { predecessorOf, sharedAddressNetworks } from "../placement/standby.ts";
 import { isOnDownNode } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -21,19 +21,19 @@ export type Outcome<T> =
 export interface Attachments {
   readonly networks: readonly NetworkAttachment[];
   /** Tasks on down nodes whose static addresses it takes over, with those attachments removed. */
-  readonly without: readonly WholeTask[];
+  readonly without: readonly NormalizedTask[];
 }
 
 /** Attaches the task to the networks of its spec, and to the ingress network if its service has ingress ports. */
 export function attachmentsFor(
   tx: ReadTx,
   book: AddressBook,
-  wants: { readonly task: WholeTask; readonly ingress: WholeNetwork | undefined },
+  wants: { readonly task: NormalizedTask; readonly ingress: NormalizedNetwork | undefined },
 ): Outcome<Attachments> {
   const { ingress, task } = wants;
   const networks: NetworkAttachment[] = [];
   const before = [...tx.tasks.bySlot(task)].sort((a, b) => b.generation - a.generation);
-  const without = new Map<string, WholeTask>();
+  const without = new Map<string, NormalizedTask>();
   const predecessor = task.desiredState === TaskState.READY ? predecessorOf(tx, task) : undefined;
   const held = predecessor === undefined ? [] : sharedAddressNetworks(task, predecessor);
   const places = [
@@ -47,14 +47,14 @@ export function attachmentsFor(
     if (network === undefined) return { kind: "waits", error: `network ${networkId} not found`, waitsFor: networkId };
     const addresses: string[] = [];
     for (const set of book.setsOf(networkId)) {
-      const wish = askedFor(set, asked, task);
+      const wish = staticAddressOf(set, asked, task);
       const last = before.flatMap((each) => addressesOn(each, networkId));
       const lost = before.find((each) => isGivenUp(tx, each) && addressesOn(each, networkId).some(isAt(set, wish)));
-      if (lost !== undefined) without.set(lost.id, withoutPlace(without.get(lost.id) ?? lost, networkId));
+      if (lost !== undefined) without.set(lost.id, withoutAttachment(without.get(lost.id) ?? lost, networkId));
       const outcome =
         wish === undefined
-          ? anyOf(set, network, last)
-          : exactly(tx, set, { address: wish, network, task, besides: lost?.id });
+          ? chooseAddress(set, network, last)
+          : claimAddress(tx, set, { address: wish, network, task, besides: lost?.id });
       if (outcome.kind === "waits") return outcome;
       addresses.push(outcome.value);
     }
@@ -63,11 +63,11 @@ export function attachmentsFor(
   return { kind: "found", value: { networks, without: [...without.values()] } };
 }
 
-function addressesOn({ networks }: WholeTask, networkId: string): readonly string[] {
+function addressesOn({ networks }: NormalizedTask, networkId: string): readonly string[] {
   return networks.flatMap((each) => (each.networkId === networkId ? each.addresses : []));
 }
 
-function withoutPlace(task: WholeTask, networkId: string): WholeTask {
+function withoutAttachment(task: NormalizedTask, networkId: string): NormalizedTask {
   return { ...task, networks: task.networks.filter((each) => each.networkId !== networkId) };
 }
 
@@ -78,15 +78,15 @@ function isAt(set: AddressSet, wish: string | undefined): (address: string) => b
 }
 
 /** Whether the task should stop and its node is down. Its successor may then take the slot's static address. */
-function isGivenUp(tx: ReadTx, task: WholeTask): boolean {
-  return !wantsToRun(task.desiredState) && !isEnded(task.status.state) && isOnDownNode(tx, task);
+function isGivenUp(tx: ReadTx, task: NormalizedTask): boolean {
+  return !wantsToRun(task.desiredState) && !isTerminal(task.status.state) && isOnDownNode(tx, task);
 }
 
 /** Returns one virtual IP per subnet of each network, keeping those that the service already has. */
 export function virtualAddressesFor(
   tx: ReadTx,
   book: AddressBook,
-  service: WholeService,
+  service: NormalizedService,
 ): Outcome<readonly VirtualAddress[]> {
   const found: VirtualAddress[] = [];
   const has = service.endpoint?.virtualAddresses ?? [];
@@ -108,7 +108,7 @@ export function virtualAddressesFor(
 /** Returns the node's addresses on the ingress network, keeping those that it already has. */
 export function nodeAddressesFor(
   book: AddressBook,
-  ingress: WholeNetwork,
+  ingress: NormalizedNetwork,
   has: readonly string[],
 ): Outcome<readonly string[]> {
   const found: string[] = [];
@@ -123,17 +123,21 @@ export function nodeAddressesFor(
 }
 
 /** Returns the slot's static address. Each address family is assigned to slots in order. */
-function askedFor(set: AddressSet, asked: NetworkAttachmentConfig["addresses"], { slot }: Task): string | undefined {
+function staticAddressOf(
+  set: AddressSet,
+  asked: NetworkAttachmentConfig["addresses"],
+  { slot }: Task,
+): string | undefined {
   return asked.filter((address) => parseAddress(address)?.bits === set.span.subnet.bits)[slot - 1];
 }
 
-function exactly(
+function claimAddress(
   tx: ReadTx,
   set: AddressSet,
   wish: {
     readonly address: string;
-    readonly network: WholeNetwork;
-    readonly task: WholeTask;
+    readonly network: NormalizedNetwork;
+    readonly task: NormalizedTask;
     /** The ID of a task from which the address may be taken over. */
     readonly besides: string | undefined;
   },
@@ -154,7 +158,7 @@ function exactly(
 }
 
 /** Prefers the most recent of the slot's previous addresses that is free, otherwise takes the next free one. */
-export function anyOf(set: AddressSet, network: WholeNetwork, last: readonly string[]): Outcome<string> {
+export function chooseAddress(set: AddressSet, network: NormalizedNetwork, last: readonly string[]): Outcome<string> {
   for (const address of last) {
     const offset = set.offsetOf(address);
     if (offset === undefined || set.ownerOf(offset) !== undefined || set.keptFor(offset) !== undefined) continue;
@@ -164,7 +168,7 @@ export function anyOf(set: AddressSet, network: WholeNetwork, last: readonly str
   return offset === undefined ? exhausted(set, network) : { kind: "found", value: set.addressAt(offset) };
 }
 
-function exhausted(set: AddressSet, network: WholeNetwork): Outcome<never> {
+function exhausted(set: AddressSet, network: NormalizedNetwork): Outcome<never> {
   const { span, used } = set;
   const kept = span.total - used;
   return {

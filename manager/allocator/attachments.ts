@@ -2,11 +2,11 @@
 // gets an error and is then removed.
 
 import { parseAddress } from "../../proto/base/ip.ts";
-import type { WholeAttachment } from "../../proto/model/objects.ts";
+import type { NormalizedAttachment } from "../../proto/model/objects.ts";
 import type { StepResult } from "../pass.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import type { AddressBook } from "./address-book.ts";
-import { anyOf, ownerName } from "./attach.ts";
+import { chooseAddress, ownerName } from "./attach.ts";
 
 export function allocateAttachment(
   tx: WriteTx,
@@ -28,8 +28,8 @@ export function allocateAttachment(
 function outcomeFor(
   tx: ReadTx,
   book: AddressBook,
-  { asked, networkId }: WholeAttachment,
-): Pick<WholeAttachment, "addresses"> | Pick<WholeAttachment, "error"> {
+  { asked, networkId }: NormalizedAttachment,
+): Pick<NormalizedAttachment, "addresses"> | Pick<NormalizedAttachment, "error"> {
   const network = tx.networks.get(networkId);
   if (network === undefined) return { error: `network ${networkId} not found` };
   const addresses: string[] = [];
@@ -45,7 +45,7 @@ function outcomeFor(
           error: `Address already in use: ${ownerName(tx, holder)} has ${address} on network ${network.spec.name}`,
         };
     }
-    const outcome = anyOf(set, network, wish);
+    const outcome = chooseAddress(set, network, wish);
     if (outcome.kind === "waits") return { error: outcome.error };
     addresses.push(outcome.value);
   }

@@ -4,7 +4,7 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { VirtualAddress } from "../../proto/gen/networks.ts";
 import { EndpointSpec_Mode } from "../../proto/gen/specs.ts";
-import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isOnNetwork } from "../../proto/model/task-networks.ts";
 import { earlier } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
@@ -40,7 +40,7 @@ export class Leftovers {
   }
 
   /** Returns the virtual IPs that the service keeps although its spec no longer requests them. */
-  keptAddresses(service: WholeService, tasks: readonly WholeTask[], now: UnixMs): readonly VirtualAddress[] {
+  keptAddresses(service: NormalizedService, tasks: readonly NormalizedTask[], now: UnixMs): readonly VirtualAddress[] {
     const { endpoint, id, spec } = service;
     const isVip = spec.endpoint.mode === EndpointSpec_Mode.VIP;
     const kept = (endpoint?.virtualAddresses ?? []).filter(
@@ -57,7 +57,10 @@ export class Leftovers {
   }
 
   /** Records a service that was just written. */
-  note(service: WholeService, { tasks, now }: { readonly tasks: readonly WholeTask[]; readonly now: UnixMs }): void {
+  note(
+    service: NormalizedService,
+    { tasks, now }: { readonly tasks: readonly NormalizedTask[]; readonly now: UnixMs },
+  ): void {
     const { endpoint, id, spec } = service;
     if ((this.#releaseAt.get(id) ?? Infinity) <= now) this.#releaseAt.delete(id);
     const hasAddresses =

@@ -3,8 +3,8 @@
 
 import { type PortConfig, PortConfig_PublishMode } from "../../proto/gen/specs.ts";
 import { printPort } from "../../proto/model/port.ts";
-import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
-import { ownPortsOf } from "../addresses/own-ports.ts";
+import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
+import { reservedPortsOf } from "../addresses/own-ports.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { earlierPorts, liveTasks } from "./task-ports.ts";
@@ -37,7 +37,7 @@ export class PortBook {
   }
 
   /** Records a service that was just written, with its live tasks. */
-  wrote(tx: ReadTx, id: string, tasks: readonly WholeTask[]): void {
+  wrote(tx: ReadTx, id: string, tasks: readonly NormalizedTask[]): void {
     this.#stale.delete(id);
     const before = this.#byService.get(id);
     for (const key of before?.asked ?? []) this.#count(key, -1);
@@ -63,12 +63,12 @@ export class PortBook {
   }
 
   /** Assigns a published port to each of the service's ports, keeping those assigned earlier. */
-  portsFor(tx: ReadTx, service: WholeService, tasks: readonly WholeTask[]): PortsOutcome {
+  portsFor(tx: ReadTx, service: NormalizedService, tasks: readonly NormalizedTask[]): PortsOutcome {
     const inForce = service.endpoint?.ports ?? [];
     // A rollback returns to the ports that the earlier tasks still have.
     const earlier = earlierPorts(service, tasks);
     const before = [...inForce, ...earlier.filter((port) => !this.#holders.has(printPort(port)))];
-    const unused = inForce.filter((old) => !service.spec.endpoint.ports.some((port) => isAskedBy(old, port)));
+    const unused = inForce.filter((old) => !service.spec.endpoint.ports.some((port) => isRequestedBy(old, port)));
     const ports: PortConfig[] = [];
     for (const port of service.spec.endpoint.ports) {
       if (port.publishMode !== PortConfig_PublishMode.INGRESS) {
@@ -98,7 +98,7 @@ export class PortBook {
   }
 
   #free(tx: ReadTx, port: PortConfig, taken: readonly PortConfig[]): number | undefined {
-    const own = new Set(ownPortsOf(tx).map((each) => `${each.port}/${each.protocol}`));
+    const own = new Set(reservedPortsOf(tx).map((each) => `${each.port}/${each.protocol}`));
     for (let publishedPort = DYNAMIC.first; publishedPort <= DYNAMIC.last; publishedPort += 1) {
       const key = printPort({ ...port, publishedPort });
       const isTaken =
@@ -118,7 +118,7 @@ export class PortBook {
   }
 }
 
-function isAskedBy(inForce: PortConfig, asked: PortConfig): boolean {
+function isRequestedBy(inForce: PortConfig, asked: PortConfig): boolean {
   if (inForce.protocol !== asked.protocol) return false;
   return asked.publishedPort === 0
     ? asked.targetPort === inForce.targetPort

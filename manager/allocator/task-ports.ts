@@ -2,7 +2,7 @@
 // restart. A task of an earlier version keeps its ports, because its process listens on that version's target ports.
 
 import type { PortConfig } from "../../proto/gen/specs.ts";
-import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isIngressPort, printPort } from "../../proto/model/port.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
 import { isCurrentVersion } from "../placement/task-version.ts";
@@ -10,11 +10,11 @@ import type { ReadTx } from "../store/tx.ts";
 import { holdsAddresses } from "./address-book.ts";
 
 /** Returns the tasks that use the service's ports and networks, or are about to. */
-export function liveTasks(tx: ReadTx, serviceId: string): readonly WholeTask[] {
+export function liveTasks(tx: ReadTx, serviceId: string): readonly NormalizedTask[] {
   return tx.tasks.byService(serviceId).filter((task) => task.kept === undefined && holdsAddresses(task));
 }
 
-export function portsOfNewTask(tx: ReadTx, task: WholeTask, service: WholeService): readonly PortConfig[] {
+export function portsOfNewTask(tx: ReadTx, task: NormalizedTask, service: NormalizedService): readonly PortConfig[] {
   const current = service.endpoint?.ports ?? [];
   const own = task.ports.length > 0 ? task.ports : portsOfVersion(tx, task, service);
   if (own === undefined) return current;
@@ -25,7 +25,11 @@ export function portsOfNewTask(tx: ReadTx, task: WholeTask, service: WholeServic
 /**
  * Returns the ports of other tasks of the same earlier version. Undefined for the current version or if none is known.
  */
-function portsOfVersion(tx: ReadTx, task: WholeTask, service: WholeService): readonly PortConfig[] | undefined {
+function portsOfVersion(
+  tx: ReadTx,
+  task: NormalizedTask,
+  service: NormalizedService,
+): readonly PortConfig[] | undefined {
   if (task.specVersion === service.specVersion) return undefined;
   // The task was created from a spec that no other task has, and already has that spec's ports.
   if (task.specVersion === 0) return task.ports;
@@ -38,7 +42,11 @@ function portsOfVersion(tx: ReadTx, task: WholeTask, service: WholeService): rea
 }
 
 /** Returns updated copies of the tasks whose ingress ports must change. */
-export function withChangedPorts(tx: ReadTx, service: WholeService, tasks: readonly WholeTask[]): readonly WholeTask[] {
+export function withChangedPorts(
+  tx: ReadTx,
+  service: NormalizedService,
+  tasks: readonly NormalizedTask[],
+): readonly NormalizedTask[] {
   const current = (service.endpoint?.ports ?? []).filter(isIngressPort);
   let claimed: ReadonlySet<string> | undefined;
   return tasks.flatMap((task) => {
@@ -53,7 +61,7 @@ export function withChangedPorts(tx: ReadTx, service: WholeService, tasks: reado
 }
 
 /** Ingress ports that only tasks of earlier versions have. */
-export function earlierPorts({ endpoint }: WholeService, tasks: readonly WholeTask[]): readonly PortConfig[] {
+export function earlierPorts({ endpoint }: NormalizedService, tasks: readonly NormalizedTask[]): readonly PortConfig[] {
   const current = new Set(endpoint?.ports.filter(isIngressPort).map(printPort));
   const earlier = new Map<string, PortConfig>();
   for (const task of tasks)

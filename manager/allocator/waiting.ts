@@ -1,6 +1,6 @@
 // Wait lists: the IDs of blocked objects, indexed by the resource that each is waiting for.
 
-export class Waiting {
+export class WaitList {
   readonly #ids = new Map<string, Set<string>>();
   readonly #waitsFor = new Map<string, string>();
 

@@ -11,11 +11,11 @@ import { NodeRole, NodeSpec, NodeSpec_Availability } from "../../proto/gen/specs
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { newId } from "../../proto/model/ids.ts";
 import { JOIN_TOKEN_LENGTH_MAX } from "../../proto/model/join-token.ts";
-import { type WholeCluster, type WholeNode, wholeNode } from "../../proto/model/objects.ts";
+import { type NormalizedCluster, type NormalizedNode, normalizeNode } from "../../proto/model/objects.ts";
 import type { Caller } from "../../proto/rpc/caller.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
 import type { NodeRoleName } from "../../proto/rpc/tls.ts";
-import { notTaken } from "../store/not-taken.ts";
+import { notAppliedError } from "../store/not-taken.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { Authority, CSR_LENGTH_MAX, certifiedNode } from "./authority.ts";
@@ -29,7 +29,7 @@ export interface NodeCaOptions {
 }
 
 /** Limit on concurrent signing requests. Further callers are told to retry. */
-const UNDER_WAY_MAX = 64;
+const CONCURRENT_REQUESTS_MAX = 64;
 
 /** Returns the PEM, or undefined if there is no cluster yet. */
 export function rootCertificate(view: ReadTx): Uint8Array | undefined {
@@ -54,13 +54,13 @@ class NodeCa {
     this.#options = options;
   }
 
-  cluster(): WholeCluster {
+  cluster(): NormalizedCluster {
     for (const cluster of this.#options.store.view().clusters.all()) return cluster;
     throw new SwarmError("Unavailable", "this manager has no cluster yet; try again");
   }
 
   async issue(request: IssueNodeCertificateRequest, caller: Caller): Promise<IssueNodeCertificateResponse> {
-    if (this.#inProgress >= UNDER_WAY_MAX)
+    if (this.#inProgress >= CONCURRENT_REQUESTS_MAX)
       throw new SwarmError("ResourceExhausted", "too many concurrent certificate requests; try again");
     if (request.csrPem.length > CSR_LENGTH_MAX)
       throw new SwarmError("InvalidArgument", `the certificate signing request is longer than ${CSR_LENGTH_MAX} bytes`);
@@ -88,7 +88,7 @@ class NodeCa {
     const response = await this.#sign(request, { nodeId, role });
     const spec = NodeSpec.create({ role: response.role, availability: availability(request.availability) });
     const node = Node.create({ id: nodeId, role: response.role, spec, certExpiresAtMs: response.certExpiresAtMs });
-    await store.update((tx) => tx.nodes.create(wholeNode(node)));
+    await store.update((tx) => tx.nodes.create(normalizeNode(node)));
     logger.info("a node joined", { node: nodeId, role, from });
     return response;
   }
@@ -98,15 +98,15 @@ class NodeCa {
     const { clusterId, nodeId } = this.#holder(caller);
     const node = store.view().nodes.get(nodeId);
     if (node === undefined || clusterId !== this.cluster().id) throw removed(nodeId);
-    checkSettled(node);
+    checkNotDemoting(node);
     const role = node.role === NodeRole.MANAGER ? "manager" : "worker";
     const response = await this.#sign(request, { nodeId, role });
     await store.update((tx) => {
       const current = tx.nodes.get(nodeId);
       if (current === undefined) throw removed(nodeId);
       // If the node was demoted during signing, it must not get a manager certificate that is valid for months.
-      if (current.role !== node.role) throw notTaken(`the role of node ${nodeId} has changed; try again`);
-      checkSettled(current);
+      if (current.role !== node.role) throw notAppliedError(`the role of node ${nodeId} has changed; try again`);
+      checkNotDemoting(current);
       tx.nodes.update({ ...current, certExpiresAtMs: response.certExpiresAtMs });
     });
     logger.info("a node renewed its certificate", { node: nodeId });
@@ -148,7 +148,7 @@ class NodeCa {
     };
   }
 
-  #open(cluster: WholeCluster): Promise<Authority> {
+  #open(cluster: NormalizedCluster): Promise<Authority> {
     const { caKeyPem, caCertPem } = cluster.rootCa;
     if (this.#authority === undefined || !Buffer.from(caKeyPem).equals(this.#authority.keyPem)) {
       const root = { keyPem: Buffer.from(caKeyPem).toString(), certPem: Buffer.from(caCertPem).toString() };
@@ -161,9 +161,9 @@ class NodeCa {
 /**
  * A node that is being demoted must wait for its certificate, because a manager certificate would be valid for months.
  */
-function checkSettled({ id, role, spec }: WholeNode): void {
+function checkNotDemoting({ id, role, spec }: NormalizedNode): void {
   if (role === NodeRole.MANAGER && spec.role !== NodeRole.MANAGER)
-    throw notTaken(`node ${id} is being demoted; try again shortly`);
+    throw notAppliedError(`node ${id} is being demoted; try again shortly`);
 }
 
 function availability(requested: NodeSpec_Availability): NodeSpec_Availability {

@@ -3,19 +3,19 @@
 import { withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
-import { Merge } from "../../proto/base/merge.ts";
+import { MergedStream } from "../../proto/base/merge.ts";
 import type { StreamFrame, StreamOpen } from "../../proto/gen/streams.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
-import type { WholeNode } from "../../proto/model/objects.ts";
+import type { NormalizedNode } from "../../proto/model/objects.ts";
 import type { TaskStreams } from "./exec.ts";
 
-export interface AskDeps {
+export interface NodeQueryDeps {
   readonly streams: TaskStreams;
   readonly clock: Clock;
 }
 
-interface Question {
-  readonly node: WholeNode;
+interface NodeQuery {
+  readonly node: NormalizedNode;
   readonly kind: StreamOpen["kind"];
   /** Timeout for the node's complete response. */
   readonly ms: number;
@@ -24,31 +24,31 @@ interface Question {
 }
 
 /** Maximum nodes queried concurrently. */
-const TOGETHER_MAX = 64;
+const CONCURRENCY_MAX = 64;
 
 /** Yields the responses as they arrive. */
-export function askEach<Node, Answer>(
+export function queryEach<Node, Answer>(
   nodes: readonly Node[],
   ask: (node: Node) => Promise<Answer>,
 ): AsyncIterable<Answer> {
-  const merge = new Merge<Answer>();
+  const merge = new MergedStream<Answer>();
   const rest = nodes.values();
   const lane = async function* (): AsyncGenerator<Answer, void, undefined> {
     for (const node of rest) yield await ask(node);
   };
-  for (let count = Math.min(TOGETHER_MAX, nodes.length); count > 0; count -= 1) merge.add(lane());
+  for (let count = Math.min(CONCURRENCY_MAX, nodes.length); count > 0; count -= 1) merge.add(lane());
   merge.seal();
   return merge;
 }
 
 /** Returns the error message if the response is incomplete, otherwise undefined. */
-export async function askNode(
-  { clock, streams }: AskDeps,
-  { kind, ms, node, take }: Question,
+export async function queryNode(
+  { clock, streams }: NodeQueryDeps,
+  { kind, ms, node, take }: NodeQuery,
   parent: AbortSignal,
 ): Promise<string | undefined> {
   const target = { nodeId: node.id, nodeName: nodeName(node) };
-  const request = { open: { taskId: "", kind }, input: silence() };
+  const request = { open: { taskId: "", kind }, input: emptyInput() };
   try {
     await withDeadline({ clock, ms, what: `the response from node ${target.nodeName}`, parent }, async (signal) => {
       for await (const { frame } of streams.connect(target, request, signal)) {
@@ -64,7 +64,7 @@ export async function askNode(
 }
 
 /** Empty input, for streams on which the manager only reads. */
-export async function* silence(): AsyncGenerator<StreamFrame, void, undefined> {
+export async function* emptyInput(): AsyncGenerator<StreamFrame, void, undefined> {
   await Promise.resolve();
   yield* [];
 }

@@ -5,22 +5,22 @@ import { isSwarmError } from "../../proto/base/errors.ts";
 import type { CapsulesMessage, CapsulesRequest, NodeCapsule } from "../../proto/gen/control.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import type { StreamFrame } from "../../proto/gen/streams.ts";
-import { type Archive, NO_ARCHIVE } from "../../proto/model/archive.ts";
+import { type RecordSink, NO_REDIS } from "../../proto/model/archive.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
-import type { WholeNode } from "../../proto/model/objects.ts";
+import type { NormalizedNode } from "../../proto/model/objects.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { Store } from "../store/store.ts";
-import { archivedCapsules } from "./archived/capsules.ts";
-import { type AskDeps, askEach, askNode } from "./ask-nodes.ts";
+import { redisCapsules } from "./archived/capsules.ts";
+import { type NodeQueryDeps, queryEach, queryNode } from "./ask-nodes.ts";
 import { findNode } from "./nodes.ts";
 
-export interface CapsulesDeps extends AskDeps {
+export interface CapsulesDeps extends NodeQueryDeps {
   readonly store: Store;
-  readonly archive?: Archive | undefined;
+  readonly archive?: RecordSink | undefined;
 }
 
 /** Timeout for a node's complete response. */
-const ANSWER_MS_MAX = 5_000;
+const RESPONSE_TIMEOUT_MS = 5_000;
 /** Limits per source (a node or Redis). A capsule is up to 64 KiB with its log and a few hundred bytes without. */
 const WITH_LOG_MAX = 20;
 const CAPSULES_MAX = 1_000;
@@ -32,12 +32,12 @@ export async function* capsules(
   { signal }: CallContext,
 ): AsyncGenerator<CapsulesMessage, void, undefined> {
   const view = deps.store.view();
-  const { archive = NO_ARCHIVE } = deps;
+  const { archive = NO_REDIS } = deps;
   const shown = new Set<string>();
   const max = request.withLog ? WITH_LOG_MAX : CAPSULES_MAX;
   const fromArchive = (nodeRef: string): Promise<CapsulesMessage> =>
-    archivedCapsules(archive, { request: { ...request, nodeRef }, shown, max }, signal);
-  let named: WholeNode | undefined;
+    redisCapsules(archive, { request: { ...request, nodeRef }, shown, max }, signal);
+  let named: NormalizedNode | undefined;
   try {
     if (request.nodeRef !== "") named = findNode(view, request.nodeRef);
   } catch (error) {
@@ -46,7 +46,7 @@ export async function* capsules(
     return;
   }
   const nodes = named === undefined ? view.nodes.all() : [named];
-  for await (const message of askEach(nodes, (node) => capsulesOf(deps, { node, request, max }, signal))) {
+  for await (const message of queryEach(nodes, (node) => capsulesOf(deps, { node, request, max }, signal))) {
     for (const { capsule } of message.capsules) shown.add(capsule?.taskId ?? "");
     yield message;
   }
@@ -55,7 +55,7 @@ export async function* capsules(
 
 async function capsulesOf(
   deps: CapsulesDeps,
-  asked: { readonly node: WholeNode; readonly request: CapsulesRequest; readonly max: number },
+  asked: { readonly node: NormalizedNode; readonly request: CapsulesRequest; readonly max: number },
   signal: AbortSignal,
 ): Promise<CapsulesMessage> {
   const { max, node, request } = asked;
@@ -70,7 +70,7 @@ async function capsulesOf(
     if (frame?.$case === "capsule") found.push({ nodeId: node.id, nodeName: name, capsule: frame.value });
     return found.length < max;
   };
-  const failure = await askNode(deps, { node, kind, ms: ANSWER_MS_MAX, take }, signal);
+  const failure = await queryNode(deps, { node, kind, ms: RESPONSE_TIMEOUT_MS, take }, signal);
   const warning = failure === undefined ? "" : `failed to get all capsules from node ${name}: ${failure}`;
   return { capsules: found, warning };
 }

@@ -3,7 +3,7 @@
 
 import { abortable } from "../../proto/base/abort.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { Notice } from "../../proto/base/notice.ts";
+import { Notifier } from "../../proto/base/notice.ts";
 import type { StoreCommit } from "../store/store.ts";
 import type { Store } from "../store/store.ts";
 
@@ -16,7 +16,7 @@ const WAITING_MAX = 20_000;
  */
 export function committedChanges(store: Store, signal: AbortSignal): AsyncGenerator<StoreCommit, void, undefined> {
   const waiting: StoreCommit[] = [];
-  const notice = new Notice();
+  const notice = new Notifier();
   let count = 0;
   const unsubscribe = store.subscribe((commit) => {
     count += commit.events.length;

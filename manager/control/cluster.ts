@@ -4,14 +4,14 @@ import { SwarmError } from "../../proto/base/errors.ts";
 import type { UpdateClusterRequest } from "../../proto/gen/control.ts";
 import type { Cluster, RootCa } from "../../proto/gen/objects.ts";
 import type { ClusterSpec } from "../../proto/gen/specs.ts";
-import type { WholeCluster } from "../../proto/model/objects.ts";
-import { withKeptVolumePolicy } from "../../proto/model/volume-policy.ts";
+import type { NormalizedCluster } from "../../proto/model/objects.ts";
+import { mergeVolumePolicy } from "../../proto/model/volume-policy.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { equalValues } from "./equal.ts";
-import { shownTo } from "./shown.ts";
-import { refused } from "./validate.ts";
+import { redactFor } from "./shown.ts";
+import { fieldError } from "./validate.ts";
 import { checkVersion } from "./versions.ts";
 import { validateClusterSpec } from "./validate-node.ts";
 
@@ -22,7 +22,7 @@ export interface ClusterDeps {
 }
 
 export function getCluster({ store }: ClusterDeps, { caller }: CallContext): Cluster {
-  return shownTo(caller, "cluster", theCluster(store.view()));
+  return redactFor(caller, "cluster", theCluster(store.view()));
 }
 
 /** Throws OutOfSequence for a stale version. Rotating a token invalidates the old one for future joins. */
@@ -36,37 +36,37 @@ export async function updateCluster(
     const cluster = theCluster(tx);
     checkVersion({ found: cluster.meta.version, asked: request.version });
     const { spec, rotateWorkerToken, rotateManagerToken } = request;
-    if (spec !== undefined) checkKept(cluster.spec, spec);
+    if (spec !== undefined) checkImmutable(cluster.spec, spec);
     tx.clusters.update({
       ...cluster,
       spec:
         spec === undefined
           ? cluster.spec
-          : { ...withKeptVolumePolicy(spec, cluster.spec), name: spec.name || cluster.spec.name },
+          : { ...mergeVolumePolicy(spec, cluster.spec), name: spec.name || cluster.spec.name },
       rootCa: rotateTokens(cluster.rootCa, [
         ...(rotateWorkerToken ? (["worker"] as const) : []),
         ...(rotateManagerToken ? (["manager"] as const) : []),
       ]),
     });
   });
-  return shownTo(caller, "cluster", theCluster(store.view()));
+  return redactFor(caller, "cluster", theCluster(store.view()));
 }
 
 /** Rejects changes to the settings that existing networks depend on. */
-function checkKept(before: ClusterSpec, after: ClusterSpec): void {
+function checkImmutable(before: ClusterSpec, after: ClusterSpec): void {
   if (!equalValues(before.addressPools, after.addressPools))
-    throw refused(
+    throw fieldError(
       "address_pools",
       "address pools cannot be changed after the cluster is created: create networks with --subnet instead",
     );
   if (before.dataPathPort !== after.dataPathPort)
-    throw refused(
+    throw fieldError(
       "data_path_port",
       "the data path port cannot be changed after the cluster is created, because every node sends to it",
     );
 }
 
-function theCluster(view: ReadTx): WholeCluster {
+function theCluster(view: ReadTx): NormalizedCluster {
   const [cluster] = view.clusters.all();
   if (cluster === undefined) throw new SwarmError("FailedPrecondition", "this node is not a swarm manager yet");
   return cluster;

@@ -1,6 +1,6 @@
 // Assembles the handlers into the cluster API. Reads use the last committed state, and writes resolve once durable.
 
-import type { Archive } from "../../proto/model/archive.ts";
+import type { RecordSink } from "../../proto/model/archive.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { ClusterControl } from "./cluster-control.ts";
 import { capsules } from "./capsules.ts";
@@ -20,7 +20,7 @@ import {
   listServices,
   removeService,
 } from "./services.ts";
-import { unhurried } from "../../proto/rpc/pages.ts";
+import { yieldBetweenPages } from "../../proto/rpc/pages.ts";
 import { type PlanDrainDeps, planDrain } from "./plan-drain.ts";
 import { type PlanDeps, planService } from "./plan.ts";
 import { rebalance } from "./rebalance.ts";
@@ -44,12 +44,12 @@ import { type WhyDeps, why } from "./why.ts";
 export interface ControlDeps
   extends ClusterDeps, NodeDeps, ServiceDeps, WhyDeps, PlanDeps, PlanDrainDeps, WebhookDeps, SendImageDeps {
   /** This node's connection to the cluster's Redis. */
-  readonly archive?: Archive | undefined;
+  readonly archive?: RecordSink | undefined;
   readonly streams: TaskStreams;
 }
 
 /** Wraps a synchronous read as a handler, turning exceptions into rejections. */
-function answering<Request, Response>(
+function asHandler<Request, Response>(
   read: (request: Request, context: CallContext) => Response,
 ): (request: Request, context: CallContext) => Promise<Response> {
   return (request, context) => Promise.try(() => read(request, context));
@@ -60,22 +60,22 @@ export function createControl(deps: ControlDeps): ClusterControl {
   const paged =
     <Request, Page>(list: (request: Request) => Iterable<Page>) =>
     (request: Request, { signal }: CallContext): AsyncIterable<Page> =>
-      unhurried(list(request), { clock, signal });
+      yieldBetweenPages(list(request), { clock, signal });
   const doctor = new NetworkDoctor(deps);
   return {
-    getCluster: answering((_request, context) => getCluster(deps, context)),
+    getCluster: asHandler((_request, context) => getCluster(deps, context)),
     setRedis: (request, { signal }) => setRedis(deps, request, signal),
     updateCluster: (request, context) => updateCluster(deps, request, context),
-    getRestore: answering(() => restoreStatus(store.view())),
+    getRestore: asHandler(() => restoreStatus(store.view())),
     applyRestore: () => applyRestore(store),
 
     setWebhook: (request, context) => setWebhook(deps, request, context),
-    listWebhooks: answering((_request, context) => listWebhooks(store.view(), context)),
+    listWebhooks: asHandler((_request, context) => listWebhooks(store.view(), context)),
     testWebhook: ({ ref }, { signal }) => testWebhook(deps, ref, signal),
     removeWebhook: ({ ref }) => removeWebhook(deps, ref),
 
     listNodes: paged((request) => listNodes(deps, request, doctor.warnings())),
-    getNode: answering(({ ref }) => getNode(deps, ref)),
+    getNode: asHandler(({ ref }) => getNode(deps, ref)),
     updateNode: (request) => updateNode(deps, request),
     removeNode: (request) => removeNode(deps, request),
 
@@ -85,14 +85,14 @@ export function createControl(deps: ControlDeps): ClusterControl {
 
     createNetwork: (request) => createNetwork(deps, request),
     listNetworks: paged((request) => listNetworks(store.view(), request)),
-    getNetwork: answering(({ ref }) => getNetwork(store.view(), ref)),
+    getNetwork: asHandler(({ ref }) => getNetwork(store.view(), ref)),
     removeNetwork: ({ ref }) => removeNetwork(deps, ref),
     pruneNetworks: (request) => pruneNetworks(deps, request),
     networkDoctor: (_request, { signal }) => doctor.examine(signal),
 
     createService: (request, context) => createService(deps, request, context),
     listServices: paged((request) => listServices(store.view(), request)),
-    getService: answering(({ ref }) => findService(store.view(), ref)),
+    getService: asHandler(({ ref }) => findService(store.view(), ref)),
     updateService: (request, context) => updateService(deps, request, context),
     removeService: (request) => removeService(deps, request),
     steerUpdate: (request) => steerUpdate(deps, request),
@@ -104,7 +104,7 @@ export function createControl(deps: ControlDeps): ClusterControl {
     watchDeployment: (request, { signal }) => watchDeployment(store, request, signal),
 
     listTasks: paged((request) => listTasks(store.view(), request)),
-    getTask: answering((request) => getTask(store.view(), request)),
+    getTask: asHandler((request) => getTask(store.view(), request)),
     why: (request, context) => why(deps, request, context),
     capsules: (request, context) => capsules(deps, request, context),
     stats: (request, context) => stats(deps, request, context),
@@ -115,12 +115,12 @@ export function createControl(deps: ControlDeps): ClusterControl {
 
     setRegistryLogin: (request, context) => setRegistryLogin(deps, request, context),
     listRegistryLogins: (request, context) =>
-      unhurried(listRegistryLogins(store.view(), request, context.caller), { clock, signal: context.signal }),
+      yieldBetweenPages(listRegistryLogins(store.view(), request, context.caller), { clock, signal: context.signal }),
     removeRegistryLogin: ({ ref }) => removeRegistryLogin(deps, ref),
 
     createFile: (request) => createFile(deps, request),
     listFiles: paged((request) => listFiles(store.view(), request)),
-    getFile: answering((request) => getFile(store.view(), request)),
+    getFile: asHandler((request) => getFile(store.view(), request)),
     updateFile: (request) => updateFile(deps, request),
     setFile: (request, context) => setFile(deps, request, context),
     removeFile: (request) => removeFile(deps, request),

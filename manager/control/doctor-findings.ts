@@ -9,8 +9,8 @@ import {
   pathsOf,
   encapsulation,
 } from "./doctor-measure.ts";
-import { named, waysOf } from "./doctor-ways.ts";
-import { closedGates } from "./image-gates.ts";
+import { nameWithAddress, groupPaths } from "./doctor-ways.ts";
+import { unreachableImageServers } from "./image-gates.ts";
 
 const { NOTE, PROBLEM } = DoctorFinding_Severity;
 /** A larger clock offset makes timestamps from different nodes misleading. */
@@ -26,11 +26,11 @@ export function findingsOf(
 ): readonly DoctorFinding[] {
   const paths = pathsOf(nodes);
   const found = [
-    ...silentNodes(nodes),
-    ...brokenWays(paths),
-    ...smallWays(nodes, paths),
+    ...unresponsiveNodes(nodes),
+    ...brokenPaths(paths),
+    ...lowMtuPaths(nodes, paths),
     ...managerPorts(nodes),
-    ...closedGates(nodes),
+    ...unreachableImageServers(nodes),
     ...clocks(nodes, leaderName),
     ...hostnames(nodes),
     ...deviceMtus(nodes),
@@ -56,7 +56,7 @@ function finding(
   return { severity, kind, nodeIds: nodes.map(({ id }) => id), text };
 }
 
-function silentNodes(nodes: readonly MeasuredNode[]): readonly DoctorFinding[] {
+function unresponsiveNodes(nodes: readonly MeasuredNode[]): readonly DoctorFinding[] {
   return nodes
     .filter(({ silence }) => silence !== "")
     .map((node) => {
@@ -77,7 +77,7 @@ function signsOfLife({ host }: MeasuredNode, nodes: readonly MeasuredNode[]): st
   return `Its host responds to ${listed(heard)} (TCP to ${host}): check its daemon and its route to the managers.`;
 }
 
-function brokenWays(paths: readonly MeasuredPath[]): readonly DoctorFinding[] {
+function brokenPaths(paths: readonly MeasuredPath[]): readonly DoctorFinding[] {
   const port = dataPathPort(paths.map(({ from }) => from));
   const tried = paths.filter(({ tunnel }) => tunnel !== undefined);
   const nothing = paths.filter(({ direct, tunnel }) => !direct && tunnel !== true);
@@ -85,7 +85,7 @@ function brokenWays(paths: readonly MeasuredPath[]): readonly DoctorFinding[] {
   const onlyTunnel = tried.filter(({ direct, tunnel }) => !direct && tunnel === true);
   const withoutTunnel = paths.filter(({ tunnel }) => tunnel === undefined);
   return [
-    ...waysOf(nothing, paths).map((way) => {
+    ...groupPaths(nothing, paths).map((way) => {
       const refusal = way.paths.find(({ error }) => error !== "")?.error;
       const told = refusal === undefined ? "" : ` (${refusal})`;
       return finding(
@@ -94,14 +94,14 @@ function brokenWays(paths: readonly MeasuredPath[]): readonly DoctorFinding[] {
         `nothing gets through ${way.text}: neither VXLAN (UDP port ${port}) nor any other UDP packet${told}. Check the cables, routes and firewalls on that path.`,
       );
     }),
-    ...waysOf(noTunnel, paths).map((way) =>
+    ...groupPaths(noTunnel, paths).map((way) =>
       finding(
         "tunnel",
         way.nodes,
         `VXLAN (UDP port ${port}) does not get through ${way.text}, though other UDP packets do. Allow UDP port ${port} on these nodes and on any firewall between them.`,
       ),
     ),
-    ...waysOf(onlyTunnel, paths).map((way) =>
+    ...groupPaths(onlyTunnel, paths).map((way) =>
       finding(
         "probe-port",
         way.nodes,
@@ -115,13 +115,13 @@ function brokenWays(paths: readonly MeasuredPath[]): readonly DoctorFinding[] {
         finding(
           "tunnel",
           [node],
-          `node ${named(node)} is not attached to the ingress network yet, so VXLAN to and from it was not tested. Check its daemon's log.`,
+          `node ${nameWithAddress(node)} is not attached to the ingress network yet, so VXLAN to and from it was not tested. Check its daemon's log.`,
         ),
       ),
   ];
 }
 
-function smallWays(nodes: readonly MeasuredNode[], paths: readonly MeasuredPath[]): readonly DoctorFinding[] {
+function lowMtuPaths(nodes: readonly MeasuredNode[], paths: readonly MeasuredPath[]): readonly DoctorFinding[] {
   const mtu = networkMtu(nodes);
   const isSmall = (path: MeasuredPath): boolean => path.mtu > 0 && path.mtu < neededMtu(nodes, path.to);
   const lost = paths.filter((path) => path.tunnelFull === false);
@@ -131,7 +131,7 @@ function smallWays(nodes: readonly MeasuredNode[], paths: readonly MeasuredPath[
     return `overlay packets on that path are up to ${mtu + more} bytes (the network MTU is ${mtu}, and VXLAN adds ${more})`;
   };
   return [
-    ...waysOf(lost, paths).map((way) => {
+    ...groupPaths(lost, paths).map((way) => {
       const known = way.paths.filter(isSmall).map((path) => path.mtu);
       const least = Math.min(...known);
       const size = known.length === 0 ? "large packets" : `packets of more than ${least} bytes`;
@@ -142,7 +142,7 @@ function smallWays(nodes: readonly MeasuredNode[], paths: readonly MeasuredPath[
         `${size} are dropped ${way.text}, and ${why(way.paths)}: connections hang on large transfers. Raise the MTU of that path, or set the MTU of the nodes' uplinks to ${or} and the networks will adapt.`,
       );
     }),
-    ...waysOf(brokenUp, paths).map((way) =>
+    ...groupPaths(brokenUp, paths).map((way) =>
       finding(
         "mtu",
         way.nodes,

@@ -112,7 +112,7 @@ export function encapsulation({ ready }: MeasuredNode): number {
 }
 
 /** The largest packet size worth probing. */
-export function triedMtu(
+export function probeMtu(
   nodes: readonly MeasuredNode[],
   path: { readonly from: MeasuredNode; readonly to: MeasuredNode },
 ): number {

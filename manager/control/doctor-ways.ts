@@ -3,7 +3,7 @@
 
 import type { MeasuredNode, MeasuredPath } from "./doctor-measure.ts";
 
-export interface Way {
+export interface PathGroup {
   /** "from w1 (10.0.0.3) to m1 (10.0.0.1)" */
   readonly text: string;
   readonly nodes: readonly MeasuredNode[];
@@ -14,9 +14,9 @@ export interface Way {
 const ALL_MIN = 2;
 
 /** `chosen` is a subset of `tried`, which holds all tested paths. */
-export function waysOf(chosen: readonly MeasuredPath[], tried: readonly MeasuredPath[]): readonly Way[] {
+export function groupPaths(chosen: readonly MeasuredPath[], tried: readonly MeasuredPath[]): readonly PathGroup[] {
   const left = new Set(chosen);
-  const ways: Way[] = [];
+  const ways: PathGroup[] = [];
   const nodes = [...new Set(chosen.flatMap(({ from, to }) => [from, to]))];
   const whole = (paths: readonly MeasuredPath[]): boolean =>
     paths.length >= ALL_MIN && paths.every((path) => left.has(path));
@@ -33,19 +33,20 @@ export function waysOf(chosen: readonly MeasuredPath[], tried: readonly Measured
     for (const node of nodes) {
       const parts = ends.map((end) => tried.filter((path) => path[end] === node));
       if (!parts.every(whole)) continue;
-      take(words(named(node), `the ${parts[0]?.length ?? 0} other nodes`), [node], parts.flat());
+      take(words(nameWithAddress(node), `the ${parts[0]?.length ?? 0} other nodes`), [node], parts.flat());
     }
   for (const path of chosen) {
     if (!left.has(path)) continue;
     const { from, to } = path;
     const back = chosen.find((each) => left.has(each) && each.from === to && each.to === from);
-    if (back === undefined) take(`from ${named(from)} to ${named(to)}`, [from, to], [path]);
-    else take(`between ${named(from)} and ${named(to)}, in both directions`, [from, to], [path, back]);
+    if (back === undefined) take(`from ${nameWithAddress(from)} to ${nameWithAddress(to)}`, [from, to], [path]);
+    else
+      take(`between ${nameWithAddress(from)} and ${nameWithAddress(to)}, in both directions`, [from, to], [path, back]);
   }
   return ways;
 }
 
 /** "w1 (10.0.0.3)" */
-export function named({ name, ready }: MeasuredNode): string {
+export function nameWithAddress({ name, ready }: MeasuredNode): string {
   return ready === undefined || ready.addr === "" ? name : `${name} (${ready.addr})`;
 }

@@ -4,14 +4,14 @@
 import type { Clock } from "../../proto/base/clock.ts";
 import { errorText } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
-import { Slots } from "../../proto/base/slots.ts";
+import { Semaphore } from "../../proto/base/slots.ts";
 import { DoctorFinding_Severity, type DoctorNode, type NetworkDoctorResponse } from "../../proto/gen/control.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import type { HeardNode, HostProbe, PathProbe, ProbeReady } from "../../proto/gen/streams.ts";
 import { humanDuration } from "../../proto/base/units.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
-import type { WholeNode } from "../../proto/model/objects.ts";
+import type { NormalizedNode } from "../../proto/model/objects.ts";
 import type { Store } from "../store/store.ts";
 import { dataPathPort, findingsOf } from "./doctor-findings.ts";
 import { DoctorLink } from "./doctor-link.ts";
@@ -22,11 +22,11 @@ import {
   networkMtu,
   pathsOf,
   planPaths,
-  triedMtu,
+  probeMtu,
 } from "./doctor-measure.ts";
 import type { TaskStreams } from "./exec.ts";
-import { type ImageGates, gatesToTry } from "./image-gates.ts";
-import type { MemberFacts } from "./members.ts";
+import { type ImageServers, imageServersToProbe } from "./image-gates.ts";
+import type { MemberInfo } from "./members.ts";
 import { compareText } from "./text.ts";
 
 export interface DoctorDeps {
@@ -34,24 +34,24 @@ export interface DoctorDeps {
   readonly streams: TaskStreams;
   readonly clock: Clock;
   readonly random: Random;
-  readonly members: () => readonly MemberFacts[];
+  readonly members: () => readonly MemberInfo[];
   /** Absent if image sharing between nodes is disabled. */
-  readonly imageGates?: ImageGates;
+  readonly imageGates?: ImageServers;
 }
 
 const TOKEN_BYTES = 16;
 /** The time allowed for an unresponsive path, and how many paths a node probes concurrently. */
 const PATH_MS_MAX = 5_000;
-const TOGETHER = 8;
+const PROBE_CONCURRENCY = 8;
 /** Above this many paths, only those with problems are returned. */
-const PATHS_TOLD_MAX = 2_500;
+const PATHS_REPORTED_MAX = 2_500;
 /** Maximum unresponsive hosts that the other nodes probe. */
-const SILENT_ASKED_MAX = 16;
+const UNRESPONSIVE_PROBED_MAX = 16;
 /** How long the result of a run appears as a warning. */
-const NEWS_MS = 3_600_000;
+const WARNING_TTL_MS = 3_600_000;
 
 /** A node's measurements while they are being collected. */
-interface Sheet extends MeasuredNode {
+interface NodeProgress extends MeasuredNode {
   ready?: ProbeReady;
   silence: string;
   clockAheadMs?: number;
@@ -64,7 +64,7 @@ interface Sheet extends MeasuredNode {
 export class NetworkDoctor {
   readonly #deps: DoctorDeps;
   /** Allows one run at a time. */
-  readonly #turn = new Slots(1);
+  readonly #turn = new Semaphore(1);
   #latest: { readonly atMs: number; readonly problems: number } | undefined;
 
   constructor(deps: DoctorDeps) {
@@ -76,7 +76,7 @@ export class NetworkDoctor {
     if (this.#latest === undefined) return [];
     const { atMs, problems } = this.#latest;
     const ageMs = this.#deps.clock.now() - atMs;
-    if (problems === 0 || ageMs > NEWS_MS) return [];
+    if (problems === 0 || ageMs > WARNING_TTL_MS) return [];
     const count = problems === 1 ? "a problem" : `${problems} problems`;
     return [`"tsswarm network doctor" found ${count} between the nodes ${humanDuration(ageMs).toLowerCase()} ago`];
   }
@@ -91,7 +91,7 @@ export class NetworkDoctor {
     }, signal);
   }
 
-  async #measure(signal: AbortSignal): Promise<readonly Sheet[]> {
+  async #measure(signal: AbortSignal): Promise<readonly NodeProgress[]> {
     const { clock, random, store, streams } = this.#deps;
     const token = random.bytes(TOKEN_BYTES);
     const nodes = [...store.view().nodes.all()];
@@ -100,16 +100,16 @@ export class NetworkDoctor {
     const { imageGates } = this.#deps;
     const gateProblems = imageGates?.problems();
     const sheets = nodes.map((node, at) =>
-      sheetOf(node, {
+      initialProgress(node, {
         number: at + 1,
         host: members.get(node.id),
         gate: imageGates?.addressOf(node),
         gateProblem: gateProblems?.get(node.id),
       }),
     );
-    const present = (): readonly Sheet[] => sheets.filter(({ silence }) => silence === "");
+    const present = (): readonly NodeProgress[] => sheets.filter(({ silence }) => silence === "");
     /** Runs a step concurrently on all nodes that are still responding. */
-    const step = async (act: (sheet: Sheet, link: DoctorLink) => Promise<void>): Promise<void> => {
+    const step = async (act: (sheet: NodeProgress, link: DoctorLink) => Promise<void>): Promise<void> => {
       await Promise.all(
         present().map(async (sheet) => {
           try {
@@ -130,11 +130,11 @@ export class NetworkDoctor {
         sheet.ready = await link.ready();
         sheet.clockAheadMs = await link.clockAheadMs();
       });
-      const silent = sheets.filter(({ silence }) => silence !== "").slice(0, SILENT_ASKED_MAX);
+      const silent = sheets.filter(({ silence }) => silence !== "").slice(0, UNRESPONSIVE_PROBED_MAX);
       const hosts = [...new Set([...members.values(), ...silent.map(({ host }) => host)])];
       const plan = new Map(planPaths(sheets));
       await step((sheet, link) => {
-        const asked = [...hosts, ...gatesToTry(present(), sheet)];
+        const asked = [...hosts, ...imageServersToProbe(present(), sheet)];
         return probeFrom(sheet, link, { sheets, hosts: asked, peers: plan.get(sheet) ?? [] });
       });
       await step(async (sheet, link) => {
@@ -152,7 +152,7 @@ export class NetworkDoctor {
     const paths = pathsOf(nodes);
     const isWrong = (path: MeasuredPath): boolean =>
       !path.direct || path.tunnel === false || path.tunnelFull === false || path.mtu < neededMtu(nodes, path.to);
-    const told = paths.length <= PATHS_TOLD_MAX ? paths : paths.filter(isWrong).slice(0, PATHS_TOLD_MAX);
+    const told = paths.length <= PATHS_REPORTED_MAX ? paths : paths.filter(isWrong).slice(0, PATHS_REPORTED_MAX);
     return {
       nodes: nodes.map((node) => doctorNode(node, paths)),
       paths: told.map(({ from, to, direct, tunnel, mtu, rttUs, tunnelRttUs }) => ({
@@ -174,10 +174,10 @@ export class NetworkDoctor {
 }
 
 /** `host` is the node's manager address, if it has one. */
-function sheetOf(
-  node: WholeNode,
+function initialProgress(
+  node: NormalizedNode,
   as: Pick<MeasuredNode, "number" | "gate" | "gateProblem"> & { readonly host: string | undefined },
-): Sheet {
+): NodeProgress {
   const { addr } = node.status;
   const isDown = node.status.state === NodeStatus_State.DOWN;
   return {
@@ -195,10 +195,10 @@ function sheetOf(
 }
 
 function probeFrom(
-  sheet: Sheet,
+  sheet: NodeProgress,
   link: DoctorLink,
   what: {
-    readonly sheets: readonly Sheet[];
+    readonly sheets: readonly NodeProgress[];
     readonly hosts: readonly string[];
     readonly peers: readonly MeasuredNode[];
   },
@@ -210,9 +210,9 @@ function probeFrom(
     port: to.ready?.port ?? 0,
     tunnelAddr: to.ready?.tunnelAddr ?? "",
     tunnelPort: to.ready?.tunnelPort ?? 0,
-    bytes: triedMtu(sheets, { from: sheet, to }),
+    bytes: probeMtu(sheets, { from: sheet, to }),
   }));
-  const rounds = Math.ceil((targets.length + hosts.length) / TOGETHER) + 1;
+  const rounds = Math.ceil((targets.length + hosts.length) / PROBE_CONCURRENCY) + 1;
   return link.probe(
     { targets, hosts },
     ({ of }) => {

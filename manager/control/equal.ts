@@ -6,12 +6,12 @@ export function equalValues(a: unknown, b: unknown): boolean {
   if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return false;
   if (a instanceof Uint8Array && b instanceof Uint8Array) return Buffer.compare(a, b) === 0;
   if (Array.isArray(a) !== Array.isArray(b)) return false;
-  const left = said(a);
-  const right = said(b);
+  const left = definedEntries(a);
+  const right = definedEntries(b);
   return left.length === right.length && left.every(([key, value]) => equalValues(value, Reflect.get(b, key)));
 }
 
 /** An undefined field counts as absent. */
-function said(value: object): [string, unknown][] {
+function definedEntries(value: object): [string, unknown][] {
   return Object.entries(value).filter(([, inner]) => inner !== undefined);
 }

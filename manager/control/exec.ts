@@ -12,7 +12,7 @@ import type { Store } from "../store/store.ts";
 import { findTask } from "./tasks.ts";
 import { checkArguments } from "./validate-arguments.ts";
 import { checkDirectory, checkEnv, checkUser } from "./validate-container.ts";
-import { checkList, checkNumber, refused } from "./validate.ts";
+import { checkList, checkNumber, fieldError } from "./validate.ts";
 
 /** Opens streams to agents. The dispatcher's broker implements it. */
 export interface TaskStreams {
@@ -35,7 +35,7 @@ export async function* exec(
   const frames = requests[Symbol.asyncIterator]();
   const first = await abortable(frames.next(), signal);
   if (first.done === true || first.value.frame?.$case !== "open")
-    throw refused("open", "the first frame of exec must open a task");
+    throw fieldError("open", "the first frame of exec must open a task");
   const open = checkOpen(first.value.frame.value);
   const task = findTask(deps.store.view(), open.taskId);
   const name = taskName(task);
@@ -63,24 +63,24 @@ function checkOpen(open: StreamOpen): StreamOpen {
     case "attach":
       return open;
     case "logs":
-      throw refused("open.logs", "logs are read with the Logs call");
+      throw fieldError("open.logs", "logs are read with the Logs call");
     case "capsules":
-      throw refused("open.capsules", "capsules are read with the Capsules call");
+      throw fieldError("open.capsules", "capsules are read with the Capsules call");
     case "figures":
-      throw refused("open.figures", "stats are read with the Stats call");
+      throw fieldError("open.figures", "stats are read with the Stats call");
     case "probe":
-      throw refused("open.probe", "paths between nodes are probed with the NetworkDoctor call");
+      throw fieldError("open.probe", "paths between nodes are probed with the NetworkDoctor call");
     case "image":
-      throw refused("open.image", "images are sent with the SendImage call");
+      throw fieldError("open.image", "images are sent with the SendImage call");
     case "volumes":
-      throw refused("open.volumes", "volumes are listed with the ListClusterVolumes call");
+      throw fieldError("open.volumes", "volumes are listed with the ListClusterVolumes call");
     case undefined:
-      throw refused("open", "the first frame must specify exec or attach");
+      throw fieldError("open", "the first frame must specify exec or attach");
   }
 }
 
 function checkExec(open: ExecOpen): void {
-  if (open.args.length === 0) throw refused("exec.args", "exec needs a command");
+  if (open.args.length === 0) throw fieldError("exec.args", "exec needs a command");
   checkArguments({ path: "exec.args", value: open.args });
   checkList({ path: "exec.env", value: open.env }, ENV_MAX, checkEnv);
   checkDirectory({ path: "exec.dir", value: open.dir });
@@ -100,7 +100,7 @@ async function* checkedInput(frames: AsyncIterator<StreamFrame>): AsyncGenerator
     switch (frame?.$case) {
       case "stdin":
         if (frame.value.byteLength > FRAME_BYTES_MAX)
-          throw refused(
+          throw fieldError(
             "stdin",
             `an input frame has ${frame.value.byteLength} bytes; the maximum is ${FRAME_BYTES_MAX}`,
           );
@@ -111,7 +111,7 @@ async function* checkedInput(frames: AsyncIterator<StreamFrame>): AsyncGenerator
       case "stdinClosed":
         break;
       default:
-        throw refused("frame", `a client may not send a frame of kind ${frame?.$case ?? "none"} here`);
+        throw fieldError("frame", `a client may not send a frame of kind ${frame?.$case ?? "none"} here`);
     }
     yield next.value;
   }

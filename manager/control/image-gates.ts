@@ -2,23 +2,26 @@
 
 import { type DoctorFinding, DoctorFinding_Severity } from "../../proto/gen/control.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
-import type { WholeNode } from "../../proto/model/objects.ts";
+import type { NormalizedNode } from "../../proto/model/objects.ts";
 import type { MeasuredNode } from "./doctor-measure.ts";
 import { compareText } from "./text.ts";
 
-export interface ImageGates {
+export interface ImageServers {
   /** The host:port of the node's image server. Undefined if it has none or has not reported one. */
-  addressOf(node: WholeNode): string | undefined;
+  addressOf(node: NormalizedNode): string | undefined;
   /** Why nodes are not serving images, keyed by node ID. */
   problems(): ReadonlyMap<string, string>;
 }
 
 /** Servers that each node probes. In a large cluster, each server is also probed by this many nodes. */
-const TRIED_MAX = 8;
-const TOLD_MAX = 5;
+const PROBED_MAX = 8;
+const WARNINGS_MAX = 5;
 
 /** Returns a warning for each node that should serve images but does not. */
-export function gateWarnings(nodes: readonly WholeNode[], gates: ImageGates | undefined): readonly string[] {
+export function imageServerWarnings(
+  nodes: readonly NormalizedNode[],
+  gates: ImageServers | undefined,
+): readonly string[] {
   const problems = gates?.problems();
   if (problems === undefined || problems.size === 0) return [];
   return nodes
@@ -27,17 +30,17 @@ export function gateWarnings(nodes: readonly WholeNode[], gates: ImageGates | un
       return problem === undefined ? [] : [`node ${nodeName(node)} is not serving images to other nodes: ${problem}`];
     })
     .sort(compareText)
-    .slice(0, TOLD_MAX);
+    .slice(0, WARNINGS_MAX);
 }
 
 /** Returns the servers of the nodes after `from`, wrapping around. */
-export function gatesToTry(nodes: readonly MeasuredNode[], from: MeasuredNode): readonly string[] {
+export function imageServersToProbe(nodes: readonly MeasuredNode[], from: MeasuredNode): readonly string[] {
   const at = nodes.indexOf(from);
-  return [...nodes.slice(at + 1), ...nodes.slice(0, at)].flatMap(({ gate }) => gate ?? []).slice(0, TRIED_MAX);
+  return [...nodes.slice(at + 1), ...nodes.slice(0, at)].flatMap(({ gate }) => gate ?? []).slice(0, PROBED_MAX);
 }
 
 /** These are only notes, because nodes fall back to the registry. */
-export function closedGates(nodes: readonly MeasuredNode[]): readonly DoctorFinding[] {
+export function unreachableImageServers(nodes: readonly MeasuredNode[]): readonly DoctorFinding[] {
   return nodes.flatMap((node) => {
     const text = taken(node) ?? closed(node, nodes);
     if (text === undefined) return [];

@@ -3,20 +3,20 @@
 import { isSwarmError } from "../../proto/base/errors.ts";
 import type { LogsRequest } from "../../proto/gen/control.ts";
 import { REDIS_DRIVER } from "../../proto/model/log-driver.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
 import type { Store } from "../store/store.ts";
-import type { ArchivedLogs, ListedTask } from "./archived/logs.ts";
+import type { RedisLogs, ListedTask } from "./archived/logs.ts";
 import { findService } from "./services.ts";
 import { findTask } from "./tasks.ts";
-import { checkList, refused } from "./validate.ts";
+import { checkList, fieldError } from "./validate.ts";
 
 const TASK_REFS_MAX = 1_000;
 
-export interface Wanted {
-  readonly now: () => readonly WholeTask[];
+export interface LogSelection {
+  readonly now: () => readonly NormalizedTask[];
   /** Whether the request covers this task. */
-  readonly includes: (task: WholeTask) => boolean;
+  readonly includes: (task: NormalizedTask) => boolean;
   /** True once no more tasks can be added. */
   readonly isOver: () => boolean;
   /** The service name, if the service logs to Redis. */
@@ -25,8 +25,8 @@ export interface Wanted {
   readonly listed?: readonly ListedTask[];
 }
 
-export async function wantedTasks(store: Store, request: LogsRequest, archived: ArchivedLogs): Promise<Wanted> {
-  let wanted: Wanted;
+export async function selectLogTasks(store: Store, request: LogsRequest, archived: RedisLogs): Promise<LogSelection> {
+  let wanted: LogSelection;
   try {
     wanted = inStore(store, request);
   } catch (error) {
@@ -42,15 +42,15 @@ export async function wantedTasks(store: Store, request: LogsRequest, archived: 
   return { ...wanted, listed: await archived.tasksOf(wanted.archivedAs) };
 }
 
-function inStore(store: Store, request: LogsRequest): Wanted {
-  if (!request.stdout && !request.stderr) throw refused("stdout", "logs need stdout, stderr or both");
+function inStore(store: Store, request: LogsRequest): LogSelection {
+  if (!request.stdout && !request.stderr) throw fieldError("stdout", "logs need stdout, stderr or both");
   if ((request.serviceRef === "") === (request.taskRefs.length === 0))
-    throw refused("service_ref", "specify either a service or a list of tasks");
+    throw fieldError("service_ref", "specify either a service or a list of tasks");
   const view = store.view();
   if (request.serviceRef !== "") {
     const { id, spec } = findService(view, request.serviceRef);
     return {
-      archivedAs: [{ spec: spec.task }, ...view.tasks.byService(id)].some(isArchived) ? spec.name : undefined,
+      archivedAs: [{ spec: spec.task }, ...view.tasks.byService(id)].some(logsToRedis) ? spec.name : undefined,
       now: () => [...store.view().tasks.byService(id)].filter(hasLogs),
       includes: (task) => task.serviceId === id,
       isOver: () => store.view().services.get(id) === undefined,
@@ -58,7 +58,7 @@ function inStore(store: Store, request: LogsRequest): Wanted {
   }
   checkList({ path: "task_refs", value: request.taskRefs }, TASK_REFS_MAX, () => undefined);
   const ids = new Set(request.taskRefs.map((ref) => findTask(view, ref).id));
-  const found = (): WholeTask[] => [...ids].flatMap((id) => store.view().tasks.get(id) ?? []);
+  const found = (): NormalizedTask[] => [...ids].flatMap((id) => store.view().tasks.get(id) ?? []);
   return {
     now: () => found().filter(hasLogs),
     includes: (task) => ids.has(task.id),
@@ -67,11 +67,11 @@ function inStore(store: Store, request: LogsRequest): Wanted {
 }
 
 /** Whether the task was started, so that its node has its output. */
-export function hasLogs(task: WholeTask): boolean {
+export function hasLogs(task: NormalizedTask): boolean {
   const { state } = task.status;
   return task.nodeId !== "" && state >= TaskState.STARTING && state !== TaskState.REJECTED;
 }
 
-export function isArchived({ spec }: Pick<WholeTask, "spec">): boolean {
+export function logsToRedis({ spec }: Pick<NormalizedTask, "spec">): boolean {
   return spec.container.logDriver === REDIS_DRIVER;
 }

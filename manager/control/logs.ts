@@ -2,41 +2,41 @@
 // warning and never fails the call. With `follow`, lines are sent as they arrive, new tasks are added, and broken
 // streams resume where they stopped. For the redis log driver, Redis supplies the lines that nodes lack.
 
-import { abortable, childOf, withDeadline } from "../../proto/base/abort.ts";
+import { abortable, childSignal, withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
-import { Merge } from "../../proto/base/merge.ts";
+import { MergedStream } from "../../proto/base/merge.ts";
 import type { LogsMessage, LogsRequest, TaskLogLine } from "../../proto/gen/control.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import type { StreamFrame, StreamOpen } from "../../proto/gen/streams.ts";
-import { type Archive, NO_ARCHIVE } from "../../proto/model/archive.ts";
+import { type RecordSink, NO_REDIS } from "../../proto/model/archive.ts";
 import { hourOf } from "../../proto/model/archived-logs.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import { isOnDownNode } from "../store/lookups.ts";
 import type { Store } from "../store/store.ts";
-import { ArchivedLogs, type ListedTask } from "./archived/logs.ts";
+import { RedisLogs, type ListedTask } from "./archived/logs.ts";
 import { JoinedLog, type Lines, type LogsFrom } from "./archived/task-log.ts";
-import { silence } from "./ask-nodes.ts";
+import { emptyInput } from "./ask-nodes.ts";
 import { committedChanges } from "./changes.ts";
 import type { TaskStreams } from "./exec.ts";
-import { type Wanted, hasLogs, isArchived, wantedTasks } from "./logs-wanted.ts";
-import { type Later, mergeByTime } from "./merge-by-time.ts";
+import { type LogSelection, hasLogs, logsToRedis, selectLogTasks } from "./logs-wanted.ts";
+import { type DeferredStream, mergeByTime } from "./merge-by-time.ts";
 
 /** Maximum streams read and merged at once when not following. */
-const TOGETHER_MAX = 256;
+const STREAMS_MAX = 256;
 /** Timeout for a node's next batch when not following. */
-const ANSWER_MS_MAX = 5_000;
+const RESPONSE_TIMEOUT_MS = 5_000;
 /** Delay between attempts to resume a broken stream. */
-const AGAIN_MS = 1_000;
+const RETRY_DELAY_MS = 1_000;
 
 interface LogsDeps {
   readonly store: Store;
   readonly streams: TaskStreams;
   readonly clock: Clock;
-  readonly archive?: Archive | undefined;
+  readonly archive?: RecordSink | undefined;
 }
 
 type Reading = LogsFrom & { readonly follow: boolean };
@@ -47,18 +47,18 @@ export async function* logs(
   request: LogsRequest,
   { signal }: CallContext,
 ): AsyncGenerator<LogsMessage, void, undefined> {
-  const stop = childOf(signal);
-  const archived = new ArchivedLogs(deps.archive ?? NO_ARCHIVE, request, stop.signal);
+  const stop = childSignal(signal);
+  const archived = new RedisLogs(deps.archive ?? NO_REDIS, request, stop.signal);
   const reader = new TaskLogs({ ...deps, request, signal: stop.signal }, archived);
   try {
-    const wanted = await wantedTasks(deps.store, request, archived);
+    const wanted = await selectLogTasks(deps.store, request, archived);
     // When following, only logs joined with Redis are sorted. All other lines are sent as they arrive.
     yield* reader.inOrder(
-      wanted.now().filter((task) => !request.follow || isArchived(task)),
+      wanted.now().filter((task) => !request.follow || logsToRedis(task)),
       wanted.listed ?? [],
     );
     if (!request.follow) return;
-    const merge = new Merge<LogsMessage>();
+    const merge = new MergedStream<LogsMessage>();
     merge.add(reader.follow(wanted, merge));
     merge.seal();
     yield* merge;
@@ -73,7 +73,7 @@ export async function* logs(
 }
 
 /** Tracks the position in a log, so that reading can resume after the last line. */
-class Seen {
+class LogCursor {
   #lastUs = -1;
   /** Lines seen with the timestamp `#lastUs`. */
   #atLast = 0;
@@ -113,13 +113,13 @@ class TaskLogs {
   readonly #down = new Set<string>();
   /** Names of the nodes whose logs are incomplete. */
   readonly #silent = new Set<string>();
-  readonly #archived: ArchivedLogs;
+  readonly #archived: RedisLogs;
   /** Keyed by task ID. */
   readonly #joined = new Map<string, JoinedLog>();
 
   constructor(
     options: LogsDeps & { readonly request: LogsRequest; readonly signal: AbortSignal },
-    archived: ArchivedLogs,
+    archived: RedisLogs,
   ) {
     this.#archived = archived;
     this.#deps = options;
@@ -129,7 +129,7 @@ class TaskLogs {
 
   /** Yields lines sorted by time, within the limit on concurrent streams, then a warning about missing nodes. */
   async *inOrder(
-    tasks: readonly WholeTask[],
+    tasks: readonly NormalizedTask[],
     listed: readonly ListedTask[],
   ): AsyncGenerator<LogsMessage, void, undefined> {
     const oldest = [...tasks].sort((a, b) => a.meta.createdAtMs - b.meta.createdAtMs);
@@ -137,9 +137,9 @@ class TaskLogs {
     const ids = new Set(tasks.map(({ id }) => id));
     const forgotten = listed.filter(({ id }) => !ids.has(id)).map((task) => this.#fromArchive(task));
     while (oldest.length + forgotten.length + notes.length > 0) {
-      const sources = oldest.splice(0, TOGETHER_MAX).map((task) => {
+      const sources = oldest.splice(0, STREAMS_MAX).map((task) => {
         const askNode = (): Lines => this.#linesOf(task, notes);
-        return isArchived(task) ? this.#join(task, this.#request.tail, listed).whole(askNode) : askNode();
+        return logsToRedis(task) ? this.#join(task, this.#request.tail, listed).whole(askNode) : askNode();
       });
       for await (const lines of mergeByTime(sources, ({ line }) => line?.atUs ?? 0, forgotten.splice(0))) {
         yield* notes.splice(0);
@@ -151,14 +151,14 @@ class TaskLogs {
       yield warning(`nodes that did not respond: ${[...this.#silent].sort().join(", ")}`);
   }
 
-  #fromArchive(task: ListedTask): Later<TaskLogLine> {
+  #fromArchive(task: ListedTask): DeferredStream<TaskLogLine> {
     const { sinceMs, tail } = this.#request;
     const log = new JoinedLog(this.#archived, task, { tail, sinceMs: Math.max(sinceMs, hourOf(task.firstAtMs)) });
     this.#joined.set(task.id, log);
     return { at: task.firstAtMs * 1_000, source: log.rest() };
   }
 
-  #join(task: WholeTask, tail: number | undefined, listed: readonly ListedTask[] = []): JoinedLog {
+  #join(task: NormalizedTask, tail: number | undefined, listed: readonly ListedTask[] = []): JoinedLog {
     const { sinceMs } = this.#request;
     const node = this.#deps.store.view().nodes.get(task.nodeId);
     const name = node === undefined ? listed.find(({ nodeId }) => nodeId === task.nodeId)?.nodeName : nodeName(node);
@@ -170,13 +170,13 @@ class TaskLogs {
   }
 
   /** Yields only lines and appends warnings to `notes`. Ends early if the node times out. */
-  async *#linesOf(task: WholeTask, notes: LogsMessage[]): Lines {
+  async *#linesOf(task: NormalizedTask, notes: LogsMessage[]): Lines {
     const { clock } = this.#deps;
     const messages = this.#read(task, { tail: this.#request.tail, sinceMs: this.#request.sinceMs, follow: false });
     try {
       for (;;) {
         const what = "the next lines";
-        const next = await withDeadline({ clock, ms: ANSWER_MS_MAX, what, parent: this.#signal }, (soon) =>
+        const next = await withDeadline({ clock, ms: RESPONSE_TIMEOUT_MS, what, parent: this.#signal }, (soon) =>
           abortable(messages.next(), soon),
         );
         if (next.done === true) return;
@@ -193,9 +193,9 @@ class TaskLogs {
   }
 
   /** Adds each task's log to `merge` once the task has started. Yields nothing itself. */
-  async *follow(wanted: Wanted, merge: Merge<LogsMessage>): AsyncGenerator<LogsMessage, void, undefined> {
+  async *follow(wanted: LogSelection, merge: MergedStream<LogsMessage>): AsyncGenerator<LogsMessage, void, undefined> {
     const known = new Set<string>();
-    const add = (task: WholeTask, tail: number | undefined): void => {
+    const add = (task: NormalizedTask, tail: number | undefined): void => {
       if (known.has(task.id) || !hasLogs(task)) return;
       known.add(task.id);
       merge.add(this.#readOn(task, tail));
@@ -212,8 +212,8 @@ class TaskLogs {
   }
 
   /** Follows the task's log to its end, resuming after interruptions. */
-  async *#readOn(task: WholeTask, tail: number | undefined): AsyncGenerator<LogsMessage, void, undefined> {
-    const seen = isArchived(task) ? this.#join(task, tail) : new Seen({ tail, sinceMs: this.#request.sinceMs });
+  async *#readOn(task: NormalizedTask, tail: number | undefined): AsyncGenerator<LogsMessage, void, undefined> {
+    const seen = logsToRedis(task) ? this.#join(task, tail) : new LogCursor({ tail, sinceMs: this.#request.sinceMs });
     // An interruption is reported once, until lines arrive again.
     for (let isTold = this.#down.has(task.nodeId); ;) {
       let isBroken = isOnDownNode(this.#deps.store.view(), task);
@@ -231,20 +231,20 @@ class TaskLogs {
       const { store, clock } = this.#deps;
       const now = store.view().tasks.get(task.id);
       if (!isBroken || now === undefined || store.view().nodes.get(task.nodeId) === undefined) return;
-      await clock.sleep(AGAIN_MS, this.#signal);
+      await clock.sleep(RETRY_DELAY_MS, this.#signal);
       this.#down.delete(task.nodeId);
     }
   }
 
-  #incomplete(task: WholeTask, error: unknown): LogsMessage {
+  #incomplete(task: NormalizedTask, error: unknown): LogsMessage {
     const node = this.#deps.store.view().nodes.get(task.nodeId);
     const name = node === undefined ? task.nodeId : nodeName(node);
     this.#silent.add(name);
     return warning(`logs of task ${taskName(task)} on node ${name} are incomplete: ${errorText(error)}`);
   }
 
-  async *#read(task: WholeTask, from: Reading): AsyncGenerator<LogsMessage, void, undefined> {
-    const isKept = isArchived(task) && this.#archived.answers;
+  async *#read(task: NormalizedTask, from: Reading): AsyncGenerator<LogsMessage, void, undefined> {
+    const isKept = logsToRedis(task) && this.#archived.answers;
     const node = this.#deps.store.view().nodes.get(task.nodeId);
     if (node === undefined) {
       if (!isKept)
@@ -260,7 +260,7 @@ class TaskLogs {
       return;
     }
     const target = { nodeId: node.id, nodeName: nodeName(node) };
-    const input = silence();
+    const input = emptyInput();
     try {
       const frames = this.#deps.streams.connect(target, { open: this.#open(task, from), input }, this.#signal);
       for await (const frame of frames) {
@@ -274,7 +274,7 @@ class TaskLogs {
     }
   }
 
-  #open(task: WholeTask, { follow, sinceMs, tail }: Reading): StreamOpen {
+  #open(task: NormalizedTask, { follow, sinceMs, tail }: Reading): StreamOpen {
     const { stdout, stderr } = this.#request;
     return { taskId: task.id, kind: { $case: "logs", value: { follow, tail, sinceMs, stdout, stderr } } };
   }
@@ -282,7 +282,7 @@ class TaskLogs {
 
 function messageOf(
   { frame }: StreamFrame,
-  { task, nodeName }: { readonly task: WholeTask; readonly nodeName: string },
+  { task, nodeName }: { readonly task: NormalizedTask; readonly nodeName: string },
 ): LogsMessage | undefined {
   switch (frame?.$case) {
     case "logs":

@@ -4,9 +4,9 @@
 import { type Node, ManagerStatus_Reachability } from "../../proto/gen/objects.ts";
 import { NodeRole } from "../../proto/gen/specs.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
-import type { WholeNode } from "../../proto/model/objects.ts";
+import type { NormalizedNode } from "../../proto/model/objects.ts";
 
-export interface MemberFacts {
+export interface MemberInfo {
   readonly nodeId: string;
   /** host:port */
   readonly addr: string;
@@ -17,7 +17,7 @@ export interface MemberFacts {
 }
 
 /** Returns the node with its current leadership and reachability, for display. */
-export function withManagerStatus(node: WholeNode, members: readonly MemberFacts[]): Node {
+export function withManagerStatus(node: NormalizedNode, members: readonly MemberInfo[]): Node {
   const member = members.find(({ nodeId }) => nodeId === node.id);
   if (member?.isLearner === true) return node;
   if (member === undefined) {
@@ -32,8 +32,8 @@ export function withManagerStatus(node: WholeNode, members: readonly MemberFacts
 
 /** Returns Docker's error message if this manager cannot be demoted, otherwise undefined. */
 export function demotionProblem(
-  node: WholeNode,
-  group: { readonly nodes: readonly WholeNode[]; readonly members: readonly MemberFacts[] },
+  node: NormalizedNode,
+  group: { readonly nodes: readonly NormalizedNode[]; readonly members: readonly MemberInfo[] },
 ): string | undefined {
   const staying = group.nodes.filter((each) => each.id !== node.id && each.spec.role === NodeRole.MANAGER);
   if (staying.length === 0) return "attempting to demote the last manager of the swarm";

@@ -1,30 +1,30 @@
 // Merges time-ordered streams into one, holding only one batch of each in memory.
 
 /** A stream of batches, ordered by time both within and across batches. */
-export type Timed<T> = AsyncIterator<readonly T[]>;
+export type TimedStream<T> = AsyncIterator<readonly T[]>;
 
 /** A stream with no items before `at`. It is not read until the other streams reach that time. */
-export interface Later<T> {
+export interface DeferredStream<T> {
   readonly at: number;
-  readonly source: Timed<T>;
+  readonly source: TimedStream<T>;
 }
 
 interface Head<T> {
-  readonly source: Timed<T>;
+  readonly source: TimedStream<T>;
   batch: readonly T[];
   position: number;
 }
 
 /** Maximum items in an output batch. */
-const TOGETHER_MAX = 512;
+const BATCH_MAX = 512;
 /** Above this many open streams, a deferred stream waits for another to end, and its items are out of order. */
 const HEADS_MAX = 512;
 
 /** Ends when all sources have ended. Leaving the loop closes them. */
 export async function* mergeByTime<T>(
-  sources: readonly Timed<T>[],
+  sources: readonly TimedStream<T>[],
   atOf: (item: T) => number,
-  later: readonly Later<T>[] = [],
+  later: readonly DeferredStream<T>[] = [],
 ): AsyncGenerator<readonly T[], void, undefined> {
   let heads: readonly Head<T>[] = sources.map((source) => ({ source, batch: [], position: 0 }));
   const waiting = later.toSorted((a, b) => b.at - a.at);
@@ -43,7 +43,7 @@ export async function* mergeByTime<T>(
       if (heads.length === 0) return;
       const together: T[] = [];
       // Stop when a source runs out of buffered items to compare.
-      while (together.length < TOGETHER_MAX && !heads.some(isEmpty) && !isDue()) together.push(takeFirst(heads, atOf));
+      while (together.length < BATCH_MAX && !heads.some(isEmpty) && !isDue()) together.push(takeFirst(heads, atOf));
       yield together;
     }
   } finally {

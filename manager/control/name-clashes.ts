@@ -3,14 +3,14 @@
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { HOST_DRIVER, NULL_DRIVER } from "../../proto/model/network-driver.ts";
-import type { WholeServiceSpec } from "../../proto/model/objects.ts";
+import type { NormalizedServiceSpec } from "../../proto/model/objects.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { refused } from "./validate.ts";
+import { fieldError } from "./validate.ts";
 
 const OF_TASKS = /^tasks\./i;
 
 /** Throws if the name is ambiguous on a network that the service is joining. `id` is the service's own ID. */
-export function checkNames(view: ReadTx, id: string, spec: WholeServiceSpec): void {
+export function checkDnsNames(view: ReadTx, id: string, spec: NormalizedServiceSpec): void {
   const before = view.services.get(id)?.spec.task.networks.map(({ target }) => target) ?? [];
   const joined = new Set(
     spec.task.networks
@@ -21,7 +21,7 @@ export function checkNames(view: ReadTx, id: string, spec: WholeServiceSpec): vo
   if (first === undefined) return;
   const { name } = spec;
   if (OF_TASKS.test(name))
-    throw refused(
+    throw fieldError(
       "name",
       `service ${name} cannot join network ${networkName(view, first)}: the DNS name ${name} is reserved for the tasks of service ${name.replace(OF_TASKS, "")}; choose a name that does not begin with "tasks."`,
     );

@@ -2,12 +2,12 @@
 
 import type { NetworkTask, SubnetUse } from "../../proto/gen/control.ts";
 import { isIngressPort } from "../../proto/model/port.ts";
-import type { WholeNetwork, WholeService } from "../../proto/model/objects.ts";
+import type { NormalizedNetwork, NormalizedService } from "../../proto/model/objects.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import { isOnNetwork } from "../../proto/model/task-networks.ts";
-import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
 import { offsetOf, spanOf } from "../addresses/span.ts";
-import { holdsBack } from "../../proto/model/update-plan.ts";
+import { isUpdateHeld } from "../../proto/model/update-plan.ts";
 import { UNTIL_UPDATED, specStillNeeded } from "../../proto/model/working-spec.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { compareText } from "./text.ts";
@@ -16,7 +16,7 @@ import { compareText } from "./text.ts";
 const NEARLY_FULL = 75;
 
 /** Returns the attached services. For the ingress network, these are the services with ingress ports. */
-export function servicesOn(view: ReadTx, { id, spec }: WholeNetwork): readonly WholeService[] {
+export function servicesOn(view: ReadTx, { id, spec }: NormalizedNetwork): readonly NormalizedService[] {
   return view.services.all().filter((service) => {
     if (service.pendingDelete) return false;
     if (spec.ingress) return service.spec.endpoint.ports.some(isIngressPort);
@@ -27,7 +27,7 @@ export function servicesOn(view: ReadTx, { id, spec }: WholeNetwork): readonly W
 /** Returns the attached tasks that have not exited and the standalone containers, sorted by name. */
 export function networkTasks(view: ReadTx, networkId: string): readonly NetworkTask[] {
   const found = view.tasks.all().flatMap((task): readonly NetworkTask[] => {
-    if (isEnded(task.status.state)) return [];
+    if (isTerminal(task.status.state)) return [];
     if (task.status.state < TaskState.ASSIGNED && !wantsToRun(task.desiredState)) return [];
     const attachment = task.networks.find((each) => each.networkId === networkId);
     if (attachment === undefined) return [];
@@ -59,14 +59,14 @@ export function userOf(view: ReadTx, networkId: string): string | undefined {
 }
 
 /** Whether an unfinished update may still create a task with an earlier spec that uses the network. */
-function mayNeedAgain(view: ReadTx, service: WholeService, networkId: string): boolean {
-  const heldBack = holdsBack(service.updateStatus) ? view.tasks.byService(service.id) : [];
+function mayNeedAgain(view: ReadTx, service: NormalizedService, networkId: string): boolean {
+  const heldBack = isUpdateHeld(service.updateStatus) ? view.tasks.byService(service.id) : [];
   const specs = heldBack.filter((task) => wantsToRun(task.desiredState)).map(({ spec }) => spec);
   return [specStillNeeded(service)?.task, ...specs].some((spec) => spec !== undefined && isOnNetwork(spec, networkId));
 }
 
 /** Returns the address usage of each subnet. */
-export function usageOf(view: ReadTx, network: WholeNetwork): SubnetUse[] {
+export function usageOf(view: ReadTx, network: NormalizedNetwork): SubnetUse[] {
   const addresses = [
     ...networkTasks(view, network.id).flatMap((task) => task.addresses),
     ...view.services
@@ -83,7 +83,7 @@ export function usageOf(view: ReadTx, network: WholeNetwork): SubnetUse[] {
 }
 
 /** Returns a warning for each nearly full subnet. Skips counting if the whole cluster would fit. */
-export function usageWarnings(view: ReadTx, network: WholeNetwork): string[] {
+export function usageWarnings(view: ReadTx, network: NormalizedNetwork): string[] {
   const holders = view.tasks.count() + view.services.count() + view.nodes.count() + view.attachments.count();
   if (network.ipam.every((config) => holders * 100 < spanOf(config).total * NEARLY_FULL)) return [];
   return usageOf(view, network).flatMap(({ subnet, total, used }) => {

@@ -16,18 +16,18 @@ import { Network } from "../../proto/gen/objects.ts";
 import type { NetworkSpec } from "../../proto/gen/specs.ts";
 import { newId } from "../../proto/model/ids.ts";
 import { OVERLAY_DRIVER } from "../../proto/model/network-driver.ts";
-import { type WholeNetwork, wholeNetwork } from "../../proto/model/objects.ts";
-import { allot, poolsOf } from "../addresses/subnets.ts";
+import { type NormalizedNetwork, normalizeNetwork } from "../../proto/model/objects.ts";
+import { allocateSubnets, poolsOf } from "../addresses/subnets.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { isPredefined, networkPruneFilters, selectNetworks } from "../../proto/model/network-filters.ts";
 import { compileFilters } from "../../proto/model/filters.ts";
 import { networkTasks, servicesOn, usageOf, usageWarnings, userOf } from "./network-use.ts";
-import { pagesOf } from "../../proto/rpc/pages.ts";
+import { paginate } from "../../proto/rpc/pages.ts";
 import { resolve } from "./resolve.ts";
 import { compareText } from "./text.ts";
 import { mtuOf, validateNetworkSpec } from "./validate-network.ts";
-import { refused } from "./validate.ts";
+import { fieldError } from "./validate.ts";
 
 export interface NetworkDeps {
   readonly store: Store;
@@ -44,7 +44,7 @@ export async function createNetwork(
   { random, store }: NetworkDeps,
   request: CreateNetworkRequest,
 ): Promise<CreateNetworkResponse> {
-  if (request.spec === undefined) throw refused("spec", "a network needs a spec");
+  if (request.spec === undefined) throw fieldError("spec", "a network needs a spec");
   const spec = { ...request.spec, driver: request.spec.driver || OVERLAY_DRIVER };
   const id = newId(random);
   if (spec.ingress) {
@@ -52,7 +52,7 @@ export async function createNetwork(
       .view()
       .networks.all()
       .filter((network) => network.spec.ingress);
-    throw refused(
+    throw fieldError(
       "ingress",
       `ingress network (${present?.spec.name ?? "ingress"}) is already present: it is created with the cluster`,
     );
@@ -66,15 +66,15 @@ export async function createNetwork(
 export function addNetwork(tx: WriteTx, id: string, spec: NetworkSpec): void {
   if (tx.networks.byName(spec.name).length > 0)
     throw new SwarmError("AlreadyExists", `network with name ${spec.name} already exists`);
-  const allotment = allot(tx, spec, poolsOf(tx));
-  tx.networks.create(wholeNetwork({ ...Network.create({ id, mtu: mtuOf(spec) }), spec, ...allotment }));
+  const allotment = allocateSubnets(tx, spec, poolsOf(tx));
+  tx.networks.create(normalizeNetwork({ ...Network.create({ id, mtu: mtuOf(spec) }), spec, ...allotment }));
 }
 
 export function* listNetworks(view: ReadTx, { filters }: ListRequest): Generator<ListNetworksResponse> {
-  const isUnused = ({ id }: WholeNetwork): boolean => userOf(view, id) === undefined;
+  const isUnused = ({ id }: NormalizedNetwork): boolean => userOf(view, id) === undefined;
   const networks = selectNetworks(view.networks.all(), { filters, isUnused });
   const sorted = networks.sort((a, b) => compareText(a.spec.name, b.spec.name));
-  for (const page of pagesOf(sorted, Network)) yield { networks: [...page] };
+  for (const page of paginate(sorted, Network)) yield { networks: [...page] };
 }
 
 export function getNetwork(view: ReadTx, ref: string): NetworkDetails {
@@ -91,7 +91,7 @@ export function getNetwork(view: ReadTx, ref: string): NetworkDetails {
 }
 
 /** Finds a network by ID, ID prefix or name. */
-export function findNetwork(view: ReadTx, ref: string): WholeNetwork {
+export function findNetwork(view: ReadTx, ref: string): NormalizedNetwork {
   return resolve(ref, {
     noun: "network",
     byId: (id) => view.networks.get(id),

@@ -11,31 +11,31 @@ import type {
 import { Node, NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeRole } from "../../proto/gen/specs.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
-import type { WholeNode } from "../../proto/model/objects.ts";
+import type { NormalizedNode } from "../../proto/model/objects.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { type MemberFacts, demotionProblem, withManagerStatus } from "./members.ts";
+import { type MemberInfo, demotionProblem, withManagerStatus } from "./members.ts";
 import { type FilterTable, byLabels, compileFilters, oneOf } from "../../proto/model/filters.ts";
-import { pagesOf } from "../../proto/rpc/pages.ts";
-import { type ImageGates, gateWarnings } from "./image-gates.ts";
-import { mixedVersions } from "./mixed-versions.ts";
-import { programPorts } from "./program-ports.ts";
+import { paginate } from "../../proto/rpc/pages.ts";
+import { type ImageServers, imageServerWarnings } from "./image-gates.ts";
+import { mixedVersionWarnings } from "./mixed-versions.ts";
+import { portConflicts } from "./program-ports.ts";
 import { resolve } from "./resolve.ts";
 import { restoreWarnings } from "./restore.ts";
 import { compareText } from "./text.ts";
 import { validateNodeSpec } from "./validate-node.ts";
-import { refused } from "./validate.ts";
+import { fieldError } from "./validate.ts";
 import { checkVersion } from "./versions.ts";
 import { lostHomes } from "./volumes/lost-homes.ts";
 
 export interface NodeDeps {
   readonly store: Store;
   /** The current Raft members. */
-  readonly members: () => readonly MemberFacts[];
+  readonly members: () => readonly MemberInfo[];
   /** Published ports that a host process already uses, keyed by node ID. */
   readonly programPorts?: () => ReadonlyMap<string, readonly string[]>;
   /** Absent if image sharing between nodes is disabled. */
-  readonly imageGates?: ImageGates;
+  readonly imageGates?: ImageServers;
 }
 
 type ReadDeps = Omit<NodeDeps, "store"> & { readonly store: Pick<Store, "needsLevel" | "view"> };
@@ -49,11 +49,11 @@ export function* listNodes(
   const nodes = [...store.view().nodes.all()].filter(compileFilters(filters, FILTERS));
   nodes.sort((a, b) => compareText(nodeName(a), nodeName(b)) || compareText(a.id, b.id));
   const group = members();
-  const mixed = mixedVersions(store.view().nodes.all(), store.needsLevel);
+  const mixed = mixedVersionWarnings(store.view().nodes.all(), store.needsLevel);
   const shown = nodes.map((node) => withManagerStatus(node, group));
-  let rest = [...warnings, ...restoreWarnings(store.view()), ...mixed, ...gateWarnings(nodes, imageGates)];
-  let ports = told === undefined ? [] : [...programPorts(store.view(), told())];
-  for (const page of pagesOf(shown, Node)) {
+  let rest = [...warnings, ...restoreWarnings(store.view()), ...mixed, ...imageServerWarnings(nodes, imageGates)];
+  let ports = told === undefined ? [] : [...portConflicts(store.view(), told())];
+  for (const page of paginate(shown, Node)) {
     yield { nodes: [...page], warnings: rest, programPorts: ports };
     rest = [];
     ports = [];
@@ -65,7 +65,7 @@ export function getNode({ store, members }: ReadDeps, ref: string): Node {
 }
 
 /** Finds a node by ID, ID prefix, hostname or assigned name. */
-export function findNode(view: ReadTx, ref: string): WholeNode {
+export function findNode(view: ReadTx, ref: string): NormalizedNode {
   return resolve(ref, {
     noun: "node",
     byId: (id) => view.nodes.get(id),
@@ -78,7 +78,7 @@ export function findNode(view: ReadTx, ref: string): WholeNode {
 export async function updateNode(deps: NodeDeps, request: UpdateNodeRequest): Promise<Node> {
   const { store, members } = deps;
   const { spec } = request;
-  if (spec === undefined) throw refused("spec", "a node update needs a complete spec");
+  if (spec === undefined) throw fieldError("spec", "a node update needs a complete spec");
   validateNodeSpec(spec);
   const { id } = findNode(store.view(), request.id);
   await store.update((tx) => {
@@ -114,7 +114,7 @@ export async function removeNode(
   });
 }
 
-const FILTERS: FilterTable<WholeNode> = {
+const FILTERS: FilterTable<NormalizedNode> = {
   id: (value) => (node) => node.id.startsWith(value),
   label: byLabels(({ description }) => description.engineLabels),
   membership: oneOf("membership", ["accepted", "pending"], () => "accepted"),

@@ -3,8 +3,8 @@
 import type { PlanDrainRequest, PlanServiceResponse } from "../../proto/gen/control.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
-import type { WholeNode, WholeTask } from "../../proto/model/objects.ts";
-import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import type { NormalizedNode, NormalizedTask } from "../../proto/model/objects.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import { slotKey } from "../store/slot-name.ts";
 import type { Store } from "../store/store.ts";
@@ -19,7 +19,7 @@ const WARNINGS_MAX = 200;
 export interface PlanDrainDeps {
   readonly store: Store;
   /** Simulates storing these nodes, and returns the resulting desired tasks of the services on them. */
-  readonly playOutDrain?: (nodes: readonly WholeNode[], signal: AbortSignal) => Promise<readonly WholeTask[]>;
+  readonly playOutDrain?: (nodes: readonly NormalizedNode[], signal: AbortSignal) => Promise<readonly NormalizedTask[]>;
 }
 
 /** Throws NotFound for an unknown node. */
@@ -41,7 +41,7 @@ export async function planDrain(
     .flatMap(({ id }) => view.tasks.byNode(id))
     .filter(
       ({ desiredState, status }) =>
-        wantsToRun(desiredState) && status.state >= TaskState.ASSIGNED && !isEnded(status.state),
+        wantsToRun(desiredState) && status.state >= TaskState.ASSIGNED && !isTerminal(status.state),
     );
   const slots = new Set(present.map(slotKey));
   const future = (await playOutDrain(drained, signal)).filter((task) => slots.has(slotKey(task)));

@@ -6,19 +6,19 @@ import type { Random } from "../../proto/base/random.ts";
 import type { PlanServiceRequest, PlanServiceResponse } from "../../proto/gen/control.ts";
 import { Service } from "../../proto/gen/objects.ts";
 import { newId } from "../../proto/model/ids.ts";
-import { type WholeService, type WholeTask, wholeService } from "../../proto/model/objects.ts";
+import { type NormalizedService, type NormalizedTask, normalizeService } from "../../proto/model/objects.ts";
 import { specDifferences } from "../../proto/model/spec-diff.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import { wantsToRun } from "../../proto/model/task-state.ts";
-import { withKeptVolumePolicy } from "../../proto/model/volume-policy.ts";
-import { volumeObstacleOf, volumeWarningOf } from "../../proto/model/volume-wait.ts";
+import { mergeVolumePolicy } from "../../proto/model/volume-policy.ts";
+import { volumeErrorOf, volumeWarningOf } from "../../proto/model/volume-wait.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import { liveServiceNamed } from "../store/lookups.ts";
 import type { Store } from "../store/store.ts";
 import { withFileVersions } from "./files/references.ts";
 import { checkHostSysctls } from "./host-sysctls.ts";
 import { plannedTasks } from "./planned-tasks.ts";
-import { withKeptDigest } from "./service-image.ts";
+import { withEffectiveDigest } from "./service-image.ts";
 import { checkConflicts, withNetworkIds, withNetworkNames } from "./service-networks.ts";
 import { checkedSpec, findService, warningsOf } from "./services.ts";
 import { withSpec } from "./update-service.ts";
@@ -27,7 +27,7 @@ export interface PlanDeps {
   readonly store: Store;
   readonly random: Random;
   /** Simulates the change, assuming no failures, and returns the service's resulting desired tasks. */
-  readonly playOut: (service: WholeService, signal: AbortSignal) => Promise<readonly WholeTask[]>;
+  readonly playOut: (service: NormalizedService, signal: AbortSignal) => Promise<readonly NormalizedTask[]>;
 }
 
 /** Throws the same errors as the create or update would. */
@@ -38,8 +38,8 @@ export async function planService(
 ): Promise<PlanServiceResponse> {
   const view = deps.store.view();
   const before = request.id === "" ? undefined : findService(view, request.id);
-  const asked = withFileVersions(view, withKeptVolumePolicy(checkedSpec(request), before?.spec), before?.spec);
-  const spec = withNetworkIds(view, withKeptDigest(asked, { before: before?.spec, isResolved: true }));
+  const asked = withFileVersions(view, mergeVolumePolicy(checkedSpec(request), before?.spec), before?.spec);
+  const spec = withNetworkIds(view, withEffectiveDigest(asked, { before: before?.spec, isResolved: true }));
   if (before === undefined && liveServiceNamed(view, spec.name) !== undefined)
     throw new SwarmError(
       "AlreadyExists",
@@ -49,23 +49,23 @@ export async function planService(
   checkHostSysctls(view, spec, before?.spec);
   const after =
     before === undefined
-      ? wholeService(Service.create({ id: newId(deps.random), spec, specVersion: 1 }))
+      ? normalizeService(Service.create({ id: newId(deps.random), spec, specVersion: 1 }))
       : withSpec({ ...view, atMs: 0 }, before, spec);
-  const present = before === undefined ? [] : wanted(view.tasks.byService(before.id));
+  const present = before === undefined ? [] : desiredTasks(view.tasks.byService(before.id));
   const future = after === before ? present : await deps.playOut(after, signal);
   return {
     differences: [...specDifferences(withNetworkNames(view, before?.spec), withNetworkNames(view, spec))],
-    tasks: plannedTasks({ present, future }, (task) => volumeObstacleOf(task) !== undefined),
+    tasks: plannedTasks({ present, future }, (task) => volumeErrorOf(task) !== undefined),
     warnings: [...warningsOf(view, spec, request.imageVolumes), ...future.flatMap(dataWarning)],
   };
 }
 
-function dataWarning(task: WholeTask): readonly string[] {
+function dataWarning(task: NormalizedTask): readonly string[] {
   const warning = volumeWarningOf(task);
   return warning === undefined ? [] : [`${taskName(task)}: ${warning}`];
 }
 
 /** Returns the tasks that should run, oldest first, so that a replacement follows its predecessor. */
-function wanted(tasks: readonly WholeTask[]): readonly WholeTask[] {
+function desiredTasks(tasks: readonly NormalizedTask[]): readonly NormalizedTask[] {
   return tasks.filter(({ desiredState }) => wantsToRun(desiredState)).sort((a, b) => a.generation - b.generation);
 }

@@ -1,7 +1,7 @@
 // Builds the rows of a plan, one per slot, from the desired tasks before and after a simulation.
 
 import { type PlannedTask, PlannedTask_Action } from "../../proto/gen/control.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
 import { slotKey } from "../store/slot-name.ts";
@@ -12,8 +12,8 @@ import { compareText } from "./text.ts";
  * running task is shown as kept rather than replaced.
  */
 export function plannedTasks(
-  tasks: { readonly present: readonly WholeTask[]; readonly future: readonly WholeTask[] },
-  holdsBack: (successor: WholeTask) => boolean,
+  tasks: { readonly present: readonly NormalizedTask[]; readonly future: readonly NormalizedTask[] },
+  holdsBack: (successor: NormalizedTask) => boolean,
 ): PlannedTask[] {
   const present = Map.groupBy(tasks.present, slotKey);
   const future = Map.groupBy(tasks.future, slotKey);
@@ -37,13 +37,13 @@ export function plannedTasks(
   });
 }
 
-function isPlaced({ status }: WholeTask): boolean {
+function isPlaced({ status }: NormalizedTask): boolean {
   return status.state >= TaskState.ASSIGNED;
 }
 
 function actionOf(pair: {
-  readonly before: WholeTask | undefined;
-  readonly after: WholeTask | undefined;
+  readonly before: NormalizedTask | undefined;
+  readonly after: NormalizedTask | undefined;
 }): PlannedTask_Action {
   const { before, after } = pair;
   if (before === undefined) return PlannedTask_Action.CREATE;

@@ -2,14 +2,14 @@
 
 import type { ProgramPort } from "../../proto/gen/control.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
-import { isIngressPort, portsInForce, printPort } from "../../proto/model/port.ts";
+import { isIngressPort, effectivePorts, printPort } from "../../proto/model/port.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { compareText } from "./text.ts";
 
 const NODES_MAX = 20;
 
 /** `told` holds the reported ports, keyed by node ID. */
-export function programPorts(view: ReadTx, told: ReadonlyMap<string, readonly string[]>): readonly ProgramPort[] {
+export function portConflicts(view: ReadTx, told: ReadonlyMap<string, readonly string[]>): readonly ProgramPort[] {
   const nodesOf = new Map<string, string[]>();
   for (const [nodeId, ports] of told) {
     const node = view.nodes.get(nodeId);
@@ -18,7 +18,7 @@ export function programPorts(view: ReadTx, told: ReadonlyMap<string, readonly st
   }
   if (nodesOf.size === 0) return [];
   return [...view.services.all()].flatMap((service) =>
-    portsInForce(service)
+    effectivePorts(service)
       .filter(isIngressPort)
       .flatMap((published): readonly ProgramPort[] => {
         const port = printPort(published);

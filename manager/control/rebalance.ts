@@ -5,16 +5,16 @@ import { SwarmError } from "../../proto/base/errors.ts";
 import type { RebalanceRequest, RebalanceResponse, TaskMove } from "../../proto/gen/control.ts";
 import { movesStopFirst } from "../../proto/model/move-plan.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
-import type { WholeService } from "../../proto/model/objects.ts";
+import type { NormalizedService } from "../../proto/model/objects.ts";
 import { staysWithData } from "../../proto/model/storage.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import { LoadBook } from "../placement/load-book.ts";
-import { type Move, immovable, planMoves } from "../placement/rebalance.ts";
+import { type Move, whyImmovable, planMoves } from "../placement/rebalance.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { findService } from "./services.ts";
-import { refused } from "./validate.ts";
+import { fieldError } from "./validate.ts";
 
 export interface RebalanceDeps {
   readonly store: Store;
@@ -33,7 +33,7 @@ export async function rebalance(
   { refs, maxMoves, dryRun }: RebalanceRequest,
   { signal }: CallContext,
 ): Promise<RebalanceResponse> {
-  if (maxMoves > MOVES_MAX) throw refused("max_moves", `too many moves (${maxMoves}): the maximum is ${MOVES_MAX}`);
+  if (maxMoves > MOVES_MAX) throw fieldError("max_moves", `too many moves (${maxMoves}): the maximum is ${MOVES_MAX}`);
   const named = refs.map((ref) => findService(store.view(), ref));
   const skipped = named.filter(({ spec }) => staysWithData(spec));
   for (const service of named) if (!skipped.includes(service)) mustBeMovable(store.view(), service);
@@ -44,13 +44,13 @@ export async function rebalance(
   const moves = planMoves(view, { book, services, max: maxMoves === 0 ? MOVES : maxMoves });
   if (!dryRun) await allow(store, moves);
   const warnings = skipped.map(({ spec }) => `service ${spec.name} is skipped: its tasks stay with their data`);
-  return { moves: moves.map(told), warnings };
+  return { moves: moves.map(toTaskMove), warnings };
 }
 
-function mustBeMovable(view: ReadTx, service: WholeService): void {
+function mustBeMovable(view: ReadTx, service: NormalizedService): void {
   const reason = movesStopFirst(service.spec)
     ? "its update order is stop-first, and moving tasks would interrupt it; use `service update --force`"
-    : immovable(service, view.tasks.byService(service.id));
+    : whyImmovable(service, view.tasks.byService(service.id));
   if (reason !== undefined)
     throw new SwarmError("FailedPrecondition", `service ${service.spec.name} cannot be rebalanced: ${reason}`);
 }
@@ -70,6 +70,6 @@ async function allow(store: Store, moves: readonly Move[]): Promise<void> {
   }
 }
 
-function told({ task, from, to, reason }: Move): TaskMove {
+function toTaskMove({ task, from, to, reason }: Move): TaskMove {
   return { taskId: task.id, taskName: taskName(task), from: nodeName(from), to: nodeName(to), reason };
 }

@@ -4,12 +4,12 @@ import { assert } from "../../proto/base/assert.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { RedisSetting, type SetRedisRequest, type SetRedisResponse } from "../../proto/gen/redis.ts";
-import { type Archive, DAY_MS } from "../../proto/model/archive.ts";
+import { type RecordSink, DAY_MS } from "../../proto/model/archive.ts";
 import { newId } from "../../proto/model/ids.ts";
-import { wholeRedisSetting } from "../../proto/model/objects.ts";
+import { normalizeRedisSetting } from "../../proto/model/objects.ts";
 import { parseRedisUrl, redisAddress } from "../../proto/model/redis-url.ts";
 import type { Store } from "../store/store.ts";
-import { refused } from "./validate.ts";
+import { fieldError } from "./validate.ts";
 
 const RETENTION_DAYS = 30;
 const RETENTION_DAYS_MAX = 730;
@@ -18,7 +18,7 @@ const CA_BYTES_MAX = 65_536;
 interface RedisDeps {
   readonly store: Store;
   readonly random: Random;
-  readonly archive?: Archive | undefined;
+  readonly archive?: RecordSink | undefined;
 }
 
 export async function setRedis(
@@ -36,7 +36,7 @@ export async function setRedis(
   assert(cluster !== undefined, "the cluster object exists on a leader");
   const [before] = store.view().redisSettings.all();
   const first = RedisSetting.create({ id: newId(random), clusterId: cluster.id, retentionMs: RETENTION_DAYS * DAY_MS });
-  const setting = wholeRedisSetting(changed(before ?? first, request));
+  const setting = normalizeRedisSetting(changed(before ?? first, request));
   if (request.url !== undefined || request.caPem !== undefined) await archive?.check(setting, signal);
   await store.update((tx) => {
     if (tx.redisSettings.all()[0]?.meta.version !== before?.meta.version)
@@ -52,10 +52,14 @@ function changed(before: RedisSetting, request: SetRedisRequest): RedisSetting {
   if (url === "") throw new SwarmError("FailedPrecondition", "this swarm has no Redis: set one with --redis-url-stdin");
   const parsed = parseRedisUrl(url);
   const { caPem = parsed.isTls ? before.caPem : "" } = request;
-  if (caPem !== "" && !parsed.isTls) throw refused("caPem", "--redis-ca is for TLS: use a URL that begins with rediss");
+  if (caPem !== "" && !parsed.isTls)
+    throw fieldError("caPem", "--redis-ca is for TLS: use a URL that begins with rediss");
   if (caPem.length > CA_BYTES_MAX)
-    throw refused("caPem", "--redis-ca is larger than 64KiB: include only the CA that signed the server's certificate");
+    throw fieldError(
+      "caPem",
+      "--redis-ca is larger than 64KiB: include only the CA that signed the server's certificate",
+    );
   if (retentionMs < DAY_MS || retentionMs > RETENTION_DAYS_MAX * DAY_MS)
-    throw refused("retentionMs", `--redis-retention must be from 1d to ${RETENTION_DAYS_MAX}d`);
+    throw fieldError("retentionMs", `--redis-retention must be from 1d to ${RETENTION_DAYS_MAX}d`);
   return { ...before, url, address: redisAddress(parsed), caPem, retentionMs };
 }

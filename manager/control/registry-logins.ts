@@ -13,16 +13,16 @@ import { RegistryLogin } from "../../proto/gen/specs.ts";
 import { type FilterTable, compileFilters } from "../../proto/model/filters.ts";
 import { newId } from "../../proto/model/ids.ts";
 import { isRegistry } from "../../proto/model/image-reference.ts";
-import { LoginState, fallbackAmong, isClusterLogin } from "../../proto/model/logins.ts";
-import { type WholeRegistryCredential, wholeRegistryCredential } from "../../proto/model/objects.ts";
+import { CredentialState, fallbackCredential, isClusterCredential } from "../../proto/model/logins.ts";
+import { type NormalizedRegistryCredential, normalizeRegistryCredential } from "../../proto/model/objects.ts";
 import type { CallContext, Caller } from "../../proto/rpc/caller.ts";
-import { pagesOf } from "../../proto/rpc/pages.ts";
+import { paginate } from "../../proto/rpc/pages.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { resolve } from "./resolve.ts";
-import { shownTo } from "./shown.ts";
+import { redactFor } from "./shown.ts";
 import { compareText } from "./text.ts";
-import { checkText, invalid, refused } from "./validate.ts";
+import { checkText, invalidField, fieldError } from "./validate.ts";
 
 export interface RegistryLoginDeps {
   readonly store: Store;
@@ -41,23 +41,23 @@ export async function setRegistryLogin(
   { caller }: CallContext,
 ): Promise<RegistryCredential> {
   const spec = login ?? RegistryLogin.create();
-  checkLogin(spec);
+  checkCredentials(spec);
   await store.update((tx) => {
-    const before = tx.registryCredentials.byRegistry(spec.registry).find(isClusterLogin);
+    const before = tx.registryCredentials.byRegistry(spec.registry).find(isClusterCredential);
     if (before !== undefined) {
       tx.registryCredentials.update({ ...before, spec });
       return;
     }
-    if (tx.registryCredentials.all().filter(isClusterLogin).length >= REGISTRIES_MAX)
-      throw refused(
+    if (tx.registryCredentials.all().filter(isClusterCredential).length >= REGISTRIES_MAX)
+      throw fieldError(
         "login",
         `the cluster stores credentials for at most ${REGISTRIES_MAX} registries; log out of one first`,
       );
     tx.registryCredentials.create(
-      wholeRegistryCredential({ ...RegistryCredential.create({ id: newId(random) }), spec }),
+      normalizeRegistryCredential({ ...RegistryCredential.create({ id: newId(random) }), spec }),
     );
   });
-  return shownTo(caller, "registryCredential", findLogin(store.view(), spec.registry));
+  return redactFor(caller, "registryCredential", findLogin(store.view(), spec.registry));
 }
 
 export function* listRegistryLogins(
@@ -68,8 +68,8 @@ export function* listRegistryLogins(
   const found = sharedLogins(view).filter(compileFilters(filters, FILTERS));
   const shown = found
     .sort((a, b) => compareText(a.spec.registry, b.spec.registry))
-    .map((credential) => shownTo(caller, "registryCredential", credential));
-  for (const page of pagesOf(shown, RegistryCredential)) yield { credentials: [...page] };
+    .map((credential) => redactFor(caller, "registryCredential", credential));
+  for (const page of paginate(shown, RegistryCredential)) yield { credentials: [...page] };
 }
 
 /** Nodes drop the credentials, and the registry has no fallback until the next deploy. Services keep their own. */
@@ -77,26 +77,28 @@ export async function removeRegistryLogin({ store }: RegistryLoginDeps, ref: str
   return store.update((tx) => {
     const { id, spec } = findLogin(tx, ref);
     for (const login of tx.registryCredentials.byRegistry(spec.registry)) {
-      if (isClusterLogin(login)) tx.registryCredentials.remove(login.id);
-      else if (login.state === LoginState.SUCCEEDED)
-        tx.registryCredentials.update({ ...login, state: LoginState.WITHDRAWN });
+      if (isClusterCredential(login)) tx.registryCredentials.remove(login.id);
+      else if (login.state === CredentialState.SUCCEEDED)
+        tx.registryCredentials.update({ ...login, state: CredentialState.WITHDRAWN });
     }
     return { id };
   });
 }
 
-const FILTERS: FilterTable<WholeRegistryCredential> = {
+const FILTERS: FilterTable<NormalizedRegistryCredential> = {
   id: (value) => (credential) => credential.id.startsWith(value),
   registry: (value) => (credential) => credential.spec.registry === value,
 };
 
 /** Returns each registry's preferred credentials among those that any service may use. */
-function sharedLogins(view: ReadTx): WholeRegistryCredential[] {
+function sharedLogins(view: ReadTx): NormalizedRegistryCredential[] {
   const byRegistry = Map.groupBy(view.registryCredentials.all(), ({ spec }) => spec.registry);
-  return [...byRegistry.values()].flatMap((logins) => logins.find(isClusterLogin) ?? fallbackAmong(logins) ?? []);
+  return [...byRegistry.values()].flatMap(
+    (logins) => logins.find(isClusterCredential) ?? fallbackCredential(logins) ?? [],
+  );
 }
 
-function findLogin(view: ReadTx, ref: string): WholeRegistryCredential {
+function findLogin(view: ReadTx, ref: string): NormalizedRegistryCredential {
   const logins = sharedLogins(view);
   return resolve(ref, {
     noun: "registry login",
@@ -107,17 +109,17 @@ function findLogin(view: ReadTx, ref: string): WholeRegistryCredential {
 }
 
 /** Error messages never include a password or token. */
-export function checkLogin({ identityToken, password, registry, registryToken, username }: RegistryLogin): void {
+export function checkCredentials({ identityToken, password, registry, registryToken, username }: RegistryLogin): void {
   if (!isRegistry(registry))
-    throw invalid(
+    throw invalidField(
       { path: "login.registry", value: registry },
       'it must be a registry host as in image names, such as "docker.io" or "registry.example:5000"',
     );
   checkText({ path: "login.username", value: username }, USERNAME_MAX);
   for (const [name, secret] of Object.entries({ identityToken, password, registryToken })) {
     if (secret.length > SECRET_MAX)
-      throw refused(`login.${name}`, `login.${name} is too long: the maximum is ${SECRET_MAX} characters`);
+      throw fieldError(`login.${name}`, `login.${name} is too long: the maximum is ${SECRET_MAX} characters`);
   }
   if (identityToken === "" && registryToken === "" && (username === "" || password === ""))
-    throw refused("login", `credentials for ${registry} need a username and password, or a token`);
+    throw fieldError("login", `credentials for ${registry} need a username and password, or a token`);
 }

@@ -1,20 +1,20 @@
 // Reports the status of a held restore and records the request to apply it. The leader's restore pass does the work.
 
 import { type RestoreDifference, RestoreStatus, type ServiceWithoutSecrets } from "../../proto/gen/restore.ts";
-import { FILE_NOUNS, versionId } from "../../proto/model/files.ts";
+import { FILE_KIND_NAMES, versionId } from "../../proto/model/files.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
-import type { WholeTask, WholeTaskSpec } from "../../proto/model/objects.ts";
+import type { NormalizedTask, NormalizedTaskSpec } from "../../proto/model/objects.ts";
 import {
   APPLY_COMMAND,
   STATUS_COMMAND,
-  holdOf,
+  restoreHoldOf,
   isUnidentified,
   keptTasks,
   unreportedNodes,
 } from "../../proto/model/restore.ts";
 import { isJob } from "../../proto/model/service-mode.ts";
 import { taskName } from "../../proto/model/task-name.ts";
-import { isEnded, taskStateName, wantsToRun } from "../../proto/model/task-state.ts";
+import { isTerminal, taskStateName, wantsToRun } from "../../proto/model/task-state.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { equalValues } from "./equal.ts";
@@ -23,11 +23,11 @@ import { compareText } from "./text.ts";
 const LISTED_MAX = 1_000;
 
 export function restoreStatus(view: ReadTx): RestoreStatus {
-  const hold = holdOf(view);
+  const hold = restoreHoldOf(view);
   if (hold === undefined) return RestoreStatus.create();
   const { awaited, down } = unreportedNodes(view);
   const kept = keptTasks(view)
-    .filter(({ desiredState, status }) => wantsToRun(desiredState) || !isEnded(status.state))
+    .filter(({ desiredState, status }) => wantsToRun(desiredState) || !isTerminal(status.state))
     .sort((a, b) => compareText(a.serviceName, b.serviceName) || a.slot - b.slot || compareText(a.id, b.id));
   return {
     held: true,
@@ -53,14 +53,14 @@ export function applyRestore(store: Store): Promise<RestoreStatus> {
 }
 
 export function restoreWarnings(view: ReadTx): readonly string[] {
-  const hold = holdOf(view);
+  const hold = restoreHoldOf(view);
   if (hold === undefined) return [];
   return hold.applying
     ? [`a restored backup is being applied; ${STATUS_COMMAND} lists what is left`]
     : [`a restored backup is not applied yet; ${STATUS_COMMAND} lists what differs, and ${APPLY_COMMAND} applies it`];
 }
 
-function differenceOf(view: ReadTx, task: WholeTask): RestoreDifference {
+function differenceOf(view: ReadTx, task: NormalizedTask): RestoreDifference {
   const node = view.nodes.get(task.nodeId);
   return {
     taskId: task.id,
@@ -71,7 +71,7 @@ function differenceOf(view: ReadTx, task: WholeTask): RestoreDifference {
   };
 }
 
-function reasonOf(view: ReadTx, task: WholeTask): string {
+function reasonOf(view: ReadTx, task: NormalizedTask): string {
   if (isUnidentified(task)) return "not in the backup; its node is too old to report details";
   const service = view.services.get(task.serviceId);
   if (service === undefined) return "its service is not in the backup";
@@ -81,7 +81,7 @@ function reasonOf(view: ReadTx, task: WholeTask): string {
   return isJob(service.spec) ? "a later run of the job" : "the backup has different replicas, ports or placement";
 }
 
-function fieldsOf({ container, ...rest }: WholeTaskSpec): Readonly<Record<string, unknown>> {
+function fieldsOf({ container, ...rest }: NormalizedTaskSpec): Readonly<Record<string, unknown>> {
   return { ...container, ...rest, forceUpdate: undefined };
 }
 
@@ -91,7 +91,7 @@ function servicesWithoutSecrets(view: ReadTx): readonly ServiceWithoutSecrets[] 
     .filter(({ pendingDelete }) => !pendingDelete)
     .map(({ spec }) => ({
       service: spec.name,
-      secrets: FILE_NOUNS.flatMap((noun) => spec.task.container[`${noun}s`])
+      secrets: FILE_KIND_NAMES.flatMap((noun) => spec.task.container[`${noun}s`])
         .filter((reference) => view.fileVersions.get(versionId(reference))?.data.length === 0)
         .map(({ name }) => name),
     }))

@@ -1,24 +1,24 @@
 // Preconditions for returning a service to an earlier spec, shared by manual and automatic rollbacks.
 
 import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
-import type { WholeService, WholeServiceSpec } from "../../proto/model/objects.ts";
+import type { NormalizedService, NormalizedServiceSpec } from "../../proto/model/objects.ts";
 import { workingSpecOf } from "../../proto/model/working-spec.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { type RollbackDeps, checkRollbackImage } from "./service-image.ts";
 import { checkConflicts } from "./service-networks.ts";
-import { resolved } from "./service-references.ts";
+import { resolveReferences } from "./service-references.ts";
 
 interface Rollback {
-  readonly service: WholeService;
-  readonly to: WholeServiceSpec;
+  readonly service: NormalizedService;
+  readonly to: NormalizedServiceSpec;
 }
 
 /**
  * Returns the spec to store. Throws if a network, secret, config or image is gone, or another service has taken a port
  * or name.
  */
-export function checkedRollback(deps: RollbackDeps, tx: ReadTx, { service, to }: Rollback): WholeServiceSpec {
-  const spec = resolved(tx, to, service.spec);
+export function checkedRollback(deps: RollbackDeps, tx: ReadTx, { service, to }: Rollback): NormalizedServiceSpec {
+  const spec = resolveReferences(tx, to, service.spec);
   checkConflicts(tx, service.id, spec);
   checkRollbackImage(deps, { from: service.spec, to: spec });
   return spec;
@@ -39,10 +39,10 @@ export function whyNoRollback(deps: RollbackDeps, tx: ReadTx, rollback: Rollback
  * Tasks added while a canary holds the update use the last working spec. Throws FailedPrecondition if that spec can no
  * longer start.
  */
-export function checkCanaryBase(tx: ReadTx, service: WholeService): void {
+export function checkCanaryBase(tx: ReadTx, service: NormalizedService): void {
   const earlier = (service.updateStatus?.canary ?? 0) > 0 ? workingSpecOf(service) : undefined;
   try {
-    if (earlier !== undefined) resolved(tx, earlier);
+    if (earlier !== undefined) resolveReferences(tx, earlier);
   } catch (error) {
     if (!isSwarmError(error)) throw error;
     throw new SwarmError(

@@ -2,29 +2,29 @@
 // from node to node.
 
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
-import { Merge } from "../../proto/base/merge.ts";
+import { MergedStream } from "../../proto/base/merge.ts";
 import { SendImageMessage, type SendImageRequest } from "../../proto/gen/control.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import type { ImageOpen } from "../../proto/gen/streams.ts";
 import { familiarReference, parseImageReference } from "../../proto/model/image-reference.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
-import type { WholeNode } from "../../proto/model/objects.ts";
+import type { NormalizedNode } from "../../proto/model/objects.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { Store } from "../store/store.ts";
-import { silence } from "./ask-nodes.ts";
+import { emptyInput } from "./ask-nodes.ts";
 import type { TaskStreams } from "./exec.ts";
 import { findNode } from "./nodes.ts";
-import { refused } from "./validate.ts";
+import { fieldError } from "./validate.ts";
 
 export interface SendImageDeps {
   readonly store: Store;
   readonly streams: TaskStreams;
   /** Absent if image sharing between nodes is disabled. */
-  readonly imageRights?: ImageRights;
+  readonly imageRights?: ImageGrants;
 }
 
 /** Authorizes nodes to fetch images that none of their tasks use. */
-export interface ImageRights {
+export interface ImageGrants {
   /** Grants access until the returned function is called. */
   send(nodeId: string, digest: string): () => void;
   /** Whether the node can fetch images from peers. Older versions cannot. */
@@ -33,7 +33,7 @@ export interface ImageRights {
 
 const DIGEST = /^sha256:[0-9a-f]{64}$/;
 /** Maximum nodes that fetch the image concurrently. */
-const TOGETHER_MAX = 32;
+const CONCURRENCY_MAX = 32;
 const REFS_MAX = 1_000;
 
 /** Throws NotFound for an unknown node and InvalidArgument for an invalid image name or digest. */
@@ -42,26 +42,26 @@ export async function* sendImage(
   { digest, name, nodeRefs }: SendImageRequest,
   { signal }: CallContext,
 ): AsyncGenerator<SendImageMessage, void, undefined> {
-  if (!DIGEST.test(digest)) throw refused("digest", "the digest must be sha256: followed by 64 hexadecimal digits");
-  if (nodeRefs.length > REFS_MAX) throw refused("nodeRefs", `at most ${REFS_MAX} nodes can be specified`);
+  if (!DIGEST.test(digest)) throw fieldError("digest", "the digest must be sha256: followed by 64 hexadecimal digits");
+  if (nodeRefs.length > REFS_MAX) throw fieldError("nodeRefs", `at most ${REFS_MAX} nodes can be specified`);
   const image = { digest, name: familiarReference(parseImageReference(name)), isReplica: false };
   const view = deps.store.view();
-  const isUp = ({ status }: WholeNode): boolean => status.state === NodeStatus_State.READY;
+  const isUp = ({ status }: NormalizedNode): boolean => status.state === NodeStatus_State.READY;
   const nodes = nodeRefs.length === 0 ? [...view.nodes.all()].filter(isUp) : nodeRefs.map((ref) => findNode(view, ref));
-  const merge = new Merge<SendImageMessage>();
+  const merge = new MergedStream<SendImageMessage>();
   const rest = new Map(nodes.map((node) => [node.id, node])).values();
   const lane = async function* (): AsyncGenerator<SendImageMessage, void, undefined> {
-    for (const node of rest) yield* sendTo(deps, { node, image }, signal);
+    for (const node of rest) yield* sendImageToNode(deps, { node, image }, signal);
   };
-  for (let count = Math.min(TOGETHER_MAX, nodes.length); count > 0; count -= 1) merge.add(lane());
+  for (let count = Math.min(CONCURRENCY_MAX, nodes.length); count > 0; count -= 1) merge.add(lane());
   merge.seal();
   yield* merge;
 }
 
 /** Sends the image to one node. The last message carries the result. */
-export async function* sendTo(
+export async function* sendImageToNode(
   { imageRights, streams }: SendImageDeps,
-  { image, node }: { readonly image: ImageOpen; readonly node: WholeNode },
+  { image, node }: { readonly image: ImageOpen; readonly node: NormalizedNode },
   signal: AbortSignal,
 ): AsyncGenerator<SendImageMessage, void, undefined> {
   const of = { nodeId: node.id, nodeName: nodeName(node) };
@@ -77,7 +77,7 @@ export async function* sendTo(
   const release = imageRights?.send(node.id, image.digest);
   try {
     const open = { taskId: "", kind: { $case: "image", value: image } } as const;
-    for await (const { frame } of streams.connect(of, { open, input: silence() }, signal)) {
+    for await (const { frame } of streams.connect(of, { open, input: emptyInput() }, signal)) {
       if (frame?.$case === "imageReceived") yield SendImageMessage.create({ ...of, ...frame.value });
       if (frame?.$case === "error") throw new SwarmError("Unavailable", frame.value.message);
     }

@@ -3,23 +3,23 @@
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { IMAGE_DIGEST } from "../../proto/model/features.ts";
-import type { WholeServiceSpec } from "../../proto/model/objects.ts";
-import { imageDigestOf, imageText } from "../../proto/model/service-image.ts";
+import type { NormalizedServiceSpec } from "../../proto/model/objects.ts";
+import { imageDigestOf, imageWithDigest } from "../../proto/model/service-image.ts";
 import type { WriteTx } from "../store/tx.ts";
 
 export interface RollbackDeps {
   /** Returns the reason if it is certain that no node can get the image. */
-  readonly whyImageIsLost?: (container: WholeServiceSpec["task"]["container"]) => string | undefined;
+  readonly whyImageIsLost?: (container: NormalizedServiceSpec["task"]["container"]) => string | undefined;
 }
 
 /**
  * Keeps the digest of `before` for an unchanged image and drops a stale one. `isResolved` means that the client looked
  * the digest up for this name.
  */
-export function withKeptDigest(
-  asked: WholeServiceSpec,
-  { before, isResolved }: { readonly before: WholeServiceSpec | undefined; readonly isResolved: boolean },
-): WholeServiceSpec {
+export function withEffectiveDigest(
+  asked: NormalizedServiceSpec,
+  { before, isResolved }: { readonly before: NormalizedServiceSpec | undefined; readonly isResolved: boolean },
+): NormalizedServiceSpec {
   const { image, imageDigest } = asked.task.container;
   const isSame = before !== undefined && before.task.container.image === image;
   if (imageDigest === undefined) return withDigest(asked, isSame ? before : undefined);
@@ -33,14 +33,14 @@ export function withKeptDigest(
 }
 
 /** Removes the digest while any manager is too old to store it. */
-export function withKnownDigest(tx: WriteTx, spec: WholeServiceSpec): WholeServiceSpec {
+export function withSupportedDigest(tx: WriteTx, spec: NormalizedServiceSpec): NormalizedServiceSpec {
   return spec.task.container.imageDigest === undefined || tx.allows(IMAGE_DIGEST) ? spec : withDigest(spec, undefined);
 }
 
 /** Throws FailedPrecondition if the rollback would start tasks that cannot get their image. */
 export function checkRollbackImage(
   { whyImageIsLost }: RollbackDeps,
-  { from, to }: { readonly from: WholeServiceSpec; readonly to: WholeServiceSpec },
+  { from, to }: { readonly from: NormalizedServiceSpec; readonly to: NormalizedServiceSpec },
 ): void {
   const { container } = to.task;
   if (imageDigestOf(container) === imageDigestOf(from.task.container)) return;
@@ -48,11 +48,11 @@ export function checkRollbackImage(
   if (reason === undefined) return;
   throw new SwarmError(
     "FailedPrecondition",
-    `service ${to.name} cannot roll back to image ${imageText(container)}: it was not pushed to a registry and ${reason}. Load or pull that image on a running node, or choose another with "tsswarm service update --image"`,
+    `service ${to.name} cannot roll back to image ${imageWithDigest(container)}: it was not pushed to a registry and ${reason}. Load or pull that image on a running node, or choose another with "tsswarm service update --image"`,
   );
 }
 
-function withDigest(spec: WholeServiceSpec, of: WholeServiceSpec | undefined): WholeServiceSpec {
+function withDigest(spec: NormalizedServiceSpec, of: NormalizedServiceSpec | undefined): NormalizedServiceSpec {
   const { task } = spec;
   const { imageDigest, localImage } = of?.task.container ?? {};
   const imagePlatforms = imageDigest === undefined ? [] : (of?.task.placement.imagePlatforms ?? []);

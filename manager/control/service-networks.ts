@@ -10,18 +10,18 @@ import {
   type ServiceSpec,
 } from "../../proto/gen/specs.ts";
 import { HOST_DRIVER, NULL_DRIVER } from "../../proto/model/network-driver.ts";
-import type { WholeNetwork, WholeServiceSpec } from "../../proto/model/objects.ts";
+import type { NormalizedNetwork, NormalizedServiceSpec } from "../../proto/model/objects.ts";
 import { isIngressPort, printPort } from "../../proto/model/port.ts";
-import { ownPortsOf } from "../addresses/own-ports.ts";
+import { reservedPortsOf } from "../addresses/own-ports.ts";
 import { offsetOf, spanOf } from "../addresses/span.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { checkNames } from "./name-clashes.ts";
+import { checkDnsNames } from "./name-clashes.ts";
 import { findNetwork } from "./networks.ts";
 import { usageWarnings } from "./network-use.ts";
-import { invalid, refused } from "./validate.ts";
+import { invalidField, fieldError } from "./validate.ts";
 
 /** Replaces network names with IDs. Throws if a network does not exist or the attachment is invalid. */
-export function withNetworkIds(view: ReadTx, spec: WholeServiceSpec): WholeServiceSpec {
+export function withNetworkIds(view: ReadTx, spec: NormalizedServiceSpec): NormalizedServiceSpec {
   if (spec.task.networks.length === 0) return spec;
   const seen = new Set<string>();
   const networks = spec.task.networks.map((place, index) => {
@@ -29,15 +29,15 @@ export function withNetworkIds(view: ReadTx, spec: WholeServiceSpec): WholeServi
     const network = networkNamed(view, place.target, path);
     const { id } = network;
     const { name } = network.spec;
-    if (seen.has(id)) throw refused(`${path}.target`, `network ${name} is specified more than once`);
+    if (seen.has(id)) throw fieldError(`${path}.target`, `network ${name} is specified more than once`);
     seen.add(id);
-    checkPlace(network, spec, path);
+    checkAttachment(network, spec, path);
     place.addresses.forEach((address, at) => {
       checkAddress(network, { path: `${path}.addresses[${at}]`, value: address });
     });
     return { ...place, target: id };
   });
-  checkWayIn(view, spec, [...seen]);
+  checkHostPortsReachable(view, spec, [...seen]);
   return { ...spec, task: { ...spec.task, networks } };
 }
 
@@ -55,9 +55,9 @@ export function withNetworkNames<T extends ServiceSpec | undefined>(view: ReadTx
  * Throws if a name, port or static address belongs to another service, or a port is reserved by the cluster. `id` is
  * the service's own ID, so that it keeps what it already has.
  */
-export function checkConflicts(view: ReadTx, id: string, spec: WholeServiceSpec): void {
-  checkOwnPorts(view, spec, view.services.get(id)?.spec);
-  checkNames(view, id, spec);
+export function checkConflicts(view: ReadTx, id: string, spec: NormalizedServiceSpec): void {
+  checkReservedPorts(view, spec, view.services.get(id)?.spec);
+  checkDnsNames(view, id, spec);
   const places = spec.task.networks.filter(({ addresses }) => addresses.length > 0);
   const ports = spec.endpoint.ports.filter(({ publishedPort }) => publishedPort !== 0);
   if (places.length + ports.length === 0) return;
@@ -71,14 +71,14 @@ export function checkConflicts(view: ReadTx, id: string, spec: WholeServiceSpec)
 }
 
 /** Warns about the service's networks that are nearly full. */
-export function networkWarnings(view: ReadTx, { task }: WholeServiceSpec): string[] {
+export function networkWarnings(view: ReadTx, { task }: NormalizedServiceSpec): string[] {
   return task.networks.flatMap(({ target }) => {
     const network = view.networks.get(target);
     return network === undefined ? [] : usageWarnings(view, network);
   });
 }
 
-function networkNamed(view: ReadTx, ref: string, path: string): WholeNetwork {
+function networkNamed(view: ReadTx, ref: string, path: string): NormalizedNetwork {
   try {
     return findNetwork(view, ref);
   } catch (error) {
@@ -87,28 +87,32 @@ function networkNamed(view: ReadTx, ref: string, path: string): WholeNetwork {
   }
 }
 
-function checkPlace(network: WholeNetwork, { endpoint, task }: WholeServiceSpec, path: string): void {
+function checkAttachment(network: NormalizedNetwork, { endpoint, task }: NormalizedServiceSpec, path: string): void {
   const { driver, ingress, name } = network.spec;
   if (ingress)
-    throw refused(
+    throw fieldError(
       `${path}.target`,
       `service cannot be explicitly attached to the ingress network "${name}": publish a port instead`,
     );
   if (driver !== HOST_DRIVER && driver !== NULL_DRIVER) return;
   if (task.networks.length > 1)
-    throw refused(`${path}.target`, `network ${name} cannot be combined with other networks`);
+    throw fieldError(`${path}.target`, `network ${name} cannot be combined with other networks`);
   checkNoPorts(endpoint, name);
   const [place] = task.networks;
   if ((place?.aliases.length ?? 0) + (place?.addresses.length ?? 0) > 0)
-    throw refused(path, `network ${name} does not support aliases or static addresses: remove alias and ip`);
+    throw fieldError(path, `network ${name} does not support aliases or static addresses: remove alias and ip`);
 }
 
 /** Host ports are forwarded through the egress interface, which tasks on only internal networks lack. */
-function checkWayIn(view: ReadTx, { endpoint }: WholeServiceSpec, networkIds: readonly string[]): void {
+function checkHostPortsReachable(
+  view: ReadTx,
+  { endpoint }: NormalizedServiceSpec,
+  networkIds: readonly string[],
+): void {
   if (!networkIds.every((id) => view.networks.get(id)?.spec.internal === true)) return;
   endpoint.ports.forEach((port, index) => {
     if (!isIngressPort(port))
-      throw refused(
+      throw fieldError(
         `endpoint.ports[${index}]`,
         `port ${port.targetPort} cannot be published with mode=host: the service is only on internal networks; publish it with mode=ingress, or add a network that is not internal`,
       );
@@ -118,7 +122,7 @@ function checkWayIn(view: ReadTx, { endpoint }: WholeServiceSpec, networkIds: re
 function checkNoPorts({ ports }: EndpointSpec, name: string): void {
   const [port] = ports;
   if (port === undefined) return;
-  throw refused(
+  throw fieldError(
     "endpoint.ports[0]",
     name === "none"
       ? `port ${port.targetPort} cannot be published: the service is on network none`
@@ -126,13 +130,13 @@ function checkNoPorts({ ports }: EndpointSpec, name: string): void {
   );
 }
 
-function checkAddress(network: WholeNetwork, field: { readonly path: string; readonly value: string }): void {
+function checkAddress(network: NormalizedNetwork, field: { readonly path: string; readonly value: string }): void {
   const found = parseAddress(field.value);
   const { name } = network.spec;
   const subnets = network.ipam.map(({ subnet }) => subnet);
   const config = network.ipam.find(({ subnet }) => parseCidr(subnet)?.bits === found?.bits);
   if (found === undefined || config === undefined)
-    throw invalid(field, `it must be an address of network ${name} (${subnets.join(", ")})`);
+    throw invalidField(field, `it must be an address of network ${name} (${subnets.join(", ")})`);
   if (offsetOf(spanOf(config), field.value) !== undefined) return;
   const range = parseCidr(config.ipRange);
   const where =
@@ -140,20 +144,24 @@ function checkAddress(network: WholeNetwork, field: { readonly path: string; rea
       ? config.subnet
       : `${config.ipRange}${config.ipRange === config.subnet ? "" : ` of ${config.subnet}`}`;
   const isNetwork = range !== undefined && networkOf(range).address === found.address;
-  throw invalid(
+  throw invalidField(
     field,
     `network ${name} assigns addresses from ${where}, except ${isNetwork ? "the first address and " : ""}the gateway ${config.gateway}`,
   );
 }
 
-function checkOwnPorts(view: ReadTx, spec: WholeServiceSpec, before: WholeServiceSpec | undefined): void {
+function checkReservedPorts(
+  view: ReadTx,
+  spec: NormalizedServiceSpec,
+  before: NormalizedServiceSpec | undefined,
+): void {
   const published = spec.endpoint.ports.filter(({ publishedPort }) => publishedPort !== 0).map(printPort);
   if (published.length === 0) return;
   const had = new Set(before?.endpoint.ports.map(printPort));
-  for (const { port, protocol, use } of ownPortsOf(view)) {
+  for (const { port, protocol, use } of reservedPortsOf(view)) {
     const name = `${port}/${protocol}`;
     if (published.includes(name) && !had.has(name))
-      throw refused("endpoint.ports", `port ${name} is reserved by the cluster (${use}): publish a different port`);
+      throw fieldError("endpoint.ports", `port ${name} is reserved by the cluster (${use}): publish a different port`);
   }
 }
 
@@ -162,12 +170,12 @@ function checkPort(port: PortConfig, theirs: readonly PortConfig[], named: strin
   // The scheduler handles host ports: two services may use the same one on different nodes.
   if (other === undefined || (!isIngressPort(port) && !isIngressPort(other))) return;
   const as = isIngressPort(other) ? "an ingress port" : "a host-published port";
-  throw refused("endpoint.ports", `port '${port.publishedPort}' is already in use by ${named} as ${as}`);
+  throw fieldError("endpoint.ports", `port '${port.publishedPort}' is already in use by ${named} as ${as}`);
 }
 
-function checkSlots(place: NetworkAttachmentConfig, other: WholeServiceSpec, named: string): void {
+function checkSlots(place: NetworkAttachmentConfig, other: NormalizedServiceSpec, named: string): void {
   const theirs = other.task.networks.find(({ target }) => target === place.target)?.addresses ?? [];
   const taken = place.addresses.find((address) => theirs.includes(address));
   if (taken !== undefined)
-    throw refused("task.networks", `address ${taken} is already in use by a slot of ${named}: choose another`);
+    throw fieldError("task.networks", `address ${taken} is already in use by a slot of ${named}: choose another`);
 }

@@ -1,6 +1,6 @@
 // Resolves the networks, secrets and configs that a service spec refers to by name.
 
-import type { WholeServiceSpec } from "../../proto/model/objects.ts";
+import type { NormalizedServiceSpec } from "../../proto/model/objects.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { withFileVersions } from "./files/references.ts";
 import { withNetworkIds } from "./service-networks.ts";
@@ -9,6 +9,10 @@ import { withNetworkIds } from "./service-networks.ts";
  * A secret or config without a version keeps the one in `before`, or gets the current one. Throws if a referenced
  * object does not exist.
  */
-export function resolved(view: ReadTx, spec: WholeServiceSpec, before?: WholeServiceSpec): WholeServiceSpec {
+export function resolveReferences(
+  view: ReadTx,
+  spec: NormalizedServiceSpec,
+  before?: NormalizedServiceSpec,
+): NormalizedServiceSpec {
   return withNetworkIds(view, withFileVersions(view, spec, before));
 }

@@ -18,10 +18,15 @@ import { Revision, Service } from "../../proto/gen/objects.ts";
 import type { ImageVolumes } from "../../proto/gen/specs.ts";
 import { newId } from "../../proto/model/ids.ts";
 import { REDIS_DRIVER } from "../../proto/model/log-driver.ts";
-import { type WholeService, type WholeServiceSpec, wholeService, wholeServiceSpec } from "../../proto/model/objects.ts";
+import {
+  type NormalizedService,
+  type NormalizedServiceSpec,
+  normalizeService,
+  normalizeServiceSpec,
+} from "../../proto/model/objects.ts";
 import { isIngressPort } from "../../proto/model/port.ts";
 import { SERVICE_MODES, modeOf, replicasOf } from "../../proto/model/service-mode.ts";
-import { withKeptVolumePolicy } from "../../proto/model/volume-policy.ts";
+import { mergeVolumePolicy } from "../../proto/model/volume-policy.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import { liveService, liveServiceNamed } from "../store/lookups.ts";
 import { addRevision, revisionsOf } from "../store/revisions.ts";
@@ -32,23 +37,23 @@ import { authorOf } from "./author.ts";
 import { type FilterTable, byLabels, compileFilters, oneOf } from "../../proto/model/filters.ts";
 import { withFileVersions } from "./files/references.ts";
 import { checkHostSysctls } from "./host-sysctls.ts";
-import type { MemberFacts } from "./members.ts";
-import { pagesOf } from "../../proto/rpc/pages.ts";
+import type { MemberInfo } from "./members.ts";
+import { paginate } from "../../proto/rpc/pages.ts";
 import { resolve } from "./resolve.ts";
 import { checkConflicts, networkWarnings, withNetworkIds } from "./service-networks.ts";
-import { type RollbackDeps, withKeptDigest, withKnownDigest } from "./service-image.ts";
-import { addServiceLogin, checkedLogins } from "./service-logins.ts";
+import { type RollbackDeps, withEffectiveDigest, withSupportedDigest } from "./service-image.ts";
+import { addServiceCredentials, checkedCredentials } from "./service-logins.ts";
 import { serviceWithCounts } from "./service-counts.ts";
 import { checkImageVolumes, storageWarnings } from "./storage-warnings.ts";
 import { compareText } from "./text.ts";
 import { validateServiceSpec } from "./validate-service.ts";
-import { refused } from "./validate.ts";
+import { fieldError } from "./validate.ts";
 
 export interface ServiceDeps extends RollbackDeps {
   readonly store: Store;
   readonly random: Random;
   /** The current Raft members. */
-  readonly members: () => readonly MemberFacts[];
+  readonly members: () => readonly MemberInfo[];
 }
 
 /** Throws InvalidArgument for an invalid spec and AlreadyExists for a duplicate name. */
@@ -57,14 +62,14 @@ export async function createService(
   request: CreateServiceRequest,
   context: CallContext,
 ): Promise<CreateServiceResponse> {
-  const asked = withKeptVolumePolicy(checkedSpec(request), undefined);
-  const logins = checkedLogins(request.login === undefined ? [] : [request.login], deps.random);
+  const asked = mergeVolumePolicy(checkedSpec(request), undefined);
+  const logins = checkedCredentials(request.login === undefined ? [] : [request.login], deps.random);
   const id = newId(deps.random);
   const revisionId = newId(deps.random);
   await deps.store.update((tx) => {
-    const spec = withKnownDigest(
+    const spec = withSupportedDigest(
       tx,
-      withNetworkIds(tx, withKeptDigest(withFileVersions(tx, asked), { before: undefined, isResolved: true })),
+      withNetworkIds(tx, withEffectiveDigest(withFileVersions(tx, asked), { before: undefined, isResolved: true })),
     );
     if (liveServiceNamed(tx, spec.name) !== undefined)
       throw new SwarmError(
@@ -74,9 +79,9 @@ export async function createService(
     checkConflicts(tx, id, spec);
     checkHostSysctls(tx, spec);
     const author = authorOf(tx, context, deps.members());
-    const service = wholeService(Service.create({ id, spec, specVersion: 1 }));
+    const service = normalizeService(Service.create({ id, spec, specVersion: 1 }));
     tx.services.create(addRevision(tx, service, { id: revisionId, author, action: "create" }));
-    addServiceLogin(tx, service, logins);
+    addServiceCredentials(tx, service, logins);
   });
   const service = findService(deps.store.view(), id);
   return { service, warnings: warningsOf(deps.store.view(), service.spec, request.imageVolumes) };
@@ -86,16 +91,16 @@ export function* listServices(view: ReadTx, { filters }: ListRequest): Generator
   const services = live(view).filter(compileFilters(filters, FILTERS));
   services.sort((a, b) => compareText(a.spec.name, b.spec.name));
   const counted = Iterator.from(services).map((service) => serviceWithCounts(view, service));
-  for (const page of pagesOf(counted, ServiceWithCounts)) yield { services: [...page] };
+  for (const page of paginate(counted, ServiceWithCounts)) yield { services: [...page] };
 }
 
 /** Lists the newest revision first. */
 export function* listRevisions(view: ReadTx, { ref }: RefRequest): Generator<ListRevisionsResponse> {
-  for (const page of pagesOf(revisionsOf(view, findService(view, ref).id), Revision)) yield { revisions: [...page] };
+  for (const page of paginate(revisionsOf(view, findService(view, ref).id), Revision)) yield { revisions: [...page] };
 }
 
 /** Finds a service by ID, ID prefix or name, ignoring services that are being removed. */
-export function findService(view: ReadTx, ref: string): WholeService {
+export function findService(view: ReadTx, ref: string): NormalizedService {
   return resolve(ref, {
     noun: "service",
     byId: (id) => liveService(view, id),
@@ -114,16 +119,16 @@ export async function removeService({ store }: ServiceDeps, { ref }: RefRequest)
 }
 
 /** Throws InvalidArgument for an invalid spec. */
-export function checkedSpec(request: CreateServiceRequest | UpdateServiceRequest): WholeServiceSpec {
-  if (request.spec === undefined) throw refused("spec", "a service needs a spec");
-  const spec = wholeServiceSpec(request.spec);
+export function checkedSpec(request: CreateServiceRequest | UpdateServiceRequest): NormalizedServiceSpec {
+  if (request.spec === undefined) throw fieldError("spec", "a service needs a spec");
+  const spec = normalizeServiceSpec(request.spec);
   validateServiceSpec(spec);
   checkImageVolumes(request.imageVolumes);
   return spec;
 }
 
 /** Returns warnings about settings that are valid but may be unexpected. */
-export function warningsOf(view: ReadTx, spec: WholeServiceSpec, imageVolumes?: ImageVolumes): string[] {
+export function warningsOf(view: ReadTx, spec: NormalizedServiceSpec, imageVolumes?: ImageVolumes): string[] {
   return [
     ...hostPortWarnings(spec),
     ...networkWarnings(view, spec),
@@ -133,12 +138,12 @@ export function warningsOf(view: ReadTx, spec: WholeServiceSpec, imageVolumes?: 
   ];
 }
 
-function logWarnings(view: ReadTx, spec: WholeServiceSpec): string[] {
+function logWarnings(view: ReadTx, spec: NormalizedServiceSpec): string[] {
   if (spec.task.container.logDriver !== REDIS_DRIVER || view.redisSettings.count() > 0) return [];
   return ["the cluster has no Redis: logs stay on the nodes until 'tsswarm swarm update --redis-url-stdin' sets one"];
 }
 
-function hostPortWarnings(spec: WholeServiceSpec): string[] {
+function hostPortWarnings(spec: NormalizedServiceSpec): string[] {
   const fixed = spec.endpoint.ports.filter((port) => port.publishedPort !== 0 && !isIngressPort(port));
   const replicas = replicasOf(spec) ?? 0;
   if (fixed.length === 0 || replicas < 2) return [];
@@ -146,11 +151,11 @@ function hostPortWarnings(spec: WholeServiceSpec): string[] {
   return [`published port ${ports} in mode host: a node runs at most one of the ${replicas} replicas`];
 }
 
-function live(view: ReadTx): WholeService[] {
+function live(view: ReadTx): NormalizedService[] {
   return view.services.all().filter(({ pendingDelete }) => !pendingDelete);
 }
 
-const FILTERS: FilterTable<WholeService> = {
+const FILTERS: FilterTable<NormalizedService> = {
   id: (value) => (service) => service.id.startsWith(value),
   label: byLabels(({ spec }) => spec.labels),
   mode: oneOf("mode", SERVICE_MODES, (service) => modeOf(service.spec)),

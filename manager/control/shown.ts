@@ -1,6 +1,6 @@
 // Redacts stored objects before they leave the managers, by emptying the fields that their kind declares secret.
 
-import { isClusterLogin } from "../../proto/model/logins.ts";
+import { isClusterCredential } from "../../proto/model/logins.ts";
 import type { Caller } from "../../proto/rpc/caller.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { KINDS, KIND_NAMES, type Kind, type Objects } from "../store/kinds.ts";
@@ -21,7 +21,7 @@ const SECRETS: ReadonlyMap<Kind, readonly Secret[]> = new Map(
 );
 
 /** Returns the object as the caller may see it. Every API response with a kind that has secrets must use this. */
-export function shownTo<K extends Kind>(caller: Caller, kind: K, object: Objects[K]): Objects[K] {
+export function redactFor<K extends Kind>(caller: Caller, kind: K, object: Objects[K]): Objects[K] {
   const secrets = SECRETS.get(kind) ?? [];
   if (secrets.length === 0) return object;
   const isOperator = caller.kind === "local" || (caller.kind === "node" && caller.role === "manager");
@@ -32,7 +32,7 @@ export function shownTo<K extends Kind>(caller: Caller, kind: K, object: Objects
 
 /** Registry credentials of services and stacks are omitted from events, history and watches. */
 export function isHidden({ kind, object }: Pick<StoreEvent, "kind" | "object">): boolean {
-  return kind === "registryCredential" && !isClusterLogin(object as Objects["registryCredential"]);
+  return kind === "registryCredential" && !isClusterCredential(object as Objects["registryCredential"]);
 }
 
 function emptied(value: unknown, [step, ...rest]: readonly string[]): unknown {

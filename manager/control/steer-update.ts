@@ -3,13 +3,13 @@
 import { SwarmError } from "../../proto/base/errors.ts";
 import { type SteerUpdateRequest, SteerUpdateRequest_Action } from "../../proto/gen/control.ts";
 import { type UpdateStatus, UpdateStatus_State } from "../../proto/gen/objects.ts";
-import type { WholeService } from "../../proto/model/objects.ts";
-import { isPaused, isRollback, isUnderWay } from "../../proto/model/update-plan.ts";
+import type { NormalizedService } from "../../proto/model/objects.ts";
+import { isPaused, isRollback, isUpdateInProgress } from "../../proto/model/update-plan.ts";
 import { type ServiceDeps, findService } from "./services.ts";
-import { invalid } from "./validate.ts";
+import { invalidField } from "./validate.ts";
 
 /** Throws FailedPrecondition if the action does not apply to the update's state. */
-export async function steerUpdate({ store }: ServiceDeps, request: SteerUpdateRequest): Promise<WholeService> {
+export async function steerUpdate({ store }: ServiceDeps, request: SteerUpdateRequest): Promise<NormalizedService> {
   const { id } = findService(store.view(), request.ref);
   await store.update((tx) => {
     const service = findService(tx, id);
@@ -31,14 +31,14 @@ export function resumed(status: UpdateStatus): UpdateStatus {
   };
 }
 
-function steered(service: WholeService, action: SteerUpdateRequest_Action): UpdateStatus {
+function steered(service: NormalizedService, action: SteerUpdateRequest_Action): UpdateStatus {
   const { updateStatus: status } = service;
   const { name } = service.spec;
   const no = (sentence: string): SwarmError => new SwarmError("FailedPrecondition", sentence);
   switch (action) {
     case SteerUpdateRequest_Action.PAUSE:
       if (isPaused(status)) throw no(`the update of service ${name} is already paused`);
-      if (!isUnderWay(status)) throw no(`service ${name} is not being updated: there is nothing to pause`);
+      if (!isUpdateInProgress(status)) throw no(`service ${name} is not being updated: there is nothing to pause`);
       return paused(status);
     case SteerUpdateRequest_Action.RESUME:
       if (!isPaused(status)) throw no(`the update of service ${name} is not paused: there is nothing to resume`);
@@ -65,5 +65,5 @@ function paused(status: UpdateStatus): UpdateStatus {
 }
 
 function unknown(action: never): SwarmError {
-  return invalid({ path: "action", value: action }, "it must be pause, resume or promote");
+  return invalidField({ path: "action", value: action }, "it must be pause, resume or promote");
 }

@@ -5,8 +5,8 @@ import { shortList } from "../../proto/base/short-list.ts";
 import { type ImageVolumes, type Mount, Mount_Type, UpdateConfig_Order } from "../../proto/gen/specs.ts";
 import { type Constraint, meetsConstraints, parseConstraint } from "../../proto/model/constraint.ts";
 import { IMAGE_VOLUMES_MAX, IMAGE_VOLUME_LENGTH_MAX, anonymousPaths } from "../../proto/model/image-volumes.ts";
-import type { WholeServiceSpec } from "../../proto/model/objects.ts";
-import { imageTitle } from "../../proto/model/service-image.ts";
+import type { NormalizedServiceSpec } from "../../proto/model/objects.ts";
+import { shortImageName } from "../../proto/model/service-image.ts";
 import { isGlobal, isJob } from "../../proto/model/service-mode.ts";
 import { exclusiveMounts, isOnFileServer, storageKindOf } from "../../proto/model/storage.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -18,7 +18,7 @@ const NAMED_MAX = 3;
 /** `imageVolumes` is undefined when the client could not look them up. */
 export function storageWarnings(
   view: ReadTx,
-  spec: WholeServiceSpec,
+  spec: NormalizedServiceSpec,
   imageVolumes: ImageVolumes | undefined,
 ): string[] {
   return [...twoWriterWarnings(spec), ...sharedStorageWarnings(view, spec), ...anonymousWarnings(spec, imageVolumes)];
@@ -31,7 +31,7 @@ export function checkImageVolumes(volumes: ImageVolumes | undefined): void {
   );
 }
 
-function twoWriterWarnings(spec: WholeServiceSpec): string[] {
+function twoWriterWarnings(spec: NormalizedServiceSpec): string[] {
   const mounts = exclusiveMounts(spec);
   const orders = (["update", "rollback"] as const).filter((key) => spec[key].order === UpdateConfig_Order.START_FIRST);
   if (mounts.length === 0 || orders.length === 0) return [];
@@ -41,7 +41,7 @@ function twoWriterWarnings(spec: WholeServiceSpec): string[] {
   ];
 }
 
-function sharedStorageWarnings(view: ReadTx, spec: WholeServiceSpec): string[] {
+function sharedStorageWarnings(view: ReadTx, spec: NormalizedServiceSpec): string[] {
   const mounts = spec.task.container.mounts.filter(
     (mount) => !mount.readOnly && storageKindOf(mount) === "shared" && !isOnFileServer(mount),
   );
@@ -53,7 +53,7 @@ function sharedStorageWarnings(view: ReadTx, spec: WholeServiceSpec): string[] {
 }
 
 /** The constraints name one node, or only one node meets them. */
-function isPinned(view: ReadTx, { task }: WholeServiceSpec): boolean {
+function isPinned(view: ReadTx, { task }: NormalizedServiceSpec): boolean {
   const constraints = task.placement.constraints.map(parseConstraint);
   if (constraints.length === 0) return false;
   return (
@@ -66,13 +66,13 @@ function namesNode({ equal, subject }: Constraint): boolean {
 }
 
 /** Jobs often run the client tools of a database image, and are not expected to keep anything. */
-function anonymousWarnings(spec: WholeServiceSpec, volumes: ImageVolumes | undefined): string[] {
+function anonymousWarnings(spec: NormalizedServiceSpec, volumes: ImageVolumes | undefined): string[] {
   const { container } = spec.task;
   const paths = isJob(spec) ? [] : anonymousPaths(container.mounts, volumes?.paths ?? []);
   const [first] = paths;
   if (first === undefined) return [];
   return [
-    `image ${imageTitle(container)} stores data in ${listed(paths)} (VOLUME), where no named volume is mounted: ` +
+    `image ${shortImageName(container)} stores data in ${listed(paths)} (VOLUME), where no named volume is mounted: ` +
       `that data is lost whenever a task is replaced; to keep it, mount a volume there (type=volume,src=NAME,dst=${first})`,
   ];
 }

@@ -5,27 +5,27 @@ import { SwarmError } from "../../proto/base/errors.ts";
 import type { UpdateServiceRequest, UpdateServiceResponse } from "../../proto/gen/control.ts";
 import { UpdateStatus, UpdateStatus_State } from "../../proto/gen/objects.ts";
 import { newId } from "../../proto/model/ids.ts";
-import type { WholeService, WholeServiceSpec } from "../../proto/model/objects.ts";
+import type { NormalizedService, NormalizedServiceSpec } from "../../proto/model/objects.ts";
 import { isJob, modeOf } from "../../proto/model/service-mode.ts";
-import { isPaused, isRollback, isUnderWay } from "../../proto/model/update-plan.ts";
-import { withKeptVolumePolicy } from "../../proto/model/volume-policy.ts";
+import { isPaused, isRollback, isUpdateInProgress } from "../../proto/model/update-plan.ts";
+import { mergeVolumePolicy } from "../../proto/model/volume-policy.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import { addRevision, revisionsOf } from "../store/revisions.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { authorOf } from "./author.ts";
 import { equalValues } from "./equal.ts";
-import { withKeptFiles } from "./files/references.ts";
+import { withExistingFiles } from "./files/references.ts";
 import { checkHostSysctls } from "./host-sysctls.ts";
 import { lastWorkingSpec } from "./last-working.ts";
 import { checkCanaryBase, checkedRollback } from "./rollback-checks.ts";
 import { type ServiceDeps, checkedSpec, findService, warningsOf } from "./services.ts";
-import { withKeptDigest, withKnownDigest } from "./service-image.ts";
+import { withEffectiveDigest, withSupportedDigest } from "./service-image.ts";
 import { checkConflicts } from "./service-networks.ts";
-import { resolved } from "./service-references.ts";
-import { addServiceLogin, checkedLogins } from "./service-logins.ts";
+import { resolveReferences } from "./service-references.ts";
+import { addServiceCredentials, checkedCredentials } from "./service-logins.ts";
 import { resumed } from "./steer-update.ts";
 import { checkImageVolumes } from "./storage-warnings.ts";
-import { checkNumber, refused } from "./validate.ts";
+import { checkNumber, fieldError } from "./validate.ts";
 import { checkVersion } from "./versions.ts";
 
 const CANARY_MAX = 100_000;
@@ -34,7 +34,7 @@ type TimedTx = ReadTx & Pick<WriteTx, "atMs">;
 
 /** The new spec, and the action recorded in the revision. */
 interface Change {
-  readonly spec: WholeServiceSpec;
+  readonly spec: NormalizedServiceSpec;
   readonly action: string;
   readonly isRollback: boolean;
 }
@@ -51,7 +51,7 @@ export async function updateService(
   const asked = request.rollbackTo === undefined ? checkedSpec(request) : undefined;
   checkCanary(request);
   if (asked === undefined) checkImageVolumes(request.imageVolumes);
-  const logins = checkedLogins(request.login === undefined ? [] : [request.login], deps.random);
+  const logins = checkedCredentials(request.login === undefined ? [] : [request.login], deps.random);
   const { id } = findService(deps.store.view(), request.id);
   const revisionId = newId(deps.random);
   await deps.store.update((tx) => {
@@ -59,27 +59,27 @@ export async function updateService(
     checkVersion({ found: service.meta.version, asked: request.version });
     const change =
       asked === undefined
-        ? wayBack(tx, service, request)
+        ? rollbackChange(tx, service, request)
         : forward(
-            withKeptDigest(withKeptVolumePolicy(asked, service.spec), {
+            withEffectiveDigest(mergeVolumePolicy(asked, service.spec), {
               before: service.spec,
               isResolved: request.imageResolved === true,
             }),
           );
-    checkKept(service, change.spec, request);
-    const spec = withKnownDigest(
+    checkImmutable(service, change.spec, request);
+    const spec = withSupportedDigest(
       tx,
       change.isRollback
         ? checkedRollback(deps, tx, { service, to: change.spec })
         : checkedUpdate(
             tx,
             service,
-            request.knowsFiles === true ? change.spec : withKeptFiles(change.spec, service.spec),
+            request.knowsFiles === true ? change.spec : withExistingFiles(change.spec, service.spec),
           ),
     );
     const changed = changedService(tx, service, { ...change, spec, canary: request.canary ?? 0 });
     if (request.canary !== undefined) checkCanaryBase(tx, changed);
-    addServiceLogin(tx, changed, logins);
+    addServiceCredentials(tx, changed, logins);
     if (changed === service) return;
     if (equalValues(changed.spec, service.spec)) tx.services.update(changed);
     else {
@@ -92,19 +92,23 @@ export async function updateService(
 }
 
 /** Returns the service as it would be after an update to this spec. */
-export function withSpec(tx: TimedTx, service: WholeService, spec: WholeServiceSpec): WholeService {
-  checkKept(service, spec, {});
+export function withSpec(tx: TimedTx, service: NormalizedService, spec: NormalizedServiceSpec): NormalizedService {
+  checkImmutable(service, spec, {});
   return changedService(tx, service, { ...forward(spec), canary: 0 });
 }
 
 /** Returns the service as it would be after a rollback to this spec, which must be the last one that ran. */
-export function withEarlierSpec(tx: TimedTx, service: WholeService, spec: WholeServiceSpec): WholeService {
+export function withEarlierSpec(
+  tx: TimedTx,
+  service: NormalizedService,
+  spec: NormalizedServiceSpec,
+): NormalizedService {
   const changed = changedService(tx, service, { spec, action: "rollback", isRollback: true, canary: 0 });
   return { ...changed, workingSpec: isJob(spec) ? undefined : spec };
 }
 
-function checkedUpdate(tx: ReadTx, service: WholeService, asked: WholeServiceSpec): WholeServiceSpec {
-  const spec = resolved(tx, asked, service.spec);
+function checkedUpdate(tx: ReadTx, service: NormalizedService, asked: NormalizedServiceSpec): NormalizedServiceSpec {
+  const spec = resolveReferences(tx, asked, service.spec);
   checkConflicts(tx, service.id, spec);
   checkHostSysctls(tx, spec, service.spec);
   return spec;
@@ -114,28 +118,29 @@ function checkCanary({ canary, rollbackTo }: UpdateServiceRequest): void {
   if (canary === undefined) return;
   checkNumber({ path: "canary", value: canary }, { min: 1, max: CANARY_MAX });
   if (rollbackTo !== undefined)
-    throw refused("canary", "a rollback applies to all tasks: --canary cannot be combined with --rollback");
+    throw fieldError("canary", "a rollback applies to all tasks: --canary cannot be combined with --rollback");
 }
 
-function checkKept(
-  service: WholeService,
-  spec: WholeServiceSpec,
+function checkImmutable(
+  service: NormalizedService,
+  spec: NormalizedServiceSpec,
   { canary }: Pick<UpdateServiceRequest, "canary">,
 ): void {
   const { name } = service.spec;
-  if (spec.name !== name) throw refused("name", `renaming services is not supported: service ${name} keeps its name`);
+  if (spec.name !== name)
+    throw fieldError("name", `renaming services is not supported: service ${name} keeps its name`);
   if (modeOf(spec) !== modeOf(service.spec))
-    throw refused("mode", `service mode change is not allowed: service ${name} stays ${modeOf(service.spec)}`);
+    throw fieldError("mode", `service mode change is not allowed: service ${name} stays ${modeOf(service.spec)}`);
   if (canary !== undefined && isJob(spec))
-    throw refused("canary", `service ${name} is a job and cannot have a canary: its next run uses the new spec`);
+    throw fieldError("canary", `service ${name} is a job and cannot have a canary: its next run uses the new spec`);
 }
 
-function forward(spec: WholeServiceSpec): Change {
+function forward(spec: NormalizedServiceSpec): Change {
   return { spec, action: "update", isRollback: false };
 }
 
 /** Throws FailedPrecondition if there is no spec to roll back to. */
-function wayBack(tx: ReadTx, service: WholeService, { rollbackTo = 0 }: UpdateServiceRequest): Change {
+function rollbackChange(tx: ReadTx, service: NormalizedService, { rollbackTo = 0 }: UpdateServiceRequest): Change {
   const { name } = service.spec;
   if (rollbackTo === 0) {
     if (service.previousSpec === undefined)
@@ -157,15 +162,15 @@ function wayBack(tx: ReadTx, service: WholeService, { rollbackTo = 0 }: UpdateSe
 /** Returns the same object if nothing changes. */
 function changedService(
   tx: TimedTx,
-  service: WholeService,
+  service: NormalizedService,
   { spec, isRollback, canary }: Change & { readonly canary: number },
-): WholeService {
+): NormalizedService {
   const { task } = service.spec;
   const { updateStatus: status } = service;
   if (!isRollback && equalValues(spec, service.spec))
     return isPaused(status) ? { ...service, updateStatus: resumed(status) } : service;
   const sameTasks = makesSameTasks(service.spec, spec);
-  const isMidUpdate = sameTasks && !isRollback && (isUnderWay(status) || isPaused(status));
+  const isMidUpdate = sameTasks && !isRollback && (isUpdateInProgress(status) || isPaused(status));
   const previousSpec = isMidUpdate ? (withTasksOf(spec, service.previousSpec) ?? service.spec) : service.spec;
   const ran = isMidUpdate ? service.workingSpec : lastWorkingSpec(tx, service, tx.atMs);
   const working = sameTasks && !isRollback ? withTasksOf(spec, ran) : ran;
@@ -179,7 +184,7 @@ function changedService(
     updateStatus: isRollback
       ? rollbackStatus(spec, tx.atMs)
       : sameTasks
-        ? keptStatus(service, spec)
+        ? statusWithoutRestart(service, spec)
         : canaryStatus(canary),
   };
 }
@@ -188,16 +193,16 @@ function changedService(
  * The update status after a change that restarts no tasks. Changing the update config resumes a paused update, unless a
  * canary holds it.
  */
-function keptStatus(
-  { spec: before, updateStatus: status }: WholeService,
-  spec: WholeServiceSpec,
+function statusWithoutRestart(
+  { spec: before, updateStatus: status }: NormalizedService,
+  spec: NormalizedServiceSpec,
 ): UpdateStatus | undefined {
   if (!isPaused(status) || status.canary > 0) return status;
   const rules = isRollback(status) ? "rollback" : "update";
   return equalValues(before[rules], spec[rules]) ? status : resumed(status);
 }
 
-function makesSameTasks(a: WholeServiceSpec, b: WholeServiceSpec): boolean {
+function makesSameTasks(a: NormalizedServiceSpec, b: NormalizedServiceSpec): boolean {
   return equalValues(a.task, b.task) && equalValues(a.endpoint.ports, b.endpoint.ports);
 }
 
@@ -205,12 +210,15 @@ function makesSameTasks(a: WholeServiceSpec, b: WholeServiceSpec): boolean {
  * The rollback target after a mid-update change that restarts no tasks: the earlier task spec with the other current
  * settings. Rolling back a bad image should not undo scaling that happened during the update.
  */
-function withTasksOf(spec: WholeServiceSpec, earlier: WholeServiceSpec | undefined): WholeServiceSpec | undefined {
+function withTasksOf(
+  spec: NormalizedServiceSpec,
+  earlier: NormalizedServiceSpec | undefined,
+): NormalizedServiceSpec | undefined {
   return earlier === undefined ? undefined : { ...spec, task: earlier.task, endpoint: earlier.endpoint };
 }
 
 /** Jobs have no rollback status, because their next run simply uses the other spec. */
-function rollbackStatus(spec: WholeServiceSpec, atMs: number): UpdateStatus | undefined {
+function rollbackStatus(spec: NormalizedServiceSpec, atMs: number): UpdateStatus | undefined {
   if (isJob(spec)) return undefined;
   const state = UpdateStatus_State.ROLLBACK_STARTED;
   return UpdateStatus.create({ state, startedAtMs: atMs, message: "manually requested rollback" });

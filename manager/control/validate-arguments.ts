@@ -1,6 +1,6 @@
 // Validates the argument list of a container's command, a health check or an exec.
 
-import { type Field, checkList, checkText, invalid } from "./validate.ts";
+import { type Field, checkList, checkText, invalidField } from "./validate.ts";
 
 const ARGS_MAX = 1_024;
 export const ARG_LENGTH_MAX = 65_536;
@@ -10,5 +10,5 @@ export function checkArguments(field: Field<readonly string[]>): void {
     checkText(argument, ARG_LENGTH_MAX);
   });
   if (field.value[0] === "")
-    throw invalid({ path: `${field.path}[0]`, value: "" }, "the first argument must not be empty");
+    throw invalidField({ path: `${field.path}[0]`, value: "" }, "the first argument must not be empty");
 }

@@ -2,7 +2,7 @@
 
 import type { HealthConfig } from "../../proto/gen/specs.ts";
 import { checkArguments } from "./validate-arguments.ts";
-import { type Field, invalid } from "./validate.ts";
+import { type Field, invalidField } from "./validate.ts";
 
 export function checkHealth({ path, value }: Field<HealthConfig>): void {
   checkTest({ path: `${path}.test`, value: value.test });
@@ -13,5 +13,5 @@ function checkTest(field: Field<readonly string[]>): void {
   if (kind === undefined) return;
   checkArguments(field);
   const ok = kind === "NONE" ? words.length === 0 : ["CMD", "CMD-SHELL"].includes(kind) && (words[0] ?? "") !== "";
-  if (!ok) throw invalid(field, 'it must be ["NONE"], ["CMD", PROGRAM, ARG...] or ["CMD-SHELL", COMMAND]');
+  if (!ok) throw invalidField(field, 'it must be ["NONE"], ["CMD", PROGRAM, ARG...] or ["CMD-SHELL", COMMAND]');
 }

@@ -17,13 +17,13 @@ import { nextRun, zoneOffset } from "../../proto/model/cron-next.ts";
 import { parseCron } from "../../proto/model/cron.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { movesStopFirst } from "../../proto/model/move-plan.ts";
-import type { WholeServiceSpec } from "../../proto/model/objects.ts";
+import type { NormalizedServiceSpec } from "../../proto/model/objects.ts";
 import { isGlobal, isJob, replicasOf } from "../../proto/model/service-mode.ts";
 import { equalValues } from "./equal.ts";
-import { type Field, checkEnum, checkNumber, invalid, refused } from "./validate.ts";
+import { type Field, checkEnum, checkNumber, invalidField, fieldError } from "./validate.ts";
 
 /** Throws InvalidArgument for the first invalid field. */
-export function checkMode(spec: WholeServiceSpec): void {
+export function checkMode(spec: NormalizedServiceSpec): void {
   const { mode } = spec;
   switch (mode.$case) {
     case "replicatedJob":
@@ -40,7 +40,7 @@ export function checkMode(spec: WholeServiceSpec): void {
   }
   const { placement } = spec.task;
   if (isGlobal(spec) && placement.maxReplicasPerNode > 0)
-    throw refused(
+    throw fieldError(
       "task.placement.max_replicas_per_node",
       "replicas-max-per-node can only be used with replicated or replicated-job mode",
     );
@@ -50,19 +50,22 @@ export function checkMode(spec: WholeServiceSpec): void {
 }
 
 /** Only tasks of replicated services are moved. Global tasks belong to their nodes, and jobs exit on their own. */
-function checkMoves(spec: WholeServiceSpec): void {
+function checkMoves(spec: NormalizedServiceSpec): void {
   const { minAvailable, rebalance } = spec;
   const replicas = replicasOf(spec);
   if (minAvailable !== undefined && replicas === undefined)
-    throw refused(
+    throw fieldError(
       "min_available",
       "min-available can only be used with replicated mode: tasks of other modes are never moved",
     );
   if (rebalance?.automatic !== true) return;
   if (replicas === undefined)
-    throw refused("rebalance", "rebalance can only be used with replicated mode: tasks of other modes are never moved");
+    throw fieldError(
+      "rebalance",
+      "rebalance can only be used with replicated mode: tasks of other modes are never moved",
+    );
   if (movesStopFirst(spec))
-    throw refused(
+    throw fieldError(
       "rebalance",
       "rebalance needs --update-order start-first, so that moving a task does not interrupt the service",
     );
@@ -72,15 +75,15 @@ function checkMoves(spec: WholeServiceSpec): void {
   );
 }
 
-function checkDisconnect(spec: WholeServiceSpec): void {
+function checkDisconnect(spec: NormalizedServiceSpec): void {
   const { action, replaceAfterMs } = spec.onDisconnect;
   const after = { path: "on_disconnect.replace_after_ms", value: replaceAfterMs };
   checkEnum({ path: "on_disconnect.action", value: action }, DisconnectPolicy_Action);
   checkNumber(after, rangeOf({ type: "duration" }));
   if (action === DisconnectPolicy_Action.KEEP && replaceAfterMs > 0)
-    throw invalid(after, "the keep action never replaces tasks: set it to 0, or use the replace action");
+    throw invalidField(after, "the keep action never replaces tasks: set it to 0, or use the replace action");
   if (isGlobal(spec) && (action !== DisconnectPolicy_Action.REPLACE || replaceAfterMs > 0))
-    throw refused(
+    throw fieldError(
       "on_disconnect",
       "on-disconnect can only be used with replicated or replicated-job mode: the tasks of global services belong to their nodes and are never moved",
     );
@@ -91,7 +94,7 @@ function checkReplicatedJob({ path, value: job }: Field<ReplicatedJob>): void {
   checkSchedule({ path: `${path}.schedule`, value: job.schedule });
   const isPartial = job.maxConcurrent > 0 && job.maxConcurrent < job.totalCompletions;
   if (job.schedule.concurrency === CronSchedule_Concurrency.ALLOW && isPartial)
-    throw refused(
+    throw fieldError(
       `${path}.max_concurrent`,
       `concurrency policy allow needs all ${job.totalCompletions} tasks of a run at once: omit --max-concurrent, or use forbid or replace`,
     );
@@ -101,7 +104,7 @@ function checkGlobalJob({ path, value: { schedule } }: Field<GlobalJob>): void {
   if (schedule === undefined) return;
   checkSchedule({ path: `${path}.schedule`, value: schedule });
   if (schedule.concurrency === CronSchedule_Concurrency.ALLOW)
-    throw refused(
+    throw fieldError(
       `${path}.schedule.concurrency`,
       "concurrency policy allow cannot be used with global-job mode, where a node has one task: use forbid or replace",
     );
@@ -109,26 +112,27 @@ function checkGlobalJob({ path, value: { schedule } }: Field<GlobalJob>): void {
 
 function checkSchedule({ path, value: schedule }: Field<CronSchedule>): void {
   checkEnum({ path: `${path}.concurrency`, value: schedule.concurrency }, CronSchedule_Concurrency);
-  const cron = asRead(`${path}.expression`, () => parseCron(schedule.expression));
-  const offset = asRead(`${path}.time_zone`, () => zoneOffset(schedule.timeZone));
+  const cron = parseField(`${path}.expression`, () => parseCron(schedule.expression));
+  const offset = parseField(`${path}.time_zone`, () => zoneOffset(schedule.timeZone));
   if (nextRun(cron, { offset, after: 0 }) === undefined)
-    throw refused(
+    throw fieldError(
       `${path}.expression`,
       `invalid schedule "${schedule.expression}": no day matches it, so it would never run`,
     );
 }
 
 /** Adds the field path to a parser's error. */
-function asRead<T>(path: string, read: () => T): T {
+function parseField<T>(path: string, read: () => T): T {
   try {
     return read();
   } catch (error) {
     if (!isSwarmError(error, "InvalidArgument")) throw error;
-    throw refused(path, error.message);
+    throw fieldError(path, error.message);
   }
 }
 
-function checkWithoutUpdate({ update, rollback }: WholeServiceSpec): void {
-  if (!equalValues(update, UpdateConfig.create())) throw refused("update", "Jobs may not have an update config");
-  if (!equalValues(rollback, UpdateConfig.create())) throw refused("rollback", "Jobs may not have a rollback config");
+function checkWithoutUpdate({ update, rollback }: NormalizedServiceSpec): void {
+  if (!equalValues(update, UpdateConfig.create())) throw fieldError("update", "Jobs may not have an update config");
+  if (!equalValues(rollback, UpdateConfig.create()))
+    throw fieldError("rollback", "Jobs may not have a rollback config");
 }

@@ -12,10 +12,10 @@ import {
   checkNumber,
   checkText,
   checkUnique,
-  invalid,
-  refused,
+  invalidField,
+  fieldError,
 } from "./validate.ts";
-import { checkFilledIn } from "./validate-template.ts";
+import { checkTemplateField } from "./validate-template.ts";
 
 const MOUNTS_MAX = 128;
 const PATH_LENGTH_MAX = 4_095;
@@ -35,7 +35,7 @@ export function checkMounts(field: Field<readonly Mount[]>): void {
 function checkMount({ path, value: mount }: Field<Mount>): void {
   checkEnum({ path: `${path}.type`, value: mount.type }, Mount_Type);
   checkPath({ path: `${path}.target`, value: mount.target });
-  if (tidyPath(mount.target) === "/") throw refused(`${path}.target`, "a mount cannot replace the container's root");
+  if (tidyPath(mount.target) === "/") throw fieldError(`${path}.target`, "a mount cannot replace the container's root");
   checkOwnOptions({ path, value: mount });
   if (mount.type === Mount_Type.BIND) checkBind({ path, value: mount });
   else if (mount.type === Mount_Type.VOLUME) checkVolume({ path, value: mount });
@@ -59,20 +59,20 @@ function checkOwnOptions({ path, value: mount }: Field<Mount>): void {
   ];
   for (const [type, name, isGiven] of given)
     if (isGiven && mount.type !== type)
-      throw refused(path, `mount ${mount.target}: ${name} options are for mounts of type ${name}`);
+      throw fieldError(path, `mount ${mount.target}: ${name} options are for mounts of type ${name}`);
 }
 
 function checkBind({ path, value: mount }: Field<Mount>): void {
   checkPath({ path: `${path}.source`, value: mount.source });
   if (!PROPAGATIONS.includes(mount.bindPropagation))
-    throw invalid(
+    throw invalidField(
       { path: `${path}.bind_propagation`, value: mount.bindPropagation },
       `it must be one of ${PROPAGATIONS.slice(1).join(", ")}`,
     );
 }
 
 function checkTmpfs({ path, value: mount }: Field<Mount>): void {
-  if (mount.source !== "") throw invalid({ path: `${path}.source`, value: mount.source }, "a tmpfs has no source");
+  if (mount.source !== "") throw invalidField({ path: `${path}.source`, value: mount.source }, "a tmpfs has no source");
   checkNumber({ path: `${path}.tmpfs_size_bytes`, value: mount.tmpfsSizeBytes }, { min: 0, max: TMPFS_BYTES_MAX });
   checkNumber({ path: `${path}.tmpfs_mode`, value: mount.tmpfsMode ?? 0 }, { min: 0, max: 0o7777 });
 }
@@ -81,28 +81,28 @@ function checkVolume({ path, value: mount }: Field<Mount>): void {
   const { source, target, volumeDriver, volumeOptions, volumeSubpath } = mount;
   const subpath = { path: `${path}.volume_subpath`, value: volumeSubpath };
   checkText({ path: `${path}.source`, value: source }, PATH_LENGTH_MAX);
-  checkFilledIn({ path: `${path}.source`, value: source });
+  checkTemplateField({ path: `${path}.source`, value: source });
   checkMap({ path: `${path}.volume_labels`, value: mount.volumeLabels }, LABELS);
   checkText(subpath, PATH_LENGTH_MAX);
   if (volumeSubpath.startsWith("/") || volumeSubpath.split("/").includes(".."))
-    throw invalid(subpath, 'it must be a path in the volume, without ".."');
+    throw invalidField(subpath, 'it must be a path in the volume, without ".."');
   if (source === "" && mount.readOnly)
-    throw refused(path, `mount ${target}: must not set ReadOnly mode when using anonymous volumes`);
+    throw fieldError(path, `mount ${target}: must not set ReadOnly mode when using anonymous volumes`);
   try {
     // A templated name is checked on the node, after expansion.
     if (source !== "" && !isTemplate(source)) checkVolumeName(source);
     checkVolumeDriver(volumeDriver);
     volumeMount(volumeOptions);
   } catch (error) {
-    throw refused(path, `mount ${target}: ${errorText(error)}`);
+    throw fieldError(path, `mount ${target}: ${errorText(error)}`);
   }
 }
 
 function checkPath(field: Field<string>): void {
   checkText(field, PATH_LENGTH_MAX);
-  if (!field.value.startsWith("/")) throw invalid(field, "it must be an absolute path");
-  checkFilledIn(field);
-  if (field.value.split("/").includes("..")) throw invalid(field, 'a path must not contain ".."');
+  if (!field.value.startsWith("/")) throw invalidField(field, "it must be an absolute path");
+  checkTemplateField(field);
+  if (field.value.split("/").includes("..")) throw invalidField(field, 'a path must not contain ".."');
 }
 
 function tidyPath(path: string): string {

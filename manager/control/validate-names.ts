@@ -1,6 +1,6 @@
 // Validates object names by Docker's rule, and labels by tsswarm's limits.
 
-import { type Field, checkMap, invalid, refused } from "./validate.ts";
+import { type Field, checkMap, invalidField, fieldError } from "./validate.ts";
 
 export const NAME_MAX = 63;
 
@@ -8,10 +8,10 @@ const NAME = /^[a-zA-Z0-9](?:[a-zA-Z0-9_.-]*[a-zA-Z0-9])?$/;
 
 /** Requires up to 63 letters, digits, `-`, `_` and `.`, beginning and ending with a letter or digit. */
 export function checkName(field: Field<string>): void {
-  if (field.value === "") throw refused(field.path, `${field.path} is missing: a name must be provided`);
-  if (field.value.length > NAME_MAX) throw invalid(field, `a name must be ${NAME_MAX} characters or fewer`);
+  if (field.value === "") throw fieldError(field.path, `${field.path} is missing: a name must be provided`);
+  if (field.value.length > NAME_MAX) throw invalidField(field, `a name must be ${NAME_MAX} characters or fewer`);
   if (!NAME.test(field.value))
-    throw invalid(
+    throw invalidField(
       field,
       "a name may contain only letters, digits, '-', '_' and '.', and must begin and end with a letter or digit",
     );

@@ -2,7 +2,7 @@
 // networks and nodes are checked when the network is written.
 
 import { type IpamConfig, NetworkSpec } from "../../proto/gen/specs.ts";
-import { ipamFault, mtuFault } from "../../proto/model/ipam.ts";
+import { ipamProblem, mtuProblem } from "../../proto/model/ipam.ts";
 import {
   BRIDGE_DRIVER,
   DATAPATHS,
@@ -13,7 +13,7 @@ import {
   PARENT_OPTION,
   PREDEFINED_NETWORKS,
 } from "../../proto/model/network-driver.ts";
-import { type Field, checkList, checkMap, checkUnique, invalid, refused } from "./validate.ts";
+import { type Field, checkList, checkMap, checkUnique, invalidField, fieldError } from "./validate.ts";
 import { checkLabels, checkName } from "./validate-names.ts";
 import { SPEC_BYTES_MAX } from "./validate-service.ts";
 
@@ -29,7 +29,7 @@ const MORE_OPTIONS: ReadonlyMap<string, string> = new Map([
 export function validateNetworkSpec(spec: NetworkSpec): void {
   checkName({ path: "name", value: spec.name });
   if (PREDEFINED_NETWORKS.includes(spec.name))
-    throw refused("name", `operation is not permitted on predefined ${spec.name} network: choose another name`);
+    throw fieldError("name", `operation is not permitted on predefined ${spec.name} network: choose another name`);
   checkLabels({ path: "labels", value: spec.labels });
   checkDriver({ path: "driver", value: spec.driver });
   checkOptions({ path: "options", value: spec.options }, spec);
@@ -42,7 +42,7 @@ export function validateNetworkSpec(spec: NetworkSpec): void {
   );
   const bytes = NetworkSpec.encode(spec).finish().byteLength;
   if (bytes > SPEC_BYTES_MAX)
-    throw refused("", `the network spec is ${bytes} bytes; the maximum is ${SPEC_BYTES_MAX}: shorten its labels`);
+    throw fieldError("", `the network spec is ${bytes} bytes; the maximum is ${SPEC_BYTES_MAX}: shorten its labels`);
 }
 
 /** Returns the MTU set in the options, or 0. */
@@ -54,11 +54,11 @@ function checkDriver(driver: Field<string>): void {
   const { value } = driver;
   if (DRIVERS.includes(value)) return;
   if (value === "host" || value === "null" || value === "none")
-    throw invalid(
+    throw invalidField(
       driver,
       `only one instance of "${value}" network is allowed: use --network ${value === "host" ? value : "none"}`,
     );
-  throw invalid(driver, `the supported drivers are ${DRIVERS.join(", ")}`);
+  throw invalidField(driver, `the supported drivers are ${DRIVERS.join(", ")}`);
 }
 
 /** A macvlan network needs a parent interface and the subnet of that interface's LAN. */
@@ -67,9 +67,9 @@ function checkParent({ driver, ipam, options }: NetworkSpec): void {
   const value = options[PARENT_OPTION] ?? "";
   const field = { path: `options[${PARENT_OPTION}]`, value };
   if (!/^[^\s/]{1,15}$/.test(value))
-    throw invalid(field, "a macvlan network needs a parent interface on its nodes, such as --opt parent=eth0");
+    throw invalidField(field, "a macvlan network needs a parent interface on its nodes, such as --opt parent=eth0");
   if (!ipam.some(({ subnet }) => !subnet.includes(":")))
-    throw refused(
+    throw fieldError(
       "ipam",
       "a macvlan network uses the addresses of its parent interface's network: specify that --subnet, and an --ip-range that nothing else uses",
     );
@@ -80,7 +80,7 @@ function checkOptions(options: Field<Readonly<Record<string, string>>>, { driver
   for (const [key, value] of Object.entries(options.value)) {
     const field = { path: `${options.path}[${key}]`, value };
     if (key === ENCRYPTED_OPTION)
-      throw refused(
+      throw fieldError(
         field.path,
         "encrypted networks are not supported: omit --opt encrypted, and use a VPN between the nodes (such as WireGuard) or TLS in the application",
       );
@@ -92,23 +92,23 @@ function checkOptions(options: Field<Readonly<Record<string, string>>>, { driver
     if (key !== MTU_OPTION) {
       const more = MORE_OPTIONS.get(driver);
       const known = more === undefined ? `option is ${MTU_OPTION}` : `options are ${MTU_OPTION} and ${more}`;
-      throw refused(field.path, `unknown option ${JSON.stringify(key)}: the supported ${known}`);
+      throw fieldError(field.path, `unknown option ${JSON.stringify(key)}: the supported ${known}`);
     }
-    const fault = mtuFault(value, { ipv6 });
-    if (fault !== undefined) throw invalid(field, fault);
+    const fault = mtuProblem(value, { ipv6 });
+    if (fault !== undefined) throw invalidField(field, fault);
   }
 }
 
 function checkDatapath(field: Field<string>, ipv6: boolean): void {
   if (!DATAPATHS.some((each) => each === field.value))
-    throw invalid(field, `the supported datapaths are ${DATAPATHS.join(" and ")}`);
+    throw invalidField(field, `the supported datapaths are ${DATAPATHS.join(" and ")}`);
   if (ipv6 && field.value === "direct")
-    throw refused(field.path, "the direct datapath supports only IPv4: omit --ipv6 or --opt tsswarm.datapath");
+    throw fieldError(field.path, "the direct datapath supports only IPv4: omit --ipv6 or --opt tsswarm.datapath");
 }
 
 function checkIpam({ path, value: config }: Field<IpamConfig>, { ipv6 }: NetworkSpec): void {
   if (config.subnet === "")
-    throw refused(`${path}.subnet`, "every ip-range or gateway must have a corresponding subnet");
-  const fault = ipamFault(config, { ipv6 });
-  if (fault !== undefined) throw invalid({ path: `${path}.${fault.field}`, value: fault.value }, fault.expected);
+    throw fieldError(`${path}.subnet`, "every ip-range or gateway must have a corresponding subnet");
+  const fault = ipamProblem(config, { ipv6 });
+  if (fault !== undefined) throw invalidField({ path: `${path}.${fault.field}`, value: fault.value }, fault.expected);
 }

@@ -10,7 +10,7 @@ import {
 } from "../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { checkPools } from "./validate-pools.ts";
-import { checkEnum, checkNumber, refused } from "./validate.ts";
+import { checkEnum, checkNumber, fieldError } from "./validate.ts";
 import { checkLabels, checkName } from "./validate-names.ts";
 
 /** Long enough for a node to restart. */
@@ -36,10 +36,10 @@ export function validateClusterSpec(spec: ClusterSpec): void {
     { path: "task_history_bytes", value: spec.taskHistoryBytes ?? DEFAULTS.taskHistoryBytes },
     { min: 0, max: 2 ** 30 },
   );
-  checkTime("task_history_age", spec.taskHistoryAgeMs, { min: 0, max: TEN_YEARS_MS });
-  checkTime("node_prune_after", spec.nodePruneAfterMs, { min: PRUNE_AFTER_MIN_MS, max: TEN_YEARS_MS, never: 0 });
-  checkTime("dispatcher_heartbeat", spec.heartbeatPeriodMs, { min: 100, max: 3_600_000 });
-  checkTime("cert_expiry", spec.nodeCertExpiryMs, { min: DEFAULTS.nodeCertExpiryMinMs, max: TEN_YEARS_MS });
+  checkDuration("task_history_age", spec.taskHistoryAgeMs, { min: 0, max: TEN_YEARS_MS });
+  checkDuration("node_prune_after", spec.nodePruneAfterMs, { min: PRUNE_AFTER_MIN_MS, max: TEN_YEARS_MS, never: 0 });
+  checkDuration("dispatcher_heartbeat", spec.heartbeatPeriodMs, { min: 100, max: 3_600_000 });
+  checkDuration("cert_expiry", spec.nodeCertExpiryMs, { min: DEFAULTS.nodeCertExpiryMinMs, max: TEN_YEARS_MS });
   const { EMPTY, WAIT } = VolumePolicy;
   checkEnum({ path: "on_volume_unavailable", value: spec.onVolumeUnavailable ?? WAIT }, { WAIT, EMPTY });
   checkPools({ path: "address_pools", value: spec.addressPools });
@@ -48,7 +48,7 @@ export function validateClusterSpec(spec: ClusterSpec): void {
 }
 
 /** Checks a duration and prints it as one in errors. `never` is the value that disables the setting. */
-function checkTime(
+function checkDuration(
   path: string,
   ms: number | undefined,
   range: { readonly min: number; readonly max: number; readonly never?: number },
@@ -56,7 +56,7 @@ function checkTime(
   const { max, min, never } = range;
   if (ms === undefined || ms === never || (Number.isSafeInteger(ms) && ms >= min && ms <= max)) return;
   const between = `from ${printDuration(min)} to ${printDuration(max)}`;
-  throw refused(
+  throw fieldError(
     path,
     `${path} ${printDuration(ms)} is not valid: it must be ${never === undefined ? "" : `${never} (never) or `}${between}`,
   );

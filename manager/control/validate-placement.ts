@@ -8,13 +8,13 @@ import { isGenericKind } from "../../proto/model/generic-resource.ts";
 import {
   type Field,
   checkEnum,
-  checkForm,
+  checkFormat,
   checkList,
   checkNumber,
   checkText,
   checkUnique,
-  invalid,
-  refused,
+  invalidField,
+  fieldError,
 } from "./validate.ts";
 
 const LIST_MAX = 64;
@@ -50,9 +50,9 @@ export function checkPlacement({ path, value: placement }: Field<Placement>): vo
 function checkPlatform(platform: Field<Platform>): void {
   const { os, architecture } = platform.value;
   if (os === "" && architecture === "")
-    throw invalid(platform, "a platform needs an OS, an architecture or both, such as linux/amd64");
-  checkForm({ path: `${platform.path}.os`, value: os }, PLATFORM_PART);
-  checkForm({ path: `${platform.path}.architecture`, value: architecture }, PLATFORM_PART);
+    throw invalidField(platform, "a platform needs an OS, an architecture or both, such as linux/amd64");
+  checkFormat({ path: `${platform.path}.os`, value: os }, PLATFORM_PART);
+  checkFormat({ path: `${platform.path}.architecture`, value: architecture }, PLATFORM_PART);
 }
 
 /** These come from the image rather than the user, so unusual names such as "x86-64" are accepted. */
@@ -62,15 +62,15 @@ function checkOffered({ path, value: { architecture, os } }: Field<Platform>): v
 }
 
 /** Validates reservations of operator-defined resources. */
-export function checkGeneric(field: Field<readonly GenericResource[]>): void {
+export function checkGenericResources(field: Field<readonly GenericResource[]>): void {
   checkList(field, LIST_MAX, ({ path, value: { kind, count, names } }) => {
     if (!isGenericKind(kind))
-      throw invalid(
+      throw invalidField(
         { path: `${path}.kind`, value: kind },
         "a kind must be 1 to 63 letters, digits, '-', '_' and '.', and begin and end with a letter or digit",
       );
     if (names.length > 0)
-      throw invalid(
+      throw invalidField(
         { path: `${path}.names`, value: names },
         `a service must request a count, such as ${kind}=1; only nodes declare named generic resources`,
       );
@@ -95,7 +95,7 @@ function named(path: string, read: () => unknown): void {
   try {
     read();
   } catch (error) {
-    if (isSwarmError(error, "InvalidArgument")) throw refused(path, `${path}: ${error.message}`);
+    if (isSwarmError(error, "InvalidArgument")) throw fieldError(path, `${path}: ${error.message}`);
     throw error;
   }
 }

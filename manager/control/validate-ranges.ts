@@ -3,13 +3,13 @@
 import { SECTIONS, type Sections } from "../../proto/fields/sections.ts";
 import { typedRows } from "../../proto/fields/table.ts";
 import { rangeOf } from "../../proto/fields/values.ts";
-import type { WholeServiceSpec } from "../../proto/model/objects.ts";
-import { snake } from "../../proto/model/spec-diff.ts";
+import type { NormalizedServiceSpec } from "../../proto/model/objects.ts";
+import { toSnakeCase } from "../../proto/model/spec-diff.ts";
 import { checkNumber } from "./validate.ts";
 
 /** Throws InvalidArgument for the first number that is out of range. */
-export function checkRanges(spec: WholeServiceSpec): void {
-  const mode = snake(spec.mode.$case);
+export function checkRanges(spec: NormalizedServiceSpec): void {
+  const mode = toSnakeCase(spec.mode.$case);
   const prefixes: Readonly<Record<keyof Sections, string>> = {
     service: "",
     mode: `${mode}.`,
@@ -30,7 +30,7 @@ export function checkRanges(spec: WholeServiceSpec): void {
     for (const [key, row] of typedRows(rows)) {
       const value: unknown = Reflect.get(get(spec) ?? empty, key);
       const isChecked = (row.type === "integer" || row.type === "duration") && value !== Reflect.get(empty, key);
-      if (isChecked) checkNumber({ path: prefix + snake(key), value: Number(value) }, rangeOf(row));
+      if (isChecked) checkNumber({ path: prefix + toSnakeCase(key), value: Number(value) }, rangeOf(row));
     }
   }
 }

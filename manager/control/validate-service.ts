@@ -9,15 +9,15 @@ import {
   ServiceSpec,
   VolumePolicy,
 } from "../../proto/gen/specs.ts";
-import type { WholeServiceSpec } from "../../proto/model/objects.ts";
+import type { NormalizedServiceSpec } from "../../proto/model/objects.ts";
 import { isIngressPort, printPort } from "../../proto/model/port.ts";
 import { checkMode } from "./validate-mode.ts";
 import { checkLabels, checkName } from "./validate-names.ts";
-import { checkPlaces } from "./validate-place.ts";
+import { checkAttachments } from "./validate-place.ts";
 import { checkRanges } from "./validate-ranges.ts";
 import { checkTask } from "./validate-task.ts";
 import { checkUpdateConfig } from "./validate-update.ts";
-import { type Field, checkEnum, checkForm, checkList, checkNumber, checkUnique, refused } from "./validate.ts";
+import { type Field, checkEnum, checkFormat, checkList, checkNumber, checkUnique, fieldError } from "./validate.ts";
 
 /** Maximum encoded size of a spec. Every task stores part of it, and a service stores two specs. */
 export const SPEC_BYTES_MAX = 131_072;
@@ -25,7 +25,7 @@ export const SPEC_BYTES_MAX = 131_072;
 const PORTS_MAX = 256;
 
 /** Throws InvalidArgument for the first invalid field. */
-export function validateServiceSpec(spec: WholeServiceSpec): void {
+export function validateServiceSpec(spec: NormalizedServiceSpec): void {
   checkName({ path: "name", value: spec.name });
   checkLabels({ path: "labels", value: spec.labels });
   checkRanges(spec);
@@ -33,13 +33,13 @@ export function validateServiceSpec(spec: WholeServiceSpec): void {
   checkTask({ path: "task", value: spec.task });
   checkPorts({ path: "endpoint.ports", value: spec.endpoint.ports });
   checkEndpointMode(spec);
-  checkPlaces({ path: "task.networks", value: spec.task.networks }, spec);
+  checkAttachments({ path: "task.networks", value: spec.task.networks }, spec);
   checkUpdateConfig({ path: "update", value: spec.update }, "update");
   checkUpdateConfig({ path: "rollback", value: spec.rollback }, "rollback");
   checkEnum({ path: "on_volume_unavailable", value: spec.onVolumeUnavailable ?? VolumePolicy.DEFAULT }, VolumePolicy);
   const bytes = ServiceSpec.encode(spec).finish().byteLength;
   if (bytes > SPEC_BYTES_MAX)
-    throw refused("", `the service spec is ${bytes} bytes; the maximum is ${SPEC_BYTES_MAX}: shorten env or labels`);
+    throw fieldError("", `the service spec is ${bytes} bytes; the maximum is ${SPEC_BYTES_MAX}: shorten env or labels`);
 }
 
 function checkPorts(ports: Field<readonly PortConfig[]>): void {
@@ -58,7 +58,7 @@ function checkPorts(ports: Field<readonly PortConfig[]>): void {
 }
 
 function checkPort({ path, value: port }: Field<PortConfig>): void {
-  checkForm(
+  checkFormat(
     { path: `${path}.name`, value: port.name },
     { pattern: /^[\w.-]{1,63}$/, expected: "it must be up to 63 letters, digits, '-', '_' and '.'" },
   );
@@ -68,11 +68,11 @@ function checkPort({ path, value: port }: Field<PortConfig>): void {
   checkNumber({ path: `${path}.published_port`, value: port.publishedPort }, { min: 0, max: 65_535 });
 }
 
-function checkEndpointMode({ endpoint }: WholeServiceSpec): void {
+function checkEndpointMode({ endpoint }: NormalizedServiceSpec): void {
   checkEnum({ path: "endpoint.mode", value: endpoint.mode }, EndpointSpec_Mode);
   const port = endpoint.ports.find(isIngressPort);
   if (endpoint.mode === EndpointSpec_Mode.DNSRR && port !== undefined)
-    throw refused(
+    throw fieldError(
       "endpoint.mode",
       `port published with ingress mode can't be used with dnsrr mode: publish port ${port.targetPort} with mode=host, or use vip`,
     );

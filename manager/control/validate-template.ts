@@ -2,13 +2,13 @@
 
 import { errorText } from "../../proto/base/errors.ts";
 import { checkTemplate } from "../../proto/model/task-template.ts";
-import { type Field, invalid } from "./validate.ts";
+import { type Field, invalidField } from "./validate.ts";
 
 /** Text without templates is valid. */
-export function checkFilledIn(field: Field<string>): void {
+export function checkTemplateField(field: Field<string>): void {
   try {
     checkTemplate(field.value);
   } catch (error) {
-    throw invalid(field, errorText(error));
+    throw invalidField(field, errorText(error));
   }
 }

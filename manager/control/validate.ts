@@ -10,32 +10,32 @@ export interface Field<T> {
 }
 
 /** Builds the InvalidArgument error `path "value" is not valid: expected`. The path is also in the `field` detail. */
-export function invalid(field: Field<unknown>, expected: string): SwarmError {
+export function invalidField(field: Field<unknown>, expected: string): SwarmError {
   return new SwarmError("InvalidArgument", `${field.path} ${show(field.value)} is not valid: ${expected}`, {
     details: { field: field.path },
   });
 }
 
 /** Builds an InvalidArgument error for a field, with a custom message. */
-export function refused(path: string, sentence: string): SwarmError {
+export function fieldError(path: string, sentence: string): SwarmError {
   return new SwarmError("InvalidArgument", sentence, { details: { field: path } });
 }
 
 /** Requires at most `max` UTF-16 code units and no NUL characters. */
 export function checkText(field: Field<string>, max: number): void {
-  if (field.value.length > max) throw invalid(field, `it must be at most ${max} characters`);
-  if (field.value.includes("\0")) throw invalid(field, "it must not contain a NUL character");
+  if (field.value.length > max) throw invalidField(field, `it must be at most ${max} characters`);
+  if (field.value.includes("\0")) throw invalidField(field, "it must not contain a NUL character");
 }
 
 /** Requires the text to be empty or match the pattern. `expected` describes the format. */
-export function checkForm(field: Field<string>, form: { readonly pattern: RegExp; readonly expected: string }): void {
-  if (field.value !== "" && !form.pattern.test(field.value)) throw invalid(field, form.expected);
+export function checkFormat(field: Field<string>, form: { readonly pattern: RegExp; readonly expected: string }): void {
+  if (field.value !== "" && !form.pattern.test(field.value)) throw invalidField(field, form.expected);
 }
 
 /** Requires at most `max` items, and checks each. */
 export function checkList<T>(field: Field<readonly T[]>, max: number, check: (item: Field<T>) => void): void {
   if (field.value.length > max)
-    throw refused(field.path, `${field.path} has ${field.value.length} items; the maximum is ${max}`);
+    throw fieldError(field.path, `${field.path} has ${field.value.length} items; the maximum is ${max}`);
   field.value.forEach((value, index) => {
     check({ path: `${field.path}[${index}]`, value });
   });
@@ -48,10 +48,10 @@ export function checkMap(
 ): void {
   const entries = Object.entries(field.value);
   if (entries.length > bounds.max)
-    throw refused(field.path, `${field.path} has ${entries.length} entries; the maximum is ${bounds.max}`);
+    throw fieldError(field.path, `${field.path} has ${entries.length} entries; the maximum is ${bounds.max}`);
   for (const [key, value] of entries) {
     const name = { path: `${field.path} key`, value: key };
-    if (key === "") throw invalid(name, "a key must not be empty");
+    if (key === "") throw invalidField(name, "a key must not be empty");
     checkText(name, KEY_MAX);
     checkText({ path: `${field.path}[${show(key)}]`, value }, bounds.valueMax);
   }
@@ -60,13 +60,13 @@ export function checkMap(
 /** Requires an integer in [min, max]. */
 export function checkNumber(field: Field<number>, range: { readonly min: number; readonly max: number }): void {
   if (!Number.isSafeInteger(field.value) || field.value < range.min || field.value > range.max)
-    throw invalid(field, `it must be a whole number from ${range.min} to ${range.max}`);
+    throw invalidField(field, `it must be a whole number from ${range.min} to ${range.max}`);
 }
 
 /** Requires a value of a generated enum. */
 export function checkEnum<T extends number>(field: Field<T>, values: Readonly<Record<string, T>>): void {
   if (!Object.values(values).includes(field.value))
-    throw invalid(
+    throw invalidField(
       field,
       `it must be one of ${Object.keys(values)
         .map((name) => name.toLowerCase().replaceAll("_", "-"))
@@ -83,7 +83,7 @@ export function checkUnique<T>(
   const seen = new Set<string>();
   field.value.forEach((item, index) => {
     const key = keyOf(item);
-    if (seen.has(key)) throw refused(`${field.path}[${index}]`, sentence(key));
+    if (seen.has(key)) throw fieldError(`${field.path}[${index}]`, sentence(key));
     seen.add(key);
   });
 }

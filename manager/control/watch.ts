@@ -2,14 +2,14 @@
 
 import { StoreChange, type WatchMessage, type WatchRequest } from "../../proto/gen/control.ts";
 import type { CallContext, Caller } from "../../proto/rpc/caller.ts";
-import { portionsOf } from "../../proto/rpc/pages.ts";
+import { batchesOf } from "../../proto/rpc/pages.ts";
 import { type StoreEvent, changeOf, createdEvent } from "../store/events.ts";
 import { KINDS, KIND_NAMES, type Kind, type Objects } from "../store/kinds.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { committedChanges } from "./changes.ts";
-import { isHidden, shownTo } from "./shown.ts";
-import { invalid, refused } from "./validate.ts";
+import { isHidden, redactFor } from "./shown.ts";
+import { invalidField, fieldError } from "./validate.ts";
 
 /**
  * With `include_present`, existing objects are sent first as created, followed by an empty message. Throws
@@ -22,7 +22,7 @@ export async function* watch(
 ): AsyncGenerator<WatchMessage, void, undefined> {
   const wants = selection(request);
   const pages = (events: readonly StoreEvent[]): Iterable<readonly StoreChange[]> =>
-    portionsOf(
+    batchesOf(
       events
         .values()
         .filter(wants)
@@ -42,10 +42,10 @@ export async function* watch(
 
 function selection({ kinds, serviceId }: WatchRequest): (event: StoreEvent) => boolean {
   if (kinds.length > KIND_NAMES.length)
-    throw refused("kinds", `too many kinds (${kinds.length}): the maximum is ${KIND_NAMES.length}`);
+    throw fieldError("kinds", `too many kinds (${kinds.length}): the maximum is ${KIND_NAMES.length}`);
   kinds.forEach((kind, index) => {
     if (!KIND_NAMES.some((known) => known === kind))
-      throw invalid({ path: `kinds[${index}]`, value: kind }, `it must be one of ${KIND_NAMES.join(", ")}`);
+      throw invalidField({ path: `kinds[${index}]`, value: kind }, `it must be one of ${KIND_NAMES.join(", ")}`);
   });
   return ({ kind, object }) => {
     if (isHidden({ kind, object })) return false;
@@ -63,6 +63,6 @@ function presentOf(view: ReadTx): readonly StoreEvent[] {
 }
 
 function changeFor(caller: Caller, event: StoreEvent): StoreChange {
-  const shown = shownTo(caller, event.kind, event.object);
+  const shown = redactFor(caller, event.kind, event.object);
   return changeOf(shown === event.object ? event : ({ ...event, object: shown } as StoreEvent));
 }

@@ -12,13 +12,13 @@ import {
 import type { RemoveResponse } from "../../proto/gen/control.ts";
 import { newId } from "../../proto/model/ids.ts";
 import { withMeta } from "../../proto/model/stack.ts";
-import { URL_LOST, type WholeWebhook, checkWebhook } from "../../proto/model/webhook.ts";
+import { URL_LOST, type NormalizedWebhook, checkWebhook } from "../../proto/model/webhook.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { notFound, resolve } from "./resolve.ts";
-import { shownTo } from "./shown.ts";
-import { refused } from "./validate.ts";
+import { redactFor } from "./shown.ts";
+import { fieldError } from "./validate.ts";
 
 export interface WebhookDeps {
   readonly store: Store;
@@ -50,16 +50,17 @@ export async function setWebhook(
     };
     if (before !== undefined) tx.webhooks.update(webhook);
     else if (all.length < WEBHOOKS_MAX) tx.webhooks.create(webhook);
-    else throw refused("url", `the cluster already has ${WEBHOOKS_MAX} webhooks; remove one with --webhook-rm first`);
+    else
+      throw fieldError("url", `the cluster already has ${WEBHOOKS_MAX} webhooks; remove one with --webhook-rm first`);
     return { id: webhook.id, created: same === undefined };
   });
-  return { webhook: shownTo(caller, "webhook", findWebhook(store.view(), id)), created };
+  return { webhook: redactFor(caller, "webhook", findWebhook(store.view(), id)), created };
 }
 
 export function listWebhooks(view: ReadTx, { caller }: CallContext): ListWebhooksResponse {
   const all = view.webhooks.all().toSorted((a, b) => a.meta.createdAtMs - b.meta.createdAtMs);
   return {
-    webhooks: all.map((each) => shownTo(caller, "webhook", each.url === "" ? { ...each, error: URL_LOST } : each)),
+    webhooks: all.map((each) => redactFor(caller, "webhook", each.url === "" ? { ...each, error: URL_LOST } : each)),
     waiting: Object.fromEntries(all.map(({ id }) => [id, view.webhookMessages.byWebhook(id).length])),
   };
 }
@@ -84,7 +85,7 @@ export async function testWebhook(
 }
 
 /** Finds a webhook by ID, full URL or origin. */
-function findWebhook({ webhooks }: ReadTx, ref: string): WholeWebhook {
+function findWebhook({ webhooks }: ReadTx, ref: string): NormalizedWebhook {
   const href = URL.parse(ref)?.href;
   const exact = webhooks.all().find(({ url }) => url === href);
   if (exact !== undefined) return exact;

@@ -2,14 +2,14 @@
 
 import type { WhyTask } from "../../proto/gen/control.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import { UPDATE_CAUSE, isRollback } from "../../proto/model/update-plan.ts";
 import { acceptsAll, filtersFor } from "../placement/filters.ts";
 import type { LoadBook } from "../placement/load-book.ts";
 import { predecessorOf, stopsBefore } from "../placement/standby.ts";
 import { verdictsOf } from "../placement/verdicts.ts";
-import { wishOf } from "../placement/wish.ts";
+import { placementRequestOf } from "../placement/wish.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { volumeFilter } from "../volumes/filter.ts";
 
@@ -19,9 +19,9 @@ type Answer = Pick<WhyTask, "verdicts" | "remedies"> & Partial<Pick<WhyTask, "re
 export function whyNotPlaced(
   view: ReadTx,
   book: LoadBook,
-  { task, room }: { readonly task: WholeTask; readonly room: number },
+  { task, room }: { readonly task: NormalizedTask; readonly room: number },
 ): Answer {
-  const filters = filtersFor(wishOf(view, task));
+  const filters = filtersFor(placementRequestOf(view, task));
   const ofVolumes = volumeFilter({ tx: view, book, task, filters });
   const { verdicts, remedies } = verdictsOf(book, ofVolumes === undefined ? filters : [...filters, ofVolumes], room);
   // A volume obstacle includes its own remedies. Remedies for other nodes would move the task away from its data.
@@ -33,14 +33,14 @@ export function whyNotPlaced(
 export function startFirstAdvice(
   view: ReadTx,
   book: LoadBook,
-  { task, remedies }: { readonly task: WholeTask; readonly remedies: readonly string[] },
+  { task, remedies }: { readonly task: NormalizedTask; readonly remedies: readonly string[] },
 ): Pick<WhyTask, "reason" | "remedies"> | undefined {
   const service = view.services.get(task.serviceId);
   const predecessor = predecessorOf(view, task);
   const load = book.get(predecessor?.nodeId ?? "");
   if (service === undefined || predecessor === undefined || load === undefined) return undefined;
   if (task.cause !== UPDATE_CAUSE || stopsBefore(view, service, task) !== undefined) return undefined;
-  const filters = filtersFor(wishOf(view, task));
+  const filters = filtersFor(placementRequestOf(view, task));
   const refusals = filters.flatMap((filter) => filter.refusals(load)).map(({ sentence }) => sentence);
   if (refusals.length === 0 || !book.without(predecessor, () => acceptsAll(filters, load))) return undefined;
   const flag = isRollback(service.updateStatus) ? "--rollback-order" : "--update-order";

@@ -5,13 +5,13 @@ import type { Clock } from "../../proto/base/clock.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
 import type { RefRequest, WhyResponse, WhyTask } from "../../proto/gen/control.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
-import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isPerSlot } from "../../proto/model/storage.ts";
 import { TaskState, isFailed, wantsToRun } from "../../proto/model/task-state.ts";
 import { isPaused } from "../../proto/model/update-plan.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import { LoadBook } from "../placement/load-book.ts";
-import { givesWayTo } from "../placement/standby.ts";
+import { displacedPredecessor } from "../placement/standby.ts";
 import type { Store } from "../store/store.ts";
 import { slotKey } from "../store/slot-name.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -57,9 +57,9 @@ export async function why(deps: ReadDeps, { ref }: RefRequest, { signal }: CallC
       history: [...failuresBefore(view, task)],
     };
     const kind = `${task.specVersion}/${task.slot === 0 ? task.nodeId : task.spec.container.mounts.some(isPerSlot) ? task.slot : ""}`;
-    if (!waitsForPlace(task) || told.has(kind)) return { ...answer, verdicts: [], remedies: [] };
+    if (!isUnscheduled(task) || told.has(kind)) return { ...answer, verdicts: [], remedies: [] };
     told.add(kind);
-    const placing = book.without(givesWayTo(view, task), () => whyNotPlaced(view, book, { task, room }));
+    const placing = book.without(displacedPredecessor(view, task), () => whyNotPlaced(view, book, { task, room }));
     room -= placing.verdicts.length;
     const isRefused = !placing.verdicts.some(({ accepted }) => accepted);
     return {
@@ -72,8 +72,8 @@ export async function why(deps: ReadDeps, { ref }: RefRequest, { signal }: CallC
 }
 
 interface Found {
-  readonly service: WholeService | undefined;
-  readonly tasks: readonly WholeTask[];
+  readonly service: NormalizedService | undefined;
+  readonly tasks: readonly NormalizedTask[];
 }
 
 function find(view: ReadTx, ref: string): Found {
@@ -92,28 +92,28 @@ function find(view: ReadTx, ref: string): Found {
 }
 
 /** Returns each slot's newest desired task, or else its newest task. Tasks that are not running come first. */
-function currentTasks(view: ReadTx, { id }: WholeService): readonly WholeTask[] {
-  const slots = new Map<string, WholeTask>();
+function currentTasks(view: ReadTx, { id }: NormalizedService): readonly NormalizedTask[] {
+  const slots = new Map<string, NormalizedTask>();
   for (const task of view.tasks.byService(id)) {
     const known = slots.get(slotKey(task));
     if (known === undefined || rank(task) > rank(known)) slots.set(slotKey(task), task);
   }
-  const trouble = (task: WholeTask): number =>
-    waitsForPlace(task) ? 2 : task.status.state === TaskState.RUNNING ? 0 : 1;
+  const trouble = (task: NormalizedTask): number =>
+    isUnscheduled(task) ? 2 : task.status.state === TaskState.RUNNING ? 0 : 1;
   return [...slots.values()]
     .sort((a, b) => trouble(b) - trouble(a) || a.slot - b.slot || compareText(a.nodeId, b.nodeId))
     .slice(0, TASKS_MAX);
 }
 
-function rank(task: WholeTask): number {
+function rank(task: NormalizedTask): number {
   return task.generation + (wantsToRun(task.desiredState) ? 2 ** 32 : 0);
 }
 
-function waitsForPlace(task: WholeTask): boolean {
+function isUnscheduled(task: NormalizedTask): boolean {
   return task.status.state < TaskState.ASSIGNED && wantsToRun(task.desiredState);
 }
 
-function failuresBefore(view: ReadTx, task: WholeTask): readonly WholeTask[] {
+function failuresBefore(view: ReadTx, task: NormalizedTask): readonly NormalizedTask[] {
   return [...view.tasks.bySlot(task)]
     .filter(({ generation, status }) => generation <= task.generation && isFailure(status.state))
     .sort((a, b) => b.generation - a.generation)
@@ -124,6 +124,6 @@ function isFailure(state: TaskState): boolean {
   return isFailed(state) || state === TaskState.ORPHANED;
 }
 
-function reasonOf({ updateStatus }: WholeService): string {
+function reasonOf({ updateStatus }: NormalizedService): string {
   return isPaused(updateStatus) ? `the update is paused: ${updateStatus.message}` : "";
 }

@@ -5,7 +5,7 @@ import type { Clock } from "../../proto/base/clock.ts";
 import { type HostProbe, PROBE_MS } from "./host-watch.ts";
 
 /** Results in 100 probes per second. */
-const ASKED_AT_ONCE = 50;
+const PROBES_PER_ROUND = 50;
 /** Longer than an agent's pause between connection attempts. */
 const REGISTER_MS = 10_000;
 
@@ -26,7 +26,7 @@ export interface AbsentHostsOptions {
 }
 
 /** Probes hosts round-robin, managers first, until no node is absent. */
-export async function askAbsentHosts(
+export async function probeAbsentHosts(
   hosts: readonly AbsentHost[],
   { clock, probe, isAbsent, onVerdict }: AbsentHostsOptions,
   signal: AbortSignal,
@@ -41,7 +41,7 @@ export async function askAbsentHosts(
   };
   let queue = hosts.toSorted((a, b) => Number(b.isManager) - Number(a.isManager));
   while (queue.length > 0) {
-    const turn = queue.splice(0, ASKED_AT_ONCE);
+    const turn = queue.splice(0, PROBES_PER_ROUND);
     await Promise.all([clock.sleep(PROBE_MS, signal), ...turn.map(ask)]);
     queue = [...queue, ...turn].filter(({ nodeId }) => isAbsent(nodeId));
   }

@@ -8,7 +8,7 @@ import {
   type AssignmentsMessage,
 } from "../../proto/gen/dispatcher.ts";
 import { Task } from "../../proto/gen/objects.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
 
 /** Limits per message. One task can take 128 KiB. */
@@ -18,7 +18,7 @@ const BYTES_MAX = 1_048_576;
 export class AssignmentSet {
   readonly #nodeId: string;
   /** Tasks as last sent, by id. */
-  readonly #sent = new Map<string, WholeTask>();
+  readonly #sent = new Map<string, NormalizedTask>();
   #sequence = 0;
 
   constructor(nodeId: string) {
@@ -26,21 +26,21 @@ export class AssignmentSet {
   }
 
   /** Builds the first, complete message. The changes in `told` precede the tasks that need them. */
-  complete(tasks: Iterable<WholeTask>, told: readonly AssignmentChange[] = []): AssignmentsMessage {
+  complete(tasks: Iterable<NormalizedTask>, told: readonly AssignmentChange[] = []): AssignmentsMessage {
     const changes = [...told];
     for (const task of tasks) if (this.#belongs(task)) changes.push(this.#update(task));
     return this.#message(AssignmentsMessage_Type.COMPLETE, changes);
   }
 
   /** Whether the task (undefined if removed) differs from what was last sent. */
-  #differs(id: string, task: WholeTask | undefined): boolean {
+  #differs(id: string, task: NormalizedTask | undefined): boolean {
     const before = this.#sent.get(id);
     if (task === undefined || !this.#belongs(task)) return before !== undefined;
     return before === undefined || !sameForAgent(before, task);
   }
 
   /** Removes from `dirty` the tasks that the agent already has in their current form. */
-  drop(dirty: Set<string>, find: (id: string) => WholeTask | undefined): void {
+  drop(dirty: Set<string>, find: (id: string) => NormalizedTask | undefined): void {
     for (const id of dirty) if (!this.#differs(id, find(id))) dirty.delete(id);
   }
 
@@ -50,7 +50,7 @@ export class AssignmentSet {
    */
   difference(
     dirty: Set<string>,
-    find: (id: string) => WholeTask | undefined,
+    find: (id: string) => NormalizedTask | undefined,
     told: readonly AssignmentChange[] = [],
   ): AssignmentsMessage | null {
     const changes = [...told];
@@ -67,11 +67,11 @@ export class AssignmentSet {
     return changes.length === 0 ? null : this.#message(AssignmentsMessage_Type.INCREMENTAL, changes);
   }
 
-  #belongs(task: WholeTask): boolean {
+  #belongs(task: NormalizedTask): boolean {
     return task.nodeId === this.#nodeId && task.status.state >= TaskState.ASSIGNED;
   }
 
-  #update(task: WholeTask): AssignmentChange {
+  #update(task: NormalizedTask): AssignmentChange {
     this.#sent.set(task.id, task);
     return { action: AssignmentChange_Action.UPDATE, item: { $case: "task", value: forAgent(task) } };
   }
@@ -89,18 +89,18 @@ export class AssignmentSet {
 }
 
 /** Agents ignore updates that do not raise the desired state, so a kept task stays as it is and no node starts it. */
-function forAgent(task: WholeTask): WholeTask {
+function forAgent(task: NormalizedTask): NormalizedTask {
   return task.kept !== undefined && wantsToRun(task.desiredState) ? { ...task, desiredState: TaskState.NEW } : task;
 }
 
 /** Compares the fields that managers set. Meta and status are ignored, since the status came from the agent. */
-function sameForAgent(a: WholeTask, b: WholeTask): boolean {
+function sameForAgent(a: NormalizedTask, b: NormalizedTask): boolean {
   if (a === b) return true;
   if (a.desiredState !== b.desiredState || a.notBeforeMs !== b.notBeforeMs) return false;
   if (a.spec === b.spec && a.ports === b.ports) return true;
   return Buffer.compare(decided(a), decided(b)) === 0;
 }
 
-function decided(task: WholeTask): Uint8Array {
+function decided(task: NormalizedTask): Uint8Array {
   return Task.encode({ ...task, meta: undefined, status: undefined }).finish();
 }

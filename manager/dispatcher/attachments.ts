@@ -6,8 +6,8 @@ import { SwarmError } from "../../proto/base/errors.ts";
 import { parseAddress, printAddress } from "../../proto/base/ip.ts";
 import type { AttachContainerRequest, NetworkEntry } from "../../proto/gen/networks.ts";
 import { Attachment } from "../../proto/gen/objects.ts";
-import { ALIASES_MAX, isAlias } from "../../proto/model/network-driver.ts";
-import { type WholeAttachment, type WholeNetwork, wholeAttachment } from "../../proto/model/objects.ts";
+import { ALIASES_MAX, isValidAlias } from "../../proto/model/network-driver.ts";
+import { type NormalizedAttachment, type NormalizedNetwork, normalizeAttachment } from "../../proto/model/objects.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { networkEntry, pathMtu } from "./network-entries.ts";
@@ -17,7 +17,7 @@ const ATTACHMENTS_MAX = 4_096;
 /** The aliases plus the container's name, id and hostname. */
 const NAMES_MAX = ALIASES_MAX + 3;
 
-type Asked = Omit<AttachContainerRequest, "sessionId"> & { readonly nodeId: string };
+type AttachRequest = Omit<AttachContainerRequest, "sessionId"> & { readonly nodeId: string };
 
 export function findAttachable(view: ReadTx, ref: string): NetworkEntry | undefined {
   const named = view.networks.byName(ref);
@@ -29,9 +29,13 @@ export function findAttachable(view: ReadTx, ref: string): NetworkEntry | undefi
 }
 
 /** Returns the allocated addresses. */
-export async function attachContainer(store: Store, asked: Asked, signal: AbortSignal): Promise<readonly string[]> {
+export async function attachContainer(
+  store: Store,
+  asked: AttachRequest,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
   check(asked);
-  const decided = Promise.withResolvers<WholeAttachment>();
+  const decided = Promise.withResolvers<NormalizedAttachment>();
   const unsubscribe = store.subscribe(({ events }) => {
     for (const event of events) {
       if (event.kind !== "attachment" || event.object.id !== asked.id || event.action === "remove") continue;
@@ -48,13 +52,13 @@ export async function attachContainer(store: Store, asked: Asked, signal: AbortS
   }
 }
 
-export async function detachContainer(store: Store, which: Pick<Asked, "id" | "nodeId">): Promise<void> {
+export async function detachContainer(store: Store, which: Pick<AttachRequest, "id" | "nodeId">): Promise<void> {
   await store.update((tx) => {
     if (ownAttachment(tx, which) !== undefined) tx.attachments.remove(which.id);
   });
 }
 
-function write(tx: WriteTx, { asked, id, names, networkId, nodeId }: Asked): WholeAttachment {
+function write(tx: WriteTx, { asked, id, names, networkId, nodeId }: AttachRequest): NormalizedAttachment {
   const network = tx.networks.get(networkId);
   if (network === undefined) throw new SwarmError("NotFound", `network ${networkId.slice(0, 80)} not found`);
   attachable(network);
@@ -67,7 +71,7 @@ function write(tx: WriteTx, { asked, id, names, networkId, nodeId }: Asked): Who
   const has = old?.networkId === networkId ? old.addresses : [];
   const wishes = asked.flatMap((address) => parseAddress(address) ?? []).map(printAddress);
   const addresses = wishes.every((wish) => has.some((each) => each.startsWith(`${wish}/`))) ? has : [];
-  const attachment = wholeAttachment({
+  const attachment = normalizeAttachment({
     ...(old ?? Attachment.create({ id, nodeId })),
     networkId,
     names,
@@ -80,7 +84,10 @@ function write(tx: WriteTx, { asked, id, names, networkId, nodeId }: Asked): Who
   return attachment;
 }
 
-function ownAttachment(view: ReadTx, { id, nodeId }: Pick<Asked, "id" | "nodeId">): WholeAttachment | undefined {
+function ownAttachment(
+  view: ReadTx,
+  { id, nodeId }: Pick<AttachRequest, "id" | "nodeId">,
+): NormalizedAttachment | undefined {
   const attachment = view.attachments.get(id);
   if (attachment === undefined || attachment.nodeId === nodeId) return attachment;
   throw new SwarmError(
@@ -89,7 +96,7 @@ function ownAttachment(view: ReadTx, { id, nodeId }: Pick<Asked, "id" | "nodeId"
   );
 }
 
-function attachable(network: WholeNetwork): WholeNetwork {
+function attachable(network: NormalizedNetwork): NormalizedNetwork {
   const { name } = network.spec;
   if (network.spec.attachable) return network;
   throw new SwarmError(
@@ -98,9 +105,9 @@ function attachable(network: WholeNetwork): WholeNetwork {
   );
 }
 
-function check({ asked, id, names }: Asked): void {
+function check({ asked, id, names }: AttachRequest): void {
   if (!/^[0-9a-f]{64}$/.test(id)) throw new SwarmError("InvalidArgument", "an attachment id must be 64 hex digits");
-  if (names.length === 0 || names.length > NAMES_MAX || !names.every(isAlias))
+  if (names.length === 0 || names.length > NAMES_MAX || !names.every(isValidAlias))
     throw new SwarmError("InvalidArgument", `an attachment must have 1 to ${NAMES_MAX} names of 1 to 255 characters`);
   if (asked.length > 2 || asked.some((address) => parseAddress(address) === undefined))
     throw new SwarmError(

@@ -3,7 +3,7 @@
 
 import { AssertionError } from "../../proto/base/assert.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { Notice } from "../../proto/base/notice.ts";
+import { Notifier } from "../../proto/base/notice.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import type { Store } from "../store/store.ts";
 import type { WriteTx } from "../store/tx.ts";
@@ -31,7 +31,7 @@ interface Item {
 export class BatchWriter {
   readonly #store: Store;
   readonly #window: BatchWindow;
-  readonly #notice = new Notice();
+  readonly #notice = new Notifier();
   #waiting: Item[] = [];
 
   constructor(options: { readonly store: Store; readonly window: BatchWindow }) {

@@ -6,14 +6,14 @@
 // without a status.
 
 import { SwarmError } from "../../proto/base/errors.ts";
-import { Notice } from "../../proto/base/notice.ts";
+import { Notifier } from "../../proto/base/notice.ts";
 import type { SessionRequest, UpdateTaskStatusRequest } from "../../proto/gen/dispatcher.ts";
 import type { NodeEntry } from "../../proto/gen/networks.ts";
 import { Task } from "../../proto/gen/objects.ts";
-import { holdOf } from "../../proto/model/restore.ts";
+import { restoreHoldOf } from "../../proto/model/restore.ts";
 import type { Store } from "../store/store.ts";
 import type { BatchWriter } from "./batch-writer.ts";
-import { censusWrites, nodeReported } from "./census-writes.ts";
+import { restoreReportWrites, nodeReported } from "./census-writes.ts";
 import { keepsItsTable } from "./kept-entries.ts";
 import { checkReportedTask } from "./reported-task.ts";
 import type { Session } from "./session.ts";
@@ -34,12 +34,12 @@ interface Report {
   stored?: Promise<void>;
 }
 
-export class Census {
+export class RestoreReports {
   readonly #store: Store;
   readonly #writer: BatchWriter;
   readonly #reports = new WeakMap<Session, Report>();
   /** Notified on every commit. */
-  readonly #waiting = new Set<Notice>();
+  readonly #waiting = new Set<Notifier>();
 
   constructor(options: { readonly store: Store; readonly writer: BatchWriter }) {
     this.#store = options.store;
@@ -100,7 +100,7 @@ export class Census {
   #complete(session: Session, report: Report, nodes: readonly NodeEntry[]): Promise<void> {
     const store = async (): Promise<void> => {
       const { nodeId } = session;
-      await this.#writer.write(censusWrites(this.#store.view(), nodeId, report.tasks));
+      await this.#writer.write(restoreReportWrites(this.#store.view(), nodeId, report.tasks));
       await this.#writer.write([nodeReported(nodeId, nodes)]);
       if (this.#reports.get(session) === report) this.#reports.delete(session);
     };
@@ -108,11 +108,11 @@ export class Census {
   }
 
   #isUnreported(nodeId: string): boolean {
-    return holdOf(this.#store.view())?.unreportedNodeIds.includes(nodeId) === true;
+    return restoreHoldOf(this.#store.view())?.unreportedNodeIds.includes(nodeId) === true;
   }
 
   async #until(isMet: () => boolean, signal: AbortSignal): Promise<void> {
-    const notice = new Notice();
+    const notice = new Notifier();
     this.#waiting.add(notice);
     try {
       while (!isMet()) await notice.wait(signal);

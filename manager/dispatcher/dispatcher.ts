@@ -16,20 +16,20 @@ import type {
 import type { NetworkTableMessage, NetworksService, WithdrawRequest } from "../../proto/gen/networks.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
 import type { CallContext, Caller } from "../../proto/rpc/caller.ts";
-import { unhurried } from "../../proto/rpc/pages.ts";
+import { yieldBetweenPages } from "../../proto/rpc/pages.ts";
 import { newId } from "../../proto/model/ids.ts";
-import type { WholeNode, WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedNode, NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
 import type { Store, StoreCommit } from "../store/store.ts";
 import { AssignmentSet } from "./assignment-set.ts";
 import { attachContainer, detachContainer, findAttachable } from "./attachments.ts";
 import { BatchWindow } from "./batch-window.ts";
 import { BatchWriter } from "./batch-writer.ts";
-import { Census } from "./census.ts";
-import { LoginSet } from "./login-set.ts";
+import { RestoreReports } from "./census.ts";
+import { CredentialSet } from "./login-set.ts";
 import { nodeReady, taskStatus } from "./node-writes.ts";
 import { NetworkFeed } from "./network-feed.ts";
-import { type HostsOptions, NodeLife } from "./node-life.ts";
+import { type HostsOptions, NodeLiveness } from "./node-life.ts";
 import { RateLimit } from "./rate-limit.ts";
 import { checkDescription } from "./check-description.ts";
 import { checkUpdates, checkProgramPorts } from "./reports.ts";
@@ -62,8 +62,8 @@ export class Dispatcher {
   readonly networkHandlers: Handlers<NetworksService>;
   readonly #options: DispatcherOptions;
   readonly #writer: BatchWriter;
-  readonly #life: NodeLife;
-  readonly #census: Census;
+  readonly #life: NodeLiveness;
+  readonly #census: RestoreReports;
   readonly #registrations: RateLimit;
   /** By node id. Invariant: at most one session per node, and no ended sessions. */
   readonly #sessions = new Map<string, Session>();
@@ -79,9 +79,9 @@ export class Dispatcher {
       store,
       window: new BatchWindow({ clock, windowMs: WINDOW_MS, burst: STATUS_BURST }),
     });
-    this.#census = new Census({ store, writer: this.#writer });
+    this.#census = new RestoreReports({ store, writer: this.#writer });
     this.#registrations = new RateLimit({ clock, max: REGISTRATIONS_MAX, windowMs: REGISTRATIONS_WINDOW_MS });
-    this.#life = new NodeLife({
+    this.#life = new NodeLiveness({
       ...options,
       writer: this.#writer,
       isHere: (nodeId) => this.#sessions.has(nodeId),
@@ -100,7 +100,7 @@ export class Dispatcher {
       stream: (frames, { caller, signal }) => options.streams.accept(nodeOf(caller).nodeId, frames, signal),
       taskFiles: ({ taskId }, { caller, signal }) => {
         const nodeId = this.#node(nodeOf(caller).nodeId).id;
-        return unhurried(taskFiles(store.view(), { nodeId, taskId }), { clock, signal });
+        return yieldBetweenPages(taskFiles(store.view(), { nodeId, taskId }), { clock, signal });
       },
       reportVolumes: (request, { caller }) =>
         reportVolumes(store, request, () => this.#current(caller, request.sessionId).nodeId),
@@ -180,7 +180,7 @@ export class Dispatcher {
       const ready = nodeReady(nodeId, { description, addr });
       let level = this.#storedLevel();
       await this.#writer.write([ready]);
-      let told: { readonly node: WholeNode; readonly managers: readonly string[] } | undefined;
+      let told: { readonly node: NormalizedNode; readonly managers: readonly string[] } | undefined;
       let announced = new Set<string>();
       for (;;) {
         stream.signal.throwIfAborted();
@@ -228,9 +228,9 @@ export class Dispatcher {
     const { clock, store } = this.#options;
     const stream = session.open("assignments", signal);
     const set = new AssignmentSet(session.nodeId);
-    const logins = new LoginSet(session.nodeId);
+    const logins = new CredentialSet(session.nodeId);
     const window = new BatchWindow({ clock, windowMs: WINDOW_MS, burst: ASSIGNMENTS_BURST });
-    const find = (id: string): WholeTask | undefined => store.view().tasks.get(id);
+    const find = (id: string): NormalizedTask | undefined => store.view().tasks.get(id);
     try {
       await this.#census.untilReported(session.nodeId, stream.signal);
       session.dirty.clear();
@@ -259,7 +259,7 @@ export class Dispatcher {
     const session = this.#current(caller, request.sessionId);
     const { nodeId } = session;
     if (await this.#census.take(session, request)) return {};
-    const find = (id: string): WholeTask | undefined => this.#options.store.view().tasks.get(id);
+    const find = (id: string): NormalizedTask | undefined => this.#options.store.view().tasks.get(id);
     const updates = checkUpdates(request.updates, { nodeId, find });
     const begun = updates.filter(({ status }) => status.state === TaskState.RUNNING).map(({ taskId }) => taskId);
     await this.#networks?.announce(begun, signal);
@@ -302,7 +302,7 @@ export class Dispatcher {
     return this.#networks;
   }
 
-  #node(nodeId: string): WholeNode {
+  #node(nodeId: string): NormalizedNode {
     const node = this.#options.store.view().nodes.get(nodeId);
     if (node === undefined) throw removed(nodeId);
     return node;

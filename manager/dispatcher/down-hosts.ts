@@ -2,13 +2,13 @@
 // its containers may still be writing to shared storage.
 
 import type { Clock } from "../../proto/base/clock.ts";
-import { Notice } from "../../proto/base/notice.ts";
-import { type HostProbe, PROBE_MS, SILENCE_MS } from "./host-watch.ts";
+import { Notifier } from "../../proto/base/notice.ts";
+import { type HostProbe, PROBE_MS, HOST_DEAD_MS } from "./host-watch.ts";
 
 /** Results in 100 probes per second. */
-const ASKED_AT_ONCE = 50;
+const PROBES_PER_ROUND = 50;
 /** A count instead of a timeout, so that a stall of this process is not blamed on the host. */
-const SILENT_PROBES = SILENCE_MS / PROBE_MS;
+const SILENT_PROBES = HOST_DEAD_MS / PROBE_MS;
 
 export interface DownHostsOptions {
   readonly clock: Clock;
@@ -23,7 +23,7 @@ export class DownHosts {
   readonly #options: DownHostsOptions;
   /** Consecutive failed probes by node, in probe order. */
   readonly #failures = new Map<string, number>();
-  readonly #added = new Notice();
+  readonly #added = new Notifier();
 
   constructor(options: DownHostsOptions) {
     this.#options = options;
@@ -38,7 +38,7 @@ export class DownHosts {
   async run(signal: AbortSignal): Promise<void> {
     for (;;) {
       while (this.#failures.size === 0) await this.#added.wait(signal);
-      const turn = [...this.#failures.keys().take(ASKED_AT_ONCE)];
+      const turn = [...this.#failures.keys().take(PROBES_PER_ROUND)];
       await Promise.all([this.#options.clock.sleep(PROBE_MS, signal), ...turn.map((id) => this.#probe(id, signal))]);
     }
   }

@@ -3,7 +3,7 @@
 
 import type { Clock } from "../../proto/base/clock.ts";
 import { Group } from "../../proto/base/group.ts";
-import { Notice } from "../../proto/base/notice.ts";
+import { Notifier } from "../../proto/base/notice.ts";
 
 export type HostAnswer = "answered" | "silent";
 
@@ -19,7 +19,7 @@ export type HostProbe = (
 export interface HostWatchOptions {
   readonly clock: Clock;
   readonly probe: HostProbe;
-  /** Called when a host that used to respond has been unresponsive for SILENCE_MS while other hosts still respond. */
+  /** Called when a host that used to respond has been unresponsive for HOST_DEAD_MS while other hosts still respond. */
   readonly onDead: (nodeId: string) => void;
 }
 
@@ -28,7 +28,7 @@ export const PROBE_MS = 500;
 /**
  * A host that is unresponsive this long is dead. This outlasts a three-second stall or link outage plus its recovery.
  */
-export const SILENCE_MS = 4_500;
+export const HOST_DEAD_MS = 4_500;
 /** If another host responded within this time, this host's own network is working. */
 const WITNESS_MS = 2_000;
 /** Probe interval per host, as long as PACE_MS allows it. */
@@ -36,7 +36,7 @@ const PERIOD_MS = 1_000;
 /** Minimum interval between round-robin probes, however many hosts there are. Each costs about half a millisecond. */
 const PACE_MS = 10;
 /** Limit on concurrent probes. If more hosts than this are unresponsive at once, heartbeats decide. */
-const ASKED_AT_ONCE_MAX = 256;
+const CONCURRENT_PROBES_MAX = 256;
 /** A probe that overruns its timeout by this much means that this process was stalled. */
 const LATE_MS = 500;
 /** A heartbeat is overdue after this many periods. */
@@ -58,7 +58,7 @@ export class HostWatch {
   readonly #options: HostWatchOptions;
   /** By node id, in probe order. */
   readonly #hosts = new Map<string, Host>();
-  readonly #added = new Notice();
+  readonly #added = new Notifier();
   readonly #probing = new Set<string>();
   #group: Group | undefined;
   /** Start time of the latest successful probe. */
@@ -145,7 +145,7 @@ export class HostWatch {
   }
 
   #probe(host: Host): void {
-    if (host.isProbing || this.#probing.size >= ASKED_AT_ONCE_MAX || this.#group === undefined) return;
+    if (host.isProbing || this.#probing.size >= CONCURRENT_PROBES_MAX || this.#group === undefined) return;
     host.isProbing = true;
     this.#probing.add(host.nodeId);
     const { signal } = host.over;
@@ -182,7 +182,7 @@ export class HostWatch {
       // be the one that is cut off.
       if (nowMs - probedMs > PROBE_MS + LATE_MS) silentSinceMs += nowMs - probedMs;
       else if (this.#answeredMs < nowMs - WITNESS_MS) silentSinceMs = nowMs;
-      if (nowMs - silentSinceMs < SILENCE_MS) continue;
+      if (nowMs - silentSinceMs < HOST_DEAD_MS) continue;
       onDead(host.nodeId);
       return;
     }

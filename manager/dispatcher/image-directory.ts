@@ -9,7 +9,7 @@ type Holding =
    */
   | { readonly kind: "fetching"; readonly order: number; readonly from: string | undefined };
 
-export interface Told {
+export interface ImageReport {
   /** Whether this report replaces all earlier ones. */
   readonly complete: boolean;
   readonly has: readonly string[];
@@ -17,7 +17,7 @@ export interface Told {
   readonly gone: readonly string[];
 }
 
-export interface Wish {
+export interface SourceQuery {
   readonly digest: string;
   /** Nodes that failed to serve the image. */
   readonly failed: readonly string[];
@@ -33,7 +33,7 @@ const SOURCES_MAX = 8;
  * itself.
  */
 const FAILURES_MAX = 3;
-export const IMAGES_OF_NODE_MAX = 1_000;
+export const IMAGES_PER_NODE_MAX = 1_000;
 
 interface Image {
   /** By node id. */
@@ -58,7 +58,7 @@ export class ImageDirectory {
   #last = 0;
   #first = 0;
 
-  tell(nodeId: string, { complete, fetching, gone, has }: Told): void {
+  tell(nodeId: string, { complete, fetching, gone, has }: ImageReport): void {
     const before = new Map(
       [...(this.#ofNode.get(nodeId) ?? [])].map((digest) => [digest, this.#images.get(digest)?.holders.get(nodeId)]),
     );
@@ -77,7 +77,7 @@ export class ImageDirectory {
   }
 
   /** Returns the sources for an image, best first, and records that the node is now fetching it. */
-  find(nodeId: string, { digest, failed, reach }: Wish): readonly string[] {
+  find(nodeId: string, { digest, failed, reach }: SourceQuery): readonly string[] {
     const { failures, holders } = this.#images.get(digest) ?? { failures: 0, holders: new Map<string, Holding>() };
     const own = holders.get(nodeId);
     const order = this.#orderAfter(own);
@@ -121,7 +121,7 @@ export class ImageDirectory {
 
   #put(nodeId: string, digest: string, holding: Holding): void {
     const digests = this.#ofNode.get(nodeId) ?? new Set();
-    if (!digests.has(digest) && digests.size >= IMAGES_OF_NODE_MAX) return;
+    if (!digests.has(digest) && digests.size >= IMAGES_PER_NODE_MAX) return;
     this.#ofNode.set(nodeId, digests.add(digest));
     const image = this.#images.get(digest) ?? { holders: new Map<string, Holding>(), failures: 0 };
     image.holders.set(nodeId, holding);

@@ -3,7 +3,7 @@
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { ImageInventory, InventoryTag } from "../../proto/gen/blobs.ts";
-import { IMAGES_OF_NODE_MAX } from "./image-directory.ts";
+import { IMAGES_PER_NODE_MAX } from "./image-directory.ts";
 
 export interface Provenance {
   /** Repositories that a node pulled it from or pushed it to. */
@@ -39,7 +39,7 @@ export class ImageInventories {
     this.#ofNode.set(nodeId, {
       digests,
       tags: new Map(tags.map((each) => [each.tag, each])),
-      isComplete: images.length < IMAGES_OF_NODE_MAX,
+      isComplete: images.length < IMAGES_PER_NODE_MAX,
     });
     for (const { digest, isLocal, publishedIn } of images) {
       const known = this.#provenance.get(digest);
@@ -78,14 +78,14 @@ export class ImageInventories {
 
 /** Throws InvalidArgument if the inventory exceeds its limits. */
 export function checkInventory({ images, tags }: ImageInventory): void {
-  if (images.length > IMAGES_OF_NODE_MAX)
-    throw new SwarmError("InvalidArgument", `an inventory lists at most ${IMAGES_OF_NODE_MAX} images`);
+  if (images.length > IMAGES_PER_NODE_MAX)
+    throw new SwarmError("InvalidArgument", `an inventory lists at most ${IMAGES_PER_NODE_MAX} images`);
   const isLong = ({ architecture, os, tag }: InventoryTag): boolean =>
     tag.length > TAG_LENGTH_MAX || Math.max(architecture.length, os.length) > PLATFORM_LENGTH_MAX;
-  if (tags.length > IMAGES_OF_NODE_MAX || tags.some(isLong))
+  if (tags.length > IMAGES_PER_NODE_MAX || tags.some(isLong))
     throw new SwarmError(
       "InvalidArgument",
-      `an inventory lists at most ${IMAGES_OF_NODE_MAX} tags of ${TAG_LENGTH_MAX} characters`,
+      `an inventory lists at most ${IMAGES_PER_NODE_MAX} tags of ${TAG_LENGTH_MAX} characters`,
     );
   for (const { publishedIn } of images) {
     if (publishedIn.length <= PUBLISHED_IN_MAX && publishedIn.every(({ length }) => length <= REPOSITORY_LENGTH_MAX))

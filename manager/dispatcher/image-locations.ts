@@ -7,7 +7,7 @@ import { NodeRole } from "../../proto/gen/specs.ts";
 import type { ImageNeed } from "../../proto/model/image-needs.ts";
 import { repositoryOfImage } from "../../proto/model/image-reference.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
-import type { WholeNode } from "../../proto/model/objects.ts";
+import type { NormalizedNode } from "../../proto/model/objects.ts";
 import { imageDigestOf } from "../../proto/model/service-image.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
 import type { Store } from "../store/store.ts";
@@ -45,7 +45,7 @@ export class ImageLocations {
   }
 
   /** Resolves the tag on the other managers. Workers cannot query this or influence which image a service runs. */
-  tagOnManagers(tag: string, asker: WholeNode): readonly TagOnNode[] {
+  tagOnManagers(tag: string, asker: NormalizedNode): readonly TagOnNode[] {
     const { inventories, store } = this.#options;
     if (asker.role !== NodeRole.MANAGER) return [];
     return [...store.view().nodes.all()]
@@ -55,7 +55,7 @@ export class ImageLocations {
   }
 
   /** Returns the ready nodes that have the complete image, or that are fetching it. */
-  readyNodesWith(digest: string, kind: "whole" | "fetching"): readonly WholeNode[] {
+  readyNodesWith(digest: string, kind: "whole" | "fetching"): readonly NormalizedNode[] {
     const { directory, store } = this.#options;
     return directory
       .nodesWith(digest, kind)
@@ -99,11 +99,11 @@ export class ImageLocations {
   }
 }
 
-function isDown({ status }: WholeNode): boolean {
+function isDown({ status }: NormalizedNode): boolean {
   return status.state === NodeStatus_State.DOWN;
 }
 
-function onlyOn(nodes: readonly WholeNode[]): string {
+function onlyOn(nodes: readonly NormalizedNode[]): string {
   const names = nodes.map(nodeName).sort();
   const list = shortList(names, NAMES_MAX);
   return names.length === 1 ? `only ${list} has it, and ${list} is down` : `only ${list} have it, and they are down`;

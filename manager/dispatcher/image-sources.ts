@@ -3,7 +3,7 @@
 
 import { isIPv6 } from "node:net";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { plainLine } from "../../proto/base/plain-text.ts";
+import { sanitizeLine } from "../../proto/base/plain-text.ts";
 import type {
   FindImageRequest,
   FindImageResponse,
@@ -12,13 +12,13 @@ import type {
 } from "../../proto/gen/blobs.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
-import type { WholeNode } from "../../proto/model/objects.ts";
+import type { NormalizedNode } from "../../proto/model/objects.ts";
 import { imageDigestOf } from "../../proto/model/service-image.ts";
-import { isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
 import type { Caller } from "../../proto/rpc/caller.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
 import type { Store } from "../store/store.ts";
-import { IMAGES_OF_NODE_MAX, ImageDirectory } from "./image-directory.ts";
+import { IMAGES_PER_NODE_MAX, ImageDirectory } from "./image-directory.ts";
 import { ImageInventories, checkInventory } from "./image-inventories.ts";
 import { ImageLocations } from "./image-locations.ts";
 import { neededAmong } from "../store/image-needs.ts";
@@ -29,7 +29,7 @@ const PROBLEM_LENGTH_MAX = 300;
 const FAILED_MAX = 100;
 
 /** The endpoint at which a node serves images to its peers. */
-interface Gate {
+interface ImageEndpoint {
   /** 0 if the node does not serve images. */
   readonly port: number;
   readonly problem: string;
@@ -43,7 +43,7 @@ export class ImageSources {
   readonly #inventories = new ImageInventories();
   readonly #directory = new ImageDirectory();
   /** By node id. */
-  readonly #endpoints = new Map<string, Gate>();
+  readonly #endpoints = new Map<string, ImageEndpoint>();
   /** Reference counts, keyed by "node digest", of images being sent to nodes that have no task for them. */
   readonly #sent = new Map<string, number>();
 
@@ -65,8 +65,8 @@ export class ImageSources {
       needed: ({ images }, { caller }) =>
         Promise.try(() => {
           this.#node(caller);
-          if (images.length > IMAGES_OF_NODE_MAX)
-            throw new SwarmError("InvalidArgument", `a node can query at most ${IMAGES_OF_NODE_MAX} images at a time`);
+          if (images.length > IMAGES_PER_NODE_MAX)
+            throw new SwarmError("InvalidArgument", `a node can query at most ${IMAGES_PER_NODE_MAX} images at a time`);
           return { needs: neededAmong(store.view(), images) };
         }),
     };
@@ -97,23 +97,23 @@ export class ImageSources {
   }
 
   /** Returns the host:port at which the node serves images, or undefined if it has reported none. */
-  addressOf({ id, status }: WholeNode): string | undefined {
+  addressOf({ id, status }: NormalizedNode): string | undefined {
     const port = this.#endpoints.get(id)?.port ?? 0;
     if (port === 0 || status.addr === "") return undefined;
     return isIPv6(status.addr) ? `[${status.addr}]:${port}` : `${status.addr}:${port}`;
   }
 
-  #tell({ id }: WholeNode, request: TellImagesRequest): Record<string, never> {
+  #tell({ id }: NormalizedNode, request: TellImagesRequest): Record<string, never> {
     const { complete, fetching, gone, has, inventory, port, problem } = request;
     const lists = [fetching, gone, has];
-    if (lists.some((list) => list.length > IMAGES_OF_NODE_MAX))
-      throw new SwarmError("InvalidArgument", `a node can report at most ${IMAGES_OF_NODE_MAX} images at a time`);
+    if (lists.some((list) => list.length > IMAGES_PER_NODE_MAX))
+      throw new SwarmError("InvalidArgument", `a node can report at most ${IMAGES_PER_NODE_MAX} images at a time`);
     lists.flat().forEach(checkDigest);
     if (inventory !== undefined) checkInventory(inventory);
     for (const { digest } of [...(inventory?.images ?? []), ...(inventory?.tags ?? [])]) checkDigest(digest);
     if (port > PORT_MAX) throw new SwarmError("InvalidArgument", `port ${port} is greater than ${PORT_MAX}`);
     if (complete) this.#forgetRemoved();
-    this.#endpoints.set(id, { port, problem: plainLine(problem.slice(0, PROBLEM_LENGTH_MAX)) });
+    this.#endpoints.set(id, { port, problem: sanitizeLine(problem.slice(0, PROBLEM_LENGTH_MAX)) });
     this.#directory.tell(id, { complete, fetching, gone, has });
     if (inventory !== undefined) this.#inventories.replace(id, inventory);
     else if (complete) this.#inventories.forget(id);
@@ -121,7 +121,7 @@ export class ImageSources {
     return {};
   }
 
-  #find(asker: WholeNode, { digest, failed }: FindImageRequest): FindImageResponse {
+  #find(asker: NormalizedNode, { digest, failed }: FindImageRequest): FindImageResponse {
     checkDigest(digest);
     if (failed.length > FAILED_MAX) throw new SwarmError("InvalidArgument", `more than ${FAILED_MAX} nodes failed`);
     if (!this.#mayHave(asker.id, digest))
@@ -152,11 +152,11 @@ export class ImageSources {
       .byNode(nodeId)
       .some(
         ({ desiredState, spec, status }) =>
-          imageDigestOf(spec.container) === digest && wantsToRun(desiredState) && !isEnded(status.state),
+          imageDigestOf(spec.container) === digest && wantsToRun(desiredState) && !isTerminal(status.state),
       );
   }
 
-  #node(caller: Caller): WholeNode {
+  #node(caller: Caller): NormalizedNode {
     if (caller.kind !== "node") throw new SwarmError("PermissionDenied", "only nodes of the cluster can share images");
     const node = this.#store.view().nodes.get(caller.nodeId);
     if (node === undefined)
@@ -180,6 +180,6 @@ function checkDigest(digest: string): void {
     throw new SwarmError("InvalidArgument", `invalid digest ${JSON.stringify(digest.slice(0, 100))}`);
 }
 
-function architectureOf({ description }: WholeNode): string {
+function architectureOf({ description }: NormalizedNode): string {
   return description.platform?.architecture ?? "";
 }

@@ -2,12 +2,12 @@
 // take precedence over the catalog's. Nodes that cannot report entries keep their current table.
 
 import type { ServiceEntry } from "../../proto/gen/networks.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
-import { holdOf, isUnidentified, keptTasks, unreportedNodes } from "../../proto/model/restore.ts";
-import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
+import { restoreHoldOf, isUnidentified, keptTasks, unreportedNodes } from "../../proto/model/restore.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx } from "../store/tx.ts";
-import type { Concern, Entry, EntryKey } from "./network-catalog.ts";
+import type { TableInvalidation, Entry, EntryKey } from "./network-catalog.ts";
 import type { EntrySource } from "./network-subscription.ts";
 
 interface KeptEntry {
@@ -29,7 +29,7 @@ export class KeptEntries implements EntrySource {
     this.#read();
   }
 
-  observe(events: readonly StoreEvent[]): readonly Concern[] {
+  observe(events: readonly StoreEvent[]): readonly TableInvalidation[] {
     if (!events.some((event) => event.kind === "task" && (event.old ?? event.object).kept !== undefined)) return [];
     const before = [...this.#entries.keys()];
     this.#read();
@@ -54,7 +54,7 @@ export class KeptEntries implements EntrySource {
   #read(): void {
     const entries = new Map<EntryKey, KeptEntry>();
     const claims = new Set<string>();
-    for (const { kept, nodeId } of keptTasks(this.#view()).filter(({ status }) => !isEnded(status.state))) {
+    for (const { kept, nodeId } of keptTasks(this.#view()).filter(({ status }) => !isTerminal(status.state))) {
       if (kept?.service !== undefined) {
         entries.set(`service/${kept.service.id}`, { entry: { $case: "service", value: kept.service }, nodeIds: "all" });
         for (const claim of claimsOf(kept.service)) claims.add(claim);
@@ -82,19 +82,19 @@ function claimsOf({ name, ports, virtualAddresses }: ServiceEntry): readonly str
  * Whether the node must keep its current table, because the restored manager's table would lack tasks that are serving.
  */
 export function keepsItsTable(view: ReadTx, nodeId: string): boolean {
-  const hold = holdOf(view);
+  const hold = restoreHoldOf(view);
   if (hold === undefined) return false;
   if (unreportedNodes(view).awaited.length > 0) return true;
   const isNew = nodeId === hold.nodeId || (view.nodes.get(nodeId)?.meta.createdAtMs ?? 0) > hold.restoredAtMs;
   if (hold.applying || isNew || view.tasks.byNode(nodeId).some(needsTable)) return false;
-  return keptTasks(view).some((task) => isUnidentified(task) && !isEnded(task.status.state) && isNetworked(task));
+  return keptTasks(view).some((task) => isUnidentified(task) && !isTerminal(task.status.state) && isNetworked(task));
 }
 
-function needsTable({ desiredState, kept, networks, status }: WholeTask): boolean {
+function needsTable({ desiredState, kept, networks, status }: NormalizedTask): boolean {
   return kept === undefined && networks.length > 0 && wantsToRun(desiredState) && status.state < TaskState.RUNNING;
 }
 
 /** A task's first address is on the node's own bridge. */
-function isNetworked({ networks, status }: WholeTask): boolean {
+function isNetworked({ networks, status }: NormalizedTask): boolean {
   return networks.length > 0 || (status.container?.addresses.length ?? 0) > 1;
 }

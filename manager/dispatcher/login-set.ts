@@ -4,18 +4,18 @@
 import { AssignmentChange, AssignmentChange_Action } from "../../proto/gen/dispatcher.ts";
 import { RegistryCredential } from "../../proto/gen/objects.ts";
 import { RedisSetting } from "../../proto/gen/redis.ts";
-import { REDIS, REGISTRY_LOGINS, SERVICE_LOGINS } from "../../proto/model/features.ts";
+import { REDIS, REGISTRY_CREDENTIALS, SERVICE_CREDENTIALS } from "../../proto/model/features.ts";
 import { registryOfImage } from "../../proto/model/image-reference.ts";
 import { levelOfVersion } from "../../proto/model/levels.ts";
-import { credentialsInOrder, fallbacksAmong, isClusterLogin } from "../../proto/model/logins.ts";
-import type { WholeRegistryCredential, WholeTask } from "../../proto/model/objects.ts";
-import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { credentialsInOrder, fallbackCredentials, isClusterCredential } from "../../proto/model/logins.ts";
+import type { NormalizedRegistryCredential, NormalizedTask } from "../../proto/model/objects.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
 import type { ReadTx } from "../store/tx.ts";
 
-export class LoginSet {
+export class CredentialSet {
   readonly #nodeId: string;
   /** Credentials as last sent, by id. */
-  readonly #sent = new Map<string, WholeRegistryCredential>();
+  readonly #sent = new Map<string, NormalizedRegistryCredential>();
   #sentRedis: RedisSetting | undefined;
 
   constructor(nodeId: string) {
@@ -60,22 +60,22 @@ export class LoginSet {
     return view.redisSettings.count() > 0 && this.#level(view) >= REDIS.level ? view.redisSettings.all()[0] : undefined;
   }
 
-  #wanted(view: ReadTx): ReadonlyMap<string, WholeRegistryCredential> {
-    const wanted = new Map<string, WholeRegistryCredential>();
+  #wanted(view: ReadTx): ReadonlyMap<string, NormalizedRegistryCredential> {
+    const wanted = new Map<string, NormalizedRegistryCredential>();
     // Fast path: this runs on every task change, and most clusters store no credentials.
     if (view.registryCredentials.count() === 0) return wanted;
-    if (this.#level(view) < REGISTRY_LOGINS.level) return wanted;
-    const knowsServices = this.#level(view) >= SERVICE_LOGINS.level;
+    if (this.#level(view) < REGISTRY_CREDENTIALS.level) return wanted;
+    const knowsServices = this.#level(view) >= SERVICE_CREDENTIALS.level;
     const byImage = Map.groupBy(view.tasks.byNode(this.#nodeId).filter(mayPull), ({ spec }) => spec.container.image);
     for (const [registry, images] of Map.groupBy(byImage, ([image]) => registryOfImage(image))) {
       const pulling = images.flatMap(([, each]) => each);
       const logins = registry === undefined ? [] : view.registryCredentials.byRegistry(registry);
       const services = new Set(pulling.map(({ serviceId }) => serviceId));
       const own = logins.filter(({ serviceId }) => serviceId !== "" && services.has(serviceId));
-      const shared = [...logins.filter(isClusterLogin), ...fallbacksAmong(logins)];
+      const shared = [...logins.filter(isClusterCredential), ...fallbackCredentials(logins)];
       const sent = knowsServices
         ? [...own, ...shared]
-        : [...inTurn([...own, ...shared], pulling), ...shared, ...own].slice(0, 1);
+        : [...rotateCredentials([...own, ...shared], pulling), ...shared, ...own].slice(0, 1);
       for (const login of sent) wanted.set(login.id, login);
     }
     return wanted;
@@ -87,9 +87,12 @@ export class LoginSet {
  * least, preferring a task with its own credential. Each failure rotates to the next credential: the service's latest,
  * the cluster's, then the others.
  */
-function inTurn(logins: readonly WholeRegistryCredential[], tasks: readonly WholeTask[]): WholeRegistryCredential[] {
+function rotateCredentials(
+  logins: readonly NormalizedRegistryCredential[],
+  tasks: readonly NormalizedTask[],
+): NormalizedRegistryCredential[] {
   const owners = new Set(logins.map(({ serviceId }) => serviceId));
-  const lacksLogin = ({ serviceId }: WholeTask): number => Number(!owners.has(serviceId));
+  const lacksLogin = ({ serviceId }: NormalizedTask): number => Number(!owners.has(serviceId));
   const [task] = tasks
     .filter(({ status }) => status.state < TaskState.READY)
     .sort(
@@ -99,12 +102,12 @@ function inTurn(logins: readonly WholeRegistryCredential[], tasks: readonly Whol
   if (task === undefined) return [];
   const [first, ...rest] = credentialsInOrder(logins, task.serviceId);
   if (first === undefined) return [];
-  const cycle = [first, ...rest.filter(isClusterLogin), ...rest.filter((login) => !isClusterLogin(login))];
+  const cycle = [first, ...rest.filter(isClusterCredential), ...rest.filter((login) => !isClusterCredential(login))];
   return [cycle[task.quickFailures % cycle.length] ?? first];
 }
 
-function mayPull({ desiredState, kept, status }: WholeTask): boolean {
+function mayPull({ desiredState, kept, status }: NormalizedTask): boolean {
   // A kept task's image name came from the node itself, so it is not trusted.
   if (kept !== undefined) return false;
-  return status.state >= TaskState.ASSIGNED && !isEnded(status.state) && wantsToRun(desiredState);
+  return status.state >= TaskState.ASSIGNED && !isTerminal(status.state) && wantsToRun(desiredState);
 }

@@ -3,7 +3,7 @@
 
 import { never } from "../../proto/base/assert.ts";
 import type { NetworkTableChange } from "../../proto/gen/networks.ts";
-import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx } from "../store/tx.ts";
 import {
@@ -11,8 +11,8 @@ import {
   endpointEntry,
   isPublished,
   type PathMtu,
-  type Place,
-  placeOf,
+  type EndpointLocation,
+  endpointLocation,
   networkEntry,
   networksOf,
   nodeEntry,
@@ -26,7 +26,7 @@ export type EntryKind = Entry["$case"];
 export type EntryKey = `${EntryKind}/${string}`;
 
 /** The entries that a change affects, and the nodes that may need an update. */
-export interface Concern {
+export interface TableInvalidation {
   readonly keys: readonly EntryKey[];
   readonly nodeIds: ReadonlySet<string> | "all";
 }
@@ -43,7 +43,7 @@ export class NetworkCatalog {
   readonly #members = new Map<string, Members>();
   readonly #ingress = new Set<string>();
   /** The node and networks under which each endpoint is indexed. */
-  readonly #placed = new Map<string, Place>();
+  readonly #placed = new Map<string, EndpointLocation>();
   /** The networks of each service. For a published service this includes the ingress network. */
   readonly #attached = new Map<string, readonly string[]>();
   readonly #published = new Set<string>();
@@ -61,11 +61,11 @@ export class NetworkCatalog {
     this.#path = pathMtu(nodes.all());
     for (const network of networks.all()) if (network.spec.ingress) this.#ingress.add(network.id);
     for (const service of services.all()) this.#placeService(service.id, service);
-    for (const each of [...tasks.all(), ...attachments.all()]) this.#placeTask(each.id, placeOf(each));
+    for (const each of [...tasks.all(), ...attachments.all()]) this.#placeTask(each.id, endpointLocation(each));
   }
 
   /** Updates the indexes for one change, which the view already reflects. */
-  observe(event: StoreEvent): readonly Concern[] {
+  observe(event: StoreEvent): readonly TableInvalidation[] {
     const { kind, object } = event;
     const gone = event.action === "remove";
     switch (kind) {
@@ -81,12 +81,12 @@ export class NetworkCatalog {
         return this.#observeService(object.id, gone ? undefined : event.object);
       case "task": {
         const wasPlaced = this.#placed.has(object.id);
-        const concerns = this.#observeTask(object.id, gone ? undefined : placeOf(event.object));
+        const concerns = this.#observeTask(object.id, gone ? undefined : endpointLocation(event.object));
         if (wasPlaced === this.#placed.has(object.id)) return concerns;
         return [...concerns, ...this.#observeEarlierTask(event.object)];
       }
       case "attachment":
-        return this.#observeTask(object.id, gone ? undefined : placeOf(event.object));
+        return this.#observeTask(object.id, gone ? undefined : endpointLocation(event.object));
       default:
         // Other kinds do not appear in network tables.
         return [];
@@ -94,7 +94,7 @@ export class NetworkCatalog {
   }
 
   /** Marks a task that its agent is about to stop. The mark lasts until the task is no longer an endpoint. */
-  withdraw(taskId: string): readonly Concern[] {
+  withdraw(taskId: string): readonly TableInvalidation[] {
     const placed = this.#placed.get(taskId);
     if (placed === undefined || this.#withdrawn.has(taskId)) return [];
     this.#withdrawn.add(taskId);
@@ -102,7 +102,7 @@ export class NetworkCatalog {
   }
 
   /** Treats a task as running before that status is stored, until the task ends. */
-  announce(taskId: string): readonly Concern[] {
+  announce(taskId: string): readonly TableInvalidation[] {
     const placed = this.#placed.get(taskId);
     if (placed === undefined || this.#announced.has(taskId)) return [];
     this.#announced.add(taskId);
@@ -110,7 +110,7 @@ export class NetworkCatalog {
   }
 
   /** Records whether the node's host appears to be gone. This matters only while the node's state is unknown. */
-  noteHost(nodeId: string, isGone: boolean): readonly Concern[] {
+  noteHost(nodeId: string, isGone: boolean): readonly TableInvalidation[] {
     if (this.#goneHosts.has(nodeId) === isGone) return [];
     if (isGone) this.#goneHosts.add(nodeId);
     else this.#goneHosts.delete(nodeId);
@@ -139,7 +139,7 @@ export class NetworkCatalog {
   }
 
   #concerns(nodeId: string, key: EntryKey): boolean {
-    const { kind, id } = partsOf(key);
+    const { kind, id } = parseEntryKey(key);
     const knows = (networkId: string): boolean =>
       this.#ingress.has(networkId) || this.#members.get(networkId)?.nodes.has(nodeId) === true;
     switch (kind) {
@@ -157,7 +157,7 @@ export class NetworkCatalog {
   }
 
   #make(key: EntryKey): Entry | undefined {
-    const { kind, id } = partsOf(key);
+    const { kind, id } = parseEntryKey(key);
     const { attachments, clusters, networks, nodes, services, tasks } = this.#view();
     switch (kind) {
       case "network": {
@@ -193,19 +193,19 @@ export class NetworkCatalog {
     }
   }
 
-  #observeService(serviceId: string, service: WholeService | undefined): readonly Concern[] {
+  #observeService(serviceId: string, service: NormalizedService | undefined): readonly TableInvalidation[] {
     const before = this.#reach(serviceId);
     this.#placeService(serviceId, service);
     return this.#touch([`service/${serviceId}`], [...before, ...this.#reach(serviceId)]);
   }
 
   /** A service keeps the networks and aliases of an earlier version while a task of that version is an endpoint. */
-  #observeEarlierTask({ serviceId, specVersion }: WholeTask): readonly Concern[] {
+  #observeEarlierTask({ serviceId, specVersion }: NormalizedTask): readonly TableInvalidation[] {
     const service = this.#view().services.get(serviceId);
     return service === undefined || service.specVersion === specVersion ? [] : this.#observeService(serviceId, service);
   }
 
-  #observeNode(nodeId: string): readonly Concern[] {
+  #observeNode(nodeId: string): readonly TableInvalidation[] {
     const { networks, nodes } = this.#view();
     const concerns = [this.#all([`node/${nodeId}`])];
     const path = pathMtu(nodes.all());
@@ -217,9 +217,9 @@ export class NetworkCatalog {
   }
 
   /** A node's state decides whether its tasks are serving. */
-  #touchEndpointsOn(nodeId: string): readonly Concern[] {
+  #touchEndpointsOn(nodeId: string): readonly TableInvalidation[] {
     const { attachments, tasks } = this.#view();
-    const concerns: Concern[] = [];
+    const concerns: TableInvalidation[] = [];
     for (const { id } of [...tasks.byNode(nodeId), ...attachments.byNode(nodeId)]) {
       const placed = this.#placed.get(id);
       if (placed !== undefined) concerns.push(...this.#touch([`endpoint/${id}`], placed.networkIds));
@@ -227,7 +227,7 @@ export class NetworkCatalog {
     return concerns;
   }
 
-  #observeTask(taskId: string, place: Place | undefined): readonly Concern[] {
+  #observeTask(taskId: string, place: EndpointLocation | undefined): readonly TableInvalidation[] {
     const before = this.#placed.get(taskId);
     if (before === undefined && place === undefined) return [];
     const changed = this.#placeTask(taskId, place);
@@ -244,7 +244,10 @@ export class NetworkCatalog {
   }
 
   /** Returns the nodes that joined or left a network. */
-  #placeTask(taskId: string, place: Place | undefined): { readonly nodeId: string; readonly networkId: string }[] {
+  #placeTask(
+    taskId: string,
+    place: EndpointLocation | undefined,
+  ): { readonly nodeId: string; readonly networkId: string }[] {
     const turned: { readonly nodeId: string; readonly networkId: string }[] = [];
     const before = this.#placed.get(taskId);
     const networkIds = place?.networkIds ?? [];
@@ -280,7 +283,7 @@ export class NetworkCatalog {
     return turned;
   }
 
-  #placeService(serviceId: string, service: WholeService | undefined): void {
+  #placeService(serviceId: string, service: NormalizedService | undefined): void {
     for (const networkId of this.#attached.get(serviceId) ?? [])
       this.#membersOf(networkId).serviceIds.delete(serviceId);
     this.#attached.delete(serviceId);
@@ -314,7 +317,7 @@ export class NetworkCatalog {
     ];
   }
 
-  #touch(keys: readonly EntryKey[], networkIds: readonly string[]): Concern[] {
+  #touch(keys: readonly EntryKey[], networkIds: readonly string[]): TableInvalidation[] {
     if (networkIds.some((id) => this.#ingress.has(id))) return [this.#all(keys)];
     for (const key of keys) this.#entries.delete(key);
     const nodeIds = new Set<string>();
@@ -322,13 +325,13 @@ export class NetworkCatalog {
     return nodeIds.size === 0 ? [] : [{ keys, nodeIds }];
   }
 
-  #all(keys: readonly EntryKey[]): Concern {
+  #all(keys: readonly EntryKey[]): TableInvalidation {
     for (const key of keys) this.#entries.delete(key);
     return { keys, nodeIds: "all" };
   }
 }
 
-export function partsOf(key: EntryKey): { readonly kind: EntryKind; readonly id: string } {
+export function parseEntryKey(key: EntryKey): { readonly kind: EntryKind; readonly id: string } {
   const slash = key.indexOf("/");
   return { kind: key.slice(0, slash) as EntryKind, id: key.slice(slash + 1) };
 }

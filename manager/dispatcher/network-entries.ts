@@ -5,11 +5,16 @@ import type { EndpointEntry, NetworkAlias, NetworkEntry, NodeEntry, ServiceEntry
 import { type Network, NodeStatus_State } from "../../proto/gen/objects.ts";
 import type { NetworkAttachmentConfig } from "../../proto/gen/specs.ts";
 import { MACVLAN_DRIVER, isDirect, vxlanOverhead } from "../../proto/model/network-driver.ts";
-import type { WholeAttachment, WholeNode, WholeService, WholeTask } from "../../proto/model/objects.ts";
+import type {
+  NormalizedAttachment,
+  NormalizedNode,
+  NormalizedService,
+  NormalizedTask,
+} from "../../proto/model/objects.ts";
 import { hostnameOf } from "../../proto/model/task-facts.ts";
 import { isIngressPort } from "../../proto/model/port.ts";
 import { taskName } from "../../proto/model/task-name.ts";
-import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
 
 /** The IANA port for VXLAN. */
 const DATA_PATH_PORT = 4_789;
@@ -23,7 +28,7 @@ export interface PathMtu {
   readonly bare: number;
 }
 
-export function pathMtu(nodes: readonly WholeNode[]): PathMtu {
+export function pathMtu(nodes: readonly NormalizedNode[]): PathMtu {
   const paths = nodes.map((node) => {
     const mtu = node.description.dataPath?.mtu ?? 0;
     const bare = mtu === 0 ? ETHERNET_MTU : Math.max(MTU_MIN, mtu);
@@ -55,7 +60,7 @@ export function networkEntry(network: Network, { path }: { readonly path: PathMt
 }
 
 /** `port` is the cluster's setting, or 0 for the default. */
-export function nodeEntry(node: WholeNode, { port }: { readonly port: number }): NodeEntry {
+export function nodeEntry(node: NormalizedNode, { port }: { readonly port: number }): NodeEntry {
   return {
     id: node.id,
     hostname: node.description.hostname,
@@ -66,13 +71,13 @@ export function nodeEntry(node: WholeNode, { port }: { readonly port: number }):
 }
 
 /** Returns the node's VXLAN address: the one that it reports, or else the source address of its session. */
-function nodeAddress({ description, status }: WholeNode): string {
+function nodeAddress({ description, status }: NormalizedNode): string {
   const addr = description.dataPath?.addr ?? "";
   return addr === "" ? status.addr : addr;
 }
 
 /** `tasks` must be all tasks of the service. */
-export function serviceEntry(service: WholeService, tasks: readonly WholeTask[]): ServiceEntry {
+export function serviceEntry(service: NormalizedService, tasks: readonly NormalizedTask[]): ServiceEntry {
   const { endpoint, spec } = service;
   const earlier = earlierNetworks(service, tasks);
   const aliases = aliasesOf([...spec.task.networks, ...earlier]);
@@ -89,7 +94,10 @@ export function serviceEntry(service: WholeService, tasks: readonly WholeTask[])
 }
 
 /** Returns the networks of each earlier service version that still has an endpoint, oldest first. */
-function earlierNetworks(service: WholeService, tasks: readonly WholeTask[]): readonly NetworkAttachmentConfig[] {
+function earlierNetworks(
+  service: NormalizedService,
+  tasks: readonly NormalizedTask[],
+): readonly NetworkAttachmentConfig[] {
   const versions = new Map<number, readonly NetworkAttachmentConfig[]>();
   for (const task of tasks)
     if (task.specVersion !== service.specVersion && isEndpoint(task))
@@ -101,9 +109,9 @@ function aliasesOf(networks: readonly NetworkAttachmentConfig[]): readonly Netwo
   return networks.flatMap(({ target, aliases }) => aliases.map((name) => ({ networkId: target, name })));
 }
 
-export interface EndpointFacts {
+export interface EndpointState {
   /** The task's node, or undefined if it was removed. */
-  readonly node: WholeNode | undefined;
+  readonly node: NormalizedNode | undefined;
   /** Whether the host failed a new leader's probe. */
   readonly isHostGone: boolean;
   /** Whether the agent is about to stop the task. */
@@ -113,8 +121,8 @@ export interface EndpointFacts {
 }
 
 export function endpointEntry(
-  task: WholeTask,
-  { node, isHostGone, withdrawn, announced }: EndpointFacts,
+  task: NormalizedTask,
+  { node, isHostGone, withdrawn, announced }: EndpointState,
 ): EndpointEntry {
   const state = node?.status.state;
   const isThere = state === NodeStatus_State.READY || (state === NodeStatus_State.UNKNOWN && !isHostGone);
@@ -140,7 +148,7 @@ export function endpointEntry(
   };
 }
 
-function hostnameOn(task: WholeTask, { description }: WholeNode): string {
+function hostnameOn(task: NormalizedTask, { description }: NormalizedNode): string {
   try {
     return hostnameOf(task, { ...description, platform: description.platform ?? { architecture: "", os: "" } });
   } catch (error) {
@@ -150,7 +158,7 @@ function hostnameOn(task: WholeTask, { description }: WholeNode): string {
   }
 }
 
-export function attachmentEntry(attachment: WholeAttachment, node: WholeNode | undefined): EndpointEntry {
+export function attachmentEntry(attachment: NormalizedAttachment, node: NormalizedNode | undefined): EndpointEntry {
   const { id: taskId, networkId, nodeId } = attachment;
   const [name = "", ...aliases] = attachment.names;
   const addresses = attachment.addresses.map((address) => ({ networkId, address }));
@@ -171,13 +179,13 @@ export function attachmentEntry(attachment: WholeAttachment, node: WholeNode | u
   };
 }
 
-export interface Place {
+export interface EndpointLocation {
   readonly nodeId: string;
   readonly networkIds: readonly string[];
 }
 
 /** Returns undefined if the object is not currently an endpoint. */
-export function placeOf(object: WholeTask | WholeAttachment): Place | undefined {
+export function endpointLocation(object: NormalizedTask | NormalizedAttachment): EndpointLocation | undefined {
   const { nodeId } = object;
   if ("networkId" in object)
     return object.addresses.length > 0 ? { nodeId, networkIds: [object.networkId] } : undefined;
@@ -185,13 +193,13 @@ export function placeOf(object: WholeTask | WholeAttachment): Place | undefined 
 }
 
 /** Whether the task is assigned and has not ended, so that its addresses are in use on its node. */
-function isEndpoint(task: WholeTask): boolean {
+function isEndpoint(task: NormalizedTask): boolean {
   const { state } = task.status;
-  return task.networks.length > 0 && task.nodeId !== "" && state >= TaskState.ASSIGNED && !isEnded(state);
+  return task.networks.length > 0 && task.nodeId !== "" && state >= TaskState.ASSIGNED && !isTerminal(state);
 }
 
 /** Returns the ids of the networks on which the service has a name, an address or tasks. */
-export function networksOf(service: WholeService, tasks: readonly WholeTask[]): readonly string[] {
+export function networksOf(service: NormalizedService, tasks: readonly NormalizedTask[]): readonly string[] {
   const ids = [
     ...(service.endpoint?.virtualAddresses ?? []).map(({ networkId }) => networkId),
     ...[...service.spec.task.networks, ...earlierNetworks(service, tasks)].map(({ target }) => target),
@@ -199,6 +207,6 @@ export function networksOf(service: WholeService, tasks: readonly WholeTask[]): 
   return [...new Set(ids)];
 }
 
-export function isPublished(service: WholeService): boolean {
+export function isPublished(service: NormalizedService): boolean {
   return (service.endpoint?.ports ?? []).some(isIngressPort);
 }

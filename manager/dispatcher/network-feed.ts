@@ -5,13 +5,13 @@ import { isSwarmError } from "../../proto/base/errors.ts";
 import { withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import type { Logger } from "../../proto/base/log.ts";
-import { Notice } from "../../proto/base/notice.ts";
+import { Notifier } from "../../proto/base/notice.ts";
 import type { NetworkTableMessage } from "../../proto/gen/networks.ts";
 import { TaskState, isServing } from "../../proto/model/task-state.ts";
 import type { Store, StoreCommit } from "../store/store.ts";
 import { BatchWindow } from "./batch-window.ts";
 import { KeptEntries } from "./kept-entries.ts";
-import { type Concern, type EntryKey, NetworkCatalog } from "./network-catalog.ts";
+import { type TableInvalidation, type EntryKey, NetworkCatalog } from "./network-catalog.ts";
 import { NetworkSubscription } from "./network-subscription.ts";
 
 /** Interval between messages to one node under load. */
@@ -34,10 +34,10 @@ export interface NetworkFeedOptions {
   readonly logger: Logger;
 }
 
-interface Follower {
+interface Subscriber {
   readonly subscription: NetworkSubscription;
   /** Notified when there is something to send. */
-  readonly news: Notice;
+  readonly news: Notifier;
   /** Set when a wait for this node timed out. It is not waited for again until it acknowledges something. */
   isLate: boolean;
   /** Set when the node missed a full handover. Stops wait only briefly for it until it acknowledges something. */
@@ -51,9 +51,9 @@ export class NetworkFeed {
   readonly #catalog: NetworkCatalog;
   readonly #kept: KeptEntries;
   /** By node id. */
-  readonly #subscribers = new Map<string, Follower>();
+  readonly #subscribers = new Map<string, Subscriber>();
   /** Callers waiting for acknowledgements. */
-  readonly #waiting = new Set<Notice>();
+  readonly #waiting = new Set<Notifier>();
 
   constructor(options: NetworkFeedOptions) {
     this.#options = options;
@@ -73,7 +73,13 @@ export class NetworkFeed {
   /** Streams one node's table until the signal aborts. A new stream for the same node replaces the old one. */
   async *table(nodeId: string, signal: AbortSignal): AsyncGenerator<NetworkTableMessage, void, undefined> {
     const subscription = new NetworkSubscription(nodeId, this.#kept);
-    const subscriber: Follower = { subscription, news: new Notice(), isLate: false, isStuck: false, programPorts: [] };
+    const subscriber: Subscriber = {
+      subscription,
+      news: new Notifier(),
+      isLate: false,
+      isStuck: false,
+      programPorts: [],
+    };
     const window = new BatchWindow({ clock: this.#options.clock, windowMs: WINDOW_MS, burst: BURST });
     this.#subscribers.set(nodeId, subscriber);
     try {
@@ -152,7 +158,7 @@ export class NetworkFeed {
    */
   async withdraw(taskId: string, signal: AbortSignal): Promise<readonly string[]> {
     this.#invalidate(this.#catalog.withdraw(taskId));
-    const hasConfirmed = ({ subscription }: Follower): boolean => !subscription.mayLeadTo(taskId);
+    const hasConfirmed = ({ subscription }: Subscriber): boolean => !subscription.mayLeadTo(taskId);
     let late = await this.#confirmed(hasConfirmed, { ms: CONFIRM_MS_MAX, signal });
     if (late.length > 0 && this.#hasRunningPeer(taskId)) {
       const bound = { ms: HANDOVER_MS_MAX - CONFIRM_MS_MAX, signal };
@@ -174,16 +180,16 @@ export class NetworkFeed {
     return serviceId !== undefined && tasks.byService(serviceId).some((task) => task.id !== taskId && isServing(task));
   }
 
-  #unconfirmed(hasConfirmed: (subscriber: Follower) => boolean): readonly string[] {
+  #unconfirmed(hasConfirmed: (subscriber: Subscriber) => boolean): readonly string[] {
     return [...this.#subscribers].flatMap(([nodeId, subscriber]) => (hasConfirmed(subscriber) ? [] : nodeId));
   }
 
   /** Waits up to `ms` for all subscribers to acknowledge. Returns the ids of nodes that have not. */
   async #confirmed(
-    hasConfirmed: (subscriber: Follower) => boolean,
+    hasConfirmed: (subscriber: Subscriber) => boolean,
     { ms, signal }: { readonly ms: number; readonly signal: AbortSignal },
   ): Promise<readonly string[]> {
-    const notice = new Notice();
+    const notice = new Notifier();
     this.#waiting.add(notice);
     try {
       await withDeadline({ clock: this.#options.clock, ms, what: "confirmation", parent: signal }, async (soon) => {
@@ -198,7 +204,7 @@ export class NetworkFeed {
     return this.#unconfirmed(hasConfirmed);
   }
 
-  #invalidate(concerns: readonly Concern[]): void {
+  #invalidate(concerns: readonly TableInvalidation[]): void {
     for (const { keys, nodeIds } of concerns) {
       const ids = nodeIds === "all" ? this.#subscribers.keys() : nodeIds;
       for (const nodeId of ids) {

@@ -2,7 +2,7 @@
 // its kernel. Pure.
 
 import { NetworkTableChange, NetworkTableChange_Action, type NetworkTableMessage } from "../../proto/gen/networks.ts";
-import { type Entry, type EntryKey, type NetworkCatalog, partsOf } from "./network-catalog.ts";
+import { type Entry, type EntryKey, type NetworkCatalog, parseEntryKey } from "./network-catalog.ts";
 
 /** Limits per message. */
 const CHANGES_MAX = 5_000;
@@ -97,13 +97,13 @@ export class NetworkSubscription {
       this.#sent.set(key, { entry, bytes, sequence: isSame ? before.sequence : this.#sequence + 1 });
       if (isSame) return undefined;
     }
-    if (served && !this.#serves(key)) this.#leaving.set(partsOf(key).id, this.#sequence + 1);
+    if (served && !this.#serves(key)) this.#leaving.set(parseEntryKey(key).id, this.#sequence + 1);
     return change;
   }
 }
 
 function removal(key: EntryKey): NetworkTableChange {
-  const { kind, id } = partsOf(key);
+  const { kind, id } = parseEntryKey(key);
   const idField = kind === "endpoint" ? { taskId: id } : { id };
   const { item } = NetworkTableChange.create({ item: { $case: kind, value: idField } as Entry });
   return { action: NetworkTableChange_Action.REMOVE, item };

@@ -10,16 +10,16 @@ import type { Logger } from "../../proto/base/log.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
-import { awaitedUntil } from "../../proto/model/disconnect.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
+import { disconnectDeadline } from "../../proto/model/disconnect.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { wantsToRun } from "../../proto/model/task-state.ts";
 import type { Store } from "../store/store.ts";
 import { isAwaitedWriter } from "../volumes/writers.ts";
-import { askAbsentHosts } from "./absent-hosts.ts";
+import { probeAbsentHosts } from "./absent-hosts.ts";
 import type { BatchWriter, Write } from "./batch-writer.ts";
 import { DownHosts } from "./down-hosts.ts";
 import { Heartbeats } from "./heartbeats.ts";
-import { type HostProbe, HostWatch, SILENCE_MS } from "./host-watch.ts";
+import { type HostProbe, HostWatch, HOST_DEAD_MS } from "./host-watch.ts";
 import { hostSilent, nodeState, taskOrphaned } from "./node-writes.ts";
 
 /** How long the tasks of a down node can still come back. */
@@ -27,7 +27,7 @@ const ORPHANED_AFTER_MS = 86_400_000;
 
 export const LEFT_MESSAGE = "the node has left the cluster";
 
-export interface NodeLifeOptions {
+export interface NodeLivenessOptions {
   readonly store: Store;
   readonly clock: Clock;
   readonly random: Random;
@@ -49,8 +49,8 @@ export interface HostsOptions {
   readonly ownNodeId: string;
 }
 
-export class NodeLife {
-  readonly #options: NodeLifeOptions;
+export class NodeLiveness {
+  readonly #options: NodeLivenessOptions;
   readonly #heartbeats: Heartbeats;
   readonly #hosts: HostWatch | undefined;
   readonly #downHosts: DownHosts | undefined;
@@ -59,7 +59,7 @@ export class NodeLife {
   /** Nodes that were unknown at the start and have not sent a heartbeat since. */
   readonly #unknown = new Set<string>();
 
-  constructor(options: NodeLifeOptions) {
+  constructor(options: NodeLivenessOptions) {
     const { clock, random, store } = options;
     this.#options = options;
     this.#heartbeats = new Heartbeats({
@@ -180,7 +180,7 @@ export class NodeLife {
         addr: status.addr,
         isManager: managerStatus !== undefined,
       }));
-    await askAbsentHosts(absent, { clock, probe: hosts.probe, isAbsent, onVerdict }, signal);
+    await probeAbsentHosts(absent, { clock, probe: hosts.probe, isAbsent, onVerdict }, signal);
   }
 
   #missedHeartbeats(nodeId: string): void {
@@ -194,7 +194,7 @@ export class NodeLife {
 
   #hostDead(nodeId: string): void {
     this.#heartbeats.forget(nodeId);
-    this.#down(nodeId, `the host has not responded for ${SILENCE_MS / 1_000} s`);
+    this.#down(nodeId, `the host has not responded for ${HOST_DEAD_MS / 1_000} s`);
   }
 
   #down(nodeId: string, message: string, hostAnswers?: true): void {
@@ -221,15 +221,15 @@ export class NodeLife {
   }
 
   /** Whether the task's service is still waiting for it, which can outlast the orphan timeout. */
-  #isAwaited(task: WholeTask): boolean {
+  #isAwaited(task: NormalizedTask): boolean {
     const view = this.#options.store.view();
     if (isAwaitedWriter(view, task)) return true;
     const [node, service] = [view.nodes.get(task.nodeId), view.services.get(task.serviceId)];
     if (node === undefined || service === undefined || !wantsToRun(task.desiredState)) return false;
-    return awaitedUntil(service.spec, node) > this.#options.clock.now();
+    return disconnectDeadline(service.spec, node) > this.#options.clock.now();
   }
 
-  #orphanTasks(nodeId: string, message: string, isLost: (task: WholeTask) => boolean = () => true): void {
+  #orphanTasks(nodeId: string, message: string, isLost: (task: NormalizedTask) => boolean = () => true): void {
     const nowMs = this.#options.clock.now();
     const tasks = this.#options.store.view().tasks.byNode(nodeId).filter(isLost);
     this.#write(

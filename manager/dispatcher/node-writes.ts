@@ -2,8 +2,8 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { Node, NodeDescription, NodeStatus_State, Task } from "../../proto/gen/objects.ts";
-import type { WholeNode } from "../../proto/model/objects.ts";
-import { TaskState, isEnded } from "../../proto/model/task-state.ts";
+import type { NormalizedNode } from "../../proto/model/objects.ts";
+import { TaskState, isTerminal } from "../../proto/model/task-state.ts";
 import { withStatus } from "../../proto/model/task-times.ts";
 import type { WriteTx } from "../store/tx.ts";
 import type { Write } from "./batch-writer.ts";
@@ -66,7 +66,7 @@ export function taskStatus(nodeId: string, { taskId, status }: CheckedUpdate): W
 export function taskOrphaned(taskId: string, change: { readonly nowMs: UnixMs; readonly message: string }): Write {
   return (tx) => {
     const task = tx.tasks.get(taskId);
-    if (task === undefined || task.status.state < TaskState.ASSIGNED || isEnded(task.status.state)) return 0;
+    if (task === undefined || task.status.state < TaskState.ASSIGNED || isTerminal(task.status.state)) return 0;
     const status = { ...task.status, state: TaskState.ORPHANED, atMs: change.nowMs, message: change.message };
     const changed = { ...task, status };
     tx.tasks.update(changed);
@@ -74,7 +74,7 @@ export function taskOrphaned(taskId: string, change: { readonly nowMs: UnixMs; r
   };
 }
 
-function onNode(nodeId: string, change: (node: WholeNode) => WholeNode): Write {
+function onNode(nodeId: string, change: (node: NormalizedNode) => NormalizedNode): Write {
   return (tx: WriteTx) => {
     const node = tx.nodes.get(nodeId);
     if (node === undefined) return 0;

@@ -2,10 +2,10 @@
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { parseIpRange } from "../../proto/base/ip.ts";
-import { plainLine } from "../../proto/base/plain-text.ts";
+import { sanitizeLine } from "../../proto/base/plain-text.ts";
 import type { TaskStatusUpdate } from "../../proto/gen/dispatcher.ts";
 import { TaskStatus } from "../../proto/gen/objects.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
 
 const UPDATES_MAX = 10_000;
@@ -25,7 +25,7 @@ export interface CheckedUpdate {
  */
 export function checkUpdates(
   updates: readonly TaskStatusUpdate[],
-  from: { readonly nodeId: string; readonly find: (id: string) => WholeTask | undefined },
+  from: { readonly nodeId: string; readonly find: (id: string) => NormalizedTask | undefined },
 ): CheckedUpdate[] {
   if (updates.length > UPDATES_MAX)
     throw new SwarmError("InvalidArgument", `a report has ${updates.length} statuses; the limit is ${UPDATES_MAX}`);
@@ -64,8 +64,8 @@ export function checkStatus(status: TaskStatus): TaskStatus {
   if (port !== undefined) throw new SwarmError("InvalidArgument", `a status has a port greater than ${PORT_MAX}`);
   return {
     ...status,
-    message: plainLine(status.message.slice(0, TEXT_LENGTH_MAX)),
-    error: plainLine(status.error.slice(0, TEXT_LENGTH_MAX)),
+    message: sanitizeLine(status.message.slice(0, TEXT_LENGTH_MAX)),
+    error: sanitizeLine(status.error.slice(0, TEXT_LENGTH_MAX)),
   };
 }
 

@@ -1,8 +1,8 @@
 // One node's registration: its id, its streams and their pending updates. A reopened stream replaces the previous one.
 
-import { type ChildAbort, childOf } from "../../proto/base/abort.ts";
+import { type ChildAbort, childSignal } from "../../proto/base/abort.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { Notice } from "../../proto/base/notice.ts";
+import { Notifier } from "../../proto/base/notice.ts";
 
 /** A stream's signal aborts when the caller cancels, the session ends, or a new stream replaces it. */
 export interface SessionStream {
@@ -17,9 +17,9 @@ export class Session {
   readonly id: string;
   readonly nodeId: string;
   /** Notified when the session message may have changed. */
-  readonly news: Notice = new Notice();
+  readonly news: Notifier = new Notifier();
   /** Notified when `dirty` grows. */
-  readonly work: Notice = new Notice();
+  readonly work: Notifier = new Notifier();
   /** Ids of tasks that may need to be sent to the agent. */
   readonly dirty: Set<string> = new Set();
   readonly #ended = new AbortController();
@@ -37,7 +37,7 @@ export class Session {
 
   open(kind: StreamKind, caller: AbortSignal): SessionStream {
     this.#streams.get(kind)?.abort(new SwarmError("FailedPrecondition", "the agent reopened this stream"));
-    const stream = childOf(caller);
+    const stream = childSignal(caller);
     const end = (): void => stream.abort(this.#ended.signal.reason);
     if (this.#ended.signal.aborted) end();
     else this.#ended.signal.addEventListener("abort", end, { once: true });

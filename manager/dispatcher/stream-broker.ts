@@ -2,7 +2,7 @@
 // announces the stream and waits for the agent. Each end then pulls from the other, so the slower one sets the pace and
 // nothing is buffered. Frames are opaque, except that the broker recognizes the last one.
 
-import { abortable, childOf } from "../../proto/base/abort.ts";
+import { abortable, childSignal } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
@@ -21,7 +21,7 @@ export interface StreamTarget {
   readonly nodeName: string;
 }
 
-interface Joint {
+interface BrokeredStream {
   readonly request: StreamRequest;
   readonly target: StreamTarget;
   /** Frames from the client. */
@@ -36,7 +36,7 @@ interface Joint {
 export class StreamBroker {
   readonly #clock: Clock;
   readonly #random: Random;
-  readonly #streams = new Map<string, Joint>();
+  readonly #streams = new Map<string, BrokeredStream>();
   /** By node id. Called when the node's announced streams change. */
   readonly #listeners = new Map<string, Set<() => void>>();
 
@@ -73,10 +73,10 @@ export class StreamBroker {
     signal: AbortSignal,
   ): AsyncGenerator<StreamFrame, void, undefined> {
     const stream = this.#announce(target, request);
-    const child = childOf(signal);
+    const child = childSignal(signal);
     const giveUp = (): void => child.abort(stream.over.signal.reason);
     stream.over.signal.addEventListener("abort", giveUp, { once: true });
-    const cancel = this.#clock.after(OPEN_MS_MAX, () => stream.over.abort(silent(target)));
+    const cancel = this.#clock.after(OPEN_MS_MAX, () => stream.over.abort(openTimeoutError(target)));
     try {
       const frames = await abortable(stream.opened.promise, child.signal);
       cancel();
@@ -101,7 +101,7 @@ export class StreamBroker {
   ): AsyncGenerator<StreamFrame, void, undefined> {
     const iterator = frames[Symbol.asyncIterator]();
     const stream = this.#claim(nodeId, await this.#firstFrame(iterator, signal));
-    const child = childOf(signal);
+    const child = childSignal(signal);
     stream.over.signal.addEventListener("abort", () => child.abort(stream.over.signal.reason), { once: true });
     stream.opened.resolve(iterator);
     const input = stream.input[Symbol.asyncIterator]();
@@ -120,7 +120,7 @@ export class StreamBroker {
       if (!signal.aborted) stream.over.abort(error);
       throw error;
     } finally {
-      stream.over.abort(lost(stream.target));
+      stream.over.abort(disconnectedError(stream.target));
       child.release();
     }
   }
@@ -128,7 +128,7 @@ export class StreamBroker {
   #announce(
     target: StreamTarget,
     { open, input }: { readonly open: StreamOpen; readonly input: AsyncIterable<StreamFrame> },
-  ): Joint {
+  ): BrokeredStream {
     if (this.#of(target.nodeId).length >= NODE_STREAMS_MAX) {
       throw new SwarmError(
         "ResourceExhausted",
@@ -144,7 +144,7 @@ export class StreamBroker {
   }
 
   async #firstFrame(frames: AsyncIterator<StreamFrame>, signal: AbortSignal): Promise<string> {
-    const child = childOf(signal);
+    const child = childSignal(signal);
     const cancel = this.#clock.after(OPEN_MS_MAX, () =>
       child.abort(new SwarmError("DeadlineExceeded", "timed out waiting for the stream's first frame")),
     );
@@ -159,7 +159,7 @@ export class StreamBroker {
     }
   }
 
-  #claim(nodeId: string, streamId: string): Joint {
+  #claim(nodeId: string, streamId: string): BrokeredStream {
     const stream = this.#streams.get(streamId);
     if (stream === undefined || stream.accepted || stream.over.signal.aborted)
       throw new SwarmError("NotFound", "no client is waiting for this stream");
@@ -169,7 +169,7 @@ export class StreamBroker {
     return stream;
   }
 
-  #of(nodeId: string): Joint[] {
+  #of(nodeId: string): BrokeredStream[] {
     return [...this.#streams.values()].filter((stream) => stream.target.nodeId === nodeId);
   }
 }
@@ -177,9 +177,9 @@ export class StreamBroker {
 /** Returns the agent's next frame. If the stream ends or fails before its last frame, the agent has disconnected. */
 async function pull(frames: AsyncIterator<StreamFrame>, target: StreamTarget): Promise<StreamFrame> {
   const next = await frames.next().catch((cause: unknown) => {
-    throw lost(target, cause);
+    throw disconnectedError(target, cause);
   });
-  if (next.done === true) throw lost(target);
+  if (next.done === true) throw disconnectedError(target);
   return next.value;
 }
 
@@ -187,14 +187,14 @@ function isLast({ frame }: StreamFrame): boolean {
   return frame?.$case === "exit" || frame?.$case === "error";
 }
 
-function silent({ nodeName }: StreamTarget): SwarmError {
+function openTimeoutError({ nodeName }: StreamTarget): SwarmError {
   return new SwarmError(
     "Unavailable",
     `node ${nodeName} did not open the stream within ${OPEN_MS_MAX / 1000} s: it may be down or unreachable; see tsswarm node ls`,
   );
 }
 
-function lost({ nodeName }: StreamTarget, cause?: unknown): SwarmError {
+function disconnectedError({ nodeName }: StreamTarget, cause?: unknown): SwarmError {
   return new SwarmError(
     "Unavailable",
     `node ${nodeName} disconnected before the stream ended; try again when it is back`,

@@ -1,9 +1,9 @@
 // Serves a task's secrets and configs to the node that must run it. This is the only way secret contents reach a node.
 
 import { SwarmError } from "../../proto/base/errors.ts";
-import { FILE_NOUNS, versionId } from "../../proto/model/files.ts";
-import type { WholeFileVersion } from "../../proto/model/objects.ts";
-import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { FILE_KIND_NAMES, versionId } from "../../proto/model/files.ts";
+import type { NormalizedFileVersion } from "../../proto/model/objects.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
 import type { ReadTx } from "../store/tx.ts";
 
 /**
@@ -13,17 +13,17 @@ import type { ReadTx } from "../store/tx.ts";
 export function taskFiles(
   view: ReadTx,
   { nodeId, taskId }: { readonly nodeId: string; readonly taskId: string },
-): ReadonlySet<WholeFileVersion> {
+): ReadonlySet<NormalizedFileVersion> {
   const task = view.tasks.get(taskId);
   if (
     task?.nodeId !== nodeId ||
     task.kept !== undefined ||
     task.status.state < TaskState.ASSIGNED ||
-    isEnded(task.status.state) ||
+    isTerminal(task.status.state) ||
     !wantsToRun(task.desiredState)
   )
     throw new SwarmError("PermissionDenied", `node ${nodeId} is not assigned to run this task`);
-  const versions = FILE_NOUNS.flatMap((noun) =>
+  const versions = FILE_KIND_NAMES.flatMap((noun) =>
     task.spec.container[`${noun}s`].map((reference) => {
       const { name } = reference;
       const version = view.fileVersions.get(versionId(reference));

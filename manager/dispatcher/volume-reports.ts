@@ -2,7 +2,7 @@
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { ReportVolumesRequest, ReportVolumesResponse, VolumeReport } from "../../proto/gen/volumes.ts";
-import type { WholeNode } from "../../proto/model/objects.ts";
+import type { NormalizedNode } from "../../proto/model/objects.ts";
 import { VOLUME_PAGE_MAX } from "../../proto/model/volume.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -31,7 +31,7 @@ export async function reportVolumes(
 
 export function neededVolumes(
   view: ReadTx,
-  node: WholeNode,
+  node: NormalizedNode,
   names: readonly string[],
 ): { readonly names: readonly string[] } {
   checkNames(names);

@@ -4,8 +4,8 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
 import type { ClusterEvent } from "../../proto/gen/events.ts";
-import type { Archive, Series } from "../../proto/model/archive.ts";
-import { CLUSTER_EVENTS, CONTAINER_EVENTS, archivedEvent, comesAfter } from "../../proto/model/archived-events.ts";
+import type { RecordSink, Series } from "../../proto/model/archive.ts";
+import { CLUSTER_EVENTS, CONTAINER_EVENTS, eventFromRecord, comesAfter } from "../../proto/model/archived-events.ts";
 import type { EventPeriod, EventWarning } from "../../proto/model/events.ts";
 import type { Gap } from "../history/types.ts";
 
@@ -13,14 +13,14 @@ const MINUTE_US = 60_000_000;
 /** Limit on events from one minute that are sorted together. */
 const SORTED_MAX = 20_000;
 
-export class ArchivedEvents {
-  readonly #archive: Archive;
+export class RedisEvents {
+  readonly #archive: RecordSink;
   readonly #period: EventPeriod;
   readonly #signal: AbortSignal;
   readonly #warnings: EventWarning[] = [];
   #isAway = false;
 
-  constructor(archive: Archive, period: EventPeriod, signal: AbortSignal) {
+  constructor(archive: RecordSink, period: EventPeriod, signal: AbortSignal) {
     this.#archive = archive;
     this.#period = period;
     this.#signal = signal;
@@ -84,7 +84,7 @@ export class ArchivedEvents {
   async *#read(series: Series, range: EventPeriod): AsyncGenerator<ClusterEvent> {
     if (this.#isAway || range.sinceMs > range.untilMs) return;
     try {
-      for await (const page of this.#archive.read(series, range, this.#signal)) yield* page.map(archivedEvent);
+      for await (const page of this.#archive.read(series, range, this.#signal)) yield* page.map(eventFromRecord);
     } catch (error) {
       this.#failed(error);
     }

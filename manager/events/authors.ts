@@ -1,4 +1,4 @@
-// Records the caller as the author of every log entry that a call writes. Only writes through `signingStore` get an
+// Records the caller as the author of every log entry that a call writes. Only writes through `authoredStore` get an
 // author, because passes and timers that a call wakes inherit its async context but do not act on its behalf.
 
 import { AsyncLocalStorage } from "node:async_hooks";
@@ -11,7 +11,7 @@ type Handler = (request: unknown, context: CallContext) => Promise<unknown> | As
 const calls = new AsyncLocalStorage<CallContext>();
 
 /** Wraps the store for the handlers that are passed to `withAuthors`. */
-export function signingStore(store: Store, leaderId: string): Store {
+export function authoredStore(store: Store, leaderId: string): Store {
   const members = [{ nodeId: leaderId, isLeader: true }];
   const update: Store["update"] = (write) => {
     const context = calls.getStore();

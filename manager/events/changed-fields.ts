@@ -1,7 +1,7 @@
 // Lists the names of the fields that changed in a stored object. Secret fields are skipped: history does not store
 // them, and an event must be the same whether it is built live or a week later.
 
-import { snake } from "../../proto/model/spec-diff.ts";
+import { toSnakeCase } from "../../proto/model/spec-diff.ts";
 import { equalValues } from "../control/equal.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { KINDS } from "../store/kinds.ts";
@@ -24,7 +24,7 @@ export function changedFields({ kind, object, old }: StoreEvent, which: "spec" |
           compare([before[name], after[name]], path === "" ? name : `${path}.${name}`);
   };
   compare([old, object], "");
-  return found.map((path) => snake(path.replace(/^spec\./, ""))).sort();
+  return found.map((path) => toSnakeCase(path.replace(/^spec\./, ""))).sort();
 }
 
 function fieldsOf(value: unknown): Readonly<Record<string, unknown>> | undefined {

@@ -4,7 +4,7 @@
 import type { Clock } from "../../proto/base/clock.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
 import type { Election } from "../../proto/gen/control.ts";
-import { isNotTaken } from "../store/not-taken.ts";
+import { isNotApplied } from "../store/not-taken.ts";
 import type { Store } from "../store/store.ts";
 
 const RETRY_MS = 1_000;
@@ -21,7 +21,7 @@ export async function recordElection(
       return;
     } catch (error) {
       if (!isSwarmError(error)) throw error;
-      if (!isNotTaken(error)) return;
+      if (!isNotApplied(error)) return;
     }
     await clock.sleep(RETRY_MS, signal);
   }

@@ -3,11 +3,11 @@
 
 import { isHidden } from "../control/shown.ts";
 import type { ClusterEvent } from "../../proto/gen/events.ts";
-import type { PastCommit } from "../history/types.ts";
+import type { HistoricalCommit } from "../history/types.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { changedFields } from "./changed-fields.ts";
 import { type Attributes, type Find, OUTLINES, onNode } from "./outlines.ts";
-import { updateTurn } from "./update-event.ts";
+import { updateTransition } from "./update-event.ts";
 
 const VALUE_LENGTH_MAX = 1_000;
 
@@ -17,7 +17,7 @@ interface Draft extends Pick<ClusterEvent, "type" | "action" | "id"> {
   readonly attributes: Attributes;
 }
 
-export function eventsOf(commit: PastCommit): ClusterEvent[] {
+export function commitEvents(commit: HistoricalCommit): ClusterEvent[] {
   const { atMs, elected, events: changes, version: index, view } = commit;
   const find: Find = (kind, id) =>
     (view[`${kind}s`].get(id) ??
@@ -37,7 +37,7 @@ export function eventsOf(commit: PastCommit): ClusterEvent[] {
     if (isHidden(change)) continue;
     drafts.push(draftOf(change, find));
     if (change.kind === "task" && change.action !== "remove") drafts.push(...volumeWarning(change, find));
-    const turn = change.kind === "service" ? updateTurn(change) : undefined;
+    const turn = change.kind === "service" ? updateTransition(change) : undefined;
     if (turn !== undefined) drafts.push({ type: "update", id: change.object.id, ...turn });
   }
   return drafts.map(({ type, action, id, attributes }, place) => ({

@@ -3,11 +3,11 @@
 
 import type { Clock, UnixMs } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { Notice } from "../../proto/base/notice.ts";
+import { Notifier } from "../../proto/base/notice.ts";
 import type { ClusterEvent } from "../../proto/gen/events.ts";
 import type { CommitRange, History } from "../history/types.ts";
 import type { Store } from "../store/store.ts";
-import { eventsOf } from "./events-of.ts";
+import { commitEvents } from "./events-of.ts";
 
 const LISTENERS_MAX = 128;
 const WAITING_EVENTS_MAX = 20_000;
@@ -26,7 +26,7 @@ export interface EntryEvents {
 
 interface Listener {
   readonly waiting: EntryEvents[];
-  readonly changed: Notice;
+  readonly changed: Notifier;
   waitingEvents: number;
   failure?: { readonly error: unknown };
 }
@@ -37,7 +37,7 @@ export async function* entryEvents(
   signal: AbortSignal,
 ): AsyncGenerator<EntryEvents> {
   for await (const commit of history.commits(range, signal))
-    yield { version: commit.version, atMs: commit.atMs, events: eventsOf(commit) };
+    yield { version: commit.version, atMs: commit.atMs, events: commitEvents(commit) };
 }
 
 export class LiveEvents {
@@ -95,7 +95,7 @@ export class LiveEvents {
       this.#reading = new AbortController();
       void this.#read(this.#reading.signal);
     }
-    const listener: Listener = { waiting: [], waitingEvents: 0, changed: new Notice() };
+    const listener: Listener = { waiting: [], waitingEvents: 0, changed: new Notifier() };
     this.#listeners.add(listener);
     return listener;
   }

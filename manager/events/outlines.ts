@@ -10,8 +10,8 @@ import {
   Deployment_State,
 } from "../../proto/gen/stacks.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
-import type { WholeFile } from "../../proto/model/objects.ts";
-import { imageText } from "../../proto/model/service-image.ts";
+import type { NormalizedFile } from "../../proto/model/objects.ts";
+import { imageWithDigest } from "../../proto/model/service-image.ts";
 import { STACK_LABEL } from "../../proto/model/stack.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import { taskStateName } from "../../proto/model/task-state.ts";
@@ -39,10 +39,10 @@ export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) 
     type: "node",
     about: { name: description.hostname },
     facts: {
-      availability: wordOf(NodeSpec_Availability, spec.availability),
-      role: wordOf(NodeRole, role),
-      desiredrole: wordOf(NodeRole, spec.role),
-      state: wordOf(NodeStatus_State, status.state),
+      availability: enumValueName(NodeSpec_Availability, spec.availability),
+      role: enumValueName(NodeRole, role),
+      desiredrole: enumValueName(NodeRole, spec.role),
+      state: enumValueName(NodeStatus_State, status.state),
       disk: description.diskNearlyFull ? "nearly_full" : "ok",
     },
     details: { reason: status.message },
@@ -76,9 +76,9 @@ export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) 
     type: "service",
     about: { name, stack: labels[STACK_LABEL] },
     facts: {
-      image: imageText(task.container),
+      image: imageWithDigest(task.container),
       replicas: mode.$case === "replicated" ? mode.value.replicas : undefined,
-      updatestate: updateStatus?.state ? wordOf(UpdateStatus_State, updateStatus.state) : undefined,
+      updatestate: updateStatus?.state ? enumValueName(UpdateStatus_State, updateStatus.state) : undefined,
     },
   }),
   task: (task, find) => {
@@ -96,7 +96,7 @@ export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) 
       facts: {
         state: taskStateName(state),
         desiredstate: taskStateName(task.desiredState),
-        health: container?.health ? wordOf(ContainerStatus_Health, container.health) : undefined,
+        health: container?.health ? enumValueName(ContainerStatus_Health, container.health) : undefined,
       },
       details: {
         image: task.spec.container.image,
@@ -116,7 +116,7 @@ export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) 
   deployment: ({ isRemoval, number, reason, stack, state }) => ({
     type: "stack",
     about: { name: stack, number, operation: isRemoval ? "remove" : "deploy" },
-    facts: { state: wordOf(Deployment_State, state) },
+    facts: { state: enumValueName(Deployment_State, state) },
     details: { reason },
   }),
   deploymentStep: ({ action, deploymentId, kind, message, name, state }, find) => ({
@@ -124,11 +124,11 @@ export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) 
     about: {
       name,
       stack: find("deployment", deploymentId)?.stack,
-      kind: wordOf(DeploymentStep_Kind, kind),
-      operation: wordOf(DeploymentStep_Action, action),
+      kind: enumValueName(DeploymentStep_Kind, kind),
+      operation: enumValueName(DeploymentStep_Action, action),
       reason: message,
     },
-    facts: { state: wordOf(DeploymentStep_State, state) },
+    facts: { state: enumValueName(DeploymentStep_State, state) },
   }),
   redisSetting: ({ address }) => ({ type: "redis", about: { name: address } }),
   webhook: ({ delivered, dropped, error, origin }) => ({
@@ -145,7 +145,7 @@ export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) 
   registryCredential: ({ spec }) => ({ type: "login", about: { name: spec.registry } }),
 };
 
-function fileOutline(type: string, { current, spec }: WholeFile): Outline {
+function fileOutline(type: string, { current, spec }: NormalizedFile): Outline {
   return { type, about: { name: spec.name, stack: spec.labels[STACK_LABEL] }, facts: { version: current } };
 }
 
@@ -154,7 +154,7 @@ export function onNode(nodeId: string, find: Find): Attributes {
   return { node: node && nodeName(node), "node.id": nodeId };
 }
 
-export function wordOf(names: Readonly<Record<string, number>>, value: number): string | undefined {
+export function enumValueName(names: Readonly<Record<string, number>>, value: number): string | undefined {
   return Object.keys(names)
     .find((name) => names[name] === value)
     ?.toLowerCase();

@@ -2,13 +2,13 @@
 // creation.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
-import { printMoment, printReach } from "../../proto/base/moment.ts";
+import { printTimestamp, printEarliestTimestamp } from "../../proto/base/moment.ts";
 import type { ClusterEvent } from "../../proto/gen/events.ts";
-import { type Archive, NO_ARCHIVE } from "../../proto/model/archive.ts";
+import { type RecordSink, NO_REDIS } from "../../proto/model/archive.ts";
 import type { ClusterEvents, EventPeriod, EventWarning } from "../../proto/model/events.ts";
 import type { Gap, History } from "../history/types.ts";
-import { ArchivedEvents } from "./archived.ts";
-import { eventsOf } from "./events-of.ts";
+import { RedisEvents } from "./archived.ts";
+import { commitEvents } from "./events-of.ts";
 import { type LiveEvents, entryEvents } from "./live.ts";
 
 export interface EventReaderOptions {
@@ -19,7 +19,7 @@ export interface EventReaderOptions {
   readonly index: number;
   readonly changedAtMs: UnixMs;
   /** Redis is read up to `nowMs`. */
-  readonly archive?: Archive | undefined;
+  readonly archive?: RecordSink | undefined;
   readonly nowMs?: UnixMs;
 }
 
@@ -31,13 +31,14 @@ export class EventReader implements ClusterEvents {
   }
 
   async *past(period: EventPeriod, signal: AbortSignal): AsyncGenerator<ClusterEvent | EventWarning> {
-    const { archive = NO_ARCHIVE, history, nowMs = Infinity } = this.#options;
+    const { archive = NO_REDIS, history, nowMs = Infinity } = this.#options;
     const { sinceMs, untilMs } = period;
-    const archived = new ArchivedEvents(archive, { sinceMs, untilMs: Math.min(untilMs, nowMs) }, signal);
+    const archived = new RedisEvents(archive, { sinceMs, untilMs: Math.min(untilMs, nowMs) }, signal);
     const { fromMs, gaps } = history.reach();
     const before = { fromMs: 0, toMs: fromMs };
     const firstMs = sinceMs > 0 && sinceMs < fromMs ? ((await archived.firstIn(before)) ?? fromMs) : 0;
-    if (sinceMs < firstMs) yield { warning: `the cluster's history reaches back to ${printReach(firstMs)}` };
+    if (sinceMs < firstMs)
+      yield { warning: `the cluster's history reaches back to ${printEarliestTimestamp(firstMs)}` };
     const isAsked = (gap: Gap): boolean => gap.toMs >= sinceMs && gap.fromMs <= untilMs;
     for (const gap of gaps.filter(isAsked)) if ((await archived.firstIn(gap)) === undefined) yield gapWarning(gap);
     yield* archived.withContainers(archived.filled(this.#recorded(period, signal), [before, ...gaps]));
@@ -64,13 +65,13 @@ export class EventReader implements ClusterEvents {
     const { history, index } = this.#options;
     for await (const commit of history.commits({ from: { sinceMs }, until: "now", mayStall: true }, signal)) {
       if (commit.version > index || commit.atMs > untilMs) return;
-      yield* eventsOf(commit);
+      yield* commitEvents(commit);
     }
   }
 }
 
 function gapWarning({ fromMs, toMs }: Gap): EventWarning {
   return {
-    warning: `this manager has no events from ${printMoment(fromMs)} to ${printReach(toMs)}; another manager may have them`,
+    warning: `this manager has no events from ${printTimestamp(fromMs)} to ${printEarliestTimestamp(toMs)}; another manager may have them`,
   };
 }

@@ -5,15 +5,15 @@ import { AssertionError } from "../../proto/base/assert.ts";
 import { errorText } from "../../proto/base/errors.ts";
 import { Group } from "../../proto/base/group.ts";
 import type { Logger } from "../../proto/base/log.ts";
-import { Notice } from "../../proto/base/notice.ts";
+import { Notifier } from "../../proto/base/notice.ts";
 import type { ClusterEvent } from "../../proto/gen/events.ts";
-import { type ArchiveWriter, newestIn, untilArchived } from "../../proto/model/archive-use.ts";
-import { CLUSTER_EVENTS, archivedEvent, comesAfter, eventRecord } from "../../proto/model/archived-events.ts";
+import { type RedisWriter, newestRecord, retryWithRedis } from "../../proto/model/archive-use.ts";
+import { CLUSTER_EVENTS, eventFromRecord, comesAfter, eventRecord } from "../../proto/model/archived-events.ts";
 import type { History } from "../history/types.ts";
 import type { Store } from "../store/store.ts";
-import { eventsOf } from "./events-of.ts";
+import { commitEvents } from "./events-of.ts";
 
-export interface ShipOptions extends ArchiveWriter {
+export interface ShipOptions extends RedisWriter {
   readonly history: History;
   readonly store: Pick<Store, "version">;
   readonly logger: Logger;
@@ -29,7 +29,7 @@ const AFTER_FAILURE_MS = 10_000;
 export async function shipEvents(options: ShipOptions, signal: AbortSignal): Promise<never> {
   for (;;) {
     try {
-      await new Shipping(options).run(signal);
+      await new EventShipper(options).run(signal);
       await options.clock.sleep(GATHER_MS, signal);
     } catch (error) {
       if (signal.aborted || error instanceof AssertionError) throw error;
@@ -43,11 +43,11 @@ function isSame(a: ClusterEvent | undefined, b: ClusterEvent | undefined): boole
   return a?.index === b?.index && a?.place === b?.place && a?.atUs === b?.atUs;
 }
 
-class Shipping {
+class EventShipper {
   readonly #options: ShipOptions;
   readonly #waiting: ClusterEvent[] = [];
-  readonly #more = new Notice();
-  readonly #room = new Notice();
+  readonly #more = new Notifier();
+  readonly #room = new Notifier();
   /** The event that should be the last one in Redis. */
   #last: ClusterEvent | undefined;
   /** Redis orders records by time, so their timestamps must never decrease, even if leaders' clocks differ. */
@@ -59,7 +59,7 @@ class Shipping {
 
   /** Resolves when the last event in Redis is not the expected one, or the Redis setting changes. */
   async run(signal: AbortSignal): Promise<void> {
-    this.#last = await untilArchived(this.#options, () => this.#newest(signal), signal);
+    this.#last = await retryWithRedis(this.#options, () => this.#newest(signal), signal);
     const group = new Group(signal);
     const unlisten = this.#options.archive.onChange(() => group.stop());
     group.spawn((stop) => this.#read(this.#last, stop));
@@ -73,7 +73,7 @@ class Shipping {
     const isInLog = last !== undefined && last.index <= store.version && this.#atMs >= history.reach().fromMs;
     const from = isInLog ? { afterIndex: last.index - 1 } : { sinceMs: this.#atMs };
     for await (const commit of history.commits({ from, until: "never" }, signal)) {
-      for (const event of eventsOf(commit)) if (comesAfter(event, last)) this.#waiting.push(event);
+      for (const event of commitEvents(commit)) if (comesAfter(event, last)) this.#waiting.push(event);
       this.#more.raise();
       while (this.#waiting.length >= BATCH_EVENTS) await this.#room.wait(signal);
     }
@@ -97,14 +97,14 @@ class Shipping {
         this.#last = this.#last === undefined ? await this.#newest(signal) : events.at(-1);
         return true;
       };
-      if (!(await untilArchived(this.#options, append, signal))) return;
+      if (!(await retryWithRedis(this.#options, append, signal))) return;
       await clock.sleep(events.length < BATCH_EVENTS ? GATHER_MS : REST_MS, signal);
     }
   }
 
   async #newest(signal: AbortSignal): Promise<ClusterEvent | undefined> {
-    const record = await newestIn(this.#options.archive, CLUSTER_EVENTS, signal);
+    const record = await newestRecord(this.#options.archive, CLUSTER_EVENTS, signal);
     this.#atMs = Math.max(this.#atMs, record?.atMs ?? 0);
-    return record && archivedEvent(record);
+    return record && eventFromRecord(record);
   }
 }

@@ -1,15 +1,15 @@
 // Derives rolling update events from two versions of a service.
 
 import { UpdateStatus_State as State } from "../../proto/gen/objects.ts";
-import type { WholeService } from "../../proto/model/objects.ts";
+import type { NormalizedService } from "../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../proto/model/stack.ts";
 import { updateStateName } from "../../proto/model/update-plan.ts";
 import type { Attributes } from "./outlines.ts";
 
 /** Returns undefined if no update started or changed state. */
-export function updateTurn(change: {
-  readonly old: WholeService | undefined;
-  readonly object: WholeService;
+export function updateTransition(change: {
+  readonly old: NormalizedService | undefined;
+  readonly object: NormalizedService;
 }): { readonly action: string; readonly attributes: Attributes } | undefined {
   const { id, spec, updateStatus: after } = change.object;
   const before = change.old?.updateStatus;

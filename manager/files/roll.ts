@@ -3,7 +3,7 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { UpdateStatus } from "../../proto/gen/objects.ts";
-import type { WholeFile, WholeService } from "../../proto/model/objects.ts";
+import type { NormalizedFile, NormalizedService } from "../../proto/model/objects.ts";
 import { mapReferences } from "../control/files/references.ts";
 import { versionsIn } from "../control/files/use.ts";
 import { withSpec } from "../control/update-service.ts";
@@ -54,9 +54,9 @@ export class FileRollPass implements Pass {
 /** Returns undefined if the service needs no change. */
 function withCurrent(
   tx: WriteTx,
-  service: WholeService | undefined,
-  { id, current }: WholeFile,
-): WholeService | undefined {
+  service: NormalizedService | undefined,
+  { id, current }: NormalizedFile,
+): NormalizedService | undefined {
   if (service === undefined || service.pendingDelete) return undefined;
   if (versionsIn(service.spec.task, id).every((version) => version === current)) return undefined;
   const changed = withSpec(

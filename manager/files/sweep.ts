@@ -2,9 +2,9 @@
 // or can roll back to and that no live task has.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
-import { referencesOf } from "../../proto/model/files.ts";
-import type { WholeFileVersion, WholeService, WholeTaskSpec } from "../../proto/model/objects.ts";
-import { isEnded } from "../../proto/model/task-state.ts";
+import { fileReferences } from "../../proto/model/files.ts";
+import type { NormalizedFileVersion, NormalizedService, NormalizedTaskSpec } from "../../proto/model/objects.ts";
+import { isTerminal } from "../../proto/model/task-state.ts";
 import { specsOf } from "../../proto/model/working-spec.ts";
 import { versionsIn } from "../control/files/use.ts";
 import { needsVersions } from "../control/stack/deployments.ts";
@@ -23,7 +23,7 @@ export class FileSweepPass implements Pass {
     if (event.kind === "deployment") for (const id of this.#spared) this.#dirty.add(id);
     if (event.kind === "secret" || event.kind === "config") this.#dirty.add(event.object.id);
     else if (event.kind === "fileVersion") this.#dirty.add(event.object.fileId);
-    for (const spec of givenUp(event)) for (const { id } of referencesOf(spec.container)) this.#dirty.add(id);
+    for (const spec of releasedSpecs(event)) for (const { id } of fileReferences(spec.container)) this.#dirty.add(id);
   }
 
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
@@ -38,27 +38,27 @@ export class FileSweepPass implements Pass {
 }
 
 /** Returns the specs that may stop referencing a version after this change. */
-function givenUp(event: StoreEvent): readonly WholeTaskSpec[] {
+function releasedSpecs(event: StoreEvent): readonly NormalizedTaskSpec[] {
   const isRemoved = event.action === "remove";
-  if (event.kind === "task") return isRemoved || isEnded(event.object.status.state) ? [event.object.spec] : [];
+  if (event.kind === "task") return isRemoved || isTerminal(event.object.status.state) ? [event.object.spec] : [];
   if (event.kind === "revision") return isRemoved ? [event.object.spec.task] : [];
   if (event.kind !== "service") return [];
   return taskSpecsOf(event.old ?? event.object);
 }
 
-function taskSpecsOf(service: WholeService): readonly WholeTaskSpec[] {
+function taskSpecsOf(service: NormalizedService): readonly NormalizedTaskSpec[] {
   return specsOf(service).map(({ task }) => task);
 }
 
 function sweep(tx: WriteTx, fileId: string, limit: number): StepResult {
   const file = tx.secrets.get(fileId) ?? tx.configs.get(fileId);
-  const unneeded = new Map<number, WholeFileVersion>(
+  const unneeded = new Map<number, NormalizedFileVersion>(
     tx.fileVersions.byFile(fileId).map((version) => [version.number, version]),
   );
   let looks = 0;
   if (file !== undefined) unneeded.delete(file.current);
   if (file !== undefined && unneeded.size > 0)
-    for (const spec of keptSpecs(tx)) {
+    for (const spec of referencingSpecs(tx)) {
       looks += 1;
       for (const number of versionsIn(spec, fileId)) unneeded.delete(number);
       if (unneeded.size === 0) break;
@@ -71,8 +71,8 @@ function sweep(tx: WriteTx, fileId: string, limit: number): StepResult {
 }
 
 /** Tasks come last, because they are numerous and rarely use a version that their service's history lacks. */
-function* keptSpecs(view: ReadTx): Generator<WholeTaskSpec | undefined> {
+function* referencingSpecs(view: ReadTx): Generator<NormalizedTaskSpec | undefined> {
   for (const service of view.services.all()) yield* taskSpecsOf(service);
   for (const { spec } of view.revisions.all()) yield spec.task;
-  for (const { spec, status } of view.tasks.all()) if (!isEnded(status.state)) yield spec;
+  for (const { spec, status } of view.tasks.all()) if (!isTerminal(status.state)) yield spec;
 }

@@ -9,7 +9,7 @@ import {
   type SegmentEntry,
   type SegmentSpan,
 } from "../../proto/gen/history-segments.ts";
-import { type KindAndObject, messageOf, wholeObject } from "../store/events.ts";
+import { type KindAndObject, messageOf, normalizeObject } from "../store/events.ts";
 import { decodeChanges } from "./brief.ts";
 import type { Detail } from "./types.ts";
 
@@ -46,7 +46,7 @@ export function entriesBlock(entries: readonly SegmentEntry[], span: SegmentSpan
 
 export function objectsOf(block: SegmentBlock, detail: Detail): readonly KindAndObject[] {
   return decodeChanges(unpack(block), detail).changes.flatMap(({ object }) =>
-    object === undefined ? [] : [wholeObject(object)],
+    object === undefined ? [] : [normalizeObject(object)],
   );
 }
 

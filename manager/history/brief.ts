@@ -4,10 +4,10 @@
 import { BriefChange, BriefChanges } from "../../proto/gen/brief-changes.ts";
 import { StoreChange, StoreChanges } from "../../proto/gen/control.ts";
 import { Task } from "../../proto/gen/objects.ts";
-import { wholeTask } from "../../proto/model/objects.ts";
+import { normalizeTask } from "../../proto/model/objects.ts";
 import type { Detail } from "./types.ts";
 
-const BLANK = wholeTask(Task.create());
+const BLANK = normalizeTask(Task.create());
 
 export function decodeChanges(bytes: Uint8Array, detail: Detail): StoreChanges {
   if (detail === "whole") return StoreChanges.decode(bytes);

@@ -5,11 +5,11 @@ import type { Clock } from "../../proto/base/clock.ts";
 import type { SegmentEntry } from "../../proto/gen/history-segments.ts";
 import type { KindAndObject, StoreCommit } from "../store/events.ts";
 import type { Store } from "../store/store.ts";
-import { keptState } from "./kept.ts";
-import { PastState } from "./past-state.ts";
+import { redactedState } from "./kept.ts";
+import { HistoricalState } from "./past-state.ts";
 import type { Segment } from "./segment.ts";
 import type { Segments } from "./segments.ts";
-import type { Detail, PastView } from "./types.ts";
+import type { Detail, HistoricalView } from "./types.ts";
 
 const SLICE_MS = 4;
 const FILL_OBJECTS = 500;
@@ -24,36 +24,36 @@ export class Cursor {
   readonly #options: CursorOptions;
   readonly #signal: AbortSignal;
   readonly #detail: Detail;
-  #state: PastState;
+  #state: HistoricalState;
   #workedMs = 0;
 
   constructor(options: CursorOptions, signal: AbortSignal, detail: Detail = "whole") {
     this.#detail = detail;
     this.#options = options;
     this.#signal = signal;
-    this.#state = new PastState(options.store.view(), 0, detail);
+    this.#state = new HistoricalState(options.store.view(), 0, detail);
   }
 
   get index(): number {
     return this.#state.index;
   }
 
-  view(): PastView {
+  view(): HistoricalView {
     return this.#state.view();
   }
 
   /** Moves to the store's state at the time of the call. */
   toPresent(): Promise<void> {
     const view = this.#options.store.view();
-    this.#state = new PastState(view, view.version, this.#detail);
-    return this.#fill(keptState(view));
+    this.#state = new HistoricalState(view, view.version, this.#detail);
+    return this.#fill(redactedState(view));
   }
 
   /** Moves to the start of the chosen segment, choosing again if it is corrupt. Returns false if none was chosen. */
   async toSegment(choose: () => Segment | undefined): Promise<boolean> {
     for (let segment = choose(); segment !== undefined; segment = choose()) {
       const { baseIndex, baseLeaderId } = segment.span;
-      this.#state = new PastState(this.#options.store.view(), baseIndex, this.#detail);
+      this.#state = new HistoricalState(this.#options.store.view(), baseIndex, this.#detail);
       this.#state.leaderId = baseLeaderId === "" ? this.#options.segments.leaderAt(baseIndex) : baseLeaderId;
       for await (const objects of segment.state(this.#detail)) await this.#fill(objects);
       if (segment.condition !== "lost") return true;

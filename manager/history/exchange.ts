@@ -7,9 +7,9 @@ import type { GroupLog } from "../group-log.ts";
 import type { Peers } from "../peers.ts";
 import type { Store } from "../store/store.ts";
 import type { Source } from "./fetcher.ts";
-import type { HistoryKeeper } from "./keeper.ts";
+import type { HistoryStore } from "./keeper.ts";
 
-export function segmentHandlers(keeper: HistoryKeeper, store: Store): Handlers<HistorySegmentsService> {
+export function segmentHandlers(keeper: HistoryStore, store: Store): Handlers<HistorySegmentsService> {
   return {
     async *fetch(range, context) {
       checkOperator(store.view(), context);

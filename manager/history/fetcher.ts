@@ -6,16 +6,16 @@ import { Backoff } from "../../proto/base/backoff.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
-import { Notice } from "../../proto/base/notice.ts";
+import { Notifier } from "../../proto/base/notice.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { IndexRange, SegmentBlock } from "../../proto/gen/history-segments.ts";
 import { failureText } from "./failure.ts";
 import type { Segments } from "./segments.ts";
 import type { Writer } from "./writer.ts";
 
-const AGAIN_FIRST_MS = 1_000;
+const RETRY_FIRST_MS = 1_000;
 /** Also the interval at which segments expire in an idle cluster. */
-const AGAIN_MAX_MS = 3_600_000;
+const RETRY_MAX_MS = 3_600_000;
 const SEGMENT_TIMEOUT_MS = 60_000;
 const SEGMENT_BYTES_MAX = 128 * 1_048_576;
 
@@ -33,7 +33,7 @@ export interface FetcherOptions {
 
 export class Fetcher {
   readonly #options: FetcherOptions;
-  readonly #due = new Notice();
+  readonly #due = new Notifier();
   readonly #backoff: Backoff;
   #sources: (() => readonly Source[]) | undefined;
   /** Fetch rounds since the last loss. */
@@ -41,7 +41,7 @@ export class Fetcher {
 
   constructor(options: FetcherOptions) {
     this.#options = options;
-    this.#backoff = new Backoff({ firstMs: AGAIN_FIRST_MS, maxMs: AGAIN_MAX_MS, random: options.random });
+    this.#backoff = new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: RETRY_MAX_MS, random: options.random });
   }
 
   /**

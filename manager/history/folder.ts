@@ -11,7 +11,7 @@ import { KeyRing } from "../replication/seal-keys.ts";
 import { failureText } from "./failure.ts";
 import { SegmentFile } from "./segment-file.ts";
 
-export interface Folder {
+export interface HistoryDirectory {
   readonly disk: Disk;
   readonly dir: string;
   readonly random: Random;
@@ -19,14 +19,14 @@ export interface Folder {
   readonly raftId: number;
 }
 
-export interface FoundFile {
+export interface LoadedFile {
   readonly file: SegmentFile;
   readonly span: SegmentSpan;
 }
 
 /** Removes files that hold nothing from this log. Files that fail with a disk error are left for the next start. */
-export async function loadFiles(folder: Folder, lastIndex: number): Promise<readonly FoundFile[]> {
-  const found: FoundFile[] = [];
+export async function loadFiles(folder: HistoryDirectory, lastIndex: number): Promise<readonly LoadedFile[]> {
+  const found: LoadedFile[] = [];
   const warn = (error: unknown): undefined => {
     folder.logger.warn("failed to read history", { error: failureText(error) });
   };
@@ -41,7 +41,7 @@ export async function loadFiles(folder: Folder, lastIndex: number): Promise<read
 }
 
 export async function createFile(
-  folder: Folder,
+  folder: HistoryDirectory,
   span: SegmentSpan,
   blocks: Iterable<SegmentBlock>,
 ): Promise<SegmentFile> {
@@ -58,7 +58,9 @@ export async function createFile(
   return file;
 }
 
-async function list(folder: Folder): Promise<{ readonly keys: KeyRing; readonly files: readonly SegmentFile[] }> {
+async function list(
+  folder: HistoryDirectory,
+): Promise<{ readonly keys: KeyRing; readonly files: readonly SegmentFile[] }> {
   const { disk, dir } = folder;
   await disk.makeDir(dir);
   const keys = await KeyRing.open(folder).catch(async (error: unknown) => {
@@ -82,7 +84,7 @@ async function list(folder: Folder): Promise<{ readonly keys: KeyRing; readonly 
   return { keys, files };
 }
 
-function discard({ disk, logger }: Folder, path: string): Promise<void> {
+function discard({ disk, logger }: HistoryDirectory, path: string): Promise<void> {
   logger.warn("removing a history file that is corrupt or from an earlier membership", { path });
   return disk.remove(path);
 }

@@ -6,7 +6,7 @@ import type { IndexRange, SegmentBlock } from "../../proto/gen/history-segments.
 import { type LoggedEntries, loggedChanges } from "../replication/logged-changes.ts";
 import type { Store } from "../store/store.ts";
 import { Fetcher, type Source } from "./fetcher.ts";
-import { type Folder, type FoundFile, loadFiles } from "./folder.ts";
+import { type HistoryDirectory, type LoadedFile, loadFiles } from "./folder.ts";
 import { Reader } from "./reader.ts";
 import { Recorder } from "./recorder.ts";
 import { Segment } from "./segment.ts";
@@ -15,9 +15,9 @@ import type { History } from "./types.ts";
 import { Writer } from "./writer.ts";
 
 /** A new file format gets a new directory. */
-const FOLDER = "history/v1";
+const SUBDIRECTORY = "history/v1";
 
-export interface KeeperOptions extends Omit<Folder, "raftId"> {
+export interface HistoryStoreOptions extends Omit<HistoryDirectory, "raftId"> {
   /** The manager's state directory. */
   readonly dir: string;
   readonly clock: Clock;
@@ -27,14 +27,14 @@ export interface KeeperOptions extends Omit<Folder, "raftId"> {
   readonly keepBytes?: number;
 }
 
-export class HistoryKeeper {
+export class HistoryStore {
   readonly #segments: Segments;
   readonly #recorder: Recorder;
   readonly #writer: Writer;
   readonly #fetcher: Fetcher;
   readonly #reader: Reader;
 
-  private constructor(options: KeeperOptions & Folder, files: readonly FoundFile[]) {
+  private constructor(options: HistoryStoreOptions & HistoryDirectory, files: readonly LoadedFile[]) {
     const segments = new Segments(options.keepBytes);
     const onLoss = (): void => {
       this.#recorder.recover();
@@ -61,10 +61,10 @@ export class HistoryKeeper {
   /**
    * Call this before the log fills the store, so that replaying the log records entries that a crash left unwritten.
    */
-  static async open(options: KeeperOptions): Promise<HistoryKeeper> {
+  static async open(options: HistoryStoreOptions): Promise<HistoryStore> {
     const { dir, storage } = options;
-    const inFolder = { ...options, dir: `${dir}/${FOLDER}`, raftId: storage.meta.raftId };
-    return new HistoryKeeper(inFolder, await loadFiles(inFolder, storage.lastIndex()));
+    const inFolder = { ...options, dir: `${dir}/${SUBDIRECTORY}`, raftId: storage.meta.raftId };
+    return new HistoryStore(inFolder, await loadFiles(inFolder, storage.lastIndex()));
   }
 
   get history(): History {

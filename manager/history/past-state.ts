@@ -3,17 +3,17 @@
 
 import { type StoreChange, StoreChange_Action } from "../../proto/gen/control.ts";
 import type { SegmentEntry } from "../../proto/gen/history-segments.ts";
-import { unstamped } from "../../proto/model/stored-changes.ts";
-import { isEnded } from "../../proto/model/task-state.ts";
-import { type KindAndObject, type StoreCommit, type StoreEvent, eventOf, wholeObject } from "../store/events.ts";
+import { stripLevelStamp } from "../../proto/model/stored-changes.ts";
+import { isTerminal } from "../../proto/model/task-state.ts";
+import { type KindAndObject, type StoreCommit, type StoreEvent, eventOf, normalizeObject } from "../store/events.ts";
 import type { Kind, Objects } from "../store/kinds.ts";
 import { Tables } from "../store/tables.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { decodeChanges } from "./brief.ts";
 import { WITH_SECRETS } from "./kept.ts";
-import type { Detail, PastView } from "./types.ts";
+import type { Detail, HistoricalView } from "./types.ts";
 
-export class PastState {
+export class HistoricalState {
   readonly #tables = new Tables();
   readonly #present: ReadTx;
   readonly #detail: Detail;
@@ -27,22 +27,22 @@ export class PastState {
     this.index = index;
   }
 
-  view(): PastView {
+  view(): HistoricalView {
     return { ...this.#tables.reads, version: this.index, leaderId: this.leaderId };
   }
 
   fill(objects: readonly KindAndObject[]): void {
     for (const { kind, object } of objects)
-      if (this.#detail === "whole" || kind !== "task" || !isEnded(object.status.state))
+      if (this.#detail === "whole" || kind !== "task" || !isTerminal(object.status.state))
         this.#tables.rows[kind].put(object.id, this.#shared(kind, object) as never);
   }
 
   apply({ changes: bytes, index: version }: SegmentEntry): StoreCommit {
-    const { atMs, author, changes, elected } = decodeChanges(unstamped(bytes), this.#detail);
+    const { atMs, author, changes, elected } = decodeChanges(stripLevelStamp(bytes), this.#detail);
     const events: StoreEvent[] = [];
     for (const change of changes) {
       if (change.object === undefined || this.#isLeftOut(change)) continue;
-      const { kind, object: written } = wholeObject(change.object);
+      const { kind, object: written } = normalizeObject(change.object);
       const isGone = change.action === StoreChange_Action.REMOVE;
       const object = isGone ? undefined : this.#shared(kind, { ...written, meta: { ...written.meta, version } });
       const event = eventOf(kind, { old: this.#tables.rows[kind].put(written.id, object as never), object });

@@ -2,21 +2,21 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { printMoment, printReach } from "../../proto/base/moment.ts";
-import { Notice } from "../../proto/base/notice.ts";
-import { Slots } from "../../proto/base/slots.ts";
+import { printTimestamp, printEarliestTimestamp } from "../../proto/base/moment.ts";
+import { Notifier } from "../../proto/base/notice.ts";
+import { Semaphore } from "../../proto/base/slots.ts";
 import { Cursor, type CursorOptions } from "./cursor.ts";
 import type { Segment } from "./segment.ts";
-import type { CommitRange, Detail, History, PastCommit, PastView, Reach } from "./types.ts";
+import type { CommitRange, Detail, History, HistoricalCommit, HistoricalView, HistoryCoverage } from "./types.ts";
 
 const READERS_MAX = 32;
 /** Reader slots that stalling clients cannot take, reserved for `--at`, `diff`, Redis and the shared live reader. */
-const PLACES_KEPT = 8;
+const RESERVED_READERS = 8;
 const LOADING_MAX = 2;
 /** How long a reader waits at a gap that is being fetched. */
 const GAP_WAIT_MS = 5_000;
 /** Limit on a single wait, because the wall clock may change during it. */
-const LOOK_AGAIN_MS = 60_000;
+const RECHECK_MS = 60_000;
 
 export interface ReaderOptions extends CursorOptions {
   readonly isFetching: () => boolean;
@@ -24,8 +24,8 @@ export interface ReaderOptions extends CursorOptions {
 
 export class Reader implements History {
   readonly #options: ReaderOptions;
-  readonly #loading = new Slots(LOADING_MAX);
-  readonly #readers = new Set<Notice>();
+  readonly #loading = new Semaphore(LOADING_MAX);
+  readonly #readers = new Set<Notifier>();
   #isClosed = false;
 
   constructor(options: ReaderOptions) {
@@ -42,13 +42,13 @@ export class Reader implements History {
     this.wake();
   }
 
-  reach(): Reach {
+  reach(): HistoryCoverage {
     const { clock, segments } = this.#options;
     const gaps = segments.gaps().map(({ fromMs, toMs }) => ({ fromMs, toMs }));
     return { fromMs: segments.all[0]?.span.fromMs ?? clock.now(), gaps, diskBytes: segments.diskBytes };
   }
 
-  async stateAt(atMs: UnixMs, signal: AbortSignal, detail?: Detail): Promise<PastView> {
+  async stateAt(atMs: UnixMs, signal: AbortSignal, detail?: Detail): Promise<HistoricalView> {
     const reader = this.#admit(READERS_MAX);
     try {
       return await this.#loading.run(() => this.#stateAt(atMs, signal, detail), signal);
@@ -57,7 +57,7 @@ export class Reader implements History {
     }
   }
 
-  commits({ from, ...rest }: CommitRange, signal: AbortSignal): AsyncIterable<PastCommit> {
+  commits({ from, ...rest }: CommitRange, signal: AbortSignal): AsyncIterable<HistoricalCommit> {
     // Resolve "now" at the time of the call, not when iteration starts.
     return this.#commits(
       { from: from === "now" ? { afterIndex: this.#options.store.version } : from, ...rest },
@@ -65,7 +65,7 @@ export class Reader implements History {
     );
   }
 
-  async #stateAt(atMs: UnixMs, signal: AbortSignal, detail?: Detail): Promise<PastView> {
+  async #stateAt(atMs: UnixMs, signal: AbortSignal, detail?: Detail): Promise<HistoricalView> {
     const { segments } = this.#options;
     const cursor = new Cursor(this.#options, signal, detail);
     if (atMs === Infinity) {
@@ -86,7 +86,7 @@ export class Reader implements History {
   async *#commits(
     range: CommitRange & { readonly from: object },
     signal: AbortSignal,
-  ): AsyncGenerator<PastCommit, void> {
+  ): AsyncGenerator<HistoricalCommit, void> {
     const { clock, store } = this.#options;
     const { afterIndex, sinceMs } = { afterIndex: -1, sinceMs: -Infinity, ...range.from };
     const untilMs = typeof range.until === "number" ? range.until : Infinity;
@@ -94,7 +94,7 @@ export class Reader implements History {
     const first = (): Segment | undefined => this.#first({ afterIndex, sinceMs });
     const isPast = afterIndex < store.version;
     const cursor = new Cursor(this.#options, signal, range.detail);
-    const reader = this.#admit(range.mayStall === true ? READERS_MAX - PLACES_KEPT : READERS_MAX);
+    const reader = this.#admit(range.mayStall === true ? READERS_MAX - RESERVED_READERS : READERS_MAX);
     try {
       if (!isPast || !(await this.#loading.run(() => cursor.toSegment(first), signal))) await cursor.toPresent();
       for (let hasBegun = false; ;) {
@@ -124,7 +124,7 @@ export class Reader implements History {
     return sinceMs <= fromMs && fromMs <= clock.now() ? all[0] : (segments.before(sinceMs - 1) ?? all[0]);
   }
 
-  async #crossGap(cursor: Cursor, reader: Notice, signal: AbortSignal): Promise<void> {
+  async #crossGap(cursor: Cursor, reader: Notifier, signal: AbortSignal): Promise<void> {
     const { clock, isFetching, segments } = this.#options;
     const after = cursor.index;
     const endMs = clock.monotonicMs() + GAP_WAIT_MS;
@@ -138,20 +138,20 @@ export class Reader implements History {
     }
   }
 
-  async #wait(reader: Notice, ms: number, signal: AbortSignal): Promise<void> {
+  async #wait(reader: Notifier, ms: number, signal: AbortSignal): Promise<void> {
     if (this.#isClosed) throw new SwarmError("Unavailable", "the manager is stopping");
     const cancel =
-      ms === Infinity ? undefined : this.#options.clock.after(Math.min(ms, LOOK_AGAIN_MS), () => reader.raise());
+      ms === Infinity ? undefined : this.#options.clock.after(Math.min(ms, RECHECK_MS), () => reader.raise());
     await reader.wait(signal).finally(cancel);
   }
 
-  #admit(readersMax: number): Notice {
+  #admit(readersMax: number): Notifier {
     if (this.#readers.size >= readersMax)
       throw new SwarmError(
         "ResourceExhausted",
         "too many clients are reading this manager's events and history; try again later or use another manager",
       );
-    const reader = new Notice();
+    const reader = new Notifier();
     this.#readers.add(reader);
     return reader;
   }
@@ -160,10 +160,12 @@ export class Reader implements History {
     const { fromMs, gaps } = this.reach();
     const gap = gaps.findLast((each) => each.fromMs <= atMs);
     const but =
-      gap === undefined ? "" : `, but has a gap between ${printMoment(gap.fromMs)} and ${printReach(gap.toMs)}`;
+      gap === undefined
+        ? ""
+        : `, but has a gap between ${printTimestamp(gap.fromMs)} and ${printEarliestTimestamp(gap.toMs)}`;
     return new SwarmError(
       "FailedPrecondition",
-      `this manager's history reaches back to ${printReach(fromMs)}${but}; specify a later time`,
+      `this manager's history reaches back to ${printEarliestTimestamp(fromMs)}${but}; specify a later time`,
     );
   }
 }

@@ -6,7 +6,7 @@ import type { KindAndObject } from "../store/events.ts";
 import { KIND_NAMES } from "../store/kinds.ts";
 import type { EntryListener, LoggedEntry } from "../store/proposer.ts";
 import type { Store } from "../store/store.ts";
-import { keptEntry, keptState } from "./kept.ts";
+import { redactedEntry, redactedState } from "./kept.ts";
 import { Segment, type SegmentOptions } from "./segment.ts";
 import type { Segments } from "./segments.ts";
 
@@ -52,7 +52,7 @@ export class Recorder implements EntryListener {
     const view = this.#options.store.view();
     const isFull = weight > WEIGHT_MIN && weight > KIND_NAMES.reduce((sum, kind) => sum + view[`${kind}s`].count(), 0);
     if (isFull || Math.abs(atMs - fromMs) >= SEGMENT_MS)
-      this.#begin(keptState(view), { index: logged.index, atMs, isRestored: false });
+      this.#begin(redactedState(view), { index: logged.index, atMs, isRestored: false });
   }
 
   /**
@@ -86,14 +86,14 @@ export class Recorder implements EntryListener {
   }
 
   #add(segment: Segment, logged: LoggedEntry): void {
-    const entry = keptEntry(logged);
+    const entry = redactedEntry(logged);
     segment.add(entry, logged.changes);
     this.#options.onRecord(entry.changes.length);
   }
 
   #beginAnew(): void {
     const { store } = this.#options;
-    this.#begin(keptState(store.view()), { index: store.version, atMs: store.changedAtMs, isRestored: true });
+    this.#begin(redactedState(store.view()), { index: store.version, atMs: store.changedAtMs, isRestored: true });
   }
 
   #begin(

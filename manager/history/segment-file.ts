@@ -6,7 +6,7 @@
 import type { Disk, DiskFile, OpenMode } from "../../proto/base/disk.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { SegmentBlock, type SegmentSpan } from "../../proto/gen/history-segments.ts";
-import { SALT_BYTES, type SealKey, fileKey, seal, unseal } from "../replication/seal.ts";
+import { SALT_BYTES, type EncryptionKey, fileKey, encrypt, decrypt } from "../replication/seal.ts";
 import { BLOCK_BYTES_MAX } from "./blocks.ts";
 
 const LENGTH_BYTES = 4;
@@ -19,7 +19,7 @@ export interface SegmentFileOptions {
   readonly disk: Disk;
   readonly random: Random;
   readonly path: string;
-  readonly key: SealKey;
+  readonly key: EncryptionKey;
   /** Identifies the log. Files from another log fail to decrypt, because its indexes refer to different entries. */
   readonly raftId: number;
 }
@@ -109,7 +109,7 @@ export class SegmentFile {
       for (const block of blocks) {
         const salt = random.bytes(SALT_BYTES);
         const bytes = SegmentBlock.encode(block).finish();
-        const sealed = seal(fileKey(key, salt), { bytes, header: this.#header, sequence: offset });
+        const sealed = encrypt(fileKey(key, salt), { bytes, header: this.#header, sequence: offset });
         const length = Buffer.alloc(LENGTH_BYTES);
         length.writeUInt32BE(HEAD_BYTES + sealed.length + LENGTH_BYTES);
         const framed = Buffer.concat([length, salt, sealed, length]);
@@ -132,7 +132,7 @@ export class SegmentFile {
     if (length < HEAD_BYTES || length > BLOCK_BYTES_MAX) return undefined;
     const framed = await file.read({ offset, length });
     const key = fileKey(this.#options.key, framed.subarray(LENGTH_BYTES, HEAD_BYTES));
-    const plain = unseal(key, {
+    const plain = decrypt(key, {
       bytes: framed.subarray(HEAD_BYTES, -LENGTH_BYTES),
       header: this.#header,
       sequence: offset,

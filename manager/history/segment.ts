@@ -8,7 +8,7 @@ import type { SegmentBlock, SegmentEntry, SegmentSpan } from "../../proto/gen/hi
 import type { KindAndObject } from "../store/events.ts";
 import { BLOCK_BYTES, entriesBlock, entriesOf, objectsOf, stateBlocks } from "./blocks.ts";
 import { failureText } from "./failure.ts";
-import { type Folder, type FoundFile, createFile } from "./folder.ts";
+import { type HistoryDirectory, type LoadedFile, createFile } from "./folder.ts";
 import type { SegmentFile } from "./segment-file.ts";
 import type { Detail } from "./types.ts";
 
@@ -17,7 +17,7 @@ const LISTED_BYTES = 64;
 /** Error codes that mean the file is corrupt. Others, such as too many open files, are transient. */
 const DAMAGE = new Set(["", "EIO", "ENOENT"]);
 
-export interface SegmentOptions extends Folder {
+export interface SegmentOptions extends HistoryDirectory {
   /** Called when the segment loses data. */
   readonly onLoss: () => void;
 }
@@ -36,7 +36,7 @@ export class Segment {
 
   constructor(
     options: SegmentOptions,
-    from: FoundFile | { readonly state: readonly KindAndObject[]; readonly span: SegmentSpan },
+    from: LoadedFile | { readonly state: readonly KindAndObject[]; readonly span: SegmentSpan },
   ) {
     this.#options = options;
     this.#span = from.span;

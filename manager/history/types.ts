@@ -11,19 +11,19 @@ export interface Gap {
   readonly toMs: UnixMs;
 }
 
-export interface Reach {
+export interface HistoryCoverage {
   /** The earliest time that can be queried. */
   readonly fromMs: UnixMs;
   readonly gaps: readonly Gap[];
   readonly diskBytes: number;
 }
 
-export interface PastView extends ReadTx {
+export interface HistoricalView extends ReadTx {
   /** The most recently elected node, or empty if unknown. */
   readonly leaderId: string;
 }
 
-export interface PastCommit extends StoreCommit {
+export interface HistoricalCommit extends StoreCommit {
   /** The state right after the commit. Valid until the next commit is requested. */
   readonly view: ReadTx;
 }
@@ -41,15 +41,15 @@ export interface CommitRange {
 }
 
 export interface History {
-  reach(): Reach;
+  reach(): HistoryCoverage;
   /**
    * Infinity means the present. Throws FailedPrecondition, naming the available range, for a time before the history
    * starts or in a gap.
    */
-  stateAt(atMs: UnixMs, signal: AbortSignal, detail?: Detail): Promise<PastView>;
+  stateAt(atMs: UnixMs, signal: AbortSignal, detail?: Detail): Promise<HistoricalView>;
   /**
    * Yields each commit once, in log order. A slow reader continues from the files. Commits before the history's start
    * or in a gap are skipped. Throws ResourceExhausted if there are too many readers.
    */
-  commits(range: CommitRange, signal: AbortSignal): AsyncIterable<PastCommit>;
+  commits(range: CommitRange, signal: AbortSignal): AsyncIterable<HistoricalCommit>;
 }

@@ -3,8 +3,8 @@
 
 import type { Clock, UnixMs } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { Notice } from "../../proto/base/notice.ts";
-import { Slots } from "../../proto/base/slots.ts";
+import { Notifier } from "../../proto/base/notice.ts";
+import { Semaphore } from "../../proto/base/slots.ts";
 import type { SegmentBlock, SegmentSpan } from "../../proto/gen/history-segments.ts";
 import { BLOCK_BYTES } from "./blocks.ts";
 import { failureText } from "./failure.ts";
@@ -27,9 +27,9 @@ export interface WriterOptions extends SegmentOptions {
 
 export class Writer {
   readonly #options: WriterOptions;
-  readonly #turn = new Slots(1);
-  readonly #begun = new Notice();
-  readonly #due = new Notice();
+  readonly #turn = new Semaphore(1);
+  readonly #begun = new Notifier();
+  readonly #due = new Notifier();
   readonly #agingNow: () => UnixMs;
   #batchBytes = 0;
   #isFailing = false;

@@ -11,7 +11,7 @@ import { serviceWithCounts } from "../control/service-counts.ts";
 import type { ReadTx } from "../store/tx.ts";
 
 /** Number of services and tasks to count before yielding to the event loop. */
-const OBJECTS_A_TURN = 5_000;
+const OBJECTS_PER_SLICE = 5_000;
 
 export async function serviceFamilies(view: ReadTx, clock: Clock, signal: AbortSignal): Promise<MetricFamily[]> {
   const desired: MetricPoint[] = [];
@@ -31,7 +31,7 @@ export async function serviceFamilies(view: ReadTx, clock: Clock, signal: AbortS
     for (const { status } of tasks) counts.set(status.state, (counts.get(status.state) ?? 0) + 1);
     for (const [state, value] of counts) states.push({ labels: { ...labels, state: taskStateName(state) }, value });
     counted += 1 + tasks.length;
-    if (counted < OBJECTS_A_TURN) continue;
+    if (counted < OBJECTS_PER_SLICE) continue;
     counted = 0;
     await clock.sleep(0, signal);
   }

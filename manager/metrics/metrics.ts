@@ -4,20 +4,20 @@
 import type { Clock } from "../../proto/base/clock.ts";
 import { type MetricFamily, gauge } from "../../proto/model/metrics.ts";
 import type { ManagerMember } from "../api.ts";
-import type { Leading } from "../leading.ts";
-import { memberFacts } from "../member-facts.ts";
+import type { LeaderServices } from "../leading.ts";
+import { managerMembers } from "../member-facts.ts";
 import type { ReplicatedLog } from "../replication/replicated-log.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { nodeFamily, serviceFamilies } from "./cluster.ts";
 
-interface Parts {
+interface MetricsDeps {
   readonly log: ReplicatedLog;
   readonly view: ReadTx;
-  readonly leading: Leading | undefined;
+  readonly leading: LeaderServices | undefined;
   readonly clock: Clock;
 }
 
-export async function managerMetrics(parts: Parts, signal: AbortSignal): Promise<MetricFamily[]> {
+export async function managerMetrics(parts: MetricsDeps, signal: AbortSignal): Promise<MetricFamily[]> {
   const { clock, leading, log, view } = parts;
   const { leader, role, term } = log.status();
   const own = [
@@ -33,7 +33,7 @@ export async function managerMetrics(parts: Parts, signal: AbortSignal): Promise
   if (leading === undefined) return own;
   return [
     ...own,
-    memberFamily(memberFacts(log.members())),
+    memberFamily(managerMembers(log.members())),
     ...leading.metrics(),
     nodeFamily(view),
     ...(await serviceFamilies(view, clock, signal)),

@@ -7,7 +7,7 @@ import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { DRAIN_CAUSE, leastAvailable, movesStopFirst, usesStandby } from "../../proto/model/move-plan.ts";
-import type { WholeNode, WholeService, WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { replicasOf } from "../../proto/model/service-mode.ts";
 import { isServing } from "../../proto/model/task-state.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
@@ -16,7 +16,7 @@ import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { isHeldByVolume } from "../volumes/obstacle.ts";
 import { isSuspended } from "./held-back.ts";
-import { hasOwnAddress, replaceTask, stopTask } from "./new-task.ts";
+import { hasStaticAddress, replaceTask, stopTask } from "./new-task.ts";
 import { type Slot, slotOf } from "./slots.ts";
 
 interface Run {
@@ -77,21 +77,25 @@ export class DrainPass implements Pass {
     const slot = slotOf(tx, task);
     if (service === undefined || service.pendingDelete || slot === undefined) return 1;
     const found = { task, service, slot };
-    if (isMovedInOrder(found, node)) return this.#move(tx, found, run);
-    return isMoveOff(found, node) && !stopTask(tx, slot.current, run.limit) ? "full" : 1;
+    if (isDrainedGracefully(found, node)) return this.#move(tx, found, run);
+    return isMoveCancelled(found, node) && !stopTask(tx, slot.current, run.limit) ? "full" : 1;
   }
 
   #move(
     tx: WriteTx,
-    { task, service, slot }: { readonly task: WholeTask; readonly service: WholeService; readonly slot: Slot },
+    {
+      task,
+      service,
+      slot,
+    }: { readonly task: NormalizedTask; readonly service: NormalizedService; readonly slot: Slot },
     run: Run,
   ): StepResult {
     // Its successor is already starting, and the succeed pass completes the move.
     if (slot.outgoing?.id === task.id && !isSuspended(slot, service)) return 1;
     const waitsForSuccessor = usesStandby(service.spec) || isHeldByVolume(tx, service, task);
-    const stopFirst = !waitsForSuccessor && (movesStopFirst(service.spec) || hasOwnAddress(service, task));
+    const stopFirst = !waitsForSuccessor && (movesStopFirst(service.spec) || hasStaticAddress(service, task));
     const looks = stopFirst ? tx.tasks.byService(service.id).length : 1;
-    if (stopFirst && !maySpare(tx, service)) {
+    if (stopFirst && !canStopOneMore(tx, service)) {
       const waiting = this.#waiting.get(service.id) ?? new Set();
       this.#waiting.set(service.id, waiting.add(task.id));
       return looks;
@@ -109,9 +113,9 @@ export class DrainPass implements Pass {
 }
 
 /** Whether this pass moves the task gracefully. Otherwise it stays or is stopped at once. */
-export function isMovedInOrder(
-  { task, service }: { readonly task: WholeTask; readonly service: WholeService },
-  node: WholeNode,
+export function isDrainedGracefully(
+  { task, service }: { readonly task: NormalizedTask; readonly service: NormalizedService },
+  node: NormalizedNode,
 ): boolean {
   const { availability, drainForce } = node.spec;
   if (availability !== NodeSpec_Availability.DRAIN || drainForce) return false;
@@ -121,7 +125,10 @@ export function isMovedInOrder(
 }
 
 /** Whether the drain was cancelled before the move completed. */
-function isMoveOff({ task, slot }: { readonly task: WholeTask; readonly slot: Slot }, node: WholeNode): boolean {
+function isMoveCancelled(
+  { task, slot }: { readonly task: NormalizedTask; readonly slot: Slot },
+  node: NormalizedNode,
+): boolean {
   const { current, outgoing } = slot;
   return (
     outgoing?.id === task.id &&
@@ -134,7 +141,7 @@ function isMoveOff({ task, slot }: { readonly task: WholeTask; readonly slot: Sl
 }
 
 /** Whether enough tasks remain available if one more stops. */
-export function maySpare(tx: ReadTx, service: WholeService): boolean {
+export function canStopOneMore(tx: ReadTx, service: NormalizedService): boolean {
   const serving = tx.tasks.byService(service.id).filter(isServing).length;
   return serving > leastAvailable(service.spec);
 }

@@ -8,12 +8,12 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
-import { awaitedUntil } from "../../proto/model/disconnect.ts";
+import { disconnectDeadline } from "../../proto/model/disconnect.ts";
 import { VOLUME_CAUSE, usesStandby } from "../../proto/model/move-plan.ts";
-import type { WholeNode, WholeService, WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isGlobal, isJob } from "../../proto/model/service-mode.ts";
 import { hasExclusiveData } from "../../proto/model/storage.ts";
-import { TaskState, isEnded, isServing, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, isTerminal, isServing, wantsToRun } from "../../proto/model/task-state.ts";
 import { type NewId, type Pass, type StepResult, earlier, visit } from "../pass.ts";
 import { isForceDrained, meetsPlacement } from "../placement/filters.ts";
 import type { StoreEvent } from "../store/events.ts";
@@ -21,7 +21,7 @@ import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { isMisplaced } from "../volumes/misplaced.ts";
 import { isHeldByVolume, waitsForVolumes } from "../volumes/obstacle.ts";
 import { hasStarted } from "../volumes/uses.ts";
-import { isMovedInOrder } from "./drain.ts";
+import { isDrainedGracefully } from "./drain.ts";
 import { replaceTask, stopTask } from "./new-task.ts";
 import { slotOf, wasAssigned } from "./slots.ts";
 
@@ -74,7 +74,7 @@ export class EnforcePass implements Pass {
     return volumesSeen && nodesSeen && servicesSeen && tasksSeen ? earlier([...this.#wakes.values()]) : now;
   }
 
-  #mark(tasks: readonly WholeTask[]): number {
+  #mark(tasks: readonly NormalizedTask[]): number {
     for (const task of tasks) if (wasAssigned(task)) this.#dirtyTasks.add(task.id);
     return tasks.length;
   }
@@ -88,7 +88,7 @@ export class EnforcePass implements Pass {
     if (service === undefined || service.pendingDelete || isGlobal(service.spec)) return 1;
     const until = staysUntil(tx, old, service);
     const mustLeave = until <= run.now;
-    if (!mustLeave && (isEnded(old.status.state) || !isMisplaced(tx, service, old))) {
+    if (!mustLeave && (isTerminal(old.status.state) || !isMisplaced(tx, service, old))) {
       if (old.volumes?.movesHome === true) this.#held.add(id);
       if (until !== Infinity) this.#wakes.set(id, until);
       return withdrawStandby(tx, old, run.limit) ? 1 : "full";
@@ -104,9 +104,9 @@ export class EnforcePass implements Pass {
 }
 
 /** Whether the task stays on an unsuitable node until a successor is possible. Only `drain --force` overrides this. */
-function isHeldByData(tx: ReadTx, service: WholeService, task: WholeTask): boolean {
+function isHeldByData(tx: ReadTx, service: NormalizedService, task: NormalizedTask): boolean {
   const node = tx.nodes.get(task.nodeId);
-  if (node === undefined || isEnded(task.status.state) || isJob(service.spec) || isForceDrained(node)) return false;
+  if (node === undefined || isTerminal(task.status.state) || isJob(service.spec) || isForceDrained(node)) return false;
   // A database that is still recovering is drained normally once it is running.
   const isRecovering = hasStarted(task) && usesStandby(service.spec) && meetsPlacement(node, task.spec.placement);
   if (node.status.state !== NodeStatus_State.DOWN) return isRecovering || isHeldByVolume(tx, service, task);
@@ -114,7 +114,7 @@ function isHeldByData(tx: ReadTx, service: WholeService, task: WholeTask): boole
 }
 
 /** Returns false if the transaction is full. */
-function withdrawStandby(tx: WriteTx, task: WholeTask, limit: number): boolean {
+function withdrawStandby(tx: WriteTx, task: NormalizedTask, limit: number): boolean {
   if (task.spec.container.mounts.length === 0 || !isServing(task)) return true;
   const node = tx.nodes.get(task.nodeId);
   const slot = slotOf(tx, task);
@@ -124,15 +124,15 @@ function withdrawStandby(tx: WriteTx, task: WholeTask, limit: number): boolean {
 }
 
 /** Returns when the task must leave its node: Infinity if it may stay, -Infinity if it must leave now. */
-function staysUntil(tx: ReadTx, task: WholeTask, service: WholeService): UnixMs {
+function staysUntil(tx: ReadTx, task: NormalizedTask, service: NormalizedService): UnixMs {
   if (task.status.state === TaskState.ORPHANED) return -Infinity;
   // The restart pass handles tasks that exited on their own.
-  if (isEnded(task.status.state)) return Infinity;
+  if (isTerminal(task.status.state)) return Infinity;
   const node = tx.nodes.get(task.nodeId);
-  if (node !== undefined && isMovedInOrder({ task, service }, node)) return Infinity;
-  return node !== undefined && isFit(node, task) ? awaitedUntil(service.spec, node) : -Infinity;
+  if (node !== undefined && isDrainedGracefully({ task, service }, node)) return Infinity;
+  return node !== undefined && isFit(node, task) ? disconnectDeadline(service.spec, node) : -Infinity;
 }
 
-function isFit(node: WholeNode, task: WholeTask): boolean {
+function isFit(node: NormalizedNode, task: NormalizedTask): boolean {
   return node.spec.availability !== NodeSpec_Availability.DRAIN && meetsPlacement(node, task.spec.placement);
 }

@@ -4,18 +4,18 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeSpec_Availability, type Placement } from "../../proto/gen/specs.ts";
-import type { WholeNode, WholeService, WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isGlobal, isJob, scheduleOf } from "../../proto/model/service-mode.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
 import { isAvailable, meetsPlacement } from "../placement/filters.ts";
 import type { StoreEvent } from "../store/events.ts";
-import { type SlotName, slotKey, slotNamed } from "../store/slot-name.ts";
+import { type SlotName, slotKey, parseSlotKey } from "../store/slot-name.ts";
 import type { WriteTx } from "../store/tx.ts";
 import { versionForNewSlot } from "./held-back.ts";
 import { RUN_LATE_MAX_MS } from "./job-schedule.ts";
 import { NO_RESTARTS, newTask, removeTask, stopTask } from "./new-task.ts";
-import { hasHadItsRun } from "./slots.ts";
+import { isFinished } from "./slots.ts";
 
 interface Run {
   readonly now: UnixMs;
@@ -23,9 +23,9 @@ interface Run {
 }
 
 /** A global service's slot on one node. */
-interface Place {
-  readonly service: WholeService;
-  readonly node: WholeNode;
+interface NodeSlot {
+  readonly service: NormalizedService;
+  readonly node: NormalizedNode;
   readonly name: SlotName;
 }
 
@@ -77,14 +77,14 @@ export class GlobalPass implements Pass {
   }
 
   #slot(tx: WriteTx, key: string, run: Run): StepResult {
-    const name = slotNamed(key);
+    const name = parseSlotKey(key);
     const service = tx.services.get(name.serviceId);
     if (service === undefined || service.pendingDelete) return 1;
     return this.#place(tx, { service, name }, run) ? 1 : "full";
   }
 
   /** Returns false if the transaction is full. */
-  #place(tx: WriteTx, at: Pick<Place, "service" | "name">, run: Run): boolean {
+  #place(tx: WriteTx, at: Pick<NodeSlot, "service" | "name">, run: Run): boolean {
     const node = tx.nodes.get(at.name.nodeId);
     if (node === undefined) return tx.tasks.bySlot(at.name).every((task) => removeTask(tx, task, run.limit));
     const place = { ...at, node };
@@ -99,7 +99,7 @@ export class GlobalPass implements Pass {
       : this.#start(tx, place, run);
   }
 
-  #start(tx: WriteTx, { service, name, node }: Place, { now, limit }: Run): boolean {
+  #start(tx: WriteTx, { service, name, node }: NodeSlot, { now, limit }: Run): boolean {
     const { slot, nodeId } = name;
     const like = versionForNewSlot(tx, service);
     if (!meetsPlacement(node, (like?.spec ?? service.spec.task).placement)) return true;
@@ -111,23 +111,23 @@ export class GlobalPass implements Pass {
   }
 }
 
-function allows(node: WholeNode, placement: Placement): boolean {
+function allows(node: NormalizedNode, placement: Placement): boolean {
   return node.spec.availability !== NodeSpec_Availability.DRAIN && meetsPlacement(node, placement);
 }
 
 /** Whether the node needs no further task. For a job, only the latest run counts. */
-function isServed(tx: WriteTx, { service, name }: Place): boolean {
+function isServed(tx: WriteTx, { service, name }: NodeSlot): boolean {
   const iteration = service.jobStatus?.iteration ?? 0;
   if (isJob(service.spec) && (iteration === 0 || service.jobStatus?.halted === true)) return true;
   const ofRun = tx.tasks.bySlot(name).filter((task) => task.jobIteration === iteration);
-  const newest = ofRun.reduce<WholeTask | undefined>(
+  const newest = ofRun.reduce<NormalizedTask | undefined>(
     (last, task) => (last === undefined || task.generation > last.generation ? task : last),
     undefined,
   );
-  return newest !== undefined && newest.desiredState < TaskState.REMOVE && hasHadItsRun(newest, service);
+  return newest !== undefined && newest.desiredState < TaskState.REMOVE && isFinished(newest, service);
 }
 
 /** A node that joins long after a scheduled run started waits for the next run. */
-function isLate({ service }: Place, now: UnixMs): boolean {
+function isLate({ service }: NodeSlot, now: UnixMs): boolean {
   return scheduleOf(service.spec) !== undefined && now - (service.jobStatus?.startedAtMs ?? 0) > RUN_LATE_MAX_MS;
 }

@@ -5,9 +5,9 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { DRAIN_CAUSE } from "../../proto/model/move-plan.ts";
-import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
-import { UPDATE_CAUSE, currentPlan, isPaused, isUnderWay } from "../../proto/model/update-plan.ts";
+import { UPDATE_CAUSE, currentPlan, isPaused, isUpdateInProgress } from "../../proto/model/update-plan.ts";
 import { type NewId, type Pass, type StepResult, earlier, visit } from "../pass.ts";
 import { predecessorOf, stopsBefore, stopsUnprepared } from "../placement/standby.ts";
 import type { StoreEvent } from "../store/events.ts";
@@ -16,7 +16,7 @@ import { slotKey } from "../store/slot-name.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { isHeldByVolume } from "../volumes/obstacle.ts";
 import { earlierWriters } from "../volumes/writers.ts";
-import { maySpare } from "./drain.ts";
+import { canStopOneMore } from "./drain.ts";
 import { replaceTask, stopTask } from "./new-task.ts";
 import { isOutdated } from "./outdated.ts";
 import { delayedUntil } from "./restart.ts";
@@ -29,9 +29,9 @@ interface Run {
 }
 
 interface Handover {
-  readonly service: WholeService;
-  readonly standby: WholeTask;
-  readonly outgoing: WholeTask;
+  readonly service: NormalizedService;
+  readonly standby: NormalizedTask;
+  readonly outgoing: NormalizedTask;
 }
 
 export class HandoverPass implements Pass {
@@ -95,7 +95,7 @@ function isPrepared(tx: ReadTx, { service, standby, outgoing }: Handover): boole
 /** Whether the service can do without one more task. */
 function mayStopNow(tx: ReadTx, { service, standby, outgoing }: Handover): boolean {
   if (isOnDownNode(tx, outgoing)) return true;
-  if (standby.cause === DRAIN_CAUSE) return maySpare(tx, service);
+  if (standby.cause === DRAIN_CAUSE) return canStopOneMore(tx, service);
   if (standby.cause !== UPDATE_CAUSE) return true;
   return !isPaused(service.updateStatus) && isWithinParallelism(tx, service, standby);
 }
@@ -104,11 +104,11 @@ function mayStopNow(tx: ReadTx, { service, standby, outgoing }: Handover): boole
  * Delayed standbys, waiting for an image or a node, can all become ready at once, even after their update has ended.
  * Slots that the update has given up on do not block the slots that it is working on.
  */
-function isWithinParallelism(tx: ReadTx, service: WholeService, standby: WholeTask): boolean {
+function isWithinParallelism(tx: ReadTx, service: NormalizedService, standby: NormalizedTask): boolean {
   const { parallelism } = currentPlan(service);
   if (parallelism === Infinity) return true;
   const { updateStatus: status } = service;
-  const givenUp = new Set(isUnderWay(status) ? [...status.failedSlots, ...status.forgivenSlots] : []);
+  const givenUp = new Set(isUpdateInProgress(status) ? [...status.failedSlots, ...status.forgivenSlots] : []);
   if (givenUp.has(slotLabel(standby))) givenUp.clear();
   const down = tx.tasks
     .byService(service.id)

@@ -1,35 +1,35 @@
 // Chooses the version of a new task while an update is waiting for the user. A paused update or a canary must not
 // advance because a task crashed, a node joined or left, or the service was scaled.
 
-import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isIngressPort } from "../../proto/model/port.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
-import { UPDATE_CAUSE, holdsBack, isPaused, isRollback } from "../../proto/model/update-plan.ts";
+import { UPDATE_CAUSE, isUpdateHeld, isPaused, isRollback } from "../../proto/model/update-plan.ts";
 import { workingSpecOf } from "../../proto/model/working-spec.ts";
 import { sameButPlacement } from "../placement/task-version.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { isOutdated } from "./outdated.ts";
 import type { Slot } from "./slots.ts";
 
-export type TaskVersion = Pick<WholeTask, "spec" | "specVersion" | "ports">;
+export type TaskVersion = Pick<NormalizedTask, "spec" | "specVersion" | "ports">;
 
 /** Returns the version for the successor of `old`, or undefined for the latest. */
-export function versionAfter(tx: ReadTx, service: WholeService, old: WholeTask): TaskVersion | undefined {
-  return holdsBack(service.updateStatus) && isOutdated(tx, old, service) ? old : undefined;
+export function versionAfter(tx: ReadTx, service: NormalizedService, old: NormalizedTask): TaskVersion | undefined {
+  return isUpdateHeld(service.updateStatus) && isOutdated(tx, old, service) ? old : undefined;
 }
 
 /** Whether to withdraw the slot's successor when the old task must stop, because a paused update advances no slot. */
-export function isSuspended({ current, outgoing }: Slot, service: WholeService): boolean {
+export function isSuspended({ current, outgoing }: Slot, service: NormalizedService): boolean {
   if (outgoing === undefined || current.cause !== UPDATE_CAUSE || current.status.state === TaskState.RUNNING)
     return false;
   return isPaused(service.updateStatus) && !isRollback(service.updateStatus);
 }
 
 /** Returns the version for an added slot, or undefined for the latest. */
-export function versionForNewSlot(tx: ReadTx, service: WholeService): TaskVersion | undefined {
+export function versionForNewSlot(tx: ReadTx, service: NormalizedService): TaskVersion | undefined {
   const { updateStatus: status } = service;
   const earlier = workingSpecOf(service);
-  if (earlier === undefined || !holdsBack(status) || isRollback(status)) return undefined;
+  if (earlier === undefined || !isUpdateHeld(status) || isRollback(status)) return undefined;
   const spec = earlier.task;
   const peer = tx.tasks
     .byService(service.id)

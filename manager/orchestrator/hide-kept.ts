@@ -1,8 +1,8 @@
 // Hides the tasks that a restore keeps from a pass. The pass then works towards the backup as usual and cannot stop a kept task; the tasks
 // that it creates wait at manager/placement/restore-gate.ts.
 
-import type { WholeTask } from "../../proto/model/objects.ts";
-import { holdOf } from "../../proto/model/restore.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
+import { restoreHoldOf } from "../../proto/model/restore.ts";
 import type { Pass } from "../pass.ts";
 import type { WriteTx } from "../store/tx.ts";
 
@@ -14,12 +14,13 @@ export function hidingKeptTasks(pass: Pass): Pass {
     observe: (event) => {
       if (event.kind !== "task" || event.object.kept === undefined) pass.observe(event);
     },
-    run: (tx, now, limit) => pass.run(holdOf(tx) === undefined ? tx : withoutKept(tx), now, limit),
+    run: (tx, now, limit) => pass.run(restoreHoldOf(tx) === undefined ? tx : withoutKept(tx), now, limit),
   };
 }
 
 function withoutKept(tx: WriteTx): WriteTx {
-  const shown = (list: readonly WholeTask[]): readonly WholeTask[] => list.filter(({ kept }) => kept === undefined);
+  const shown = (list: readonly NormalizedTask[]): readonly NormalizedTask[] =>
+    list.filter(({ kept }) => kept === undefined);
   const tasks: WriteTx["tasks"] = {
     ...tx.tasks,
     get: (id) => (tx.tasks.get(id)?.kept === undefined ? tx.tasks.get(id) : undefined),

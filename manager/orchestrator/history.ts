@@ -4,11 +4,11 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { type Cluster, Task } from "../../proto/gen/objects.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
-import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { completionsOf, replicasOf } from "../../proto/model/service-mode.ts";
-import { isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
 
-export interface HistoryBounds {
+export interface HistoryLimits {
   /** Per slot, including tasks that have not exited. */
   readonly tasksMax: number;
   /** Per service, counting exited tasks. */
@@ -16,7 +16,7 @@ export interface HistoryBounds {
   readonly ageMaxMs: number;
 }
 
-export function historyBounds(cluster: Pick<Cluster, "spec"> | undefined): HistoryBounds {
+export function historyLimits(cluster: Pick<Cluster, "spec"> | undefined): HistoryLimits {
   const { taskHistoryLimit, taskHistoryBytes, taskHistoryAgeMs } = cluster?.spec ?? {};
   return {
     tasksMax: taskHistoryLimit ?? DEFAULTS.taskHistoryLimit,
@@ -26,12 +26,12 @@ export function historyBounds(cluster: Pick<Cluster, "spec"> | undefined): Histo
 }
 
 /** Returns how many slots share the service's byte limit. `nodes` is the number of nodes. */
-export function slotsSharing(service: WholeService, nodes: number): number {
+export function slotsSharing(service: NormalizedService, nodes: number): number {
   return Math.max(1, replicasOf(service.spec) ?? completionsOf(service.spec) ?? nodes);
 }
 
 export interface HistoryVerdict {
-  readonly forgotten: readonly WholeTask[];
+  readonly forgotten: readonly NormalizedTask[];
   /** When the next task expires, or null if none will. */
   readonly next: UnixMs | null;
 }
@@ -40,16 +40,18 @@ export interface HistoryVerdict {
  * Takes all tasks of one slot, in any order. Always keeps tasks that are live or should run, and the newest, which
  * records whether the slot has finished.
  */
-export function judgeHistory(
-  tasks: readonly WholeTask[],
-  options: { readonly bounds: HistoryBounds; readonly slots: number; readonly now: UnixMs },
+export function expiredTasks(
+  tasks: readonly NormalizedTask[],
+  options: { readonly bounds: HistoryLimits; readonly slots: number; readonly now: UnixMs },
 ): HistoryVerdict {
   const { bounds, now } = options;
   const oldestFirst = [...tasks].sort((a, b) => a.generation - b.generation);
-  const ended = oldestFirst.slice(0, -1).filter((task) => isEnded(task.status.state) && !wantsToRun(task.desiredState));
+  const ended = oldestFirst
+    .slice(0, -1)
+    .filter((task) => isTerminal(task.status.state) && !wantsToRun(task.desiredState));
   const over = Math.max(0, tasks.length - Math.max(bounds.tasksMax, 1));
   const share = bounds.bytesMax / options.slots;
-  const forgotten: WholeTask[] = [];
+  const forgotten: NormalizedTask[] = [];
   let next: UnixMs | null = null;
   let bytes = 0;
   // Go from newest to oldest: once a task does not fit, no older one does.
@@ -63,6 +65,6 @@ export function judgeHistory(
 }
 
 /** Prefers the time recorded by the managers' clock. */
-function endedAt({ endedAtMs, status }: WholeTask): UnixMs {
+function endedAt({ endedAtMs, status }: NormalizedTask): UnixMs {
   return endedAtMs === 0 ? status.atMs : endedAtMs;
 }

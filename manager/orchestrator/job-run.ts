@@ -1,35 +1,35 @@
 // Derives the progress of a job's latest run from its tasks. A slot is settled when its task has succeeded, or has
 // failed and may not be retried. Exited tasks remain as the record of completed work. Read-only.
 
-import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { completionsOf } from "../../proto/model/service-mode.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { hasHadItsRun, isOutOfTheWay } from "./slots.ts";
+import { isFinished, isTerminatedOrLost } from "./slots.ts";
 
 export interface JobRun {
   /** Slots with nothing left to do. */
   readonly settled: ReadonlySet<number>;
   /** The desired task of each slot in progress. */
-  readonly active: readonly WholeTask[];
+  readonly active: readonly NormalizedTask[];
   /** Tasks of earlier runs that should run or are still running. */
-  readonly older: readonly WholeTask[];
+  readonly older: readonly NormalizedTask[];
   /** Whether any work is pending or running. */
   readonly isBusy: boolean;
 }
 
-export function runOf(tx: ReadTx, service: WholeService): JobRun {
+export function runOf(tx: ReadTx, service: NormalizedService): JobRun {
   const iteration = service.jobStatus?.iteration ?? 0;
   const settled = new Set<number>();
-  const active: WholeTask[] = [];
-  const older: WholeTask[] = [];
+  const active: NormalizedTask[] = [];
+  const older: NormalizedTask[] = [];
   let isStopping = false;
   for (const task of tx.tasks.byService(service.id)) {
     if (task.jobIteration !== iteration) {
-      if (wantsToRun(task.desiredState) || !isOutOfTheWay(tx, task)) older.push(task);
-    } else if (task.desiredState < TaskState.REMOVE && hasHadItsRun(task, service)) settled.add(task.slot);
+      if (wantsToRun(task.desiredState) || !isTerminatedOrLost(tx, task)) older.push(task);
+    } else if (task.desiredState < TaskState.REMOVE && isFinished(task, service)) settled.add(task.slot);
     else if (wantsToRun(task.desiredState)) active.push(task);
-    else isStopping ||= !isOutOfTheWay(tx, task);
+    else isStopping ||= !isTerminatedOrLost(tx, task);
   }
   // A restart policy that became stricter does not settle a slot that already has a new task.
   for (const { slot } of active) settled.delete(slot);

@@ -7,7 +7,7 @@ import { JobStatus } from "../../proto/gen/objects.ts";
 import { type CronSchedule, CronSchedule_Concurrency } from "../../proto/gen/specs.ts";
 import { type Cron, parseCron } from "../../proto/model/cron.ts";
 import { type ZoneOffset, nextRun, zoneOffset } from "../../proto/model/cron-next.ts";
-import type { WholeService } from "../../proto/model/objects.ts";
+import type { NormalizedService } from "../../proto/model/objects.ts";
 import { completionsOf, scheduleOf } from "../../proto/model/service-mode.ts";
 import type { JobRun } from "./job-run.ts";
 
@@ -18,12 +18,12 @@ const RUNS_MAX = 10;
 /** Maximum missed runs counted for one gap. */
 const MISSED_MAX = 100;
 
-export type Timetable =
+export type ParsedSchedule =
   | { readonly kind: "timetable"; readonly cron: Cron; readonly offset: ZoneOffset }
   | { readonly kind: "invalid"; readonly reason: string };
 
 /** Schedules are validated when stored, but this manager may know fewer time zones than the one that validated it. */
-export function timetableOf({ expression, timeZone }: CronSchedule): Timetable {
+export function parseJobSchedule({ expression, timeZone }: CronSchedule): ParsedSchedule {
   try {
     return { kind: "timetable", cron: parseCron(expression), offset: zoneOffset(timeZone) };
   } catch (error) {
@@ -33,9 +33,9 @@ export function timetableOf({ expression, timeZone }: CronSchedule): Timetable {
 }
 
 /** Returns the job's current status, or the same object if it is unchanged. `timetable` is its parsed schedule. */
-export function statusNow(
-  service: WholeService,
-  facts: { readonly now: UnixMs; readonly run: JobRun; readonly timetable: Timetable | undefined },
+export function nextJobStatus(
+  service: NormalizedService,
+  facts: { readonly now: UnixMs; readonly run: JobRun; readonly timetable: ParsedSchedule | undefined },
 ): JobStatus {
   const { now, timetable } = facts;
   const before = service.jobStatus;
@@ -52,11 +52,11 @@ export function statusNow(
 }
 
 function scheduled(
-  service: WholeService,
+  service: NormalizedService,
   facts: {
     readonly now: UnixMs;
     readonly run: JobRun;
-    readonly timetable: Timetable & { readonly kind: "timetable" };
+    readonly timetable: ParsedSchedule & { readonly kind: "timetable" };
     readonly known: JobStatus;
     readonly isForced: boolean;
   },
@@ -81,7 +81,7 @@ function scheduled(
 /** Returns the run to start now, if any, and the number of earlier runs that were missed. */
 function dueSince(
   nextRunAtMs: UnixMs,
-  facts: { readonly now: UnixMs; readonly timetable: Timetable & { readonly kind: "timetable" } },
+  facts: { readonly now: UnixMs; readonly timetable: ParsedSchedule & { readonly kind: "timetable" } },
 ): { readonly missed: number; readonly startsFor: UnixMs | undefined } {
   const { now, timetable } = facts;
   const { cron, offset } = timetable;
@@ -104,7 +104,7 @@ function dueSince(
 }
 
 /** Returns why a run may not start while others are active, or undefined if it may. */
-function obstacleOf(service: WholeService, run: JobRun): string | undefined {
+function obstacleOf(service: NormalizedService, run: JobRun): string | undefined {
   switch (scheduleOf(service.spec)?.concurrency) {
     case CronSchedule_Concurrency.REPLACE:
     case undefined:

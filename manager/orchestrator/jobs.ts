@@ -3,14 +3,14 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { type CronSchedule, CronSchedule_Concurrency } from "../../proto/gen/specs.ts";
-import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { completionsOf, isJob, maxConcurrentOf, scheduleOf } from "../../proto/model/service-mode.ts";
 import { wantsToRun } from "../../proto/model/task-state.ts";
 import { type NewId, type Pass, type StepResult, earlier, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { WriteTx } from "../store/tx.ts";
 import { type JobRun, runOf } from "./job-run.ts";
-import { type Timetable, statusNow, timetableOf } from "./job-schedule.ts";
+import { type ParsedSchedule, nextJobStatus, parseJobSchedule } from "./job-schedule.ts";
 import { NO_RESTARTS, newTask, removeTask, stopTask } from "./new-task.ts";
 
 interface Run {
@@ -26,7 +26,7 @@ export class JobPass implements Pass {
   /** When the next scheduled run is due, keyed by service ID. */
   readonly #wakes = new Map<string, UnixMs>();
   /** Parsed schedules, keyed by service ID. */
-  readonly #timetables = new Map<string, { readonly schedule: CronSchedule; readonly timetable: Timetable }>();
+  readonly #timetables = new Map<string, { readonly schedule: CronSchedule; readonly timetable: ParsedSchedule }>();
 
   constructor(newId: NewId) {
     this.#newId = newId;
@@ -52,7 +52,7 @@ export class JobPass implements Pass {
       return 0;
     }
     const facts = { now: run.now, run: runOf(tx, found), timetable: this.#timetable(found) };
-    const jobStatus = statusNow(found, facts);
+    const jobStatus = nextJobStatus(found, facts);
     const service = { ...found, jobStatus };
     if (jobStatus !== found.jobStatus) {
       if (!tx.fits(run.limit, [service])) return "full";
@@ -64,18 +64,18 @@ export class JobPass implements Pass {
     return isDone ? tasks.length : "full";
   }
 
-  #timetable({ id, spec }: WholeService): Timetable | undefined {
+  #timetable({ id, spec }: NormalizedService): ParsedSchedule | undefined {
     const schedule = scheduleOf(spec);
     if (schedule === undefined) return undefined;
     const read = this.#timetables.get(id);
     if (read?.schedule === schedule) return read.timetable;
-    const timetable = timetableOf(schedule);
+    const timetable = parseJobSchedule(schedule);
     this.#timetables.set(id, { schedule, timetable });
     return timetable;
   }
 
   /** Adds or removes tasks of a replicated job's latest run. Returns false if the transaction is full. */
-  #fill(tx: WriteTx, service: WholeService, { now, limit }: Run): boolean {
+  #fill(tx: WriteTx, service: NormalizedService, { now, limit }: Run): boolean {
     const completions = completionsOf(service.spec);
     if (completions === undefined || service.jobStatus === undefined || service.jobStatus.iteration === 0) return true;
     if (service.jobStatus.halted) return true;
@@ -100,7 +100,7 @@ export class JobPass implements Pass {
  */
 function clearOlder(
   tx: WriteTx,
-  found: { readonly service: WholeService; readonly tasks: readonly WholeTask[] },
+  found: { readonly service: NormalizedService; readonly tasks: readonly NormalizedTask[] },
   limit: number,
 ): boolean {
   const { service, tasks } = found;
@@ -115,7 +115,7 @@ function clearOlder(
  * Yields slot numbers for new tasks of the latest run. Slots of earlier runs that are stopping come first, so that each
  * new task waits for an old one and the concurrency limit holds. If runs may overlap, their slots are avoided.
  */
-function* freeSlots(service: WholeService, { active, older, settled }: JobRun): Generator<number, never> {
+function* freeSlots(service: NormalizedService, { active, older, settled }: JobRun): Generator<number, never> {
   const taken = new Set([...settled, ...active.map(({ slot }) => slot)]);
   const others = new Set(older.map(({ slot }) => slot));
   const isBeside = scheduleOf(service.spec)?.concurrency === CronSchedule_Concurrency.ALLOW;

@@ -5,17 +5,17 @@ import { assert } from "../../proto/base/assert.ts";
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { Task, TaskStatus } from "../../proto/gen/objects.ts";
 import { STANDBYS } from "../../proto/model/features.ts";
-import { type WholeService, type WholeTask, wholeTask } from "../../proto/model/objects.ts";
+import { type NormalizedService, type NormalizedTask, normalizeTask } from "../../proto/model/objects.ts";
 import { usesStandby } from "../../proto/model/move-plan.ts";
 import { TaskState, isServing, wantsToRun } from "../../proto/model/task-state.ts";
-import { UPDATE_CAUSE, isUnderWay } from "../../proto/model/update-plan.ts";
+import { UPDATE_CAUSE, isUpdateInProgress } from "../../proto/model/update-plan.ts";
 import { staticNetworks, stopsBefore } from "../placement/standby.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { isHeldByVolume } from "../volumes/obstacle.ts";
 import { earlierWriters } from "../volumes/writers.ts";
 import { type TaskVersion, isSuspended, versionAfter } from "./held-back.ts";
 import { isOutdated } from "./outdated.ts";
-import { type Slot, isOutOfTheWay, isOver, slotOf } from "./slots.ts";
+import { type Slot, isTerminatedOrLost, isTerminated, slotOf } from "./slots.ts";
 import { isInterrupted } from "./update-failure.ts";
 
 /** The spec defaults to the service's latest. */
@@ -24,7 +24,8 @@ export interface NewTaskOptions {
   readonly now: UnixMs;
   /** Delay before the task starts. It is still placed and prepared at once. */
   readonly delayMs: number;
-  readonly restarts: Pick<WholeTask, "restarts" | "restartedAtMs"> & Partial<Pick<WholeTask, "quickFailures">>;
+  readonly restarts: Pick<NormalizedTask, "restarts" | "restartedAtMs"> &
+    Partial<Pick<NormalizedTask, "quickFailures">>;
   /** Becomes Task.cause. */
   readonly cause?: string;
 }
@@ -37,7 +38,7 @@ export const NO_RESTARTS: NewTaskOptions["restarts"] = { restarts: 0, restartedA
  */
 export function newTask(
   tx: ReadTx,
-  service: WholeService,
+  service: NormalizedService,
   options: NewTaskOptions & {
     readonly slot: number;
     readonly nodeId?: string;
@@ -47,10 +48,10 @@ export function newTask(
     /** The version to copy. Defaults to the service's latest. */
     readonly like?: TaskVersion | undefined;
   },
-): WholeTask {
+): NormalizedTask {
   const { id, slot, nodeId = "", now, delayMs, replaces = "", cause = "", like } = options;
   const others = tx.tasks.bySlot({ serviceId: service.id, slot, nodeId });
-  const waits = delayMs > 0 || others.some((task) => task.id !== replaces && !isOutOfTheWay(tx, task));
+  const waits = delayMs > 0 || others.some((task) => task.id !== replaces && !isTerminatedOrLost(tx, task));
   const task = Task.create({
     id,
     specVersion: like?.specVersion ?? service.specVersion,
@@ -68,12 +69,12 @@ export function newTask(
     cause,
     jobIteration: options.jobIteration ?? service.jobStatus?.iteration ?? 0,
   });
-  const whole = wholeTask({ ...task, spec: like?.spec ?? service.spec.task, ports: like?.ports ?? [] });
+  const whole = normalizeTask({ ...task, spec: like?.spec ?? service.spec.task, ports: like?.ports ?? [] });
   return waits || !mustWait(tx, service, whole) ? whole : { ...whole, desiredState: TaskState.READY };
 }
 
 /** Whether another task must exit before this one may start, however long that takes. */
-export function mustWait(tx: ReadTx, service: WholeService, task: WholeTask): boolean {
+export function mustWait(tx: ReadTx, service: NormalizedService, task: NormalizedTask): boolean {
   return stopsBefore(tx, service, task) !== undefined || earlierWriters(tx, service, task).length > 0;
 }
 
@@ -93,18 +94,18 @@ export interface ReplaceOptions extends NewTaskOptions {
  */
 export function replaceTask(
   tx: WriteTx,
-  pair: { readonly old: WholeTask; readonly service: WholeService },
+  pair: { readonly old: NormalizedTask; readonly service: NormalizedService },
   options: ReplaceOptions,
 ): boolean {
   const { old, service } = pair;
   const slot = slotOf(tx, old);
   if (slot?.outgoing?.id === old.id && isSuspended(slot, service))
     return stopTask(tx, slot.current, options.limit) && replaceTask(tx, pair, options);
-  if (slot?.outgoing?.id === old.id || (slot !== undefined && isReturning(tx, slot, service)))
+  if (slot?.outgoing?.id === old.id || (slot !== undefined && isReverting(tx, slot, service)))
     return stopTask(tx, old, options.limit);
   const like = options.cause === UPDATE_CAUSE ? undefined : versionAfter(tx, service, old);
   const ofUpdate = like === undefined ? causeOf(tx, old, service) : "";
-  const mayRunOn = !hasOwnAddress(service, old) || usesStandby(service.spec) || isHeldByVolume(tx, service, old);
+  const mayRunOn = !hasStaticAddress(service, old) || usesStandby(service.spec) || isHeldByVolume(tx, service, old);
   // A move without a cause is forced. Any other move to a new version waits until that version is prepared.
   const isUntried = ofUpdate !== "" && options.cause !== undefined && tx.allows(STANDBYS);
   const runsOn = isServing(old) && (isUntried || (options.startFirst === true && mayRunOn));
@@ -127,24 +128,24 @@ export function replaceTask(
 }
 
 /** Whether the slot has a static address, which only one task can hold at a time. */
-export function hasOwnAddress({ spec }: WholeService, { slot }: WholeTask): boolean {
+export function hasStaticAddress({ spec }: NormalizedService, { slot }: NormalizedTask): boolean {
   return staticNetworks({ slot, spec: spec.task }).length > 0;
 }
 
 /** Any replacement that brings a slot to the latest spec during an update counts as part of it and is monitored. */
-function causeOf(tx: ReadTx, old: WholeTask, service: WholeService): string {
+function causeOf(tx: ReadTx, old: NormalizedTask, service: NormalizedService): string {
   if (isInterrupted(old, service)) return UPDATE_CAUSE;
-  return isUnderWay(service.updateStatus) && isOutdated(tx, old, service) ? UPDATE_CAUSE : "";
+  return isUpdateInProgress(service.updateStatus) && isOutdated(tx, old, service) ? UPDATE_CAUSE : "";
 }
 
 /** Whether the successor is outdated while its still-running predecessor matches the service again. */
-export function isReturning(tx: ReadTx, { current, outgoing }: Slot, service: WholeService): boolean {
+export function isReverting(tx: ReadTx, { current, outgoing }: Slot, service: NormalizedService): boolean {
   if (outgoing === undefined || !isServing(outgoing)) return false;
   return isOutdated(tx, current, service) && !isOutdated(tx, outgoing, service);
 }
 
 /** Sets the desired state to SHUTDOWN. Returns false if the transaction is full. */
-export function stopTask(tx: WriteTx, task: WholeTask, limit: number): boolean {
+export function stopTask(tx: WriteTx, task: NormalizedTask, limit: number): boolean {
   if (task.desiredState >= TaskState.SHUTDOWN) return true;
   const stopped = { ...task, desiredState: TaskState.SHUTDOWN };
   if (!tx.fits(limit, [stopped])) return false;
@@ -153,11 +154,11 @@ export function stopTask(tx: WriteTx, task: WholeTask, limit: number): boolean {
 }
 
 /** Marks the task to be stopped and then deleted. Returns false if the transaction is full. */
-export function removeTask(tx: WriteTx, task: WholeTask, limit: number): boolean {
+export function removeTask(tx: WriteTx, task: NormalizedTask, limit: number): boolean {
   if (task.desiredState >= TaskState.REMOVE) return true;
   const removed = { ...task, desiredState: TaskState.REMOVE };
   if (!tx.fits(limit, [removed])) return false;
-  if (isOver(tx, removed)) tx.tasks.remove(task.id);
+  if (isTerminated(tx, removed)) tx.tasks.remove(task.id);
   else tx.tasks.update(removed);
   return true;
 }

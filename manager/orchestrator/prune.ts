@@ -6,11 +6,11 @@ import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeRole } from "../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
-import { awaitedUntil } from "../../proto/model/disconnect.ts";
-import type { WholeNode } from "../../proto/model/objects.ts";
+import { disconnectDeadline } from "../../proto/model/disconnect.ts";
+import type { NormalizedNode } from "../../proto/model/objects.ts";
 import { hasRegistered } from "../../proto/model/registered.ts";
 import { isGlobal } from "../../proto/model/service-mode.ts";
-import { isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
 import { type Pass, type StepResult, earlier, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
@@ -69,7 +69,7 @@ export class PrunePass implements Pass {
   }
 
   /** Returns when to remove the node, or Infinity if it stays. */
-  #endOf(tx: ReadTx, node: WholeNode, run: { readonly afterMs: number; readonly now: UnixMs }): UnixMs {
+  #endOf(tx: ReadTx, node: NormalizedNode, run: { readonly afterMs: number; readonly now: UnixMs }): UnixMs {
     const { id, managerStatus, status } = node;
     if (!hasRegistered(node) && managerStatus === undefined) {
       const at = this.#expected.get(id) ?? run.now + DEFAULTS.registerWithinMs;
@@ -83,13 +83,13 @@ export class PrunePass implements Pass {
   }
 }
 
-function isLostWorker({ managerStatus, role, spec, status }: WholeNode): boolean {
+function isLostWorker({ managerStatus, role, spec, status }: NormalizedNode): boolean {
   const isWorker = role === NodeRole.WORKER && spec.role === NodeRole.WORKER && managerStatus === undefined;
   return isWorker && status.state === NodeStatus_State.DOWN;
 }
 
 /** Returns until when a service waits for the node, or -Infinity if none does. */
-function awaitedOn(tx: ReadTx, node: WholeNode): UnixMs {
+function awaitedOn(tx: ReadTx, node: NormalizedNode): UnixMs {
   const homed = tx.volumes.byNode(node.id).flatMap(({ homeOf }) => homeOf.flatMap((name) => tx.services.byName(name)));
   if (homed.some((service) => waitsForVolumes(tx, service))) return Infinity;
   let until = -Infinity;
@@ -97,8 +97,8 @@ function awaitedOn(tx: ReadTx, node: WholeNode): UnixMs {
     const service = tx.services.get(task.serviceId);
     if (service === undefined || isGlobal(service.spec)) continue;
     if (isAwaitedWriter(tx, task)) return Infinity;
-    if (!wantsToRun(task.desiredState) || isEnded(task.status.state)) continue;
-    until = Math.max(until, awaitedUntil(service.spec, node));
+    if (!wantsToRun(task.desiredState) || isTerminal(task.status.state)) continue;
+    until = Math.max(until, disconnectDeadline(service.spec, node));
   }
   return until;
 }

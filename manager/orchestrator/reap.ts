@@ -3,15 +3,15 @@
 // tasks. The service is deleted with its last task, so that users can see why a port is still in use.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
 import { type Pass, type StepResult, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
-import { slotKey, slotNamed } from "../store/slot-name.ts";
+import { slotKey, parseSlotKey } from "../store/slot-name.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
-import { type HistoryBounds, historyBounds, judgeHistory, slotsSharing } from "./history.ts";
-import { isOver, wasAssigned } from "./slots.ts";
-import { Timetable } from "./timetable.ts";
+import { type HistoryLimits, historyLimits, expiredTasks, slotsSharing } from "./history.ts";
+import { isTerminated, wasAssigned } from "./slots.ts";
+import { TimerBuckets } from "./timetable.ts";
 
 /** Expiry times are rounded up to this fraction of the maximum age, or to an hour if that is less. */
 const AGE_STEPS = 50;
@@ -26,7 +26,7 @@ export class ReapPass implements Pass {
   /** Services whose slots all need checking, because the history limits may have changed. */
   readonly #dirtyAll = new Set<string>();
   /** Slot keys, due when their history expires. */
-  readonly #aging = new Timetable();
+  readonly #aging = new TimerBuckets();
   /** IDs of all nodes. */
   readonly #nodes = new Set<string>();
   #everything = false;
@@ -46,7 +46,7 @@ export class ReapPass implements Pass {
     if (this.#everything) for (const { id } of tx.services.all()) this.#dirtyAll.add(id);
     this.#everything = false;
     const [cluster] = tx.clusters.all();
-    const bounds = historyBounds(cluster);
+    const bounds = historyLimits(cluster);
     for (const key of this.#aging.take(now)) this.#dirty.add(key);
     const seen = [
       visit(tx, this.#dirtyAll, (id) => this.#markAll(tx.tasks.byService(id))),
@@ -57,11 +57,11 @@ export class ReapPass implements Pass {
     return seen.every(Boolean) ? this.#aging.next() : now;
   }
 
-  #mark(task: WholeTask): void {
+  #mark(task: NormalizedTask): void {
     this.#dirty.add(slotKey(task));
   }
 
-  #markAll(tasks: readonly WholeTask[]): number {
+  #markAll(tasks: readonly NormalizedTask[]): number {
     for (const task of tasks) this.#mark(task);
     return tasks.length;
   }
@@ -69,16 +69,16 @@ export class ReapPass implements Pass {
   #slot(
     tx: WriteTx,
     key: string,
-    run: { readonly bounds: HistoryBounds; readonly limit: number; readonly now: UnixMs },
+    run: { readonly bounds: HistoryLimits; readonly limit: number; readonly now: UnixMs },
   ): StepResult {
     const { bounds, limit, now } = run;
-    const slot = slotNamed(key);
+    const slot = parseSlotKey(key);
     const tasks = tx.tasks.bySlot(key);
     const service = tx.services.get(slot.serviceId);
     const slots = service === undefined ? 1 : slotsSharing(service, this.#nodes.size);
-    const gone = tasks.filter((task) => !wantsToRun(task.desiredState) && isForgettable(tx, task));
+    const gone = tasks.filter((task) => !wantsToRun(task.desiredState) && isDeletable(tx, task));
     const rest = tasks.filter((task) => !gone.includes(task));
-    const { forgotten, next } = judgeHistory(rest, { bounds, slots, now });
+    const { forgotten, next } = expiredTasks(rest, { bounds, slots, now });
     for (const { id } of [...gone, ...forgotten]) {
       if (!tx.fits(limit, [{ id }])) return "full";
       tx.tasks.remove(id);
@@ -90,8 +90,8 @@ export class ReapPass implements Pass {
   }
 }
 
-function isForgettable(tx: ReadTx, task: WholeTask): boolean {
-  if (task.desiredState >= TaskState.REMOVE) return isOver(tx, task);
+function isDeletable(tx: ReadTx, task: NormalizedTask): boolean {
+  if (task.desiredState >= TaskState.REMOVE) return isTerminated(tx, task);
   // No node will ever report on a task that was never assigned.
   return !wasAssigned(task);
 }

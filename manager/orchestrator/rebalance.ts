@@ -5,11 +5,11 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { REBALANCE_CAUSE, movesStopFirst } from "../../proto/model/move-plan.ts";
-import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isServing, wantsToRun } from "../../proto/model/task-state.ts";
 import { type NewId, type Pass, type StepResult, earlier, visit } from "../pass.ts";
 import { LoadBook } from "../placement/load-book.ts";
-import { immovable, nextMove } from "../placement/rebalance.ts";
+import { whyImmovable, nextMove } from "../placement/rebalance.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { WriteTx } from "../store/tx.ts";
 import { replaceTask, stopTask } from "./new-task.ts";
@@ -68,14 +68,14 @@ export class RebalancePass implements Pass {
     for (const id of this.#moving) this.#dirty.add(id);
   }
 
-  #watch(service: WholeService, isGone: boolean): void {
+  #watch(service: NormalizedService, isGone: boolean): void {
     const { id } = service;
     if (isGone) {
       this.#moving.delete(id);
       this.#wakes.delete(id);
       return;
     }
-    if (isWanted(service)) this.#moving.add(id);
+    if (wantsMoves(service)) this.#moving.add(id);
     if (this.#moving.has(id)) this.#dirty.add(id);
   }
 
@@ -87,13 +87,13 @@ export class RebalancePass implements Pass {
     const looks = tasks.length + run.book.size;
     const coming = tasks.find(isComing);
     if (coming !== undefined) return this.#waitFor(tx, { service, coming }, run) ? looks : "full";
-    if (!isWanted(service)) {
+    if (!wantsMoves(service)) {
       this.#moving.delete(id);
       if (this.#moving.size === 0) this.#book = undefined;
       return looks;
     }
     // Wait for any other activity. A task or service event will signal its end.
-    if (immovable(service, tasks) !== undefined || movesStopFirst(service.spec)) return looks;
+    if (whyImmovable(service, tasks) !== undefined || movesStopFirst(service.spec)) return looks;
     if (this.#coming.size > 0) return looks;
     const due = dueAt(service);
     if (due > run.now) {
@@ -117,7 +117,7 @@ export class RebalancePass implements Pass {
   /** Abandons a replacement that does not start in time, because its node was evidently not a better choice. */
   #waitFor(
     tx: WriteTx,
-    { service, coming }: { readonly service: WholeService; readonly coming: WholeTask },
+    { service, coming }: { readonly service: NormalizedService; readonly coming: NormalizedTask },
     run: Run,
   ): boolean {
     const until = Math.min(progressAt(coming), run.now) + MOVE_MS_MAX;
@@ -129,7 +129,7 @@ export class RebalancePass implements Pass {
   }
 
   /** Cancels the service's remaining requested moves. */
-  #end(tx: WriteTx, service: WholeService, run: Run): boolean {
+  #end(tx: WriteTx, service: NormalizedService, run: Run): boolean {
     if (service.movesLeft === 0) return true;
     const ended = { ...service, movesLeft: 0 };
     if (!tx.fits(run.limit, [ended])) return false;
@@ -139,18 +139,18 @@ export class RebalancePass implements Pass {
 }
 
 /** Whether more of the service's tasks should be moved. */
-function isWanted({ movesLeft, spec }: WholeService): boolean {
+function wantsMoves({ movesLeft, spec }: NormalizedService): boolean {
   return movesLeft > 0 || spec.rebalance?.automatic === true;
 }
 
 /** Whether the task is a rebalancing replacement that is not running yet. */
-function isComing(task: WholeTask): boolean {
+function isComing(task: NormalizedTask): boolean {
   const isMove = task.cause === REBALANCE_CAUSE && task.replaces !== "";
   return isMove && wantsToRun(task.desiredState) && !isServing(task);
 }
 
 /** Returns when the next move may start: at once for requested moves, otherwise at the service's rate. */
-function dueAt({ movesLeft, movedAtMs, spec }: WholeService): UnixMs {
+function dueAt({ movesLeft, movedAtMs, spec }: NormalizedService): UnixMs {
   if (movesLeft > 0) return 0;
   const perMinute = spec.rebalance?.movesPerMinute ?? DEFAULTS.rebalanceMovesPerMinute;
   return perMinute === 0 ? Infinity : movedAtMs + MINUTE_MS / perMinute;

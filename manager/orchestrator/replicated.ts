@@ -1,17 +1,17 @@
 // Keeps the number of slots equal to the replica count, and removes all tasks of a service that is removed.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
-import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { replicasOf } from "../../proto/model/service-mode.ts";
 import { exclusiveMounts, hasExclusiveData, isPerSlot } from "../../proto/model/storage.ts";
-import { TaskState, isEnded } from "../../proto/model/task-state.ts";
+import { TaskState, isTerminal } from "../../proto/model/task-state.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { isHomeNodeOf } from "../volumes/requirements.ts";
 import { versionForNewSlot } from "./held-back.ts";
 import { NO_RESTARTS, newTask, removeTask } from "./new-task.ts";
-import { type Slot, isHeld, slotsOf } from "./slots.ts";
+import { type Slot, isFilled, slotsOf } from "./slots.ts";
 
 interface Run {
   readonly now: UnixMs;
@@ -43,7 +43,7 @@ export class ReplicatedPass implements Pass {
     const replicas = replicasOf(service.spec);
     if (replicas === undefined) return 0;
     const slots = slotsOf(tx, id);
-    const held = slots.filter((slot) => isHeld(slot, service));
+    const held = slots.filter((slot) => isFilled(slot, service));
     const missing = replicas - held.length;
     if (missing < 0) return removeAll(tx, surplus(tx, { service, held }, -missing), run.limit);
     return missing === 0 ? slots.length : this.#fill(tx, { service, held, missing }, run);
@@ -51,7 +51,7 @@ export class ReplicatedPass implements Pass {
 
   #fill(
     tx: WriteTx,
-    gap: { readonly service: WholeService; readonly held: readonly Slot[]; readonly missing: number },
+    gap: { readonly service: NormalizedService; readonly held: readonly Slot[]; readonly missing: number },
     { now, limit }: Run,
   ): StepResult {
     const taken = new Set(gap.held.map(({ slot }) => slot));
@@ -70,10 +70,10 @@ export class ReplicatedPass implements Pass {
 
 /** A status update changes the number of filled slots only if the task exited. */
 function mayMatter({ action, object, old }: Extract<StoreEvent, { readonly kind: "task" }>): boolean {
-  return action !== "update" || old?.desiredState !== object.desiredState || isEnded(object.status.state);
+  return action !== "update" || old?.desiredState !== object.desiredState || isTerminal(object.status.state);
 }
 
-function removeAll(tx: WriteTx, tasks: readonly WholeTask[], limit: number): StepResult {
+function removeAll(tx: WriteTx, tasks: readonly NormalizedTask[], limit: number): StepResult {
   return tasks.every((task) => removeTask(tx, task, limit)) ? tasks.length : "full";
 }
 
@@ -85,9 +85,9 @@ function removeAll(tx: WriteTx, tasks: readonly WholeTask[], limit: number): Ste
  */
 function surplus(
   tx: ReadTx,
-  { service, held }: { readonly service: WholeService; readonly held: readonly Slot[] },
+  { service, held }: { readonly service: NormalizedService; readonly held: readonly Slot[] },
   count: number,
-): readonly WholeTask[] {
+): readonly NormalizedTask[] {
   const ranked = held
     .map((slot) => ({ slot, running: (slot.outgoing ?? slot.current).status.state === TaskState.RUNNING, crowd: 0 }))
     .sort((a, b) => Number(b.running) - Number(a.running) || a.slot.slot - b.slot.slot);

@@ -3,8 +3,8 @@
 
 import { type RestartPolicy, RestartPolicy_Condition } from "../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
-import { endedForWantOfImage } from "../../proto/model/pulling.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
+import { failedToPull } from "../../proto/model/pulling.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
 
 /** Maximum restart timestamps stored on a task, and therefore counted in a window. */
@@ -23,20 +23,20 @@ export function isPeriodic(policy: RestartPolicy): boolean {
 }
 
 /** Whether the task exited with 0 right after starting, although its policy suggests a long-running process. */
-export function exitedEarly(task: WholeTask): boolean {
+export function exitedEarly(task: NormalizedTask): boolean {
   const { restart } = task.spec;
   if (task.status.state !== TaskState.COMPLETE || restart.condition !== RestartPolicy_Condition.ANY) return false;
   return !isPeriodic(restart) && ranMs(task) < RAN_WELL_MIN_MS;
 }
 
-function ranMs({ endedAtMs, runningAtMs }: WholeTask): number {
+function ranMs({ endedAtMs, runningAtMs }: NormalizedTask): number {
   return runningAtMs === 0 ? 0 : Math.max(0, endedAtMs - runningAtMs);
 }
 
 /** Whether an exited task may be restarted. It uses the exit time, so the result does not change later. */
-export function mayRestart(task: WholeTask, policy: RestartPolicy): boolean {
+export function mayRestart(task: NormalizedTask, policy: RestartPolicy): boolean {
   // The policy covers processes that exit. A task that never got its image is always retried.
-  if (endedForWantOfImage(task.status)) return true;
+  if (failedToPull(task.status)) return true;
   if (policy.condition === RestartPolicy_Condition.NONE) return false;
   if (policy.condition === RestartPolicy_Condition.ON_FAILURE && task.status.state === TaskState.COMPLETE) return false;
   if (policy.maxAttempts === 0) return true;
@@ -47,12 +47,12 @@ export function mayRestart(task: WholeTask, policy: RestartPolicy): boolean {
 }
 
 /** Returns the policy for the task's successor. Failed pulls are always delayed, to avoid hammering the registry. */
-export function policyAfter(task: WholeTask, policy: RestartPolicy): RestartPolicy {
-  return endedForWantOfImage(task.status) ? unhurried(policy) : policy;
+export function policyAfter(task: NormalizedTask, policy: RestartPolicy): RestartPolicy {
+  return failedToPull(task.status) ? withNonZeroDelay(policy) : policy;
 }
 
 /** Replaces a delay of 0 with the default. */
-export function unhurried(policy: RestartPolicy): RestartPolicy {
+export function withNonZeroDelay(policy: RestartPolicy): RestartPolicy {
   return policy.delayMs === 0 ? { ...policy, delayMs: DEFAULTS.restartDelayMs } : policy;
 }
 
@@ -86,7 +86,7 @@ export function restartDelayMs(
  * Shifts the restart timestamps so that backoff does not count towards the policy's window. Otherwise a process that
  * fails at once would never exhaust its attempts.
  */
-export function withoutGrowth(
+export function withoutBackoff(
   restartedAtMs: readonly number[],
   { policy, delayMs }: { readonly policy: RestartPolicy; readonly delayMs: number },
 ): readonly number[] {
@@ -95,7 +95,7 @@ export function withoutGrowth(
 }
 
 /** Counts consecutive quick failures, including this task's exit. Returns 0 if the task succeeded. */
-function quickFailuresWith(task: WholeTask, policy: RestartPolicy): number {
+function quickFailuresWith(task: NormalizedTask, policy: RestartPolicy): number {
   if (task.status.state === TaskState.COMPLETE) return 0;
   const waitedMs =
     task.quickFailures === 0 ? 0 : restartDelayMs(policy, { quickFailures: task.quickFailures, draw: 0 });
@@ -105,12 +105,12 @@ function quickFailuresWith(task: WholeTask, policy: RestartPolicy): number {
 
 /** Returns the restart counters for the next task, including this restart. */
 export function afterRestart(
-  task: WholeTask,
+  task: NormalizedTask,
   options: { readonly policy: RestartPolicy; readonly now: number },
-): Pick<WholeTask, "restarts" | "restartedAtMs" | "quickFailures"> {
+): Pick<NormalizedTask, "restarts" | "restartedAtMs" | "quickFailures"> {
   const { policy, now } = options;
   const quickFailures = quickFailuresWith(task, policy);
-  if (endedForWantOfImage(task.status)) {
+  if (failedToPull(task.status)) {
     const { restarts, restartedAtMs } = task;
     return { restarts, restartedAtMs, quickFailures };
   }

@@ -3,11 +3,11 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
-import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { restartPolicyOf } from "../../proto/model/service-mode.ts";
-import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
 import { type NewId, type Pass, type StepResult, earlier, visit } from "../pass.ts";
-import { holdsSame, lacksStaticAddress, predecessorOf } from "../placement/standby.ts";
+import { sharesExclusiveResource, lacksStaticAddress, predecessorOf } from "../placement/standby.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { slotKey } from "../store/slot-name.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
@@ -19,10 +19,10 @@ import {
   policyAfter,
   restartDelayMaxMs,
   restartDelayMs,
-  unhurried,
-  withoutGrowth,
+  withNonZeroDelay,
+  withoutBackoff,
 } from "./restart-policy.ts";
-import { isOutOfTheWay, slotOf } from "./slots.ts";
+import { isTerminatedOrLost, slotOf } from "./slots.ts";
 import { isInterrupted } from "./update-failure.ts";
 
 /**
@@ -76,7 +76,7 @@ export class RestartPass implements Pass {
     return nodesSeen && slotsSeen ? earlier([...this.#wakes.values()]) : now;
   }
 
-  #mark(task: WholeTask): void {
+  #mark(task: NormalizedTask): void {
     this.#dirty.add(slotKey(task));
   }
 
@@ -89,7 +89,7 @@ export class RestartPass implements Pass {
     const { current } = slot;
     if (!wantsToRun(current.desiredState)) return 1;
     // An orphaned task did not exit on its own. The enforce pass replaces it regardless of the policy.
-    if (isEnded(current.status.state) && current.status.state !== TaskState.ORPHANED) {
+    if (isTerminal(current.status.state) && current.status.state !== TaskState.ORPHANED) {
       // A task that failed while being prepared during its delay has used its attempt, so the delay still applies.
       const due = delayedUntil(current, run.now);
       if (due > run.now) {
@@ -116,7 +116,11 @@ export class RestartPass implements Pass {
   }
 
   /** Addresses are allocated only once, so a standby prepared without the slot's static address is replaced. */
-  #withAddress(tx: WriteTx, pair: { readonly task: WholeTask; readonly service: WholeService }, run: Run): boolean {
+  #withAddress(
+    tx: WriteTx,
+    pair: { readonly task: NormalizedTask; readonly service: NormalizedService },
+    run: Run,
+  ): boolean {
     const { task, service } = pair;
     const { slot, replaces, cause, restarts, restartedAtMs } = task;
     const facts = { slot, replaces, cause, restarts: { restarts, restartedAtMs }, like: task };
@@ -127,7 +131,7 @@ export class RestartPass implements Pass {
     return true;
   }
 
-  #ended(tx: WriteTx, pair: { readonly task: WholeTask; readonly service: WholeService }, run: Run): boolean {
+  #ended(tx: WriteTx, pair: { readonly task: NormalizedTask; readonly service: NormalizedService }, run: Run): boolean {
     const { task, service } = pair;
     const policy = policyAfter(task, restartPolicyOf(service.spec));
     if (!mayRestart(task, policy)) {
@@ -140,7 +144,7 @@ export class RestartPass implements Pass {
     const restarts = isFirstTry ? NO_RESTARTS : afterRestart(task, { policy, now: run.now });
     const { quickFailures = 0 } = restarts;
     const delayMs = restartDelayMs(policy, { quickFailures, draw: this.#draw() });
-    const restartedAtMs = withoutGrowth(restarts.restartedAtMs, { policy, delayMs });
+    const restartedAtMs = withoutBackoff(restarts.restartedAtMs, { policy, delayMs });
     const options = { ...run, id: this.#newId(), delayMs, restarts: { ...restarts, restartedAtMs } };
     return replaceTask(tx, { old: task, service }, options);
   }
@@ -150,18 +154,18 @@ export class RestartPass implements Pass {
  * Returns the end of the task's restart delay. One beyond the policy's maximum means that the clock was set back, and
  * counts as ended.
  */
-export function delayedUntil(task: WholeTask, now: UnixMs): UnixMs {
-  return task.notBeforeMs - now > restartDelayMaxMs(unhurried(task.spec.restart)) ? now : task.notBeforeMs;
+export function delayedUntil(task: NormalizedTask, now: UnixMs): UnixMs {
+  return task.notBeforeMs - now > restartDelayMaxMs(withNonZeroDelay(task.spec.restart)) ? now : task.notBeforeMs;
 }
 
 /** Returns the latest time at which the waiting task starts. It starts sooner if its predecessor stops. */
-function startsAt(tx: ReadTx, current: WholeTask, now: UnixMs): UnixMs {
+function startsAt(tx: ReadTx, current: NormalizedTask, now: UnixMs): UnixMs {
   const runsBeside = predecessorOf(tx, current)?.id;
   const before = tx.tasks
     .bySlot(current)
-    .filter((task) => task.id !== current.id && task.id !== runsBeside && !isOutOfTheWay(tx, task));
+    .filter((task) => task.id !== current.id && task.id !== runsBeside && !isTerminatedOrLost(tx, task));
   const stopped = before.map((task) => {
-    if (holdsSame(current, task)) return Infinity;
+    if (sharesExclusiveResource(current, task)) return Infinity;
     const graceMs = task.spec.container.stopGraceMs ?? DEFAULTS.stopGraceMs;
     const waitMs = Math.max(STOP_WAIT_MIN_MS, graceMs + STOP_MARGIN_MS);
     // A standby predates the request to stop its predecessor, which is that task's last update.

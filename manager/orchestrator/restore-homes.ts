@@ -2,9 +2,9 @@
 // the newer task has stopped, as after a power failure, or its service was recreated with a different ID.
 
 import { VOLUME_HOMES } from "../../proto/model/features.ts";
-import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
-import { holdOf, keptTasks, mayMoveHome } from "../../proto/model/restore.ts";
-import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
+import { restoreHoldOf, keptTasks, mayMoveHome } from "../../proto/model/restore.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
 import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { copyOn, putCopies, withHome } from "../volumes/copies.ts";
@@ -37,10 +37,10 @@ export function followKeptTasks(tx: WriteTx, limit: number): boolean {
 /** The task's volumes that no other task of the service has taken over. */
 function lastWrittenBy(
   tx: ReadTx,
-  task: WholeTask,
-  { kept, service }: { readonly service: WholeService; readonly kept: readonly WholeTask[] },
+  task: NormalizedTask,
+  { kept, service }: { readonly service: NormalizedService; readonly kept: readonly NormalizedTask[] },
 ): readonly string[] {
-  const written = (each: WholeTask): readonly string[] =>
+  const written = (each: NormalizedTask): readonly string[] =>
     hasStarted(each) ? usesOf(service, each).flatMap(({ isOwner, name }) => (isOwner ? [name] : [])) : [];
   if (written(task).length === 0) return [];
   const others = [...tx.tasks.byService(service.id), ...kept.filter((each) => each.serviceName === task.serviceName)];
@@ -49,9 +49,11 @@ function lastWrittenBy(
 }
 
 /** A task known to be running outranks one that is not. Otherwise the newer task does. */
-function outranks(tx: ReadTx, a: WholeTask, b: WholeTask): boolean {
-  const runs = ({ desiredState, nodeId, status }: WholeTask): boolean =>
-    wantsToRun(desiredState) && !isEnded(status.state) && holdOf(tx)?.unreportedNodeIds.includes(nodeId) !== true;
-  const createdAt = ({ kept, meta }: WholeTask): number => kept?.createdAtMs ?? meta.createdAtMs;
+function outranks(tx: ReadTx, a: NormalizedTask, b: NormalizedTask): boolean {
+  const runs = ({ desiredState, nodeId, status }: NormalizedTask): boolean =>
+    wantsToRun(desiredState) &&
+    !isTerminal(status.state) &&
+    restoreHoldOf(tx)?.unreportedNodeIds.includes(nodeId) !== true;
+  const createdAt = ({ kept, meta }: NormalizedTask): number => kept?.createdAtMs ?? meta.createdAtMs;
   return runs(a) === runs(b) ? createdAt(a) > createdAt(b) : runs(a);
 }

@@ -4,17 +4,17 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { RestoreHold } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
-import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
-import { holdOf, keptTasks, unreportedNodes } from "../../proto/model/restore.ts";
+import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
+import { restoreHoldOf, keptTasks, unreportedNodes } from "../../proto/model/restore.ts";
 import { isJob } from "../../proto/model/service-mode.ts";
-import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
 import type { Pass } from "../pass.ts";
 import { meetsPlacement } from "../placement/filters.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { isOutdated } from "./outdated.ts";
 import { followKeptTasks } from "./restore-homes.ts";
-import { isOver, wasAssigned } from "./slots.ts";
+import { isTerminated, wasAssigned } from "./slots.ts";
 
 export class RestorePass implements Pass {
   readonly name = "restore";
@@ -26,7 +26,7 @@ export class RestorePass implements Pass {
   }
 
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
-    const hold = this.#dirty ? holdOf(tx) : undefined;
+    const hold = this.#dirty ? restoreHoldOf(tx) : undefined;
     const isDone =
       hold === undefined ||
       ((unreportedNodes(tx).awaited.length > 0 || followKeptTasks(tx, limit)) &&
@@ -38,7 +38,11 @@ export class RestorePass implements Pass {
 }
 
 /** Returns false if the transaction is full. */
-function resolve(tx: WriteTx, task: WholeTask, run: { readonly hold: RestoreHold; readonly limit: number }): boolean {
+function resolve(
+  tx: WriteTx,
+  task: NormalizedTask,
+  run: { readonly hold: RestoreHold; readonly limit: number },
+): boolean {
   if (!wantsToRun(task.desiredState)) return true;
   const service = tx.services.get(task.serviceId);
   if (service !== undefined && fitsService(tx, task, service)) {
@@ -55,9 +59,9 @@ function resolve(tx: WriteTx, task: WholeTask, run: { readonly hold: RestoreHold
 }
 
 /** Whether the other passes would leave the task running. A forced update is only a restart, not a difference. */
-function fitsService(tx: ReadTx, task: WholeTask, service: WholeService): boolean {
+function fitsService(tx: ReadTx, task: NormalizedTask, service: NormalizedService): boolean {
   const node = tx.nodes.get(task.nodeId);
-  if (node === undefined || isEnded(task.status.state) || service.pendingDelete || isJob(service.spec)) return false;
+  if (node === undefined || isTerminal(task.status.state) || service.pendingDelete || isJob(service.spec)) return false;
   const { forceUpdate, placement } = service.spec.task;
   if (node.spec.availability === NodeSpec_Availability.DRAIN || !meetsPlacement(node, placement)) return false;
   // Version numbers kept increasing after the backup, so equal numbers do not imply equal specs.
@@ -65,13 +69,17 @@ function fitsService(tx: ReadTx, task: WholeTask, service: WholeService): boolea
 }
 
 /** The lost manager had already replaced an older task, though its node may not know that. */
-function givesWay(other: WholeTask, kept: WholeTask): boolean {
-  return !wasAssigned(other) || isEnded(other.status.state) || other.generation < kept.generation;
+function givesWay(other: NormalizedTask, kept: NormalizedTask): boolean {
+  return !wasAssigned(other) || isTerminal(other.status.state) || other.generation < kept.generation;
 }
 
 function adopt(
   tx: WriteTx,
-  slot: { readonly task: WholeTask; readonly service: WholeService; readonly others: readonly WholeTask[] },
+  slot: {
+    readonly task: NormalizedTask;
+    readonly service: NormalizedService;
+    readonly others: readonly NormalizedTask[];
+  },
   limit: number,
 ): boolean {
   const { others, service, task } = slot;
@@ -98,7 +106,7 @@ function endHold(tx: WriteTx, hold: RestoreHold, limit: number): boolean {
   const { awaited, down } = unreportedNodes(tx);
   if (awaited.length > 0 || (!hold.applying && down.length + hold.unknownNodes.length > 0)) return true;
   const kept = keptTasks(tx);
-  if (kept.some((task) => wantsToRun(task.desiredState) || !isOver(tx, task))) return true;
+  if (kept.some((task) => wantsToRun(task.desiredState) || !isTerminated(tx, task))) return true;
   for (const { id } of kept) {
     if (!tx.fits(limit, [{ id }])) return false;
     tx.tasks.remove(id);

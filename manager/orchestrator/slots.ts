@@ -3,9 +3,9 @@
 // Invariant: a slot has at most one desired task, plus at most the task that it replaces, which keeps running until its
 // successor runs.
 
-import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { restartPolicyOf } from "../../proto/model/service-mode.ts";
-import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
 import { isOnDownNode } from "../store/lookups.ts";
 import { type SlotName, slotKey } from "../store/slot-name.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -15,16 +15,16 @@ export interface Slot {
   /** 0 for global services. */
   readonly slot: number;
   /** Oldest first, never empty. */
-  readonly tasks: readonly WholeTask[];
+  readonly tasks: readonly NormalizedTask[];
   /** The newest task that should run, or else the newest. */
-  readonly current: WholeTask;
+  readonly current: NormalizedTask;
   /** The task that keeps running until `current` runs. */
-  readonly outgoing: WholeTask | undefined;
+  readonly outgoing: NormalizedTask | undefined;
 }
 
 /** Returns the service's slots, sorted by number or node. Tasks with desired state REMOVE are ignored. */
 export function slotsOf(tx: ReadTx, serviceId: string): readonly Slot[] {
-  const byKey = new Map<string, WholeTask[]>();
+  const byKey = new Map<string, NormalizedTask[]>();
   for (const task of tx.tasks.byService(serviceId)) {
     const key = slotKey(task);
     const tasks = byKey.get(key);
@@ -44,7 +44,7 @@ export function slotOf(tx: ReadTx, slot: SlotName | string): Slot | undefined {
   return slotOfTasks(tx.tasks.bySlot(slot));
 }
 
-function slotOfTasks(all: readonly WholeTask[]): Slot | undefined {
+function slotOfTasks(all: readonly NormalizedTask[]): Slot | undefined {
   const tasks = all.filter((task) => task.desiredState < TaskState.REMOVE).sort((a, b) => a.generation - b.generation);
   const current = tasks.findLast((task) => wantsToRun(task.desiredState)) ?? tasks.at(-1);
   if (current === undefined) return undefined;
@@ -53,38 +53,38 @@ function slotOfTasks(all: readonly WholeTask[]): Slot | undefined {
 }
 
 /** States of a task that exited without being asked to. */
-const BY_ITSELF: readonly TaskState[] = [TaskState.COMPLETE, TaskState.FAILED, TaskState.REJECTED];
+const EXITED_STATES: readonly TaskState[] = [TaskState.COMPLETE, TaskState.FAILED, TaskState.REJECTED];
 
 /**
  * Whether the slot counts as a replica: it has a desired task, or its last task exited and the policy allows no
  * restart. A global task that was stopped on its node does not count.
  */
-export function isHeld({ current, slot }: Slot, service: WholeService): boolean {
+export function isFilled({ current, slot }: Slot, service: NormalizedService): boolean {
   if (wantsToRun(current.desiredState)) return true;
-  return slot === 0 ? hasHadItsRun(current, service) : hasEnded(current, service);
+  return slot === 0 ? isFinished(current, service) : hasEnded(current, service);
 }
 
-function hasEnded(task: WholeTask, service: WholeService): boolean {
-  return isEnded(task.status.state) && !mayRestart(task, restartPolicyOf(service.spec));
+function hasEnded(task: NormalizedTask, service: NormalizedService): boolean {
+  return isTerminal(task.status.state) && !mayRestart(task, restartPolicyOf(service.spec));
 }
 
 /** Whether the task exited on its own and will not be restarted. */
-export function hasHadItsRun(task: WholeTask, service: WholeService): boolean {
-  return BY_ITSELF.includes(task.status.state) && hasEnded(task, service);
+export function isFinished(task: NormalizedTask, service: NormalizedService): boolean {
+  return EXITED_STATES.includes(task.status.state) && hasEnded(task, service);
 }
 
-export function wasAssigned(task: WholeTask): boolean {
+export function wasAssigned(task: NormalizedTask): boolean {
   return task.status.state >= TaskState.ASSIGNED;
 }
 
 /** Whether the task's container will never run again, as far as can be known. */
-export function isOver(tx: ReadTx, task: WholeTask): boolean {
-  if (isEnded(task.status.state)) return true;
+export function isTerminated(tx: ReadTx, task: NormalizedTask): boolean {
+  if (isTerminal(task.status.state)) return true;
   if (!wasAssigned(task)) return !wantsToRun(task.desiredState);
   return tx.nodes.get(task.nodeId) === undefined;
 }
 
 /** Whether others can stop waiting for the task to exit. A down node reports nothing until it returns. */
-export function isOutOfTheWay(tx: ReadTx, task: WholeTask): boolean {
-  return isOver(tx, task) || isOnDownNode(tx, task);
+export function isTerminatedOrLost(tx: ReadTx, task: NormalizedTask): boolean {
+  return isTerminated(tx, task) || isOnDownNode(tx, task);
 }

@@ -2,13 +2,13 @@
 // on its own. The pass that created the successor chose start-first.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
-import { isEnded, isServing } from "../../proto/model/task-state.ts";
+import { isTerminal, isServing } from "../../proto/model/task-state.ts";
 import { type Pass, type StepResult, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { slotKey } from "../store/slot-name.ts";
 import type { WriteTx } from "../store/tx.ts";
 import { isSuspended } from "./held-back.ts";
-import { isReturning, stopTask } from "./new-task.ts";
+import { isReverting, stopTask } from "./new-task.ts";
 import { slotOf } from "./slots.ts";
 
 export class SucceedPass implements Pass {
@@ -28,11 +28,11 @@ export class SucceedPass implements Pass {
     const slot = slotOf(tx, key);
     if (slot?.outgoing !== undefined) {
       const { current, outgoing } = slot;
-      if (!isServing(current) && !isEnded(outgoing.status.state)) return 1;
+      if (!isServing(current) && !isTerminal(outgoing.status.state)) return 1;
       // After a rollback the successor is stopped instead, even if it just started. In a paused update the old task is
       // restarted.
       const service = tx.services.get(current.serviceId);
-      const isBack = service !== undefined && (isReturning(tx, slot, service) || isSuspended(slot, service));
+      const isBack = service !== undefined && (isReverting(tx, slot, service) || isSuspended(slot, service));
       if (!stopTask(tx, isBack ? current : outgoing, limit)) return "full";
     }
     return 1;

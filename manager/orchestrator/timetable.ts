@@ -6,7 +6,7 @@ import { earlier } from "../pass.ts";
 /** Maximum keys taken at once, which is as many as one run processes. */
 const TAKEN_MAX = 500;
 
-export class Timetable {
+export class TimerBuckets {
   /** Keyed by due time. */
   readonly #slots = new Map<UnixMs, Set<string>>();
 

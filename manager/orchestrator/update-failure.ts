@@ -4,11 +4,11 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { printDuration } from "../../proto/base/units.ts";
 import { isContainerLost } from "../../proto/model/lost-container.ts";
-import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
-import { isComing } from "../../proto/model/pulling.ts";
+import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
+import { isPullProgressing } from "../../proto/model/pulling.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import { TaskState, taskStateName, wantsToRun } from "../../proto/model/task-state.ts";
-import { UPDATE_CAUSE, type UpdatePlan, isUnderWay } from "../../proto/model/update-plan.ts";
+import { UPDATE_CAUSE, type UpdatePlan, isUpdateInProgress } from "../../proto/model/update-plan.ts";
 import type { Slot } from "./slots.ts";
 
 export interface Failure {
@@ -19,29 +19,29 @@ export interface Failure {
 }
 
 /** States of a task that exited on its own, rather than being stopped or lost with its node. */
-const BY_ITSELF: readonly TaskState[] = [TaskState.COMPLETE, TaskState.FAILED, TaskState.REJECTED];
+const EXITED_STATES: readonly TaskState[] = [TaskState.COMPLETE, TaskState.FAILED, TaskState.REJECTED];
 
 /** Whether the update to the service's latest spec created the task. */
-export function isMade(task: WholeTask, service: WholeService): boolean {
+export function isCreatedByUpdate(task: NormalizedTask, service: NormalizedService): boolean {
   return task.cause === UPDATE_CAUSE && task.specVersion === service.specVersion;
 }
 
 /** Whether the current update created the task and its container was lost. Its replacement continues the update. */
-export function isInterrupted(task: WholeTask, service: WholeService): boolean {
-  return isUnderWay(service.updateStatus) && isMade(task, service) && isContainerLost(task.status);
+export function isInterrupted(task: NormalizedTask, service: NormalizedService): boolean {
+  return isUpdateInProgress(service.updateStatus) && isCreatedByUpdate(task, service) && isContainerLost(task.status);
 }
 
 /** Returns the slot's first failure in this update. */
 export function failureOf(
   slot: Slot,
-  facts: { readonly service: WholeService; readonly plan: UpdatePlan; readonly now: UnixMs },
+  facts: { readonly service: NormalizedService; readonly plan: UpdatePlan; readonly now: UnixMs },
 ): Failure | undefined {
   const { service, plan, now } = facts;
   // A power failure is not the new version's fault. Only one loss is excused, because a version can crash its node.
   const lost = slot.tasks.find((task) => isInterrupted(task, service));
   const isReplaced = lost !== undefined && (wantsToRun(lost.desiredState) || lost !== slot.tasks.at(-1));
   for (const task of slot.tasks) {
-    if (!isMade(task, service) || (task === lost && isReplaced)) continue;
+    if (!isCreatedByUpdate(task, service) || (task === lost && isReplaced)) continue;
     if (endedTooSoon(task, plan.monitorMs)) return { slot, atMs: task.endedAtMs, reason: endedReason(task) };
     const deadline = progressAt(task) + plan.progressDeadlineMs;
     if (isStuck(task) && now >= deadline) return { slot, atMs: deadline, reason: stuckReason(task, plan) };
@@ -49,29 +49,29 @@ export function failureOf(
   return undefined;
 }
 
-function endedTooSoon(task: WholeTask, monitorMs: number): boolean {
-  if (!BY_ITSELF.includes(task.status.state)) return false;
+function endedTooSoon(task: NormalizedTask, monitorMs: number): boolean {
+  if (!EXITED_STATES.includes(task.status.state)) return false;
   return task.runningAtMs === 0 || task.endedAtMs - task.runningAtMs <= monitorMs;
 }
 
 /** Docker's message, followed by the task's error. */
-function endedReason({ id, status }: WholeTask): string {
+function endedReason({ id, status }: NormalizedTask): string {
   return `due to failure or early termination of task ${id}${status.error === "" ? "" : `: ${status.error}`}`;
 }
 
-function isStuck(task: WholeTask): boolean {
+function isStuck(task: NormalizedTask): boolean {
   return wantsToRun(task.desiredState) && task.status.state < TaskState.RUNNING;
 }
 
 /** Returns when the task was created or, during a pull, when it last made progress. */
-export function progressAt({ meta, status }: WholeTask): UnixMs {
-  return isComing(status) ? meta.updatedAtMs : meta.createdAtMs;
+export function progressAt({ meta, status }: NormalizedTask): UnixMs {
+  return isPullProgressing(status) ? meta.updatedAtMs : meta.createdAtMs;
 }
 
-function stuckReason(task: WholeTask, { progressDeadlineMs }: UpdatePlan): string {
+function stuckReason(task: NormalizedTask, { progressDeadlineMs }: UpdatePlan): string {
   const { error, message, state } = task.status;
   const time = printDuration(progressDeadlineMs);
   const title = `because task ${taskName(task)} (${task.id}) is not running`;
-  if (isComing(task.status)) return `${title} and has made no progress for ${time}: it is ${message}`;
+  if (isPullProgressing(task.status)) return `${title} and has made no progress for ${time}: it is ${message}`;
   return `${title} ${time} after it was created: ${error === "" ? `it is still ${taskStateName(state)}` : error}`;
 }

@@ -5,27 +5,27 @@ import type { UnixMs } from "../../proto/base/clock.ts";
 import { never } from "../../proto/base/assert.ts";
 import { UpdateStatus, UpdateStatus_State } from "../../proto/gen/objects.ts";
 import { UpdateConfig_FailureAction } from "../../proto/gen/specs.ts";
-import type { WholeService, WholeServiceSpec } from "../../proto/model/objects.ts";
-import { AFTER_CANARY, EXCEPT_FOR, isRollback, isUnderWay } from "../../proto/model/update-plan.ts";
+import type { NormalizedService, NormalizedServiceSpec } from "../../proto/model/objects.ts";
+import { AFTER_CANARY, EXCEPT_FOR, isRollback, isUpdateInProgress } from "../../proto/model/update-plan.ts";
 import { workingSpecOf } from "../../proto/model/working-spec.ts";
 import { shortList } from "../../proto/base/short-list.ts";
 import { isServing } from "../../proto/model/task-state.ts";
 import { type UpdateView, slotLabel } from "./update-view.ts";
 
 export type Verdict =
-  | { readonly kind: "goOn" | "stop"; readonly service: WholeService }
+  | { readonly kind: "goOn" | "stop"; readonly service: NormalizedService }
   /** `service` already has the spec of the last version that ran. */
-  | { readonly kind: "rollBack"; readonly service: WholeService };
+  | { readonly kind: "rollBack"; readonly service: NormalizedService };
 
 interface RollbackFacts {
   readonly now: UnixMs;
-  readonly whyNoRollback: (to: WholeServiceSpec) => string | undefined;
+  readonly whyNoRollback: (to: NormalizedServiceSpec) => string | undefined;
 }
 
 const NAMES_MAX = 5;
 
 /** Earlier failures are neither counted nor retried. The canary count was set together with the spec. */
-export function started(service: WholeService, now: UnixMs): WholeService {
+export function withUpdateStarted(service: NormalizedService, now: UnixMs): NormalizedService {
   const { canary, failedSlots, forgivenSlots } = service.updateStatus ?? UpdateStatus.create();
   return withStatus(service, {
     ...UpdateStatus.create(),
@@ -38,7 +38,7 @@ export function started(service: WholeService, now: UnixMs): WholeService {
 }
 
 /** Records new failures and applies the failure action. */
-export function afterFailures(before: WholeService, view: UpdateView, facts: RollbackFacts): Verdict {
+export function afterFailures(before: NormalizedService, view: UpdateView, facts: RollbackFacts): Verdict {
   const service = withExcused(before, view);
   const { updateStatus: status } = service;
   const [first] = view.failures;
@@ -63,23 +63,27 @@ export function afterFailures(before: WholeService, view: UpdateView, facts: Rol
 }
 
 /** Records excused slots, so that time spent blocked does not count against them once they can run. */
-function withExcused(service: WholeService, { excused }: UpdateView): WholeService {
+function withExcused(service: NormalizedService, { excused }: UpdateView): NormalizedService {
   const { updateStatus: status } = service;
   if (status === undefined || excused.length === 0) return service;
   return withStatus(service, { ...status, forgivenSlots: [...status.forgivenSlots, ...excused] });
 }
 
 /** Pauses the update after its canary, until the user promotes it or rolls back. */
-export function held(service: WholeService): WholeService {
+export function withCanaryHeld(service: NormalizedService): NormalizedService {
   const { canary = 0 } = service.updateStatus ?? {};
   const { name } = service.spec;
   const reason = `${AFTER_CANARY} of ${canary} task${canary === 1 ? "" : "s"}: continue with "service promote ${name}", or revert with "service rollback ${name}"`;
   return paused(service, reason);
 }
 
-export function completed(service: WholeService, { fresh, waiting }: UpdateView, now: UnixMs): WholeService {
+export function withUpdateCompleted(
+  service: NormalizedService,
+  { fresh, waiting }: UpdateView,
+  now: UnixMs,
+): NormalizedService {
   const { updateStatus: status } = service;
-  if (!isUnderWay(status)) return service;
+  if (!isUpdateInProgress(status)) return service;
   const back = isRollback(status);
   const except =
     waiting.length === 0 ? "" : ` ${EXCEPT_FOR} ${shortList(waiting, NAMES_MAX)}, which cannot be updated now`;
@@ -100,14 +104,14 @@ export function completed(service: WholeService, { fresh, waiting }: UpdateView,
 }
 
 /** Adds a new task's problem to the status message. A rollback keeps the message that gives its cause. */
-export function progressing(service: WholeService, trouble: string): WholeService {
+export function withUpdateProgress(service: NormalizedService, trouble: string): NormalizedService {
   const { updateStatus: status } = service;
-  if (!isUnderWay(status) || isRollback(status)) return service;
+  if (!isUpdateInProgress(status) || isRollback(status)) return service;
   const message = trouble === "" ? "update in progress" : `update in progress: ${trouble}`;
   return message === status.message ? service : withStatus(service, { ...status, message });
 }
 
-function paused(service: WholeService, reason: string): WholeService {
+function paused(service: NormalizedService, reason: string): NormalizedService {
   const status = service.updateStatus ?? UpdateStatus.create();
   const back = isRollback(status);
   const message = `${back ? "rollback" : "update"} paused ${reason}`;
@@ -119,7 +123,7 @@ function paused(service: WholeService, reason: string): WholeService {
  * Pauses instead if a rollback is impossible. Afterwards there is no previous spec, so another rollback must name a
  * revision.
  */
-function rolledBack(service: WholeService, reason: string, { now, whyNoRollback }: RollbackFacts): Verdict {
+function rolledBack(service: NormalizedService, reason: string, { now, whyNoRollback }: RollbackFacts): Verdict {
   const spec = workingSpecOf(service);
   const stop = (why: string): Verdict => ({ kind: "stop", service: paused(service, `${reason}; ${why}`) });
   if (spec === undefined) return stop("there is no previous spec to roll back to");
@@ -140,6 +144,6 @@ function rolledBack(service: WholeService, reason: string, { now, whyNoRollback 
   };
 }
 
-function withStatus(service: WholeService, updateStatus: UpdateStatus): WholeService {
+function withStatus(service: NormalizedService, updateStatus: UpdateStatus): NormalizedService {
   return { ...service, updateStatus };
 }

@@ -1,15 +1,15 @@
 // How long an update waits for a slot: the delay, the monitoring period and the progress deadline.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
-import type { WholeService } from "../../proto/model/objects.ts";
+import type { NormalizedService } from "../../proto/model/objects.ts";
 import { isGlobal } from "../../proto/model/service-mode.ts";
 import { TaskState, isServing, wantsToRun } from "../../proto/model/task-state.ts";
 import type { UpdatePlan } from "../../proto/model/update-plan.ts";
 import { earlier } from "../pass.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { isExcluded } from "./outdated.ts";
-import { type Slot, isOutOfTheWay } from "./slots.ts";
-import { type Failure, isMade, progressAt } from "./update-failure.ts";
+import { type Slot, isTerminatedOrLost } from "./slots.ts";
+import { type Failure, isCreatedByUpdate, progressAt } from "./update-failure.ts";
 
 /** A wait that is this much longer than configured means that the clock was set back, and counts as ended. */
 const CLOCK_SLACK_MS = 60_000;
@@ -20,13 +20,13 @@ const CLOCK_SLACK_MS = 60_000;
  */
 export function leavingUntil(
   tx: ReadTx,
-  service: WholeService,
+  service: NormalizedService,
   { now, delayMs }: { readonly now: UnixMs; readonly delayMs: number },
 ): readonly (UnixMs | null)[] {
   if (!isGlobal(service.spec)) return [];
   return tx.tasks.byService(service.id).flatMap((task) => {
     if (task.desiredState !== TaskState.SHUTDOWN || task.specVersion === service.specVersion) return [];
-    const isStopping = !isOutOfTheWay(tx, task);
+    const isStopping = !isTerminatedOrLost(tx, task);
     const until = isStopping ? null : endOf(task.endedAtMs, delayMs, now);
     return (isStopping || until !== null) && isExcluded(tx, task, service) ? [until] : [];
   });
@@ -47,14 +47,14 @@ export interface Stage {
 export function stageOf(
   { current }: Slot,
   facts: {
-    readonly service: WholeService;
+    readonly service: NormalizedService;
     readonly plan: UpdatePlan;
     readonly now: UnixMs;
     readonly failure: Failure | undefined;
   },
 ): Stage {
   const { service, plan, now, failure } = facts;
-  const made = isMade(current, service);
+  const made = isCreatedByUpdate(current, service);
   const over = (from: UnixMs, waitMs: number): UnixMs | null => endOf(from, waitMs, now);
   if (failure !== undefined) {
     const until = over(failure.atMs, plan.delayMs);

@@ -3,7 +3,7 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { UpdateStatus } from "../../proto/gen/objects.ts";
-import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import { isGlobal } from "../../proto/model/service-mode.ts";
 import { TaskState, isServing } from "../../proto/model/task-state.ts";
@@ -13,8 +13,8 @@ import { earlier } from "../pass.ts";
 import { sameButPlacement } from "../placement/task-version.ts";
 import { isOnDownNode } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { blockedSlots, isOnClosedNode, isOnFullDisk } from "./blocked-slots.ts";
-import { isReturning } from "./new-task.ts";
+import { blockedSlots, isOnUnavailableNode, isOnFullDisk } from "./blocked-slots.ts";
+import { isReverting } from "./new-task.ts";
 import { isOutdated } from "./outdated.ts";
 import { type Slot, wasAssigned } from "./slots.ts";
 import { type Failure, failureOf } from "./update-failure.ts";
@@ -47,13 +47,13 @@ export interface UpdateView {
 }
 
 /** The slot's label in `failed_slots`. */
-export function slotLabel({ slot, nodeId }: WholeTask): string {
+export function slotLabel({ slot, nodeId }: NormalizedTask): string {
   return slot === 0 ? nodeId : String(slot);
 }
 
-export function lookAt(
+export function updateViewOf(
   tx: ReadTx,
-  found: { readonly service: WholeService; readonly slots: readonly Slot[]; readonly hasStandbys: boolean },
+  found: { readonly service: NormalizedService; readonly slots: readonly Slot[]; readonly hasStandbys: boolean },
   now: UnixMs,
 ): UpdateView {
   const { service, slots, hasStandbys } = found;
@@ -85,7 +85,7 @@ export function lookAt(
       else view.failures.push(failure);
     }
     if (isOutdated(tx, slot.current, service)) {
-      if (isReturning(tx, slot, service)) view.returning.push(slot);
+      if (isReverting(tx, slot, service)) view.returning.push(slot);
       else if (isKnown ? isDueAgain(slot, service) : failure === undefined) {
         // Another pass replaces a task on a down node, or waits for the node.
         if (!isOnDownNode(tx, slot.current)) view.outdated.push(slot);
@@ -103,7 +103,7 @@ export function lookAt(
     if (stage.isWatched) isSettled = false;
     if (stage.isBusy && trouble === "") trouble = troubleOf(slot.current);
   }
-  view.outdated.sort((a, b) => turnOf(tx, a, service) - turnOf(tx, b, service));
+  view.outdated.sort((a, b) => updatePriority(tx, a, service) - updatePriority(tx, b, service));
   return { ...view, plan, slotCount: slots.length, busy, isSettled, trouble, wake: earlier(waits) };
 }
 
@@ -113,7 +113,7 @@ function awaitsHandover({ current, outgoing }: Slot): boolean {
 }
 
 /** Whether the slot failed, returned to its earlier version while the update was paused, and has not been retried. */
-function isDueAgain({ current, tasks }: Slot, { updateStatus: status }: WholeService): boolean {
+function isDueAgain({ current, tasks }: Slot, { updateStatus: status }: NormalizedService): boolean {
   if (status === undefined || !status.forgivenSlots.includes(slotLabel(current))) return false;
   return current === tasks.at(-1) && current.meta.createdAtMs > status.startedAtMs;
 }
@@ -122,13 +122,13 @@ function isDueAgain({ current, tasks }: Slot, { updateStatus: status }: WholeSer
  * Slots that are not serving are replaced first. A canary goes to a slot that can run it, preferably an earlier
  * canary's.
  */
-function turnOf(tx: ReadTx, { current }: Slot, service: WholeService): number {
+function updatePriority(tx: ReadTx, { current }: Slot, service: NormalizedService): number {
   const turn = isServing(current) ? 1 : 0;
   if ((service.updateStatus?.canary ?? 0) === 0) return turn;
   if (!sameButPlacement(current.spec, workingSpecOf(service)?.task ?? current.spec)) return -1;
-  return !wasAssigned(current) || isOnClosedNode(tx, current) || isOnFullDisk(tx, current) ? 2 : turn;
+  return !wasAssigned(current) || isOnUnavailableNode(tx, current) || isOnFullDisk(tx, current) ? 2 : turn;
 }
 
-function troubleOf(task: WholeTask): string {
+function troubleOf(task: NormalizedTask): string {
   return task.status.error === "" ? "" : `${taskName(task)} is not running yet: ${task.status.error}`;
 }

@@ -4,10 +4,10 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { STANDBYS } from "../../proto/model/features.ts";
-import type { WholeService, WholeServiceSpec, WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedService, NormalizedServiceSpec, NormalizedTask } from "../../proto/model/objects.ts";
 import { isGlobal, isJob } from "../../proto/model/service-mode.ts";
-import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
-import { UPDATE_CAUSE, isPaused, isUnderWay } from "../../proto/model/update-plan.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
+import { UPDATE_CAUSE, isPaused, isUpdateInProgress } from "../../proto/model/update-plan.ts";
 import { type NewId, type Pass, type StepResult, earlier, visit } from "../pass.ts";
 import { isAvailable } from "../placement/filters.ts";
 import { addRevision } from "../store/revisions.ts";
@@ -16,9 +16,15 @@ import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { isHeldByVolume } from "../volumes/obstacle.ts";
 import { NO_RESTARTS, replaceTask, stopTask } from "./new-task.ts";
 import { isExcluded, isOutdated } from "./outdated.ts";
-import { type Slot, isHeld, slotsOf } from "./slots.ts";
-import { afterFailures, completed, held, progressing, started } from "./update-status.ts";
-import { type UpdateView, lookAt } from "./update-view.ts";
+import { type Slot, isFilled, slotsOf } from "./slots.ts";
+import {
+  afterFailures,
+  withUpdateCompleted,
+  withCanaryHeld,
+  withUpdateProgress,
+  withUpdateStarted,
+} from "./update-status.ts";
+import { type UpdateView, updateViewOf } from "./update-view.ts";
 
 interface Run {
   readonly now: UnixMs;
@@ -28,7 +34,7 @@ interface Run {
 /** Returns why the service cannot return to this spec, or undefined if it can. */
 export type RollbackCheck = (
   tx: ReadTx,
-  rollback: { readonly service: WholeService; readonly to: WholeServiceSpec },
+  rollback: { readonly service: NormalizedService; readonly to: NormalizedServiceSpec },
 ) => string | undefined;
 
 export class UpdatePass implements Pass {
@@ -72,7 +78,7 @@ export class UpdatePass implements Pass {
       return 1;
     });
     const lostTaskSeen = visit(tx, this.#lostTask, (id) => {
-      if (isUnderWay(tx.services.get(id)?.updateStatus)) this.#dirty.add(id);
+      if (isUpdateInProgress(tx.services.get(id)?.updateStatus)) this.#dirty.add(id);
       return 1;
     });
     for (const [id, at] of this.#wakes) if (at <= now) this.#dirty.add(id);
@@ -87,14 +93,14 @@ export class UpdatePass implements Pass {
     const slots = currentSlots(tx, service, run.limit);
     if (slots === undefined) return "full";
     if (isPaused(service.updateStatus)) return slots.length;
-    const begun = isUnderWay(service.updateStatus) ? service : started(service, run.now);
-    const view = lookAt(tx, { service: begun, slots, hasStandbys: tx.allows(STANDBYS) }, run.now);
+    const begun = isUpdateInProgress(service.updateStatus) ? service : withUpdateStarted(service, run.now);
+    const view = updateViewOf(tx, { service: begun, slots, hasStandbys: tx.allows(STANDBYS) }, run.now);
     const isIdle = begun !== service && view.outdated.length === 0 && view.returning.length === 0;
     return isIdle || this.#advance(tx, { service: begun, view }, run) ? slots.length : "full";
   }
 
   /** Performs one step of an update in progress. Returns false if the transaction fills up first. */
-  #advance(tx: WriteTx, found: { readonly service: WholeService; readonly view: UpdateView }, run: Run): boolean {
+  #advance(tx: WriteTx, found: { readonly service: NormalizedService; readonly view: UpdateView }, run: Run): boolean {
     const { view } = found;
     const verdict = afterFailures(found.service, view, {
       now: run.now,
@@ -113,7 +119,7 @@ export class UpdatePass implements Pass {
   }
 
   /** Replaces as many more tasks as parallelism and the canary allow. */
-  #replace(tx: WriteTx, found: { readonly service: WholeService; readonly view: UpdateView }, run: Run): boolean {
+  #replace(tx: WriteTx, found: { readonly service: NormalizedService; readonly view: UpdateView }, run: Run): boolean {
     const { service, view } = found;
     const { canary = 0 } = service.updateStatus ?? {};
     const left = canary === 0 ? Infinity : canary - view.fresh.length;
@@ -131,7 +137,7 @@ export class UpdatePass implements Pass {
     return true;
   }
 
-  #rollBack(tx: WriteTx, service: WholeService, run: Run): boolean {
+  #rollBack(tx: WriteTx, service: NormalizedService, run: Run): boolean {
     const facts = { id: this.#newId(), author: "tsswarm", action: "automatic rollback" };
     // The new revision, and the oldest one, which is removed.
     const revisions = [
@@ -148,42 +154,43 @@ export class UpdatePass implements Pass {
  * Whether a successor could not start on the task's node. It then gets a standby even while a manager is older than
  * 0.3.0.
  */
-function cannotBeFollowed(tx: ReadTx, service: WholeService, task: WholeTask): boolean {
+function cannotBeFollowed(tx: ReadTx, service: NormalizedService, task: NormalizedTask): boolean {
   const node = tx.nodes.get(task.nodeId);
   return (node !== undefined && !isAvailable(node)) || isHeldByVolume(tx, service, task);
 }
 
 /** Whether a change to the task can affect an update. Outside an update, only outdated tasks matter. */
-function concerns(tx: WriteTx, task: WholeTask): boolean {
+function concerns(tx: WriteTx, task: NormalizedTask): boolean {
   const service = tx.services.get(task.serviceId);
   if (service === undefined) return false;
-  if (isUnderWay(service.updateStatus)) return true;
+  if (isUpdateInProgress(service.updateStatus)) return true;
   if (isPaused(service.updateStatus) || !wantsToRun(task.desiredState)) return false;
   return task.specVersion !== service.specVersion || isOutdated(tx, task, service);
 }
 
 /** Completes or holds the update if nothing is left to replace. Otherwise reports its progress. */
-function nextStatus(service: WholeService, view: UpdateView, now: UnixMs): WholeService {
+function nextStatus(service: NormalizedService, view: UpdateView, now: UnixMs): NormalizedService {
   const { canary = 0 } = service.updateStatus ?? {};
   const isOut = view.outdated.length === 0;
   const isHeldBack = canary > 0 && view.fresh.length >= canary;
-  if (view.returning.length > 0 || !view.isSettled || !(isOut || isHeldBack)) return progressing(service, view.trouble);
-  return isOut ? completed(service, view, now) : held(service);
+  if (view.returning.length > 0 || !view.isSettled || !(isOut || isHeldBack))
+    return withUpdateProgress(service, view.trouble);
+  return isOut ? withUpdateCompleted(service, view, now) : withCanaryHeld(service);
 }
 
 /**
  * Returns the slots after giving each matching task the latest version number, or undefined if the transaction is full.
  */
-function currentSlots(tx: WriteTx, service: WholeService, limit: number): readonly Slot[] | undefined {
-  const slotsNow = (): readonly Slot[] => slotsOf(tx, service.id).filter((slot) => isHeld(slot, service));
+function currentSlots(tx: WriteTx, service: NormalizedService, limit: number): readonly Slot[] | undefined {
+  const slotsNow = (): readonly Slot[] => slotsOf(tx, service.id).filter((slot) => isFilled(slot, service));
   const slots = slotsNow();
   const stale = slots.filter(({ current }) => isStale(current, service) && !isOutdated(tx, current, service));
   if (!stale.every(({ current }) => refresh(tx, { task: current, service }, limit))) return undefined;
   return stale.length === 0 ? slots : slotsNow();
 }
 
-function isStale(task: WholeTask, service: WholeService): boolean {
-  return task.specVersion !== service.specVersion && !isEnded(task.status.state);
+function isStale(task: NormalizedTask, service: NormalizedService): boolean {
+  return task.specVersion !== service.specVersion && !isTerminal(task.status.state);
 }
 
 /**
@@ -192,7 +199,7 @@ function isStale(task: WholeTask, service: WholeService): boolean {
  */
 function refresh(
   tx: WriteTx,
-  pair: { readonly task: WholeTask; readonly service: WholeService },
+  pair: { readonly task: NormalizedTask; readonly service: NormalizedService },
   limit: number,
 ): boolean {
   const { task, service } = pair;
@@ -204,7 +211,7 @@ function refresh(
 }
 
 /** Writes the service if its update status changed. Returns false if the transaction is full. */
-function put(tx: WriteTx, service: WholeService, limit: number): boolean {
+function put(tx: WriteTx, service: NormalizedService, limit: number): boolean {
   const before = tx.services.get(service.id);
   if (before === undefined || before.updateStatus === service.updateStatus) return true;
   if (!tx.fits(limit, [service])) return false;

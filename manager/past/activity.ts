@@ -3,11 +3,11 @@
 
 import type { ObjectEdit } from "../../proto/gen/past.ts";
 import { isFailed } from "../../proto/model/task-state.ts";
-import { eventsOf } from "../events/events-of.ts";
-import type { PastCommit } from "../history/types.ts";
+import { commitEvents } from "../events/events-of.ts";
+import type { HistoricalCommit } from "../history/types.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { Kind } from "../store/kinds.ts";
-import { changedLines, compared } from "./compared.ts";
+import { changedLines, diffSubject } from "./compared.ts";
 
 /** Edits listed per object. Older ones are only counted. */
 const EDITS_MAX = 10;
@@ -28,7 +28,7 @@ export class Activity {
   readonly #edited = new Map<Kind, Map<string, Edited>>();
   readonly #tasks = new Map<string, TaskCounts>();
 
-  add(commit: PastCommit): void {
+  add(commit: HistoricalCommit): void {
     for (const event of commit.events) {
       if (event.kind === "task") this.#count(event);
       else this.#note(event, commit);
@@ -52,16 +52,16 @@ export class Activity {
     });
   }
 
-  #note({ action: stored, kind, object, old }: StoreEvent, commit: PastCommit): void {
-    const before = compared(kind, old);
-    const after = stored === "remove" ? undefined : compared(kind, object);
+  #note({ action: stored, kind, object, old }: StoreEvent, commit: HistoricalCommit): void {
+    const before = diffSubject(kind, old);
+    const after = stored === "remove" ? undefined : diffSubject(kind, object);
     const known = after ?? before;
     if (known === undefined) return;
     const action = before === undefined ? "create" : after === undefined ? "remove" : "update";
     const lines = action === "update" ? changedLines({ before, after }, []) : [];
     if (action === "update" && lines.length === 0) return;
     const paths = [...new Set(lines.map((line) => line.slice("~ ".length, line.indexOf(": "))))];
-    const by = commit.author ?? eventsOf(commit).find(({ id }) => id === object.id)?.attributes["by"] ?? "";
+    const by = commit.author ?? commitEvents(commit).find(({ id }) => id === object.id)?.attributes["by"] ?? "";
     const ofKind = this.#edited.get(kind) ?? new Map<string, Edited>();
     const { edits = [], earlierEdits = 0 } = ofKind.get(object.id) ?? {};
     ofKind.set(object.id, {

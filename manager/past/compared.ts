@@ -3,30 +3,30 @@
 import { type Meta, NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
-import type { WholeFile, WholeServiceSpec } from "../../proto/model/objects.ts";
+import type { NormalizedFile, NormalizedServiceSpec } from "../../proto/model/objects.ts";
 import { fieldDifferences, specDifferences } from "../../proto/model/spec-diff.ts";
 import { equalValues } from "../control/equal.ts";
 import { isHidden } from "../control/shown.ts";
-import { wordOf } from "../events/outlines.ts";
+import { enumValueName } from "../events/outlines.ts";
 import type { Kind, Objects } from "../store/kinds.ts";
 import type { ReadTx } from "../store/tx.ts";
 
-export interface Compared {
+export interface DiffSubject {
   /** The type name used in events. */
   readonly type: string;
   readonly name: string;
   readonly fields: object;
 }
 
-const ROWS: { readonly [K in Kind]?: (object: Objects[K]) => Compared | undefined } = {
+const ROWS: { readonly [K in Kind]?: (object: Objects[K]) => DiffSubject | undefined } = {
   cluster: ({ spec }) => ({ type: "cluster", name: spec.name, fields: spec }),
   node: (node) => ({
     type: "node",
     name: nodeName(node),
     fields: {
       ...node.spec,
-      role: wordOf(NodeRole, node.spec.role),
-      availability: wordOf(NodeSpec_Availability, node.spec.availability),
+      role: enumValueName(NodeRole, node.spec.role),
+      availability: enumValueName(NodeSpec_Availability, node.spec.availability),
       // "unknown" counts as up, because every node is briefly unknown after an election.
       state: node.status.state === NodeStatus_State.DOWN ? "down" : "up",
       addr: node.status.addr,
@@ -56,7 +56,7 @@ function setAt({ updatedAtMs }: Meta): object {
   return { setAt: new Date(updatedAtMs).toISOString() };
 }
 
-function ofFile(type: string, { current, spec }: WholeFile): Compared {
+function ofFile(type: string, { current, spec }: NormalizedFile): DiffSubject {
   return { type, name: spec.name, fields: { ...spec, version: current } };
 }
 
@@ -64,20 +64,20 @@ function ofFile(type: string, { current, spec }: WholeFile): Compared {
 export const COMPARED_KINDS = Object.keys(ROWS) as readonly Kind[];
 
 /** Returns undefined if the object is not visible to users. */
-export function compared<K extends Kind>(kind: K, object: Objects[K] | undefined): Compared | undefined {
+export function diffSubject<K extends Kind>(kind: K, object: Objects[K] | undefined): DiffSubject | undefined {
   return object === undefined || isHidden({ kind, object }) ? undefined : ROWS[kind]?.(object);
 }
 
 /** Returns one line per changed field. Network names are looked up in `views`. */
 export function changedLines(
-  { before, after }: { readonly before: Compared | undefined; readonly after: Compared | undefined },
+  { before, after }: { readonly before: DiffSubject | undefined; readonly after: DiffSubject | undefined },
   views: readonly ReadTx[],
 ): readonly string[] {
   if (after === undefined || equalValues(before?.fields, after.fields)) return [];
   if (after.type !== "service") return fieldDifferences(before?.fields, after.fields);
   const nameOf = (id: string): string => views.flatMap((view) => view.networks.get(id) ?? [])[0]?.spec.name ?? id;
-  const named = ({ fields }: Compared): WholeServiceSpec => {
-    const spec = fields as WholeServiceSpec;
+  const named = ({ fields }: DiffSubject): NormalizedServiceSpec => {
+    const spec = fields as NormalizedServiceSpec;
     const networks = spec.task.networks.map((place) => ({ ...place, target: nameOf(place.target) }));
     return { ...spec, task: { ...spec.task, networks } };
   };

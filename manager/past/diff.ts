@@ -9,7 +9,7 @@ import type { History } from "../history/types.ts";
 import type { Kind } from "../store/kinds.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { Activity } from "./activity.ts";
-import { COMPARED_KINDS, changedLines, compared } from "./compared.ts";
+import { COMPARED_KINDS, changedLines, diffSubject } from "./compared.ts";
 
 interface Period {
   readonly first: ReadTx;
@@ -41,7 +41,7 @@ export async function differences(
 
 function objectDiff(period: Period, kind: Kind, id: string): ObjectDiff | undefined {
   const views = [period.first, period.last];
-  const [before, after] = views.map((view) => compared(kind, view[`${kind}s`].get(id)));
+  const [before, after] = views.map((view) => diffSubject(kind, view[`${kind}s`].get(id)));
   const edited = period.activity.edited(kind).get(id);
   const known = after ?? before ?? edited;
   if (known === undefined) return undefined;

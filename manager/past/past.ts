@@ -6,15 +6,15 @@ import { isSwarmError } from "../../proto/base/errors.ts";
 import type { LocalService } from "../../proto/gen/local.ts";
 import { ObjectDiff, type PastSource } from "../../proto/gen/past.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
-import { pagesOf, unhurried } from "../../proto/rpc/pages.ts";
+import { paginate, yieldBetweenPages } from "../../proto/rpc/pages.ts";
 import type { GroupLog } from "../group-log.ts";
-import type { History, PastView } from "../history/types.ts";
+import type { History, HistoricalView } from "../history/types.ts";
 import { differences } from "./diff.ts";
 import { readAt } from "./reads.ts";
 
-export type Past = Pick<Handlers<LocalService>, "openPast" | "readPast" | "diffPast">;
+export type HistoryQueries = Pick<Handlers<LocalService>, "openPast" | "readPast" | "diffPast">;
 
-export interface PastOptions {
+export interface HistoryQueryOptions {
   readonly nodeId: string;
   readonly history: History;
   readonly log: Pick<GroupLog, "readBarrier">;
@@ -23,13 +23,13 @@ export interface PastOptions {
 
 const CATCH_UP_MS = 500;
 
-export function createPast(options: PastOptions): Past {
+export function createHistoryQueries(options: HistoryQueryOptions): HistoryQueries {
   const { clock, history } = options;
   /**
    * A command reads the same state several times. The cache is weak, because nothing signals the end of the command.
    */
-  let last: { readonly atMs: UnixMs; readonly view: WeakRef<PastView> } | undefined;
-  const load = async (atMs: UnixMs, signal: AbortSignal): Promise<PastView> => {
+  let last: { readonly atMs: UnixMs; readonly view: WeakRef<HistoricalView> } | undefined;
+  const load = async (atMs: UnixMs, signal: AbortSignal): Promise<HistoricalView> => {
     const view = await history.stateAt(atMs, signal);
     last = { atMs, view: new WeakRef(view) };
     return view;
@@ -51,7 +51,7 @@ export function createPast(options: PastOptions): Past {
       const found = await differences(history, period, signal);
       // Reading may have uncovered corruption, and with it new gaps.
       let source: PastSource | undefined = { ...before, reach: history.reach() };
-      for await (const objects of unhurried(pagesOf(found, ObjectDiff), { clock, signal })) {
+      for await (const objects of yieldBetweenPages(paginate(found, ObjectDiff), { clock, signal })) {
         yield { source, objects };
         source = undefined;
       }
@@ -59,7 +59,10 @@ export function createPast(options: PastOptions): Past {
   };
 }
 
-async function caughtUp({ clock, history, log, nodeId }: PastOptions, parent: AbortSignal): Promise<PastSource> {
+async function caughtUp(
+  { clock, history, log, nodeId }: HistoryQueryOptions,
+  parent: AbortSignal,
+): Promise<PastSource> {
   let isCutOff = false;
   try {
     await withDeadline({ clock, ms: CATCH_UP_MS, what: "catching up", parent }, (signal) => log.readBarrier(signal));

@@ -6,23 +6,23 @@ import { ControlService } from "../../proto/gen/control.ts";
 import { Cluster, NodeStatus_State } from "../../proto/gen/objects.ts";
 import type { ReadPastRequest, ReadPastResponse } from "../../proto/gen/past.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
-import { unhurried } from "../../proto/rpc/pages.ts";
+import { yieldBetweenPages } from "../../proto/rpc/pages.ts";
 import type { ClusterControl } from "../control/cluster-control.ts";
 import { listFiles } from "../control/files/read.ts";
-import type { MemberFacts } from "../control/members.ts";
+import type { MemberInfo } from "../control/members.ts";
 import { listNetworks } from "../control/networks.ts";
 import { getNode, listNodes } from "../control/nodes.ts";
 import { findService, listServices } from "../control/services.ts";
 import { listTasks } from "../control/tasks.ts";
 import { why } from "../control/why.ts";
-import type { PastView } from "../history/types.ts";
+import type { HistoricalView } from "../history/types.ts";
 
 type Messages = Iterable<unknown> | Promise<Iterable<unknown>>;
 type Reads = { readonly [K in keyof ClusterControl]?: (request: Parameters<ClusterControl[K]>[0]) => Messages };
 
 /** Throws InvalidArgument if history does not support the method. */
 export async function* readAt(
-  { clock, view }: { readonly clock: Clock; readonly view: PastView },
+  { clock, view }: { readonly clock: Clock; readonly view: HistoricalView },
   { atMs, method, request }: ReadPastRequest,
   context: CallContext,
 ): AsyncGenerator<ReadPastResponse> {
@@ -47,12 +47,12 @@ export async function* readAt(
   const name = method as keyof typeof reads;
   const { requestDeserialize, responseSerialize } = ControlService[name];
   const messages = await reads[name](requestDeserialize(Buffer.from(request)) as never);
-  for await (const message of unhurried<unknown>(messages, { clock, signal: context.signal }))
+  for await (const message of yieldBetweenPages<unknown>(messages, { clock, signal: context.signal }))
     yield { response: responseSerialize(message as never) };
 }
 
 /** The log does not record Raft reachability, so a manager counts as reachable if its node was ready. */
-function membersOf(view: PastView): readonly MemberFacts[] {
+function membersOf(view: HistoricalView): readonly MemberInfo[] {
   return view.nodes.all().flatMap(({ id, managerStatus, status }) =>
     managerStatus === undefined
       ? []

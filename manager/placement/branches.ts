@@ -5,8 +5,8 @@
 
 import type { PlacementPreference } from "../../proto/gen/specs.ts";
 import { Placement_Strategy } from "../../proto/gen/specs.ts";
-import { type Subject, parseSpread, valueOf } from "../../proto/model/constraint.ts";
-import type { Choice, Chooser } from "./chooser.ts";
+import { type NodeProperty, parseSpread, nodePropertyValue } from "../../proto/model/constraint.ts";
+import type { ChooserInput, Chooser } from "./chooser.ts";
 import { acceptsAll } from "./filters.ts";
 import { Heap } from "./heap.ts";
 import type { NodeLoad } from "./node-load.ts";
@@ -30,8 +30,8 @@ interface Branch {
   readonly nodes: Heap<Candidate>;
 }
 
-export class Branches implements Chooser {
-  readonly #choice: Choice;
+export class PreferenceTree implements Chooser {
+  readonly #choice: ChooserInput;
   #looks = 0;
   #root: Branch;
   /** How nodes with a nearly full disk have been treated so far. */
@@ -40,7 +40,7 @@ export class Branches implements Chooser {
   #path: readonly Branch[] = [];
   #current: Candidate | undefined;
 
-  constructor(choice: Choice) {
+  constructor(choice: ChooserInput) {
     this.#choice = choice;
     this.#root = this.#tree();
   }
@@ -119,7 +119,7 @@ export class Branches implements Chooser {
     return this.#branch("", candidates, subjectsOf(wish.placement.preferences));
   }
 
-  #branch(value: string, candidates: readonly Candidate[], subjects: readonly Subject[]): Branch {
+  #branch(value: string, candidates: readonly Candidate[], subjects: readonly NodeProperty[]): Branch {
     const tasks = candidates.reduce((sum, each) => sum + each.tasks, 0);
     const allTasks = candidates.reduce((sum, { load }) => sum + load.tasks, 0);
     const [subject, ...deeper] = subjects;
@@ -127,7 +127,7 @@ export class Branches implements Chooser {
       return { value, tasks, allTasks, parts: undefined, nodes: new Heap(candidates, this.#order()) };
     const groups = new Map<string, Candidate[]>();
     for (const candidate of candidates) {
-      const key = valueOf(candidate.load.node, subject);
+      const key = nodePropertyValue(candidate.load.node, subject);
       const group = groups.get(key);
       if (group === undefined) groups.set(key, [candidate]);
       else group.push(candidate);
@@ -141,7 +141,7 @@ export class Branches implements Chooser {
   }
 }
 
-function subjectsOf(preferences: readonly PlacementPreference[]): readonly Subject[] {
+function subjectsOf(preferences: readonly PlacementPreference[]): readonly NodeProperty[] {
   return preferences.map(({ spread }) => parseSpread(spread));
 }
 

@@ -6,19 +6,19 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { GenericResource } from "../../proto/gen/specs.ts";
 import { Placement_Strategy } from "../../proto/gen/specs.ts";
-import { Branches } from "./branches.ts";
-import type { Choice, Chooser } from "./chooser.ts";
-import { type Filter, type Wish, acceptsAll, explain, filtersFor } from "./filters.ts";
+import { PreferenceTree } from "./branches.ts";
+import type { ChooserInput, Chooser } from "./chooser.ts";
+import { type Filter, type PlacementRequest, acceptsAll, explainNoSuitableNode, filtersFor } from "./filters.ts";
 import { LevelSpread } from "./level-spread.ts";
 import type { LoadBook } from "./load-book.ts";
 import type { NodeLoad } from "./node-load.ts";
 
-export function chooserFor(choice: Choice): Chooser {
+export function chooserFor(choice: ChooserInput): Chooser {
   const { book, wish, filters } = choice;
   const { placement, task } = wish;
   if (task.slot === 0) return new OwnNode(book.get(task.nodeId), filters);
   const isPlain = placement.preferences.length === 0 && placement.strategy === Placement_Strategy.SPREAD;
-  return isPlain ? new LevelSpread(choice) : new Branches(choice);
+  return isPlain ? new LevelSpread(choice) : new PreferenceTree(choice);
 }
 
 /** Offers only the node that a global task belongs to. */
@@ -42,13 +42,13 @@ class OwnNode implements Chooser {
 }
 
 /** Returns the task's candidate nodes, which its "no suitable node" message counts. */
-export function askedNodes(book: LoadBook, { task }: Wish): Iterable<NodeLoad> {
+export function candidateNodes(book: LoadBook, { task }: PlacementRequest): Iterable<NodeLoad> {
   if (task.slot !== 0) return book.all();
   const own = book.get(task.nodeId);
   return own === undefined ? [] : [own];
 }
 
-export type Place =
+export type PlacementResult =
   | { readonly kind: "node"; readonly nodeId: string; readonly generic: readonly GenericResource[] }
   | { readonly kind: "none"; readonly reason: string };
 
@@ -56,12 +56,12 @@ export type Place =
  * Returns where the task would be placed now, without changing anything. An assigned task is treated as if it had left
  * its node, and may get the same node again.
  */
-export function placeFor(book: LoadBook, wish: Wish, now: UnixMs): Place {
+export function placeFor(book: LoadBook, wish: PlacementRequest, now: UnixMs): PlacementResult {
   const { task } = wish;
-  return book.without(task, (): Place => {
+  return book.without(task, (): PlacementResult => {
     const filters = filtersFor(wish);
     const load = chooserFor({ book, wish, filters, now }).next();
-    if (load === undefined) return { kind: "none", reason: explain(filters, askedNodes(book, wish)) };
+    if (load === undefined) return { kind: "none", reason: explainNoSuitableNode(filters, candidateNodes(book, wish)) };
     return { kind: "node", nodeId: load.node.id, generic: load.chooseGeneric(task) };
   });
 }

@@ -1,7 +1,7 @@
 // The interface that every placement strategy implements, and its input. choose.ts selects the strategy.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
-import type { Filter, Wish } from "./filters.ts";
+import type { Filter, PlacementRequest } from "./filters.ts";
 import type { LoadBook } from "./load-book.ts";
 import type { NodeLoad } from "./node-load.ts";
 
@@ -17,9 +17,9 @@ export interface Chooser {
 }
 
 /** The input of every chooser. */
-export interface Choice {
+export interface ChooserInput {
   readonly book: LoadBook;
-  readonly wish: Wish;
+  readonly wish: PlacementRequest;
   readonly filters: readonly Filter[];
   readonly now: UnixMs;
 }

@@ -4,24 +4,24 @@
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability, type Placement, type Platform } from "../../proto/gen/specs.ts";
 import { type Affinity, parseAffinity } from "../../proto/model/affinity.ts";
-import { architectureOf } from "../../proto/model/architecture.ts";
+import { normalizeArchitecture } from "../../proto/model/architecture.ts";
 import { type Constraint, meetsConstraint, meetsConstraints, parseConstraint } from "../../proto/model/constraint.ts";
 import { levelForTask } from "../../proto/model/features.ts";
-import { levelOfVersion, releaseOf } from "../../proto/model/levels.ts";
-import type { WholeNode, WholeTask } from "../../proto/model/objects.ts";
+import { levelOfVersion, firstReleaseOfLevel } from "../../proto/model/levels.ts";
+import type { NormalizedNode, NormalizedTask } from "../../proto/model/objects.ts";
 import type { NodeLoad } from "./node-load.ts";
 import {
-  type Refusal,
-  refusedByAffinity,
-  refusedByConstraint,
-  refusedByImage,
-  refusedByLevel,
-  refusedByOwner,
-  refusedByPlatform,
-  refusedByPort,
-  refusedByReplicas,
-  refusedByResources,
-  refusedByState,
+  type Rejection,
+  rejectedByAffinity,
+  rejectedByConstraint,
+  rejectedByImage,
+  rejectedByLevel,
+  rejectedByOwner,
+  rejectedByPlatform,
+  rejectedByPort,
+  rejectedByReplicas,
+  rejectedByResources,
+  rejectedByState,
 } from "./refusals.ts";
 
 /** The 32-bit architecture that each 64-bit one can also run. */
@@ -32,21 +32,21 @@ export interface Filter {
   /** Summarizes why `count` nodes were rejected. */
   readonly reason: (count: number) => string;
   /** Explains why this node is rejected. Empty exactly when it is accepted. */
-  readonly refusals: (load: NodeLoad) => readonly Refusal[];
+  readonly refusals: (load: NodeLoad) => readonly Rejection[];
 }
 
 /** A task and its service's current placement, which may have changed since the task was created. */
-export interface Wish {
-  readonly task: WholeTask;
+export interface PlacementRequest {
+  readonly task: NormalizedTask;
   readonly placement: Placement;
 }
 
 /** A group of equivalent tasks can share the filters. */
-export function filtersFor({ task, placement }: Wish): readonly Filter[] {
+export function filtersFor({ task, placement }: PlacementRequest): readonly Filter[] {
   const filters = [
     ownNode(task),
     available(),
-    recent(levelForTask(task.spec)),
+    formatLevelFilter(levelForTask(task.spec)),
     constrained(placement.constraints.map(parseConstraint)),
     platforms(placement.platforms),
     imagePlatforms(placement.imagePlatforms),
@@ -64,7 +64,7 @@ export function acceptsAll(filters: readonly Filter[], load: NodeLoad): boolean 
 }
 
 /** "no suitable node (scheduling constraints not satisfied on 2 nodes; insufficient resources on 1 node)" */
-export function explain(filters: readonly Filter[], loads: Iterable<NodeLoad>): string {
+export function explainNoSuitableNode(filters: readonly Filter[], loads: Iterable<NodeLoad>): string {
   const counts = filters.map((filter) => ({ filter, count: 0 }));
   for (const load of loads) {
     const refusing = counts.find(({ filter }) => !filter.accepts(load));
@@ -78,12 +78,12 @@ export function explain(filters: readonly Filter[], loads: Iterable<NodeLoad>): 
 }
 
 /** A global task (slot 0) can only go to its own node. */
-function ownNode({ slot, nodeId }: WholeTask): Filter | undefined {
+function ownNode({ slot, nodeId }: NormalizedTask): Filter | undefined {
   if (slot !== 0) return undefined;
   return {
     accepts: ({ node }) => node.id === nodeId,
     reason: (count) => `${nodes(count)} excluded because the task belongs to another node`,
-    refusals: ({ node }) => (node.id === nodeId ? [] : [refusedByOwner(nodeId)]),
+    refusals: ({ node }) => (node.id === nodeId ? [] : [rejectedByOwner(nodeId)]),
   };
 }
 
@@ -91,28 +91,28 @@ function available(): Filter {
   return {
     accepts: ({ node }) => isAvailable(node),
     reason: (count) => `${nodes(count)} not available for new tasks`,
-    refusals: ({ node }) => (isAvailable(node) ? [] : [refusedByState(node)]),
+    refusals: ({ node }) => (isAvailable(node) ? [] : [rejectedByState(node)]),
   };
 }
 
 /** Whether the node accepts new tasks. */
-export function isAvailable({ status, spec }: WholeNode): boolean {
+export function isAvailable({ status, spec }: NormalizedNode): boolean {
   return status.state === NodeStatus_State.READY && spec.availability === NodeSpec_Availability.ACTIVE;
 }
 
 /** Whether the node's tasks must stop at once, regardless of the consequences. */
-export function isForceDrained({ spec }: WholeNode): boolean {
+export function isForceDrained({ spec }: NormalizedNode): boolean {
   return spec.availability === NodeSpec_Availability.DRAIN && spec.drainForce;
 }
 
 /** Rejects nodes that are too old for the task, because they would ignore the fields they do not know. */
-export function recent(level: number): Filter | undefined {
+export function formatLevelFilter(level: number): Filter | undefined {
   if (level === 1) return undefined;
-  const knows = (node: WholeNode): boolean => levelOfVersion(node.description.engineVersion) >= level;
+  const knows = (node: NormalizedNode): boolean => levelOfVersion(node.description.engineVersion) >= level;
   return {
     accepts: ({ node }) => knows(node),
-    reason: (count) => `tsswarm older than ${releaseOf(level)} on ${nodes(count)}`,
-    refusals: ({ node }) => (knows(node) ? [] : [refusedByLevel(node, level)]),
+    reason: (count) => `tsswarm older than ${firstReleaseOfLevel(level)} on ${nodes(count)}`,
+    refusals: ({ node }) => (knows(node) ? [] : [rejectedByLevel(node, level)]),
   };
 }
 
@@ -124,32 +124,32 @@ function constrained(constraints: readonly Constraint[]): Filter | undefined {
     refusals: ({ node }) =>
       constraints
         .filter((constraint) => !meetsConstraint(node, constraint))
-        .map((constraint) => refusedByConstraint(node, constraint)),
+        .map((constraint) => rejectedByConstraint(node, constraint)),
   };
 }
 
 function platforms(wanted: readonly Platform[]): Filter | undefined {
   if (wanted.length === 0) return undefined;
-  const fits = (node: WholeNode): boolean => meetsPlatforms(node, wanted);
+  const fits = (node: NormalizedNode): boolean => meetsPlatforms(node, wanted);
   return {
     accepts: ({ node }) => fits(node),
     reason: (count) => `unsupported platform on ${nodes(count)}`,
-    refusals: ({ node }) => (fits(node) ? [] : [refusedByPlatform(node, wanted)]),
+    refusals: ({ node }) => (fits(node) ? [] : [rejectedByPlatform(node, wanted)]),
   };
 }
 
 function imagePlatforms(offered: readonly Platform[]): Filter | undefined {
   if (offered.length === 0) return undefined;
-  const fits = (node: WholeNode): boolean => runsOneOf(node, offered);
+  const fits = (node: NormalizedNode): boolean => runsOneOf(node, offered);
   return {
     accepts: ({ node }) => fits(node),
     reason: (count) => `unsupported platform on ${nodes(count)}`,
-    refusals: ({ node }) => (fits(node) ? [] : [refusedByImage(node, offered)]),
+    refusals: ({ node }) => (fits(node) ? [] : [rejectedByImage(node, offered)]),
   };
 }
 
 /** Whether the placement allows the node, ignoring its other tasks. */
-export function meetsPlacement(node: WholeNode, placement: Placement): boolean {
+export function meetsPlacement(node: NormalizedNode, placement: Placement): boolean {
   const { constraints, platforms, imagePlatforms } = placement;
   return (
     meetsConstraints(node, constraints.map(parseConstraint)) &&
@@ -159,13 +159,13 @@ export function meetsPlacement(node: WholeNode, placement: Placement): boolean {
 }
 
 /** An empty list allows any platform. */
-function meetsPlatforms(node: WholeNode, wanted: readonly Platform[]): boolean {
+function meetsPlatforms(node: NormalizedNode, wanted: readonly Platform[]): boolean {
   return wanted.length === 0 || wanted.some((platform) => isPlatform(node, platform));
 }
 
 /** Whether the node can run one of the image's platforms. An empty list allows any. */
-function runsOneOf(node: WholeNode, offered: readonly Platform[]): boolean {
-  const older = OLDER[architectureOf(node.description.platform?.architecture ?? "")];
+function runsOneOf(node: NormalizedNode, offered: readonly Platform[]): boolean {
+  const older = OLDER[normalizeArchitecture(node.description.platform?.architecture ?? "")];
   return (
     meetsPlatforms(node, offered) ||
     offered.some((platform) => platform.architecture === older && isPlatform(node, { ...platform, architecture: "" }))
@@ -173,44 +173,45 @@ function runsOneOf(node: WholeNode, offered: readonly Platform[]): boolean {
 }
 
 /** An empty OS or architecture matches anything. */
-function isPlatform({ description: { platform } }: WholeNode, wanted: Platform): boolean {
+function isPlatform({ description: { platform } }: NormalizedNode, wanted: Platform): boolean {
   if (wanted.os !== "" && wanted.os !== platform?.os) return false;
   return (
-    wanted.architecture === "" || architectureOf(wanted.architecture) === architectureOf(platform?.architecture ?? "")
+    wanted.architecture === "" ||
+    normalizeArchitecture(wanted.architecture) === normalizeArchitecture(platform?.architecture ?? "")
   );
 }
 
-function resources(task: WholeTask): Filter {
+function resources(task: NormalizedTask): Filter {
   return {
     accepts: (load) => load.hasRoomFor(task),
     reason: (count) => `insufficient resources on ${nodes(count)}`,
-    refusals: (load) => refusedByResources(load, task.spec.reservations),
+    refusals: (load) => rejectedByResources(load, task.spec.reservations),
   };
 }
 
-function ports(task: WholeTask): Filter | undefined {
+function ports(task: NormalizedTask): Filter | undefined {
   if (task.ports.length === 0) return undefined;
   return {
     accepts: (load) => load.hasPortsFor(task),
     reason: (count) => `host-mode port already in use on ${nodes(count)}`,
-    refusals: (load) => task.ports.flatMap((port) => refusedByPort(load, port)),
+    refusals: (load) => task.ports.flatMap((port) => rejectedByPort(load, port)),
   };
 }
 
-function maxReplicas({ serviceId }: WholeTask, most: number): Filter | undefined {
+function maxReplicas({ serviceId }: NormalizedTask, most: number): Filter | undefined {
   if (most === 0) return undefined;
   return {
     accepts: (load) => load.tasksOf(serviceId) < most,
     reason: (count) => `max replicas per node limit exceed on ${nodes(count)}`,
     refusals: (load) => {
       const tasks = load.tasksOf(serviceId);
-      return tasks < most ? [] : [refusedByReplicas({ most, tasks })];
+      return tasks < most ? [] : [rejectedByReplicas({ most, tasks })];
     },
   };
 }
 
 /** Checks the task's own affinities and the anti-affinities of the tasks on the node. */
-function affinities(task: WholeTask, wanted: readonly Affinity[]): Filter {
+function affinities(task: NormalizedTask, wanted: readonly Affinity[]): Filter {
   const holds = (load: NodeLoad, affinity: Affinity): boolean =>
     (load.companion(affinity) !== undefined) === affinity.together;
   return {
@@ -219,10 +220,10 @@ function affinities(task: WholeTask, wanted: readonly Affinity[]): Filter {
     refusals: (load) => [
       ...wanted
         .filter((affinity) => !holds(load, affinity))
-        .map((affinity) => refusedByAffinity({ affinity, companion: load.companion(affinity), isOwn: true })),
+        .map((affinity) => rejectedByAffinity({ affinity, companion: load.companion(affinity), isOwn: true })),
       ...[load.repelling(task)]
         .filter((affinity) => affinity !== undefined)
-        .map((affinity) => refusedByAffinity({ affinity, companion: undefined, isOwn: false })),
+        .map((affinity) => rejectedByAffinity({ affinity, companion: undefined, isOwn: false })),
     ],
   };
 }

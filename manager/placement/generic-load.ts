@@ -1,7 +1,7 @@
 // Tracks one node's generic resources. Named resources are assigned by name, so that no two tasks hold the same one.
 // Discrete resources are only counted.
 
-import { amountOf } from "../../proto/model/generic-resource.ts";
+import { resourceCount } from "../../proto/model/generic-resource.ts";
 import type { GenericResource } from "../../proto/gen/specs.ts";
 
 interface Held {
@@ -34,7 +34,7 @@ export class GenericLoad {
 
   total(kind: string): number {
     const declared = this.#of(kind);
-    return declared === undefined ? 0 : amountOf(declared);
+    return declared === undefined ? 0 : resourceCount(declared);
   }
 
   /** Never negative, even if the node now declares less than its tasks hold. */

@@ -2,12 +2,12 @@
 // with the fewest tasks of this service. Filters run only on likely candidates, and a rejected node is never revisited,
 // because placing more identical tasks cannot free any room.
 
-import type { Choice, Chooser } from "./chooser.ts";
+import type { ChooserInput, Chooser } from "./chooser.ts";
 import { acceptsAll } from "./filters.ts";
 import type { NodeLoad } from "./node-load.ts";
 
 export class LevelSpread implements Chooser {
-  readonly #choice: Choice;
+  readonly #choice: ChooserInput;
   #looks = 0;
   #walk: Iterator<NodeLoad>;
   /** Nodes not rejected in this walk, which the next walk covers. */
@@ -24,7 +24,7 @@ export class LevelSpread implements Chooser {
   #nextRank = Number.POSITIVE_INFINITY;
   #current: NodeLoad | undefined;
 
-  constructor(choice: Choice) {
+  constructor(choice: ChooserInput) {
     this.#choice = choice;
     this.#walk = choice.book.byTasks();
   }

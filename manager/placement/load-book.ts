@@ -1,14 +1,14 @@
 // The load of all nodes, ordered by task count and updated from store events. Each pass that places or moves tasks has
 // its own. After the initial scan, its cost is proportional to the changes.
 
-import type { WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { NodeLoad } from "./node-load.ts";
 import { NodeOrder } from "./node-order.ts";
 
 /** Tasks and nodes read per `sync`, which takes a few milliseconds. */
-const LOOKS_MAX = 2_000;
+const READS_MAX = 2_000;
 
 export class LoadBook {
   /** Keyed by node ID. Task events are applied incrementally, and a changed node is rebuilt. */
@@ -43,7 +43,7 @@ export class LoadBook {
   sync(tx: Pick<ReadTx, "nodes" | "tasks">): boolean {
     let looks = 0;
     for (const id of this.#stale) {
-      if (looks >= LOOKS_MAX) return false;
+      if (looks >= READS_MAX) return false;
       this.#stale.delete(id);
       const before = this.#loads.get(id);
       if (before !== undefined) this.#order.remove(before);
@@ -79,7 +79,7 @@ export class LoadBook {
   }
 
   /** Adds or updates a task on its node. */
-  put(task: WholeTask): void {
+  put(task: NormalizedTask): void {
     const load = this.#loads.get(task.nodeId);
     if (load === undefined) return;
     load.put(task);
@@ -87,7 +87,7 @@ export class LoadBook {
   }
 
   /** Runs `action` as if the task had left its node. */
-  without<T>(task: WholeTask | undefined, action: () => T): T {
+  without<T>(task: NormalizedTask | undefined, action: () => T): T {
     const counted = task === undefined ? undefined : this.#loads.get(task.nodeId)?.task(task.id);
     if (counted === undefined) return action();
     this.drop(counted);
@@ -98,7 +98,7 @@ export class LoadBook {
     }
   }
 
-  drop(task: WholeTask): void {
+  drop(task: NormalizedTask): void {
     const load = this.#loads.get(task.nodeId);
     if (load === undefined) return;
     load.drop(task.id);

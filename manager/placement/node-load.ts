@@ -3,10 +3,10 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { GenericResource, PortConfig } from "../../proto/gen/specs.ts";
-import { type Affinity, concerns, parseAffinity } from "../../proto/model/affinity.ts";
-import type { WholeNode, WholeTask } from "../../proto/model/objects.ts";
+import { type Affinity, affinityMatches, parseAffinity } from "../../proto/model/affinity.ts";
+import type { NormalizedNode, NormalizedTask } from "../../proto/model/objects.ts";
 import { isFixedPort } from "../../proto/model/port.ts";
-import { TaskState, isEnded, isFailed, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, isTerminal, isFailed, wantsToRun } from "../../proto/model/task-state.ts";
 import { GenericLoad } from "./generic-load.ts";
 
 /** A node on which a service failed this often within this window is its last choice, as in SwarmKit. */
@@ -17,24 +17,24 @@ interface ServiceLoad {
   /** Tasks that should run. */
   tasks: number;
   /** The newest task, which supplies the service's name and labels. */
-  sample: WholeTask;
+  sample: NormalizedTask;
   /** Failure times on this node, keyed by task ID. Only the short retained history is covered. */
   readonly failedAtMs: Map<string, UnixMs>;
 }
 
 /** The total and unreserved amount of a resource. */
-export interface Room {
+export interface Capacity {
   readonly total: number;
   readonly free: number;
 }
 
 export class NodeLoad {
-  readonly node: WholeNode;
+  readonly node: NormalizedNode;
   /**
    * Counted tasks, keyed by ID.
    * Invariant: every sum below covers exactly these.
    */
-  readonly #counted = new Map<string, WholeTask>();
+  readonly #counted = new Map<string, NormalizedTask>();
   readonly #services = new Map<string, ServiceLoad>();
   /** Maps each host port and protocol ("8080/0") to the tasks that hold it, normally one. */
   readonly #ports = new Map<string, Set<string>>();
@@ -45,7 +45,7 @@ export class NodeLoad {
   #nanoCpus = 0;
   #memoryBytes = 0;
 
-  constructor(node: WholeNode, tasks: readonly WholeTask[]) {
+  constructor(node: NormalizedNode, tasks: readonly NormalizedTask[]) {
     this.node = node;
     this.#generic = new GenericLoad(node.description.resources?.generic ?? []);
     for (const task of tasks) this.put(task);
@@ -56,11 +56,11 @@ export class NodeLoad {
     return this.#tasks;
   }
 
-  get cpus(): Room {
+  get cpus(): Capacity {
     return roomOf(this.node.description.resources?.nanoCpus, this.#nanoCpus);
   }
 
-  get memory(): Room {
+  get memory(): Capacity {
     return roomOf(this.node.description.resources?.memoryBytes, this.#memoryBytes);
   }
 
@@ -73,7 +73,7 @@ export class NodeLoad {
     );
   }
 
-  generic(kind: string): Room {
+  generic(kind: string): Capacity {
     return { total: this.#generic.total(kind), free: this.#generic.free(kind) };
   }
 
@@ -88,7 +88,7 @@ export class NodeLoad {
   }
 
   /** Adds or updates a task of this node. */
-  put(task: WholeTask): void {
+  put(task: NormalizedTask): void {
     const before = this.#counted.get(task.id);
     if (before !== undefined) {
       if (countsLike(before, task)) {
@@ -111,7 +111,7 @@ export class NodeLoad {
   }
 
   /** A node that reports no capacity has no room for reservations. */
-  hasRoomFor({ spec: { reservations } }: WholeTask): boolean {
+  hasRoomFor({ spec: { reservations } }: NormalizedTask): boolean {
     const { nanoCpus, memoryBytes, generic } = reservations;
     return (
       (nanoCpus === 0 || nanoCpus <= this.cpus.free) &&
@@ -121,11 +121,11 @@ export class NodeLoad {
   }
 
   /** Chooses the generic resources that the task would get here. There must be room. */
-  chooseGeneric({ spec: { reservations } }: WholeTask): readonly GenericResource[] {
+  chooseGeneric({ spec: { reservations } }: NormalizedTask): readonly GenericResource[] {
     return reservations.generic.length === 0 ? reservations.generic : this.#generic.choose(reservations.generic);
   }
 
-  hasPortsFor({ ports }: WholeTask): boolean {
+  hasPortsFor({ ports }: NormalizedTask): boolean {
     return !ports.some((port) => this.holderOf(port) !== undefined);
   }
 
@@ -136,26 +136,27 @@ export class NodeLoad {
     return undefined;
   }
 
-  task(id: string): WholeTask | undefined {
+  task(id: string): NormalizedTask | undefined {
     return this.#counted.get(id);
   }
 
   /** Returns a desired task on this node that matches the affinity. */
-  companion(affinity: Affinity): WholeTask | undefined {
-    for (const { tasks, sample } of this.#services.values()) if (tasks > 0 && concerns(affinity, sample)) return sample;
+  companion(affinity: Affinity): NormalizedTask | undefined {
+    for (const { tasks, sample } of this.#services.values())
+      if (tasks > 0 && affinityMatches(affinity, sample)) return sample;
     return undefined;
   }
 
   /** Returns an anti-affinity of a task on this node that excludes the given task. */
-  repelling(task: WholeTask): Affinity | undefined {
-    for (const { affinity } of this.#repelled.values()) if (concerns(affinity, task)) return affinity;
+  repelling(task: NormalizedTask): Affinity | undefined {
+    for (const { affinity } of this.#repelled.values()) if (affinityMatches(affinity, task)) return affinity;
     return undefined;
   }
 
-  #count(task: WholeTask, by: 1 | -1): void {
+  #count(task: NormalizedTask, by: 1 | -1): void {
     const { state, atMs } = task.status;
     const service = this.#service(task);
-    if (isEnded(state)) {
+    if (isTerminal(state)) {
       if (by < 0) service.failedAtMs.delete(task.id);
       else if (isFailed(state)) service.failedAtMs.set(task.id, atMs);
     } else {
@@ -172,7 +173,7 @@ export class NodeLoad {
     if (service.tasks === 0 && service.failedAtMs.size === 0) this.#services.delete(task.serviceId);
   }
 
-  #countPorts({ id, ports }: WholeTask, by: 1 | -1): void {
+  #countPorts({ id, ports }: NormalizedTask, by: 1 | -1): void {
     for (const port of ports) {
       if (!isFixedPort(port)) continue;
       const key = portKey(port);
@@ -184,7 +185,7 @@ export class NodeLoad {
     }
   }
 
-  #countRepelled({ spec: { placement } }: WholeTask, by: 1 | -1): void {
+  #countRepelled({ spec: { placement } }: NormalizedTask, by: 1 | -1): void {
     for (const text of placement.affinities) {
       const known = this.#repelled.get(text);
       if (known !== undefined) {
@@ -197,7 +198,7 @@ export class NodeLoad {
     }
   }
 
-  #service(task: WholeTask): ServiceLoad {
+  #service(task: NormalizedTask): ServiceLoad {
     const service = this.#services.get(task.serviceId);
     if (service !== undefined) {
       service.sample = task;
@@ -210,18 +211,18 @@ export class NodeLoad {
 }
 
 /** Fast path for the common case of a live task whose counted properties are unchanged. */
-function countsLike(before: WholeTask, after: WholeTask): boolean {
+function countsLike(before: NormalizedTask, after: NormalizedTask): boolean {
   return (
     wantsToRun(before.desiredState) === wantsToRun(after.desiredState) &&
-    !isEnded(before.status.state) &&
-    !isEnded(after.status.state) &&
+    !isTerminal(before.status.state) &&
+    !isTerminal(after.status.state) &&
     before.spec === after.spec &&
     before.ports === after.ports &&
     before.generic === after.generic
   );
 }
 
-function roomOf(total: number | undefined, reserved: number): Room {
+function roomOf(total: number | undefined, reserved: number): Capacity {
   return { total: total ?? 0, free: Math.max(0, (total ?? 0) - reserved) };
 }
 

@@ -3,31 +3,36 @@
 // rebalancing terminates. Pure.
 
 import { Placement_Strategy } from "../../proto/gen/specs.ts";
-import { type WholeNode, type WholeService, type WholeTask, wholeTask } from "../../proto/model/objects.ts";
+import {
+  type NormalizedNode,
+  type NormalizedService,
+  type NormalizedTask,
+  normalizeTask,
+} from "../../proto/model/objects.ts";
 import { replicasOf } from "../../proto/model/service-mode.ts";
 import { staysWithData } from "../../proto/model/storage.ts";
 import { isServing, wantsToRun } from "../../proto/model/task-state.ts";
-import { isUnderWay } from "../../proto/model/update-plan.ts";
+import { isUpdateInProgress } from "../../proto/model/update-plan.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { acceptsAll, filtersFor } from "./filters.ts";
 import type { LoadBook } from "./load-book.ts";
 import type { NodeLoad } from "./node-load.ts";
 
 export interface Move {
-  readonly task: WholeTask;
-  readonly from: WholeNode;
-  readonly to: WholeNode;
+  readonly task: NormalizedTask;
+  readonly from: NormalizedNode;
+  readonly to: NormalizedNode;
   readonly reason: string;
 }
 
 /** Returns why the service cannot be rebalanced, or undefined if it can. */
-export function immovable(service: WholeService, tasks: readonly WholeTask[]): string | undefined {
+export function whyImmovable(service: NormalizedService, tasks: readonly NormalizedTask[]): string | undefined {
   const replicas = replicasOf(service.spec);
   const { preferences, strategy } = service.spec.task.placement;
   if (service.pendingDelete) return "it is being removed";
   if (replicas === undefined) return "only tasks of replicated services are moved";
   if (staysWithData(service.spec)) return "its tasks stay with their data";
-  if (isUnderWay(service.updateStatus)) return "it is being updated; wait for the update to finish";
+  if (isUpdateInProgress(service.updateStatus)) return "it is being updated; wait for the update to finish";
   if (strategy !== Placement_Strategy.SPREAD) return "its placement strategy is binpack, not spread";
   if (preferences.length > 0) return "its placement preferences take precedence over an even spread across nodes";
   const wanted = tasks.filter((task) => wantsToRun(task.desiredState));
@@ -39,7 +44,7 @@ export function immovable(service: WholeService, tasks: readonly WholeTask[]): s
 /** Returns the next move for a service whose tasks are all running, or undefined if it is balanced. */
 export function nextMove(
   book: LoadBook,
-  { service, tasks }: { readonly service: WholeService; readonly tasks: readonly WholeTask[] },
+  { service, tasks }: { readonly service: NormalizedService; readonly tasks: readonly NormalizedTask[] },
 ): Move | undefined {
   const up = tasks.filter(isServing);
   const [sample] = up;
@@ -63,18 +68,18 @@ export function nextMove(
 /** Plans up to `max` consecutive moves for these services, applying each to the book. */
 export function planMoves(
   view: ReadTx,
-  asked: { readonly book: LoadBook; readonly services: readonly WholeService[]; readonly max: number },
+  asked: { readonly book: LoadBook; readonly services: readonly NormalizedService[]; readonly max: number },
 ): readonly Move[] {
   const { book, services, max } = asked;
   const moves: Move[] = [];
   for (const service of services) {
     let tasks = view.tasks.byService(service.id);
-    if (immovable(service, tasks) !== undefined) continue;
+    if (whyImmovable(service, tasks) !== undefined) continue;
     while (moves.length < max) {
       const move = nextMove(book, { service, tasks });
       if (move === undefined) break;
       moves.push(move);
-      const moved = wholeTask({ ...move.task, nodeId: move.to.id });
+      const moved = normalizeTask({ ...move.task, nodeId: move.to.id });
       book.drop(move.task);
       book.put(moved);
       tasks = [...tasks.filter(({ id }) => id !== moved.id), moved];
@@ -89,7 +94,7 @@ function fullerOf(serviceId: string): (a: NodeLoad, b: NodeLoad) => number {
 }
 
 function reasonOf(
-  { id, spec }: WholeService,
+  { id, spec }: NormalizedService,
   { source, target }: { readonly source: NodeLoad; readonly target: NodeLoad },
 ): string | undefined {
   const own = { from: source.tasksOf(id), to: target.tasksOf(id) };

@@ -4,25 +4,25 @@ import { printBytes, printCpus } from "../../proto/base/units.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability, type Platform, type PortConfig, type Resources } from "../../proto/gen/specs.ts";
 import type { Affinity } from "../../proto/model/affinity.ts";
-import { type Constraint, shownValue } from "../../proto/model/constraint.ts";
-import { releaseOf } from "../../proto/model/levels.ts";
+import { type Constraint, constraintValue } from "../../proto/model/constraint.ts";
+import { firstReleaseOfLevel } from "../../proto/model/levels.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
-import type { WholeNode, WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedNode, NormalizedTask } from "../../proto/model/objects.ts";
 import { printPort } from "../../proto/model/port.ts";
 import { taskName } from "../../proto/model/task-name.ts";
-import type { NodeLoad, Room } from "./node-load.ts";
+import type { NodeLoad, Capacity } from "./node-load.ts";
 
-export interface Refusal {
+export interface Rejection {
   readonly sentence: string;
   /** What would satisfy this filter, such as "drop constraint node.labels.zone==a". */
   readonly remedy: string;
 }
 
-export function refusedByOwner(nodeId: string): Refusal {
+export function rejectedByOwner(nodeId: string): Rejection {
   return { sentence: `the task belongs to node ${nodeId}`, remedy: `wait for node ${nodeId}` };
 }
 
-export function refusedByState(node: WholeNode): Refusal {
+export function rejectedByState(node: NormalizedNode): Rejection {
   const name = nodeName(node);
   if (node.status.state === NodeStatus_State.DOWN)
     return { sentence: `the node is down${because(node)}`, remedy: `bring node ${name} back` };
@@ -35,21 +35,21 @@ export function refusedByState(node: WholeNode): Refusal {
   };
 }
 
-function because({ status }: WholeNode): string {
+function because({ status }: NormalizedNode): string {
   return status.message === "" ? "" : ` (${status.message})`;
 }
 
-export function refusedByLevel(node: WholeNode, level: number): Refusal {
+export function rejectedByLevel(node: NormalizedNode, level: number): Rejection {
   const runs = node.description.engineVersion || "an older version";
   return {
-    sentence: `the task needs tsswarm ${releaseOf(level)} or later: the node runs ${runs}`,
+    sentence: `the task needs tsswarm ${firstReleaseOfLevel(level)} or later: the node runs ${runs}`,
     remedy: `upgrade node ${nodeName(node)}`,
   };
 }
 
-export function refusedByConstraint(node: WholeNode, constraint: Constraint): Refusal {
+export function rejectedByConstraint(node: NormalizedNode, constraint: Constraint): Rejection {
   const { subject, text } = constraint;
-  const value = shownValue(node, constraint);
+  const value = constraintValue(node, constraint);
   const found = value === "" ? "has none" : `has ${JSON.stringify(value)}`;
   const remedy = `drop constraint ${text}`;
   const isLabel = subject.kind === "nodeLabel" && constraint.equal;
@@ -59,13 +59,13 @@ export function refusedByConstraint(node: WholeNode, constraint: Constraint): Re
   };
 }
 
-export function refusedByPlatform({ description }: WholeNode, wanted: readonly Platform[]): Refusal {
+export function rejectedByPlatform({ description }: NormalizedNode, wanted: readonly Platform[]): Rejection {
   const names = wanted.map(platformText).join(" or ");
   const own = description.platform === undefined ? "an unknown platform" : platformText(description.platform);
   return { sentence: `platform ${names} is required: the node is ${own}`, remedy: `allow --platform ${own}` };
 }
 
-export function refusedByImage({ description }: WholeNode, offered: readonly Platform[]): Refusal {
+export function rejectedByImage({ description }: NormalizedNode, offered: readonly Platform[]): Rejection {
   const names = offered.map(platformText).join(", ");
   const own = description.platform === undefined ? "an unknown platform" : platformText(description.platform);
   return { sentence: `the image is for ${names}: the node is ${own}`, remedy: `use an image for ${own}` };
@@ -76,7 +76,10 @@ function platformText({ os, architecture }: Platform): string {
 }
 
 /** Returns an empty list if everything fits. */
-export function refusedByResources(load: NodeLoad, { nanoCpus, memoryBytes, generic }: Resources): readonly Refusal[] {
+export function rejectedByResources(
+  load: NodeLoad,
+  { nanoCpus, memoryBytes, generic }: Resources,
+): readonly Rejection[] {
   const name = nodeName(load.node);
   const print = String;
   const kinds = [
@@ -97,7 +100,7 @@ export function refusedByResources(load: NodeLoad, { nanoCpus, memoryBytes, gene
   return kinds
     .filter(({ needs, room }) => needs > 0 && needs > room.free)
     .map(({ what, needs, room, print, unit, flag }) => {
-      const { total, free }: Room = room;
+      const { total, free }: Capacity = room;
       const lower = free > 0 ? `, or lower ${flag} to ${print(free)}` : "";
       return {
         sentence: `insufficient ${what}: needs ${print(needs)}, ${print(free)} of ${print(total)} unreserved`,
@@ -106,7 +109,7 @@ export function refusedByResources(load: NodeLoad, { nanoCpus, memoryBytes, gene
     });
 }
 
-export function refusedByPort(load: NodeLoad, port: PortConfig): readonly Refusal[] {
+export function rejectedByPort(load: NodeLoad, port: PortConfig): readonly Rejection[] {
   const holder = load.holderOf(port);
   if (holder === undefined) return [];
   const task = load.task(holder);
@@ -119,20 +122,20 @@ export function refusedByPort(load: NodeLoad, port: PortConfig): readonly Refusa
   ];
 }
 
-export function refusedByReplicas({ most, tasks }: { readonly most: number; readonly tasks: number }): Refusal {
+export function rejectedByReplicas({ most, tasks }: { readonly most: number; readonly tasks: number }): Rejection {
   return {
     sentence: `it has ${tasks} of the service's tasks, and --replicas-max-per-node is ${most}`,
     remedy: `raise --replicas-max-per-node to ${tasks + 1}`,
   };
 }
 
-export function refusedByAffinity(facts: {
+export function rejectedByAffinity(facts: {
   readonly affinity: Affinity;
   /** A task on the node that matches the affinity. */
-  readonly companion: WholeTask | undefined;
+  readonly companion: NormalizedTask | undefined;
   /** Whether the affinity is the task's own rather than that of a task on the node. */
   readonly isOwn: boolean;
-}): Refusal {
+}): Rejection {
   const { affinity, companion, isOwn } = facts;
   if (!isOwn)
     return {

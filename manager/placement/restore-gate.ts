@@ -5,12 +5,12 @@ import { shortList } from "../../proto/base/short-list.ts";
 import type { RestoreHold } from "../../proto/gen/objects.ts";
 import type { Mount } from "../../proto/gen/specs.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
-import type { WholeNode, WholeService, WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isIngressPort } from "../../proto/model/port.ts";
 import {
   APPLY_COMMAND,
   GONE_MESSAGE,
-  holdOf,
+  restoreHoldOf,
   isUnidentified,
   keptTasks,
   mayMoveHome,
@@ -18,7 +18,7 @@ import {
 } from "../../proto/model/restore.ts";
 import { isGlobal, isJob } from "../../proto/model/service-mode.ts";
 import { dataMountsOf, exclusiveMounts, isPerSlot, isSingleReplica } from "../../proto/model/storage.ts";
-import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { isOnDownNode } from "../store/lookups.ts";
 import { isSameSlot } from "../store/slot-name.ts";
@@ -40,9 +40,9 @@ export class RestoreGate {
   readonly awaitedNodes: string | undefined;
   readonly #view: ReadTx;
   readonly #hold: RestoreHold;
-  readonly #down: readonly WholeNode[];
+  readonly #down: readonly NormalizedNode[];
   /** Kept tasks that have not exited, read lazily. */
-  #live: readonly WholeTask[] | undefined;
+  #live: readonly NormalizedTask[] | undefined;
   #areHomesPending: boolean | undefined;
 
   private constructor(view: ReadTx, hold: RestoreHold) {
@@ -56,17 +56,17 @@ export class RestoreGate {
 
   /** Undefined unless a restore is held. */
   static of(view: ReadTx): RestoreGate | undefined {
-    const hold = holdOf(view);
+    const hold = restoreHoldOf(view);
     return hold && new RestoreGate(view, hold);
   }
 
   /** Returns undefined if the task may start. */
-  reasonFor(task: WholeTask, service: WholeService): string | undefined {
+  reasonFor(task: NormalizedTask, service: NormalizedService): string | undefined {
     if (this.awaitedNodes !== undefined) return this.awaitedNodes;
     const hasData = dataMountsOf(task.spec.container.mounts).length > 0;
     this.#areHomesPending ??= keptTasks(this.#view).some(mayMoveHome);
     if (hasData && this.#areHomesPending) return "the restore is determining where volumes were last used";
-    this.#live ??= keptTasks(this.#view).filter(({ status }) => !isEnded(status.state));
+    this.#live ??= keptTasks(this.#view).filter(({ status }) => !isTerminal(status.state));
     const live = this.#live.filter((kept) => hasData || !isOnDownNode(this.#view, kept));
     const rival = live.find((kept) => this.#competes(kept, { task, service }));
     if (rival !== undefined) return this.#waitsFor(rival, "runs in its place");
@@ -92,7 +92,10 @@ export class RestoreGate {
     return undefined;
   }
 
-  #competes(kept: WholeTask, { service, task }: { readonly task: WholeTask; readonly service: WholeService }): boolean {
+  #competes(
+    kept: NormalizedTask,
+    { service, task }: { readonly task: NormalizedTask; readonly service: NormalizedService },
+  ): boolean {
     const shared = dataMountsOf(task.spec.container.mounts).filter(
       (mount) => mounts(kept.spec.container.mounts, mount) && (!isPerSlot(mount) || kept.slot === task.slot),
     );
@@ -113,12 +116,12 @@ export class RestoreGate {
   }
 
   /** The lost manager cannot have replaced a task that was still running at the restore. */
-  #ranSinceRestore({ endedAtMs, nodeId, status }: WholeTask): boolean {
+  #ranSinceRestore({ endedAtMs, nodeId, status }: NormalizedTask): boolean {
     if (this.#hold.unreportedNodeIds.includes(nodeId) || status.state === TaskState.ORPHANED) return false;
-    return !isEnded(status.state) || endedAtMs >= this.#hold.restoredAtMs;
+    return !isTerminal(status.state) || endedAtMs >= this.#hold.restoredAtMs;
   }
 
-  #waitsFor(kept: WholeTask, relation: string): string {
+  #waitsFor(kept: NormalizedTask, relation: string): string {
     const node = this.#view.nodes.get(kept.nodeId);
     const what = `task ${kept.id} on ${node === undefined ? kept.nodeId : nodeName(node)}`;
     if (wantsToRun(kept.desiredState))
@@ -132,8 +135,8 @@ export class RestoreGate {
  * Whether an unidentified task may be the successor of `last`, which was replaced on purpose or exited before it
  * started.
  */
-function mayFollow(kept: WholeTask, last: WholeTask | undefined): boolean {
-  if (last === undefined || !isEnded(last.status.state)) return false;
+function mayFollow(kept: NormalizedTask, last: NormalizedTask | undefined): boolean {
+  if (last === undefined || !isTerminal(last.status.state)) return false;
   if (last.status.state === TaskState.ORPHANED) return last.status.message === GONE_MESSAGE;
   return last.status.state === TaskState.SHUTDOWN || last.status.atMs <= kept.status.atMs;
 }

@@ -3,28 +3,29 @@
 
 import { STANDBYS } from "../../proto/model/features.ts";
 import { levelOfVersion } from "../../proto/model/levels.ts";
-import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isFixedPort, printPort } from "../../proto/model/port.ts";
-import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
 import { UPDATE_CAUSE, currentPlan } from "../../proto/model/update-plan.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { isAvailable } from "./filters.ts";
 import { NodeLoad } from "./node-load.ts";
 
 /** Returns the task that this one replaces, while that task should run and has not exited. */
-export function predecessorOf(tx: ReadTx, { replaces }: WholeTask): WholeTask | undefined {
+export function predecessorOf(tx: ReadTx, { replaces }: NormalizedTask): NormalizedTask | undefined {
   const task = replaces === "" ? undefined : tx.tasks.get(replaces);
-  return task !== undefined && wantsToRun(task.desiredState) && !isEnded(task.status.state) ? task : undefined;
+  return task !== undefined && wantsToRun(task.desiredState) && !isTerminal(task.status.state) ? task : undefined;
 }
 
 /**
  * Returns the predecessor if it must stop before this task starts. Data is another reason to wait (volumes/writers.ts).
  */
-export function stopsBefore(tx: ReadTx, service: WholeService, task: WholeTask): WholeTask | undefined {
+export function stopsBefore(tx: ReadTx, service: NormalizedService, task: NormalizedTask): NormalizedTask | undefined {
   const predecessor = predecessorOf(tx, task);
   if (predecessor === undefined) return undefined;
   const isOrdered = task.cause === UPDATE_CAUSE && !currentPlan(service).startFirst;
-  const mustWait = isOrdered || sharedAddressNetworks(task, predecessor).length > 0 || holdsSame(task, predecessor);
+  const mustWait =
+    isOrdered || sharedAddressNetworks(task, predecessor).length > 0 || sharesExclusiveResource(task, predecessor);
   return mustWait || hasBorrowedRoom(tx, task, predecessor) ? predecessor : undefined;
 }
 
@@ -32,7 +33,7 @@ export function stopsBefore(tx: ReadTx, service: WholeService, task: WholeTask):
  * Whether the task was placed using its predecessor's resources. It then stays a standby even if the order changes to
  * start-first.
  */
-function hasBorrowedRoom(tx: ReadTx, task: WholeTask, predecessor: WholeTask): boolean {
+function hasBorrowedRoom(tx: ReadTx, task: NormalizedTask, predecessor: NormalizedTask): boolean {
   const node = task.nodeId === predecessor.nodeId ? tx.nodes.get(task.nodeId) : undefined;
   if (node === undefined || task.desiredState !== TaskState.READY || task.status.state < TaskState.ASSIGNED)
     return false;
@@ -43,7 +44,7 @@ function hasBorrowedRoom(tx: ReadTx, task: WholeTask, predecessor: WholeTask): b
 }
 
 /** Returns the predecessor that the scheduler ignores when it places this task. */
-export function givesWayTo(tx: ReadTx, task: WholeTask): WholeTask | undefined {
+export function displacedPredecessor(tx: ReadTx, task: NormalizedTask): NormalizedTask | undefined {
   const service = tx.services.get(task.serviceId);
   if (service === undefined || task.desiredState !== TaskState.READY) return undefined;
   const predecessor = stopsBefore(tx, service, task);
@@ -53,7 +54,7 @@ export function givesWayTo(tx: ReadTx, task: WholeTask): WholeTask | undefined {
 /**
  * Whether the predecessor is stopped before this standby has a node, which an older agent needs to free the host port.
  */
-export function stopsUnprepared(tx: ReadTx, task: WholeTask): boolean {
+export function stopsUnprepared(tx: ReadTx, task: NormalizedTask): boolean {
   const predecessor = predecessorOf(tx, task);
   const node = tx.nodes.get(predecessor?.nodeId ?? "");
   if (predecessor === undefined || node === undefined) return false;
@@ -61,38 +62,38 @@ export function stopsUnprepared(tx: ReadTx, task: WholeTask): boolean {
 }
 
 /** An agent older than 0.3.0 binds host ports while it prepares a task, so it would reject the standby. */
-function cannotPrepareBeside(tx: ReadTx, task: WholeTask, predecessor: WholeTask): boolean {
+function cannotPrepareBeside(tx: ReadTx, task: NormalizedTask, predecessor: NormalizedTask): boolean {
   const version = tx.nodes.get(predecessor.nodeId)?.description.engineVersion ?? "";
   return sharesHostPort(task, predecessor) && levelOfVersion(version) < STANDBYS.level;
 }
 
 /** Whether both are on one node and were given the same host port or named generic resource. */
-export function holdsSame(task: WholeTask, other: WholeTask): boolean {
+export function sharesExclusiveResource(task: NormalizedTask, other: NormalizedTask): boolean {
   if (task.nodeId !== other.nodeId || task.status.state < TaskState.ASSIGNED) return false;
   const names = new Set(other.generic.flatMap((each) => each.names));
   return sharesHostPort(task, other) || task.generic.some((each) => each.names.some((name) => names.has(name)));
 }
 
 /** IDs of the networks on which both tasks have their slot's static address. The standby is prepared without these. */
-export function sharedAddressNetworks(task: WholeTask, predecessor: WholeTask): readonly string[] {
+export function sharedAddressNetworks(task: NormalizedTask, predecessor: NormalizedTask): readonly string[] {
   const held = staticNetworks(predecessor);
   return held.length === 0 ? held : staticNetworks(task).filter((id) => held.includes(id));
 }
 
 /** Whether the task was allocated without its static address. It must never start. */
-export function lacksStaticAddress(task: WholeTask): boolean {
+export function lacksStaticAddress(task: NormalizedTask): boolean {
   if (task.status.state === TaskState.NEW) return false;
   return staticNetworks(task).some((id) => !task.networks.some(({ networkId }) => networkId === id));
 }
 
 /** IDs of the networks on which the spec gives the slot a static address. */
-export function staticNetworks({ slot, spec }: Pick<WholeTask, "slot" | "spec">): readonly string[] {
+export function staticNetworks({ slot, spec }: Pick<NormalizedTask, "slot" | "spec">): readonly string[] {
   return slot === 0
     ? []
     : spec.networks.filter(({ addresses }) => addresses.length >= slot).map(({ target }) => target);
 }
 
-function sharesHostPort(a: WholeTask, b: WholeTask): boolean {
+function sharesHostPort(a: NormalizedTask, b: NormalizedTask): boolean {
   const held = b.ports.filter(isFixedPort).map(printPort);
   return a.ports.some((port) => isFixedPort(port) && held.includes(printPort(port)));
 }

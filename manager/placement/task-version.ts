@@ -2,12 +2,12 @@
 // differs, and the allocator gives a matching one the service's current published ports.
 
 import type { PortConfig } from "../../proto/gen/specs.ts";
-import type { WholeService, WholeTask, WholeTaskSpec } from "../../proto/model/objects.ts";
+import type { NormalizedService, NormalizedTask, NormalizedTaskSpec } from "../../proto/model/objects.ts";
 import { isIngressPort } from "../../proto/model/port.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
 
 /** Whether the task can match the service's spec without being replaced. */
-export function isCurrentVersion(task: WholeTask, service: WholeService): boolean {
+export function isCurrentVersion(task: NormalizedTask, service: NormalizedService): boolean {
   if (!canHavePorts(task, service)) return false;
   return task.specVersion === service.specVersion || sameButPlacement(task.spec, service.spec.task);
 }
@@ -16,7 +16,7 @@ export function isCurrentVersion(task: WholeTask, service: WholeService): boolea
  * Host ports are fixed at allocation. Ingress ports only require an attachment to the ingress network. A new task has
  * no ports yet, unless it was created from an earlier version.
  */
-function canHavePorts(task: WholeTask, service: WholeService): boolean {
+function canHavePorts(task: NormalizedTask, service: NormalizedService): boolean {
   if (task.status.state === TaskState.NEW && task.ports.length === 0) return true;
   const { ports } = service.spec.endpoint;
   if (ports.some(isIngressPort) && !isOnIngress(task)) return false;
@@ -24,7 +24,7 @@ function canHavePorts(task: WholeTask, service: WholeService): boolean {
 }
 
 /** The ingress network is the only one that a task can be on without its spec naming it. */
-function isOnIngress({ networks, ports, spec }: WholeTask): boolean {
+function isOnIngress({ networks, ports, spec }: NormalizedTask): boolean {
   return ports.some(isIngressPort) || networks.length > spec.networks.length;
 }
 
@@ -32,7 +32,7 @@ function isHostPort(port: PortConfig): boolean {
   return !isIngressPort(port);
 }
 
-export function sameButPlacement(a: WholeTaskSpec, b: WholeTaskSpec): boolean {
+export function sameButPlacement(a: NormalizedTaskSpec, b: NormalizedTaskSpec): boolean {
   return a === b || equal({ ...a, placement: undefined }, { ...b, placement: undefined });
 }
 

@@ -5,7 +5,7 @@ import type { NodeVerdict } from "../../proto/gen/control.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
 import type { Filter } from "./filters.ts";
 import type { LoadBook } from "./load-book.ts";
-import type { Refusal } from "./refusals.ts";
+import type { Rejection } from "./refusals.ts";
 
 export interface Verdicts {
   readonly verdicts: readonly NodeVerdict[];
@@ -32,7 +32,7 @@ export function verdictsOf(book: LoadBook, filters: readonly Filter[], limit: nu
 }
 
 /** Suggests remedies for the nodes with the fewest rejections. Each remedy addresses all rejections of a node. */
-function remediesOf(refusals: readonly (readonly Refusal[])[]): readonly string[] {
+function remediesOf(refusals: readonly (readonly Rejection[])[]): readonly string[] {
   const [fewest] = refusals;
   if (fewest === undefined) return ["add a node to the cluster"];
   if (fewest.length === 0) return [];

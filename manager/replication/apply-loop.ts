@@ -8,7 +8,7 @@ import type { Clock } from "../../proto/base/clock.ts";
 /** Event loop time per slice. */
 const SLICE_MS = 10;
 /** Entries between clock checks. */
-const LOOK_EVERY = 32;
+const CLOCK_CHECK_EVERY = 32;
 
 export interface ApplyLoopOptions {
   readonly clock: Clock;
@@ -56,7 +56,7 @@ export class ApplyLoop {
       while (this.#done < work.entries.length) {
         apply(defined(work.entries[this.#done], "an entry to apply"));
         this.#done += 1;
-        if (this.#done % LOOK_EVERY === 0 && clock.monotonicMs() >= endMs) {
+        if (this.#done % CLOCK_CHECK_EVERY === 0 && clock.monotonicMs() >= endMs) {
           this.#pause();
           return;
         }

@@ -8,7 +8,7 @@ import type { Clock } from "../../proto/base/clock.ts";
 /** Proposals wait for a write in progress until it is this old. */
 const GATHER_MS = 10;
 
-export interface GatheringOptions {
+export interface ProposalBatchingOptions {
   readonly clock: Clock;
   /** When the current write started, or undefined if there is none. Its completion triggers a turn. */
   readonly busySinceMs: () => number | undefined;
@@ -16,14 +16,14 @@ export interface GatheringOptions {
   readonly wake: () => void;
 }
 
-export class Gathering {
-  readonly #options: GatheringOptions;
+export class ProposalBatching {
+  readonly #options: ProposalBatchingOptions;
   /** Whether the input that arrived along with the first waiting proposal has been processed. */
   #isComplete = false;
   #cancelPoll: (() => void) | undefined;
   #cancelWait: (() => void) | undefined;
 
-  constructor(options: GatheringOptions) {
+  constructor(options: ProposalBatchingOptions) {
     this.#options = options;
   }
 

@@ -16,10 +16,10 @@ const APPENDS_LEAST = 5;
  * Interval between attempts. It doubles each time, so that a group of slow hosts does not keep passing leadership
  * around.
  */
-const AGAIN_FIRST_MS = 10_000;
-const AGAIN_MAX_MS = 160_000;
+const RETRY_FIRST_MS = 10_000;
+const RETRY_MAX_MS = 160_000;
 /** The backoff resets after this long without an attempt. */
-const CALM_MS = 300_000;
+const BACKOFF_RESET_MS = 300_000;
 
 export interface LeaderHealth {
   /** The largest event loop delay since the last tick. */
@@ -30,12 +30,12 @@ export interface LeaderHealth {
   readonly full: string | undefined;
 }
 
-export class HandOver {
+export class LeaderHealthCheck {
   readonly #clock: Clock;
   #slowTicks = 0;
   #appends = 0;
   #appendMeanMs = 0;
-  #againMs = AGAIN_FIRST_MS;
+  #againMs = RETRY_FIRST_MS;
   #triedMs: number | undefined;
 
   constructor(clock: Clock) {
@@ -61,8 +61,8 @@ export class HandOver {
   mayTry(): boolean {
     const nowMs = this.#clock.monotonicMs();
     if (this.#triedMs !== undefined && nowMs - this.#triedMs < this.#againMs) return false;
-    const isCalm = this.#triedMs === undefined || nowMs - this.#triedMs > CALM_MS;
-    this.#againMs = isCalm ? AGAIN_FIRST_MS : Math.min(AGAIN_MAX_MS, this.#againMs * 2);
+    const isCalm = this.#triedMs === undefined || nowMs - this.#triedMs > BACKOFF_RESET_MS;
+    this.#againMs = isCalm ? RETRY_FIRST_MS : Math.min(RETRY_MAX_MS, this.#againMs * 2);
     this.#triedMs = nowMs;
     return true;
   }

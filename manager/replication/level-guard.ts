@@ -3,7 +3,7 @@
 // managers followed would never commit and never step down.
 
 import type { Message, RaftId, Term } from "raft-ts";
-import { LEVEL, type Program, VERSION, programOf, releaseOf } from "../../proto/model/levels.ts";
+import { LEVEL, type ReleaseInfo, VERSION, releaseInfoOrFirst, firstReleaseOfLevel } from "../../proto/model/levels.ts";
 import { levelOfStored } from "../../proto/model/stored-changes.ts";
 
 /** Message types that only a leader sends, and those that are sent to a leader. */
@@ -11,13 +11,13 @@ const OF_LEADERS: ReadonlySet<Message["type"]> = new Set<Message["type"]>(["app"
 const TO_LEADERS: ReadonlySet<Message["type"]> = new Set<Message["type"]>(["appResp", "heartbeatResp", "readIndex"]);
 
 export class LevelGuard {
-  readonly #reportedBy: (id: RaftId) => Program | undefined;
+  readonly #reportedBy: (id: RaftId) => ReleaseInfo | undefined;
   /** The format level that the applied state needs. */
   #needed = 1;
   /** By peer: the term in which a not yet applied entry was first withheld from it. */
   readonly #withheld = new Map<RaftId, Term>();
 
-  constructor(reportedBy: (id: RaftId) => Program | undefined) {
+  constructor(reportedBy: (id: RaftId) => ReleaseInfo | undefined) {
     this.#reportedBy = reportedBy;
   }
 
@@ -43,16 +43,16 @@ export class LevelGuard {
   }
 
   /** Returns why a manager of this version cannot participate, or undefined if it can. */
-  refusal(reported: Program | undefined): string | undefined {
-    const { level, version } = programOf(reported);
+  refusal(reported: ReleaseInfo | undefined): string | undefined {
+    const { level, version } = releaseInfoOrFirst(reported);
     if (level >= this.#needed) return undefined;
-    return tooOld({ needsLevel: this.#needed, version });
+    return tooOldMessage({ needsLevel: this.#needed, version });
   }
 
   #levelOf(id: RaftId): number {
     const reported = this.#reportedBy(id);
     // Nothing is sent to a peer before it has reported its version.
-    return reported === undefined ? LEVEL : programOf(reported).level;
+    return reported === undefined ? LEVEL : releaseInfoOrFirst(reported).level;
   }
 
   #isExcluded(id: RaftId, of: { readonly level: number; readonly term: Term }): boolean {
@@ -61,9 +61,15 @@ export class LevelGuard {
 }
 
 /** Builds the message for a manager that is too old for the stored state. */
-export function tooOld({ needsLevel, version }: { readonly needsLevel: number; readonly version: string }): string {
+export function tooOldMessage({
+  needsLevel,
+  version,
+}: {
+  readonly needsLevel: number;
+  readonly version: string;
+}): string {
   return (
-    `this cluster's state requires tsswarm ${releaseOf(needsLevel)} or later, but this manager runs ${version}: ` +
+    `this cluster's state requires tsswarm ${firstReleaseOfLevel(needsLevel)} or later, but this manager runs ${version}: ` +
     `install ${VERSION} on it`
   );
 }

@@ -16,7 +16,7 @@ import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { RaftMember } from "../../proto/gen/raft.ts";
 import type { Member, Membership } from "./membership.ts";
-import { type MemberView, hasQuorum, listOf } from "./membership-view.ts";
+import { type MemberView, hasQuorum, listAddresses } from "./membership-view.ts";
 import { newRaftId } from "./raft-id.ts";
 import type { Waits } from "./replicated-log-waits.ts";
 
@@ -143,7 +143,7 @@ export class MembershipChanges {
     const down = rest.filter((view) => !view.reachable);
     throw new SwarmError(
       "FailedPrecondition",
-      `without manager ${gone.addr} the others have no majority, because ${listOf(down)} cannot be reached; start or reconnect them first`,
+      `without manager ${gone.addr} the others have no majority, because ${listAddresses(down)} cannot be reached; start or reconnect them first`,
     );
   }
 
@@ -160,15 +160,15 @@ export class MembershipChanges {
     this.#pending = pending;
     const outcome = await this.#options.waits.until(
       () => (pending.outcome === "pending" ? undefined : pending.outcome),
-      { deadlineMs: this.#options.nowMs() + CHANGE_TIMEOUT_MS, late: () => unknownFate(member), signal },
+      { deadlineMs: this.#options.nowMs() + CHANGE_TIMEOUT_MS, late: () => unknownOutcomeError(member), signal },
     );
-    if (outcome === "lost") throw unknownFate(member);
+    if (outcome === "lost") throw unknownOutcomeError(member);
     if (outcome === "refused")
       throw new SwarmError("Unavailable", "another membership change is in progress; try again shortly");
   }
 }
 
-function unknownFate({ addr }: Member): SwarmError {
+function unknownOutcomeError({ addr }: Member): SwarmError {
   return new SwarmError(
     "Unavailable",
     `the change of manager ${addr} may or may not have been made: the leader lost its quorum; check before retrying`,
@@ -186,18 +186,18 @@ export function readConfEntry(entry: Entry): {
 } {
   assert(entry.type !== 0, "a membership entry is read");
   const change = decodeConfChange(entry.type, entry.data);
-  if (change === null) throw unreadable(entry, "invalid membership change");
+  if (change === null) throw unreadableEntryError(entry, "invalid membership change");
   if (change.context.length === 0) return { change, member: undefined };
   try {
     const { raftId, nodeId, addr } = RaftMember.decode(change.context);
     return { change, member: { raftId, nodeId, addr } };
   } catch (error) {
-    throw unreadable(entry, errorText(error));
+    throw unreadableEntryError(entry, errorText(error));
   }
 }
 
 /** Builds the error for a committed entry that this version cannot read. */
-export function unreadable(entry: Entry, detail: string): SwarmError {
+export function unreadableEntryError(entry: Entry, detail: string): SwarmError {
   return new SwarmError(
     "FailedPrecondition",
     `entry ${entry.index} of the Raft log cannot be read: ${detail}; it may be from a newer version`,

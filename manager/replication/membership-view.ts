@@ -1,7 +1,7 @@
 // This node's view of the Raft group's members, for display and error messages. Pure.
 
 import type { Index, RaftId, Status } from "raft-ts";
-import type { Program } from "../../proto/model/levels.ts";
+import type { ReleaseInfo } from "../../proto/model/levels.ts";
 import type { Member, Membership } from "./membership.ts";
 
 /** A learner that is at most this many entries behind can vote without delaying the others. */
@@ -16,7 +16,7 @@ export interface MemberView extends Member {
   /** Accurate only on the leader. Elsewhere it is true for voters. */
   readonly isCaughtUp: boolean;
   /** The version that it last reported, or undefined if it has not reported to this process. */
-  readonly program: Program | undefined;
+  readonly program: ReleaseInfo | undefined;
 }
 
 export interface GroupState {
@@ -24,7 +24,7 @@ export interface GroupState {
   readonly status: Status;
   readonly membership: Membership;
   readonly isReachable: (id: RaftId) => boolean;
-  readonly programOf: (id: RaftId) => Program | undefined;
+  readonly programOf: (id: RaftId) => ReleaseInfo | undefined;
 }
 
 export function viewMembers({ self, status, membership, isReachable, programOf }: GroupState): readonly MemberView[] {
@@ -51,20 +51,20 @@ function isCaughtUp(match: Index, last: Index): boolean {
 }
 
 /** Explains why there is no quorum and how to recover. */
-export function noQuorumSentence(views: readonly MemberView[]): string {
+export function noQuorumMessage(views: readonly MemberView[]): string {
   const voters = views.filter((view) => !view.isLearner);
   const up = voters.filter((view) => view.reachable);
   const down = voters.filter((view) => !view.reachable);
   const begin = `the cluster has no leader: ${up.length} of ${voters.length} managers ${up.length === 1 ? "is" : "are"} reachable`;
   if (down.length === 0) return `${begin}; an election is in progress, try again`;
   return (
-    `${begin} (${listOf(up)}; not ${listOf(down)}); start or reconnect the others, ` +
+    `${begin} (${listAddresses(up)}; not ${listAddresses(down)}); start or reconnect the others, ` +
     `or run \`tsswarm swarm init --force-new-cluster\` on ${views.find((view) => view.isSelf)?.addr ?? "this manager"} if they are permanently lost`
   );
 }
 
 /** "10.0.0.1:2377, 10.0.0.2:2377" */
-export function listOf(members: readonly Member[]): string {
+export function listAddresses(members: readonly Member[]): string {
   return members.map((member) => member.addr).join(", ");
 }
 

@@ -10,7 +10,7 @@ export interface StorageMeta {
   readonly clusterId: string;
 }
 
-export interface Place {
+export interface LogPosition {
   readonly index: Index;
   readonly term: Term;
 }
@@ -20,7 +20,7 @@ export interface SegmentHead {
   readonly meta: StorageMeta;
   readonly hard: HardState;
   /** The last entry before this segment. */
-  readonly base: Place;
+  readonly base: LogPosition;
 }
 
 /** The entries are consecutive and replace existing ones from their first index on. */
@@ -96,7 +96,7 @@ export function decodeBatch(payload: Uint8Array): Batch | undefined {
   return entries === undefined ? undefined : { hard: flag === 0 ? null : { term, vote, commit }, entries };
 }
 
-export function encodeInstalled({ place, batch }: { readonly place: Place; readonly batch: Batch }): Uint8Array {
+export function encodeInstalled({ place, batch }: { readonly place: LogPosition; readonly batch: Batch }): Uint8Array {
   const bytes = Buffer.alloc(PLACE_BYTES);
   writeNumber(bytes, { number: place.index, at: 0 });
   writeNumber(bytes, { number: place.term, at: 8 });
@@ -104,7 +104,9 @@ export function encodeInstalled({ place, batch }: { readonly place: Place; reado
 }
 
 /** Returns undefined if the payload is invalid. */
-export function decodeInstalled(payload: Uint8Array): { readonly place: Place; readonly batch: Batch } | undefined {
+export function decodeInstalled(
+  payload: Uint8Array,
+): { readonly place: LogPosition; readonly batch: Batch } | undefined {
   const bytes = view(payload);
   if (bytes.length < PLACE_BYTES) return undefined;
   const [index, term] = readNumbers(bytes, { count: 2, at: 0 }) ?? [];

@@ -7,7 +7,7 @@ import { assert } from "../../proto/base/assert.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import type { StoreChanges } from "../../proto/gen/control.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
-import { Durations } from "../../proto/model/metrics.ts";
+import { DurationHistogram } from "../../proto/model/metrics.ts";
 import { encodeStored } from "../../proto/model/stored-changes.ts";
 import type { OnCommit, ProposalResult } from "../store/proposer.ts";
 
@@ -48,7 +48,7 @@ export interface ProposalsOptions {
 }
 
 export class Proposals {
-  readonly commitTimes: Durations = new Durations();
+  readonly commitTimes: DurationHistogram = new DurationHistogram();
   readonly #options: ProposalsOptions;
   #queue: Waiting[] = [];
   /** Appended proposals, in index order. */

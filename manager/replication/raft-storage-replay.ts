@@ -4,7 +4,7 @@
 import { type Entry, type HardState, type Index, EMPTY_CONF_STATE, EMPTY_HARD_STATE, MemoryStorage } from "raft-ts";
 import {
   type Batch,
-  type Place,
+  type LogPosition,
   type SegmentHead,
   type StorageMeta,
   decodeBatch,
@@ -12,7 +12,7 @@ import {
   decodeInstalled,
 } from "./payload.ts";
 import { RecordType } from "./record.ts";
-import type { Taken } from "./wal-replay.ts";
+import type { RecordResult } from "./wal-replay.ts";
 
 const NO_DATA = new Uint8Array(0);
 
@@ -29,7 +29,7 @@ export class LogReplay {
   /** Whether the memory's base still comes from the first segment head. */
   #isBaseOfHead = true;
 
-  onHead(payload: Uint8Array): Taken {
+  onHead(payload: Uint8Array): RecordResult {
     const head = decodeHead(payload);
     if (head === undefined) return { kind: "refused", detail: "is not a valid segment head" };
     if (this.meta === undefined) this.#begin(head);
@@ -39,7 +39,7 @@ export class LogReplay {
     return { kind: "taken", top: 0 };
   }
 
-  onRecord({ type, payload }: { readonly type: number; readonly payload: Uint8Array }): Taken {
+  onRecord({ type, payload }: { readonly type: number; readonly payload: Uint8Array }): RecordResult {
     switch (type) {
       case RecordType.ENTRIES: {
         const batch = decodeBatch(payload);
@@ -70,7 +70,7 @@ export class LogReplay {
     this.#restart(base);
   }
 
-  #restart({ index, term }: Place): void {
+  #restart({ index, term }: LogPosition): void {
     this.memory = new MemoryStorage();
     this.#last = index;
     if (index > 0) this.memory.applySnapshot({ index, term, conf: EMPTY_CONF_STATE, data: NO_DATA });
@@ -98,7 +98,7 @@ export class LogReplay {
     return this.#last < base ? `it ends at entry ${this.#last}, but it previously held entry ${base}` : undefined;
   }
 
-  #take({ hard, entries }: Batch): Taken {
+  #take({ hard, entries }: Batch): RecordResult {
     const detail = this.#append(entries) ?? hardProblem(this.hard, hard);
     if (detail !== undefined) return { kind: "refused", detail };
     this.hard = hard ?? this.hard;

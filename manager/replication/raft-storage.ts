@@ -24,9 +24,9 @@ import { LogReplay, entriesProblem, hardProblem } from "./raft-storage-replay.ts
 import { RecordType } from "./record.ts";
 import { KeyRing } from "./seal-keys.ts";
 import type { SnapshotMeta } from "./snapshot-file.ts";
-import { type LoadedSnapshot, type SnapshotFile, SnapshotFolder } from "./snapshot-folder.ts";
+import { type LoadedSnapshot, type SnapshotFile, SnapshotDirectory } from "./snapshot-folder.ts";
 import { type AppendResult, SEGMENT_BYTES, Wal, type WalHead, type WalOptions, type WalWrite } from "./wal.ts";
-import { damaged, unwritable } from "./wal-errors.ts";
+import { damagedLogError, unwritableLogError } from "./wal-errors.ts";
 
 export type { StorageMeta } from "./payload.ts";
 export type { SnapshotMeta } from "./snapshot-file.ts";
@@ -66,7 +66,7 @@ export interface FirstState {
 }
 
 interface Parts {
-  readonly folder: SnapshotFolder;
+  readonly folder: SnapshotDirectory;
   readonly replay: LogReplay;
 }
 
@@ -74,7 +74,7 @@ export class RaftStorage implements LogReader {
   readonly meta: StorageMeta;
   readonly #options: RaftStorageOptions;
   readonly #memory: MemoryStorage;
-  readonly #folder: SnapshotFolder;
+  readonly #folder: SnapshotDirectory;
   #wal: Wal | undefined;
   #hard: HardState;
   #newest: SnapshotMeta | undefined;
@@ -96,7 +96,7 @@ export class RaftStorage implements LogReader {
    * without changing anything, if the log is corrupt, and Unavailable if it is not writable.
    */
   static async open(options: RaftStorageOptions, signal: AbortSignal): Promise<RaftStorage | undefined> {
-    return naming(options, () => RaftStorage.#open(options, signal));
+    return withDiskErrorContext(options, () => RaftStorage.#open(options, signal));
   }
 
   static async #open(options: RaftStorageOptions, signal: AbortSignal): Promise<RaftStorage | undefined> {
@@ -113,7 +113,7 @@ export class RaftStorage implements LogReader {
     const head = (): WalHead => defined(storage, "the storage").#head();
     const onEnd = async (): Promise<void> => {
       const detail = replay.problem();
-      if (detail !== undefined) throw damaged({ path: walOptions.dir, detail });
+      if (detail !== undefined) throw damagedLogError({ path: walOptions.dir, detail });
       storage = new RaftStorage(options, { folder, replay });
       await storage.#loadNewest(walOptions.dir);
     };
@@ -130,7 +130,7 @@ export class RaftStorage implements LogReader {
 
   /** Creates a log atomically. Throws AlreadyExists if there is one, and Unavailable if it cannot be written. */
   static async create(options: RaftStorageOptions, first: FirstState, signal: AbortSignal): Promise<RaftStorage> {
-    return naming(options, () => RaftStorage.#create(options, first, signal));
+    return withDiskErrorContext(options, () => RaftStorage.#create(options, first, signal));
   }
 
   static async #create(options: RaftStorageOptions, first: FirstState, signal: AbortSignal): Promise<RaftStorage> {
@@ -230,7 +230,7 @@ export class RaftStorage implements LogReader {
   /** Yields a stored snapshot in chunks of at most 256 KiB. Throws NotFound if it has been removed. */
   async *readSnapshot(index: Index): AsyncGenerator<Uint8Array, void, undefined> {
     const file = this.#folder.findUsable(index);
-    if (file === undefined) throw notThere(index);
+    if (file === undefined) throw snapshotNotFound(index);
     yield* this.#folder.stream(file);
   }
 
@@ -251,7 +251,7 @@ export class RaftStorage implements LogReader {
   async installSnapshot(work: StorageWork & { readonly meta: SnapshotMeta }): Promise<{ readonly bytes: Uint8Array }> {
     const place = { index: work.meta.index, term: work.meta.term };
     const file = this.#folder.findWaiting(place);
-    if (file === undefined) throw notThere(place.index);
+    if (file === undefined) throw snapshotNotFound(place.index);
     const { meta, bytes } = await this.#folder.load(file);
     assert(place.index >= this.#memory.firstIndex(), "an installed snapshot is newer than the ones before");
     const hard = { ...(work.hard ?? this.#hard), commit: Math.max((work.hard ?? this.#hard).commit, place.index) };
@@ -343,7 +343,7 @@ export class RaftStorage implements LogReader {
     const newest = await this.#folder.loadNewest(fitting);
     if (newest === undefined && base > 0) {
       const detail = `the log holds entries ${base + 1} to ${last}, but there is no intact snapshot of entry ${base} or later`;
-      throw damaged({ path: this.#folder.path, detail });
+      throw damagedLogError({ path: this.#folder.path, detail });
     }
     if (newest === undefined) return;
     const { file, loaded } = newest;
@@ -358,17 +358,17 @@ export class RaftStorage implements LogReader {
 }
 
 /** Adds the directory and recovery advice to disk errors that occur while opening a log. */
-async function naming<T>({ dir }: RaftStorageOptions, action: () => Promise<T>): Promise<T> {
+async function withDiskErrorContext<T>({ dir }: RaftStorageOptions, action: () => Promise<T>): Promise<T> {
   try {
     return await action();
   } catch (error) {
     if (isSwarmError(error) || diskErrorCode(error) === "") throw error;
-    throw unwritable({ path: dir, error });
+    throw unwritableLogError({ path: dir, error });
   }
 }
 
-function snapshotFolder({ disk, dir, logger, random }: RaftStorageOptions, keys: KeyRing): SnapshotFolder {
-  return new SnapshotFolder({ disk, dir: `${dir}/snap`, logger, random, keys });
+function snapshotFolder({ disk, dir, logger, random }: RaftStorageOptions, keys: KeyRing): SnapshotDirectory {
+  return new SnapshotDirectory({ disk, dir: `${dir}/snap`, logger, random, keys });
 }
 
 function walOptionsOf({ disk, dir, logger, segmentBytes }: RaftStorageOptions, keys: KeyRing): WalOptions {
@@ -376,10 +376,10 @@ function walOptionsOf({ disk, dir, logger, segmentBytes }: RaftStorageOptions, k
 }
 
 /** A local snapshot without a log means that the log was lost. */
-async function refuseOrphans(folder: SnapshotFolder, walDir: string): Promise<void> {
+async function refuseOrphans(folder: SnapshotDirectory, walDir: string): Promise<void> {
   const own = (await folder.list()).find((file) => !file.isReceived);
   if (own === undefined) return;
-  throw damaged({
+  throw damagedLogError({
     path: walDir,
     detail: `it is missing, but there is a snapshot of entry ${own.index} at ${own.path}`,
   });
@@ -394,7 +394,7 @@ function checkOwn(
   if (term === file.term || term === "compacted") return;
   const has =
     term === "unavailable" ? `it ends at entry ${memory.lastIndex()}` : `entry ${file.index} is of term ${term}`;
-  throw damaged({
+  throw damagedLogError({
     path: walDir,
     detail: `${has}, but there is a snapshot of entry ${file.index} of term ${file.term}`,
   });
@@ -408,6 +408,6 @@ function snapshotRef({ index, term, membership }: SnapshotMeta): SnapshotRef {
   return { index, term, conf: membership.conf, data: NO_DATA };
 }
 
-function notThere(index: Index): SwarmError {
+function snapshotNotFound(index: Index): SwarmError {
   return new SwarmError("NotFound", `the snapshot of entry ${index} is not stored on this manager`);
 }

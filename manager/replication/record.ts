@@ -52,7 +52,7 @@ export function recordBytes(payloadBytes: number): number {
 }
 
 /** Encrypts a payload and authenticates the record's header with it. */
-export interface Sealing {
+export interface RecordEncryption {
   /** The bytes that encryption adds. */
   readonly extraBytes: number;
   seal(parts: { readonly payload: Uint8Array; readonly header: Uint8Array; readonly sequence: number }): Uint8Array;
@@ -60,7 +60,7 @@ export interface Sealing {
 
 export function encodeRecord(
   record: WalRecord,
-  sealing?: Sealing,
+  sealing?: RecordEncryption,
 ): { readonly bytes: Uint8Array; readonly crc: number } {
   const length = record.payload.length + (sealing?.extraBytes ?? 0);
   const bytes = Buffer.alloc(recordBytes(length));

@@ -21,7 +21,7 @@ import {
 import { aborted } from "../../proto/base/abort.ts";
 import { assert } from "../../proto/base/assert.ts";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
-import type { Program } from "../../proto/model/levels.ts";
+import type { ReleaseInfo } from "../../proto/model/levels.ts";
 import { AppendLoop } from "./append-loop.ts";
 import { ApplyLoop } from "./apply-loop.ts";
 import { LevelGuard } from "./level-guard.ts";
@@ -181,7 +181,7 @@ export class ReplicatedLogLoop {
     return this.#wasToldRemoved || this.peers.isRemoved(this.#options.storage.meta.raftId);
   }
 
-  programOf(id: RaftId): Program | undefined {
+  programOf(id: RaftId): ReleaseInfo | undefined {
     return this.#transport.programOf(id);
   }
 

@@ -4,7 +4,7 @@
 import type { Entry, HardState, Index, Message, RaftId, SnapshotRef } from "raft-ts";
 import { AssertionError, assert } from "../../proto/base/assert.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { type ChildAbort, childOf } from "../../proto/base/abort.ts";
+import { type ChildAbort, childSignal } from "../../proto/base/abort.ts";
 import { diskErrorCode } from "../../proto/base/disk.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
@@ -101,7 +101,7 @@ export class Snapshots {
       return;
     }
     this.#sending.get(peer)?.abort(new Error("a newer snapshot is being sent"));
-    const abort = childOf(signal);
+    const abort = childSignal(signal);
     this.#sending.set(peer, abort);
     this.#options.logger.info("sending a snapshot", { index: meta.index, peer });
     const outgoing = { message, membership: meta.membership, chunks: storage.readSnapshot(meta.index) };

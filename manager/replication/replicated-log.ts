@@ -5,14 +5,14 @@ import type { BasicStatus, Entry, Index, RaftId, Status, StepError, Term } from 
 import { assert } from "../../proto/base/assert.ts";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import type { StoreChanges } from "../../proto/gen/control.ts";
-import { type Program, THIS_PROGRAM } from "../../proto/model/levels.ts";
+import { type ReleaseInfo, THIS_RELEASE } from "../../proto/model/levels.ts";
 import { decodeStored } from "../../proto/model/stored-changes.ts";
 import type { OnCommit, ProposalResult, Proposer } from "../store/proposer.ts";
-import { Gathering } from "./gathering.ts";
-import { HandOver } from "./hand-over.ts";
+import { ProposalBatching } from "./gathering.ts";
+import { LeaderHealthCheck } from "./hand-over.ts";
 import type { Member } from "./membership.ts";
-import { type ChangeRequest, MembershipChanges, unreadable } from "./membership-change.ts";
-import { type GroupState, type MemberView, noQuorumSentence, successorOf, viewMembers } from "./membership-view.ts";
+import { type ChangeRequest, MembershipChanges, unreadableEntryError } from "./membership-change.ts";
+import { type GroupState, type MemberView, noQuorumMessage, successorOf, viewMembers } from "./membership-view.ts";
 import { Proposals, type Submitted } from "./proposals.ts";
 import { Reads } from "./reads.ts";
 import { ReplicatedLogLoop } from "./replicated-log-loop.ts";
@@ -27,12 +27,12 @@ const REMOVED = "this manager was removed from the cluster's managers";
 export class ReplicatedLog implements Proposer {
   readonly #options: ReplicatedLogOptions;
   readonly #loop: ReplicatedLogLoop;
-  readonly #gathering: Gathering;
+  readonly #gathering: ProposalBatching;
   readonly #proposals: Proposals;
   readonly #reads: Reads;
   readonly #changes: MembershipChanges;
   readonly #waits: Waits = new Waits();
-  readonly #handOver: HandOver;
+  readonly #handOver: LeaderHealthCheck;
   readonly #listeners = new Set<() => void>();
   /** The term in which this node won the election, or undefined if it is not the leader. */
   #leadTerm: Term | undefined;
@@ -47,7 +47,7 @@ export class ReplicatedLog implements Proposer {
   ) {
     const { clock, random } = options;
     this.#options = options;
-    this.#handOver = new HandOver(clock);
+    this.#handOver = new LeaderHealthCheck(clock);
     this.#loop = new ReplicatedLogLoop(options, {
       newest,
       hooks: {
@@ -77,7 +77,7 @@ export class ReplicatedLog implements Proposer {
     });
     const wake = (): void => this.#loop.wake();
     const refusal = (): string | undefined => this.#refusal();
-    this.#gathering = new Gathering({ clock, busySinceMs: () => this.#loop.appendSinceMs, wake });
+    this.#gathering = new ProposalBatching({ clock, busySinceMs: () => this.#loop.appendSinceMs, wake });
     const shouldWait = (): boolean => this.#gathering.shouldWait();
     this.#proposals = new Proposals({ clock, refusal, submit: (batch) => this.#submit(batch), shouldWait, wake });
     const ask = (context: Uint8Array): StepError | null => this.#loop.node.readIndex(context);
@@ -319,7 +319,8 @@ export class ReplicatedLog implements Proposer {
     const { raftId } = this.#options.storage.meta;
     const { peers, membership } = this.#loop;
     const byAnswers = status.role === "leader";
-    const programOf = (id: RaftId): Program | undefined => (id === raftId ? THIS_PROGRAM : this.#loop.programOf(id));
+    const programOf = (id: RaftId): ReleaseInfo | undefined =>
+      id === raftId ? THIS_RELEASE : this.#loop.programOf(id);
     return { self: raftId, status, membership, isReachable: (id) => peers.isReachable(id, { byAnswers }), programOf };
   }
 
@@ -338,7 +339,7 @@ export class ReplicatedLog implements Proposer {
     if (this.isRemoved) return REMOVED;
     if (role !== "leader" && leader !== undefined)
       return `this manager is not the leader; send the request to ${leader.addr}`;
-    return noQuorumSentence(this.members());
+    return noQuorumMessage(this.members());
   }
 
   #assertLeader(): void {
@@ -354,6 +355,6 @@ function decode(entry: Entry): StoreChanges {
   try {
     return decodeStored(entry.data);
   } catch (error) {
-    throw unreadable(entry, errorText(error));
+    throw unreadableEntryError(entry, errorText(error));
   }
 }

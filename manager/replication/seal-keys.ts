@@ -5,8 +5,8 @@
 import type { Disk } from "../../proto/base/disk.ts";
 import { diskErrorCode } from "../../proto/base/disk.ts";
 import type { Random } from "../../proto/base/random.ts";
-import { KEY_BYTES, NONCE_PREFIX_BYTES, type SealKey, secretKey } from "./seal.ts";
-import { damaged } from "./wal-errors.ts";
+import { KEY_BYTES, NONCE_PREFIX_BYTES, type EncryptionKey, secretKey } from "./seal.ts";
+import { damagedLogError } from "./wal-errors.ts";
 
 /** Far more than are ever in use. A file with more keys is invalid. */
 const KEYS_MAX = 65_536;
@@ -22,12 +22,12 @@ export interface KeyRingOptions {
 export class KeyRing {
   readonly #options: KeyRingOptions;
   /** Invariant: matches the file, or is undefined if there is no file. */
-  #keys: readonly SealKey[] | undefined;
+  #keys: readonly EncryptionKey[] | undefined;
   /** The key that was created since the log was opened. */
-  #current: Promise<SealKey> | undefined;
+  #current: Promise<EncryptionKey> | undefined;
   readonly #used: Set<number> = new Set<number>();
 
-  private constructor(options: KeyRingOptions, keys: readonly SealKey[] | undefined) {
+  private constructor(options: KeyRingOptions, keys: readonly EncryptionKey[] | undefined) {
     this.#options = options;
     this.#keys = keys;
   }
@@ -38,12 +38,12 @@ export class KeyRing {
     const text = await readText(options.disk, path);
     if (text === undefined) return new KeyRing(options, undefined);
     const keys = decodeKeys(text);
-    if (keys === undefined) throw damaged({ path, detail: "it does not hold the log's encryption keys" });
+    if (keys === undefined) throw damagedLogError({ path, detail: "it does not hold the log's encryption keys" });
     return new KeyRing(options, keys);
   }
 
   /** Looks up a key and marks it as in use. Throws FailedPrecondition if it is missing. */
-  find(id: number, sealed: { readonly path: string }): SealKey {
+  find(id: number, sealed: { readonly path: string }): EncryptionKey {
     const key = this.#keys?.find((each) => each.id === id);
     if (key !== undefined) {
       this.#used.add(id);
@@ -51,14 +51,14 @@ export class KeyRing {
     }
     const keys = keysPath(this.#options.dir);
     const why = this.#keys === undefined ? `but ${keys} is missing` : `which ${keys} does not hold`;
-    throw damaged({ path: sealed.path, detail: `it is encrypted with key ${id}, ${why}` });
+    throw damagedLogError({ path: sealed.path, detail: `it is encrypted with key ${id}, ${why}` });
   }
 
   /**
    * Returns the durable key for new data. Call it only after all retained data was read, because it drops unused keys.
    * A failure changes nothing.
    */
-  current(): Promise<SealKey> {
+  current(): Promise<EncryptionKey> {
     this.#current ??= this.#make().catch((error: unknown) => {
       this.#current = undefined;
       throw error;
@@ -66,10 +66,10 @@ export class KeyRing {
     return this.#current;
   }
 
-  async #make(): Promise<SealKey> {
+  async #make(): Promise<EncryptionKey> {
     const { random } = this.#options;
     const before = this.#keys ?? [];
-    const made: SealKey = {
+    const made: EncryptionKey = {
       id: before.reduce((most, each) => Math.max(most, each.id), 0) + 1,
       key: secretKey(random.bytes(KEY_BYTES)),
       noncePrefix: random.bytes(NONCE_PREFIX_BYTES),
@@ -80,7 +80,7 @@ export class KeyRing {
     return made;
   }
 
-  async #write(keys: readonly SealKey[]): Promise<void> {
+  async #write(keys: readonly EncryptionKey[]): Promise<void> {
     const { disk, dir } = this.#options;
     const path = keysPath(dir);
     const draft = `${path}.tmp`;
@@ -118,13 +118,13 @@ async function readText(disk: Disk, path: string): Promise<string | undefined> {
   }
 }
 
-function encodeKeys(keys: readonly SealKey[]): string {
+function encodeKeys(keys: readonly EncryptionKey[]): string {
   const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
   const plain = keys.map(({ id, key, noncePrefix }) => ({ id, key: hex(key.export()), noncePrefix: hex(noncePrefix) }));
   return `${JSON.stringify({ keys: plain }, undefined, 1)}\n`;
 }
 
-function decodeKeys(text: string): readonly SealKey[] | undefined {
+function decodeKeys(text: string): readonly EncryptionKey[] | undefined {
   let plain: unknown;
   try {
     plain = JSON.parse(text);
@@ -138,7 +138,7 @@ function decodeKeys(text: string): readonly SealKey[] | undefined {
   return whole.length === keys.length ? whole : undefined;
 }
 
-function decodeKey(plain: unknown): SealKey | undefined {
+function decodeKey(plain: unknown): EncryptionKey | undefined {
   if (!isObject(plain)) return undefined;
   const id = plain["id"];
   const key = fromHex(plain["key"], KEY_BYTES);

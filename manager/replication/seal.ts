@@ -3,23 +3,23 @@
 // derived key.
 
 import { type KeyObject, createCipheriv, createDecipheriv, createSecretKey, hkdfSync } from "node:crypto";
-import type { FoundRecord, Sealing } from "./record.ts";
+import type { FoundRecord, RecordEncryption } from "./record.ts";
 
-export const SEAL_TAG_BYTES = 16;
+export const AUTH_TAG_BYTES = 16;
 export const KEY_BYTES = 32;
 export const NONCE_PREFIX_BYTES = 4;
 /** Size of the random salt from which a file's key is derived. */
 export const SALT_BYTES = 16;
 const CIPHER = "aes-256-gcm";
 
-export interface SealKey {
+export interface EncryptionKey {
   /** Starts at 1. In a record, 0 means unencrypted. */
   readonly id: number;
   readonly key: KeyObject;
   readonly noncePrefix: Uint8Array;
 }
 
-interface Sealed {
+interface CipherInput {
   readonly bytes: Uint8Array;
   readonly header: Uint8Array;
   /** Must never repeat for one key. */
@@ -27,28 +27,28 @@ interface Sealed {
 }
 
 /** For encodeRecord(). */
-export function recordSealing(key: SealKey): Sealing {
+export function recordEncryption(key: EncryptionKey): RecordEncryption {
   return {
-    extraBytes: SEAL_TAG_BYTES,
-    seal: ({ payload, header, sequence }) => seal(key, { bytes: payload, header, sequence }),
+    extraBytes: AUTH_TAG_BYTES,
+    seal: ({ payload, header, sequence }) => encrypt(key, { bytes: payload, header, sequence }),
   };
 }
 
 /** Decrypts a record's payload. Returns undefined if the key is wrong or the record was modified. */
-export function unsealRecord(key: SealKey, record: FoundRecord): Uint8Array | undefined {
-  return unseal(key, { bytes: record.payload, header: record.header, sequence: record.sequence });
+export function decryptRecord(key: EncryptionKey, record: FoundRecord): Uint8Array | undefined {
+  return decrypt(key, { bytes: record.payload, header: record.header, sequence: record.sequence });
 }
 
-export function seal(key: SealKey, { bytes, header, sequence }: Sealed): Uint8Array {
+export function encrypt(key: EncryptionKey, { bytes, header, sequence }: CipherInput): Uint8Array {
   const cipher = createCipheriv(CIPHER, key.key, nonce(key, sequence));
   cipher.setAAD(header);
   return Buffer.concat([cipher.update(bytes), cipher.final(), cipher.getAuthTag()]);
 }
 
-export function unseal(key: SealKey, { bytes, header, sequence }: Sealed): Uint8Array | undefined {
-  if (bytes.length < SEAL_TAG_BYTES) return undefined;
-  const end = bytes.length - SEAL_TAG_BYTES;
-  const decipher = createDecipheriv(CIPHER, key.key, nonce(key, sequence), { authTagLength: SEAL_TAG_BYTES });
+export function decrypt(key: EncryptionKey, { bytes, header, sequence }: CipherInput): Uint8Array | undefined {
+  if (bytes.length < AUTH_TAG_BYTES) return undefined;
+  const end = bytes.length - AUTH_TAG_BYTES;
+  const decipher = createDecipheriv(CIPHER, key.key, nonce(key, sequence), { authTagLength: AUTH_TAG_BYTES });
   decipher.setAAD(header);
   decipher.setAuthTag(bytes.subarray(end));
   const plain = decipher.update(bytes.subarray(0, end));
@@ -66,11 +66,11 @@ export function secretKey(bytes: Uint8Array): KeyObject {
 }
 
 /** Derives a key that is used for one file only. */
-export function fileKey(key: SealKey, salt: Uint8Array): SealKey {
+export function fileKey(key: EncryptionKey, salt: Uint8Array): EncryptionKey {
   return { ...key, key: secretKey(new Uint8Array(hkdfSync("sha256", key.key, salt, "tsswarm snapshot", KEY_BYTES))) };
 }
 
-function nonce(key: SealKey, sequence: number): Uint8Array {
+function nonce(key: EncryptionKey, sequence: number): Uint8Array {
   const bytes = Buffer.alloc(NONCE_PREFIX_BYTES + 8);
   bytes.set(key.noncePrefix, 0);
   bytes.writeBigUInt64BE(BigInt(sequence), NONCE_PREFIX_BYTES);

@@ -5,7 +5,7 @@
 import type { Disk, DiskFile } from "../../proto/base/disk.ts";
 
 /** Identifies a segment within its log. */
-export interface SegmentPlace {
+export interface SegmentPosition {
   /** Starts at 1 and increases by one per segment. */
   readonly segment: number;
   /** The index of the next new entry when the segment was started. */
@@ -17,7 +17,7 @@ const MAGIC = 0x5453574c;
 const VERSION = 2;
 const PLACE_BYTES = 24;
 
-export interface SegmentFile extends SegmentPlace {
+export interface SegmentFile extends SegmentPosition {
   readonly path: string;
 }
 
@@ -35,7 +35,7 @@ export function encodeSegment({
   place,
   head,
 }: {
-  readonly place: SegmentPlace;
+  readonly place: SegmentPosition;
   readonly head: Uint8Array;
 }): Uint8Array {
   const bytes = Buffer.alloc(PLACE_BYTES);
@@ -49,7 +49,7 @@ export function encodeSegment({
 /** Returns undefined if the payload is invalid or has another version. */
 export function decodeSegment(
   payload: Uint8Array,
-): { readonly place: SegmentPlace; readonly head: Uint8Array } | undefined {
+): { readonly place: SegmentPosition; readonly head: Uint8Array } | undefined {
   const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.length);
   if (bytes.length < PLACE_BYTES || bytes.readUInt32BE(0) !== MAGIC || bytes.readUInt32BE(4) !== VERSION)
     return undefined;
@@ -57,7 +57,7 @@ export function decodeSegment(
   return { place, head: bytes.subarray(PLACE_BYTES) };
 }
 
-export function segmentPath(dir: string, place: SegmentPlace): string {
+export function segmentPath(dir: string, place: SegmentPosition): string {
   return `${dir}/wal-${hex(place.segment)}-${hex(place.firstIndex)}.log`;
 }
 

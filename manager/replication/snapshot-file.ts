@@ -12,9 +12,9 @@ import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { RaftMembershipState } from "../../proto/gen/raft.ts";
 import { type Membership, membershipFromWire, membershipToWire } from "./membership.ts";
-import { SALT_BYTES, SEAL_TAG_BYTES, type SealKey, fileKey, seal, unseal } from "./seal.ts";
+import { SALT_BYTES, AUTH_TAG_BYTES, type EncryptionKey, fileKey, encrypt, decrypt } from "./seal.ts";
 import type { KeyRing } from "./seal-keys.ts";
-import { damaged } from "./wal-errors.ts";
+import { damagedLogError } from "./wal-errors.ts";
 
 export interface SnapshotMeta {
   /** The last entry that the snapshot includes. */
@@ -43,7 +43,7 @@ export async function writeSnapshot(
     path,
     key,
     random,
-  }: { readonly disk: Disk; readonly path: string; readonly key: SealKey; readonly random: Random },
+  }: { readonly disk: Disk; readonly path: string; readonly key: EncryptionKey; readonly random: Random },
   {
     meta,
     pieces,
@@ -106,7 +106,8 @@ export class SnapshotReader {
     try {
       const header = Buffer.from(await file.read({ offset: 0, length: HEADER_BYTES }));
       const read = decodeHeader(header);
-      if (read === undefined) throw damaged({ path, detail: "it does not have a snapshot header of this version" });
+      if (read === undefined)
+        throw damagedLogError({ path, detail: "it does not have a snapshot header of this version" });
       const key = keys.find(read.keyId, { path });
       const chunks = new ChunkReader(file, { path, header, key });
       const membership = decodeMembership(await chunks.next(), path);
@@ -137,13 +138,13 @@ export class SnapshotReader {
 
 class ChunkWriter {
   readonly #file: DiskFile;
-  readonly #key: SealKey;
+  readonly #key: EncryptionKey;
   readonly #header: Uint8Array;
   #offset: number;
   #crc: number;
   #number = 0;
 
-  constructor(file: DiskFile, { header, key }: { readonly header: Buffer; readonly key: SealKey }) {
+  constructor(file: DiskFile, { header, key }: { readonly header: Buffer; readonly key: EncryptionKey }) {
     this.#file = file;
     this.#header = header;
     this.#key = fileKey(key, header.subarray(SALT_OFFSET));
@@ -152,7 +153,7 @@ class ChunkWriter {
   }
 
   async write(plain: Uint8Array): Promise<void> {
-    const sealed = seal(this.#key, { bytes: plain, header: this.#header, sequence: this.#number });
+    const sealed = encrypt(this.#key, { bytes: plain, header: this.#header, sequence: this.#number });
     const chunk = Buffer.concat([Buffer.alloc(CHUNK_HEADER_BYTES), sealed]);
     chunk.writeUInt32BE(sealed.length, 0);
     this.#crc = chunkCrc(chunk, this.#crc);
@@ -166,7 +167,7 @@ class ChunkWriter {
 class ChunkReader {
   readonly #file: DiskFile;
   readonly #path: string;
-  readonly #key: SealKey;
+  readonly #key: EncryptionKey;
   readonly #header: Uint8Array;
   #offset: number;
   #crc: number;
@@ -174,7 +175,7 @@ class ChunkReader {
 
   constructor(
     file: DiskFile,
-    { path, header, key }: { readonly path: string; readonly header: Buffer; readonly key: SealKey },
+    { path, header, key }: { readonly path: string; readonly header: Buffer; readonly key: EncryptionKey },
   ) {
     this.#file = file;
     this.#path = path;
@@ -188,12 +189,12 @@ class ChunkReader {
   async next(): Promise<Uint8Array> {
     const head = Buffer.from(await this.#file.read({ offset: this.#offset, length: CHUNK_HEADER_BYTES }));
     const length = head.length < CHUNK_HEADER_BYTES ? 0 : head.readUInt32BE(0);
-    if (length < SEAL_TAG_BYTES || length > SEALED_BYTES_MAX) throw this.#damaged("is truncated");
+    if (length < AUTH_TAG_BYTES || length > SEALED_BYTES_MAX) throw this.#damaged("is truncated");
     const sealed = await this.#file.read({ offset: this.#offset + CHUNK_HEADER_BYTES, length });
     if (sealed.length < length) throw this.#damaged("is truncated");
     this.#crc = crc32(sealed, crc32(head.subarray(0, 4), this.#crc));
     if (head.readUInt32BE(4) !== this.#crc) throw this.#damaged("does not match its checksum");
-    const plain = unseal(this.#key, { bytes: sealed, header: this.#header, sequence: this.#number });
+    const plain = decrypt(this.#key, { bytes: sealed, header: this.#header, sequence: this.#number });
     if (plain === undefined) throw this.#damaged(`cannot be decrypted with key ${this.#key.id}`);
     this.#offset += CHUNK_HEADER_BYTES + length;
     this.#number += 1;
@@ -201,7 +202,7 @@ class ChunkReader {
   }
 
   #damaged(what: string): SwarmError {
-    return damaged({
+    return damagedLogError({
       path: this.#path,
       detail: `the snapshot's chunk ${this.#number} at byte ${this.#offset} ${what}`,
     });
@@ -233,7 +234,7 @@ function decodeMembership(bytes: Uint8Array, path: string): Membership {
   try {
     return membershipFromWire(RaftMembershipState.decode(bytes));
   } catch (error) {
-    throw damaged({ path, detail: `the snapshot's membership cannot be read: ${errorText(error)}` });
+    throw damagedLogError({ path, detail: `the snapshot's membership cannot be read: ${errorText(error)}` });
   }
 }
 

@@ -7,7 +7,7 @@ import { type Disk, diskErrorCode } from "../../proto/base/disk.ts";
 import { errorText, isSwarmError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { Random } from "../../proto/base/random.ts";
-import type { Place } from "./payload.ts";
+import type { LogPosition } from "./payload.ts";
 import type { KeyRing } from "./seal-keys.ts";
 import { type SnapshotMeta, SnapshotReader, writeSnapshot } from "./snapshot-file.ts";
 
@@ -16,7 +16,7 @@ const KEPT = 2;
 /** Limit on snapshots that are received but not installed. */
 const WAITING_MAX = 2;
 
-export interface SnapshotFile extends Place {
+export interface SnapshotFile extends LogPosition {
   readonly path: string;
   readonly isReceived: boolean;
 }
@@ -26,7 +26,7 @@ export interface LoadedSnapshot {
   readonly bytes: Uint8Array;
 }
 
-export interface SnapshotFolderOptions {
+export interface SnapshotDirectoryOptions {
   readonly disk: Disk;
   readonly dir: string;
   readonly logger: Logger;
@@ -34,8 +34,8 @@ export interface SnapshotFolderOptions {
   readonly keys: KeyRing;
 }
 
-export class SnapshotFolder {
-  readonly #options: SnapshotFolderOptions;
+export class SnapshotDirectory {
+  readonly #options: SnapshotDirectoryOptions;
   /** Oldest first. */
   #usable: readonly SnapshotFile[] = [];
   /** Oldest first. */
@@ -44,7 +44,7 @@ export class SnapshotFolder {
   readonly #writing: Set<string> = new Set<string>();
   #drafts = 0;
 
-  constructor(options: SnapshotFolderOptions) {
+  constructor(options: SnapshotDirectoryOptions) {
     this.#options = options;
   }
 
@@ -145,7 +145,7 @@ export class SnapshotFolder {
   }
 
   /** Finds a snapshot that was received but not installed. */
-  findWaiting(place: Place): SnapshotFile | undefined {
+  findWaiting(place: LogPosition): SnapshotFile | undefined {
     return this.#waiting.find((each) => each.index === place.index && each.term === place.term);
   }
 

@@ -2,7 +2,7 @@
 // faulty network. Sending never waits for a peer: undeliverable messages are dropped, and Raft retries.
 
 import type { Message, RaftId } from "raft-ts";
-import type { Program } from "../../proto/model/levels.ts";
+import type { ReleaseInfo } from "../../proto/model/levels.ts";
 import type { Member, Membership } from "./membership.ts";
 
 export interface OutgoingSnapshot {
@@ -32,7 +32,7 @@ export interface Transport {
   /** Returns the monotonic time of the peer's last frame on a live connection, or undefined if it is not connected. */
   lastHeardMs(id: RaftId): number | undefined;
   /** Returns the version that the peer last reported, or undefined if it has not reported to this process. */
-  programOf(id: RaftId): Program | undefined;
+  programOf(id: RaftId): ReleaseInfo | undefined;
 }
 
 /** The driver's callbacks for a transport. */
@@ -48,7 +48,7 @@ export interface TransportReceiver {
   /** Whether the member was removed, in which case the transport must reject its messages and tell it so. */
   isRemoved(id: RaftId): boolean;
   /** Returns why a member of this version cannot participate, or undefined if it can. */
-  refusal(said: Program | undefined): string | undefined;
+  refusal(said: ReleaseInfo | undefined): string | undefined;
   /**
    * Reports a peer's identity and address from an authenticated connection, so that it gets responses even before this
    * log lists it.

@@ -8,7 +8,7 @@ const RECOVERY =
   "if this is the only manager, restore a backup of its state";
 
 /** The log on disk differs from what was written. It is neither opened nor truncated. */
-export function damaged(what: { readonly path: string; readonly detail: string }): SwarmError {
+export function damagedLogError(what: { readonly path: string; readonly detail: string }): SwarmError {
   return new SwarmError(
     "FailedPrecondition",
     `the manager's log is damaged at ${what.path}: ${what.detail}. Nothing was changed. ${RECOVERY}`,
@@ -16,7 +16,7 @@ export function damaged(what: { readonly path: string; readonly detail: string }
 }
 
 /** A write or sync failed, so the state on disk is unknown until the log is read again. */
-export function unwritable(what: { readonly path: string; readonly error: unknown }): SwarmError {
+export function unwritableLogError(what: { readonly path: string; readonly error: unknown }): SwarmError {
   const advice =
     diskErrorCode(what.error) === "ENOSPC" ? "free some space on its disk" : "check the disk and the kernel log";
   return new SwarmError(

@@ -3,10 +3,10 @@
 
 import type { Disk } from "../../proto/base/disk.ts";
 import { type FoundRecord, RecordType, decodeRecord, findRecord } from "./record.ts";
-import { unsealRecord } from "./seal.ts";
+import { decryptRecord } from "./seal.ts";
 import type { KeyRing } from "./seal-keys.ts";
 import { type SegmentFile, decodeSegment } from "./segment.ts";
-import { damaged } from "./wal-errors.ts";
+import { damagedLogError } from "./wal-errors.ts";
 
 /** Where the next record is written, and the record that it chains to. */
 export interface LogEnd {
@@ -23,7 +23,7 @@ export interface LogEnd {
 }
 
 /** The reader's verdict on a record. */
-export type Taken =
+export type RecordResult =
   /** See WalWrite.top. */
   | { readonly kind: "taken"; readonly top: number }
   /** The record is invalid at this position, so the log is corrupt. */
@@ -32,8 +32,8 @@ export type Taken =
 export interface ReplayReader {
   readonly signal: AbortSignal;
   /** Called for each segment before its other records. */
-  onHead(head: Uint8Array): Taken;
-  onRecord(record: { readonly type: number; readonly payload: Uint8Array }): Taken;
+  onHead(head: Uint8Array): RecordResult;
+  onRecord(record: { readonly type: number; readonly payload: Uint8Array }): RecordResult;
 }
 
 export interface ReplayedSegment {
@@ -64,10 +64,10 @@ export async function replayLog(
   const segments: ReplayedSegment[] = [];
   for (const [number, file] of options.segments.entries()) {
     reader.signal.throwIfAborted();
-    const bytes = await readWhole(options.disk, file.path);
+    const bytes = await readSegmentFile(options.disk, file.path);
     const before = options.segments[number - 1];
     if (before !== undefined && file.segment !== before.segment + 1) {
-      throw damaged({ path: file.path, detail: `the previous segment is missing (after ${before.path})` });
+      throw damagedLogError({ path: file.path, detail: `the previous segment is missing (after ${before.path})` });
     }
     position ??= firstPosition(file, bytes);
     const segment: ReplayedSegment = { file, top: 0 };
@@ -82,7 +82,7 @@ export async function replayLog(
 /** The oldest remaining segment chains to a deleted one, so its own first record supplies the starting position. */
 function firstPosition(file: SegmentFile, bytes: Buffer): Position {
   const decoded = decodeRecord(bytes, 0);
-  if (decoded.kind !== "record") throw damaged({ path: file.path, detail: "its first record cannot be read" });
+  if (decoded.kind !== "record") throw damagedLogError({ path: file.path, detail: "its first record cannot be read" });
   return { sequence: decoded.record.sequence - 1, crc: decoded.record.previousCrc };
 }
 
@@ -142,7 +142,7 @@ class SegmentReplay {
 
   #unseal(record: FoundRecord): Uint8Array {
     if (record.keyId === 0) throw this.#damaged(`the record at byte ${this.#offset} is not encrypted`);
-    const plain = unsealRecord(this.#task.keys.find(record.keyId, { path: this.#path }), record);
+    const plain = decryptRecord(this.#task.keys.find(record.keyId, { path: this.#path }), record);
     if (plain !== undefined) return plain;
     throw this.#damaged(
       `the record at byte ${this.#offset} cannot be decrypted with key ${record.keyId}: the key is wrong or the record was modified`,
@@ -179,7 +179,7 @@ class SegmentReplay {
   }
 
   #damaged(detail: string): Error {
-    return damaged({ path: this.#path, detail });
+    return damagedLogError({ path: this.#path, detail });
   }
 }
 
@@ -193,7 +193,7 @@ function lastNonZero(bytes: Buffer): number {
   return at;
 }
 
-async function readWhole(disk: Disk, path: string): Promise<Buffer> {
+async function readSegmentFile(disk: Disk, path: string): Promise<Buffer> {
   const file = await disk.open(path, "read");
   try {
     const bytes = await file.read({ offset: 0, length: await file.size() });

@@ -6,10 +6,10 @@ import { type Disk, type DiskFile, diskErrorCode } from "../../proto/base/disk.t
 import { type SwarmError, errorText } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { RECORD_HEADER_BYTES, RecordType, encodeRecord } from "./record.ts";
-import { SEAL_TAG_BYTES, type SealKey, recordSealing } from "./seal.ts";
+import { AUTH_TAG_BYTES, type EncryptionKey, recordEncryption } from "./seal.ts";
 import type { KeyRing } from "./seal-keys.ts";
 import {
-  type SegmentPlace,
+  type SegmentPosition,
   type Spare,
   discardSpare,
   encodeSegment,
@@ -17,7 +17,7 @@ import {
   readNames,
   segmentPath,
 } from "./segment.ts";
-import { unwritable } from "./wal-errors.ts";
+import { unwritableLogError } from "./wal-errors.ts";
 import { type LogEnd, type ReplayReader, type ReplayedSegment, replayLog } from "./wal-replay.ts";
 
 export const SEGMENT_BYTES = 16_777_216;
@@ -74,7 +74,7 @@ export class Wal {
   #mustRoll = false;
   #busy = false;
   /** The key for new records, once it is durable. */
-  #sealKey: SealKey | undefined;
+  #sealKey: EncryptionKey | undefined;
   #failure: SwarmError | undefined;
 
   private constructor(
@@ -128,7 +128,7 @@ export class Wal {
       await disk.syncDir(dir);
     } catch (error) {
       await Promise.allSettled([file.close()]);
-      throw unwritable({ path: end.segment.path, error });
+      throw unwritableLogError({ path: end.segment.path, error });
     }
     const wal = new Wal(options, { segments, file, end, head });
     wal.#beginSpare();
@@ -182,7 +182,7 @@ export class Wal {
       const key = this.#sealKey ?? (await this.#key());
       if ("kind" in key) return key;
       this.#sealKey = key;
-      if (this.#mustRoll || this.#offset + sealedBytes(write.payload) > this.#options.segmentBytes) {
+      if (this.#mustRoll || this.#offset + encryptedRecordBytes(write.payload) > this.#options.segmentBytes) {
         const rolled = await this.#roll(key);
         if (rolled.kind === "full") return rolled;
       }
@@ -213,14 +213,14 @@ export class Wal {
   /** Closes the files. No append may be in progress. */
   async close(): Promise<void> {
     assert(!this.#busy, "the log is closed only when no append is under way");
-    this.#failure ??= unwritable({ path: this.#options.dir, error: new Error("the log is closed") });
+    this.#failure ??= unwritableLogError({ path: this.#options.dir, error: new Error("the log is closed") });
     const spare = await this.#spare;
     if (spare !== undefined && "file" in spare) await discardSpare(this.#options.disk, spare);
     await Promise.allSettled([this.#file.close()]);
   }
 
   /** The log is unchanged until the new key is durable, so a failure here is reported as "full". */
-  async #key(): Promise<SealKey | (AppendResult & { readonly kind: "full" })> {
+  async #key(): Promise<EncryptionKey | (AppendResult & { readonly kind: "full" })> {
     try {
       return await this.#options.keys.current();
     } catch (error) {
@@ -228,7 +228,7 @@ export class Wal {
     }
   }
 
-  async #write(key: SealKey, write: WalWrite): Promise<void> {
+  async #write(key: EncryptionKey, write: WalWrite): Promise<void> {
     const chain = this.#chain(key);
     const bytes = chain.encode(write.type, write.payload);
     const segment = this.#current();
@@ -243,7 +243,7 @@ export class Wal {
     this.#advance(chain);
   }
 
-  #chain(key: SealKey): Chain {
+  #chain(key: EncryptionKey): Chain {
     return new Chain({ sequence: this.#sequence, crc: this.#crc, key });
   }
 
@@ -257,7 +257,7 @@ export class Wal {
   }
 
   #fail(error: unknown): SwarmError {
-    this.#failure = unwritable({ path: this.#options.dir, error });
+    this.#failure = unwritableLogError({ path: this.#options.dir, error });
     return this.#failure;
   }
 
@@ -272,13 +272,13 @@ export class Wal {
    * Starts the next segment. The log is unchanged until the spare is renamed, so earlier failures are reported as
    * "full".
    */
-  async #roll(key: SealKey): Promise<AppendResult> {
+  async #roll(key: EncryptionKey): Promise<AppendResult> {
     const { disk, dir } = this.#options;
     const ready = (await this.#spare) ?? { error: undefined };
     this.#spare = undefined;
     let spare = "file" in ready ? ready : undefined;
     const head = this.#head();
-    const place: SegmentPlace = { segment: this.#current().file.segment + 1, firstIndex: head.firstIndex };
+    const place: SegmentPosition = { segment: this.#current().file.segment + 1, firstIndex: head.firstIndex };
     const chain = this.#chain(key);
     const header = chain.encode(RecordType.SEGMENT, encodeSegment({ place, head: head.payload }));
     try {
@@ -330,9 +330,9 @@ export class Wal {
 class Chain {
   sequence: number;
   crc: number;
-  readonly #key: SealKey;
+  readonly #key: EncryptionKey;
 
-  constructor(state: { readonly sequence: number; readonly crc: number; readonly key: SealKey }) {
+  constructor(state: { readonly sequence: number; readonly crc: number; readonly key: EncryptionKey }) {
     this.sequence = state.sequence;
     this.crc = state.crc;
     this.#key = state.key;
@@ -340,7 +340,7 @@ class Chain {
 
   encode(type: number, payload: Uint8Array): Uint8Array {
     const place = { sequence: this.sequence + 1, syncedSequence: this.sequence, previousCrc: this.crc };
-    const { bytes, crc } = encodeRecord({ type, keyId: this.#key.id, ...place, payload }, recordSealing(this.#key));
+    const { bytes, crc } = encodeRecord({ type, keyId: this.#key.id, ...place, payload }, recordEncryption(this.#key));
     this.sequence += 1;
     this.crc = crc;
     return bytes;
@@ -348,6 +348,6 @@ class Chain {
 }
 
 /** Returns an upper bound on the record's size in the file. */
-function sealedBytes(payload: Uint8Array): number {
-  return RECORD_HEADER_BYTES + payload.length + SEAL_TAG_BYTES + 7;
+function encryptedRecordBytes(payload: Uint8Array): number {
+  return RECORD_HEADER_BYTES + payload.length + AUTH_TAG_BYTES + 7;
 }

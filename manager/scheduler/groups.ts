@@ -1,7 +1,7 @@
 // Groups pending tasks with identical requirements, so that one scheduling result applies to all. A group is dirty
 // while it has unprocessed tasks, or after an event that may let it be placed.
 
-import type { WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { isPerSlot, storageKindOf } from "../../proto/model/storage.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
 
@@ -41,12 +41,12 @@ export class Groups {
     yield* this.#dirtyLast;
   }
 
-  isParked({ id }: WholeTask): boolean {
+  isParked({ id }: NormalizedTask): boolean {
     return this.#groupOf.get(id)?.parked.has(id) === true;
   }
 
   /** Queues the task for scheduling. */
-  add(task: WholeTask): void {
+  add(task: NormalizedTask): void {
     const key = keyOf(task);
     if (this.#groupOf.get(task.id)?.key !== key) this.forget(task.id);
     let group = this.#groups.get(key);
@@ -117,7 +117,17 @@ export class Groups {
  * Tasks with per-slot mounts are grouped by slot. A possible standby is alone, because it may use its predecessor's
  * resources.
  */
-function keyOf({ id, desiredState, replaces, serviceId, spec, specVersion, ports, slot, nodeId }: WholeTask): string {
+function keyOf({
+  id,
+  desiredState,
+  replaces,
+  serviceId,
+  spec,
+  specVersion,
+  ports,
+  slot,
+  nodeId,
+}: NormalizedTask): string {
   if (replaces !== "" && desiredState === TaskState.READY) return id;
   const published = ports.map((port) => `${port.publishedPort}/${port.protocol}`).join();
   return `${serviceId}/${specVersion}/${published}/${slot === 0 ? nodeId : spec.container.mounts.some(isPerSlot) ? slot : ""}`;

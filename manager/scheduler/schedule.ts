@@ -2,16 +2,16 @@
 // node, service or other task changes. Node selection is in manager/placement.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
-import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
 import { UPDATE_CAUSE } from "../../proto/model/update-plan.ts";
 import type { Pass } from "../pass.ts";
-import { askedNodes, chooserFor } from "../placement/choose.ts";
-import { explain, filtersFor } from "../placement/filters.ts";
+import { candidateNodes, chooserFor } from "../placement/choose.ts";
+import { explainNoSuitableNode, filtersFor } from "../placement/filters.ts";
 import { LoadBook } from "../placement/load-book.ts";
 import type { NodeLoad } from "../placement/node-load.ts";
-import { givesWayTo, stopsUnprepared } from "../placement/standby.ts";
-import { wishOf } from "../placement/wish.ts";
+import { displacedPredecessor, stopsUnprepared } from "../placement/standby.ts";
+import { placementRequestOf } from "../placement/wish.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { isOnDownNode } from "../store/lookups.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
@@ -22,7 +22,7 @@ import { type Group, Groups } from "./groups.ts";
 
 /** Tasks and nodes examined per run, which takes a few milliseconds. The last group may exceed the node limit. */
 const TASKS_MAX = 200;
-const LOOKS_MAX = 4_000;
+const NODE_CHECKS_MAX = 4_000;
 
 /** A change of one of these may let a waiting task find a node. */
 const PLACING_KINDS: ReadonlySet<string> = new Set(["node", "service", "volume", "cluster"]);
@@ -35,7 +35,7 @@ interface Run {
 }
 
 /** Supplies nodes for one group's tasks, or the reason that there are none, and counts the nodes examined. */
-interface Asked {
+interface NodeSource {
   readonly next: () => NodeLoad | undefined;
   readonly taken: () => void;
   readonly nothing: () => string;
@@ -62,15 +62,15 @@ export class SchedulePass implements Pass {
       const [first = ""] = group.waiting.size > 0 ? group.waiting : group.parked;
       const task = tx.tasks.get(first);
       // A standby is the only task of its group.
-      const leaving = task === undefined ? undefined : givesWayTo(tx, task);
+      const leaving = task === undefined ? undefined : displacedPredecessor(tx, task);
       if (!this.#book.without(leaving, () => this.#place(tx, group, run))) return now;
       this.#groups.clean(group);
-      if (run.tasks >= TASKS_MAX || run.looks >= LOOKS_MAX) break;
+      if (run.tasks >= TASKS_MAX || run.looks >= NODE_CHECKS_MAX) break;
     }
     return this.#groups.hasDirty() ? now : null;
   }
 
-  #task(task: WholeTask, before: WholeTask | "removed" | undefined): void {
+  #task(task: NormalizedTask, before: NormalizedTask | "removed" | undefined): void {
     const isGone = before === "removed";
     if (!isGone && task.status.state < TaskState.ASSIGNED && wantsToRun(task.desiredState)) {
       // This pass's own update of a pending task's error must not trigger a retry.
@@ -79,13 +79,13 @@ export class SchedulePass implements Pass {
       return;
     }
     this.#groups.forget(task.id);
-    if (isGone || isEnded(task.status.state) || !wantsToRun(task.desiredState)) this.#groups.retry("all");
+    if (isGone || isTerminal(task.status.state) || !wantsToRun(task.desiredState)) this.#groups.retry("all");
     else if (before === undefined || before.status.state < TaskState.ASSIGNED) this.#groups.retry("attracted");
   }
 
   /** Returns false if the work must continue in another run. */
   #place(tx: WriteTx, group: Group, run: Run): boolean {
-    let asked: Asked | undefined;
+    let asked: NodeSource | undefined;
     for (const { id, isParked } of idsOf(group)) {
       if (run.tasks >= TASKS_MAX) return false;
       run.tasks += 1;
@@ -98,10 +98,10 @@ export class SchedulePass implements Pass {
       const load = asked.next();
       if (load === undefined) {
         const note = asked.nothing();
-        if (isParked && (task.status.error === note || followsLiving(tx, task))) return true;
+        if (isParked && (task.status.error === note || waitsForPredecessor(tx, task))) return true;
         // The reason has changed, so every parked task needs a status update.
         if (isParked) this.#groups.unpark(group);
-        if (!followsLiving(tx, task) && !this.#write(tx, noted(task, note), run)) return false;
+        if (!waitsForPredecessor(tx, task) && !this.#write(tx, noted(task, note), run)) return false;
         this.#groups.park(group, id);
         continue;
       }
@@ -118,9 +118,9 @@ export class SchedulePass implements Pass {
   }
 
   /** Called once per group. */
-  #ask(tx: ReadTx, task: WholeTask, run: Run): Asked {
+  #ask(tx: ReadTx, task: NormalizedTask, run: Run): NodeSource {
     const book = this.#book;
-    const wish = wishOf(tx, task);
+    const wish = placementRequestOf(tx, task);
     const general = filtersFor(wish);
     const ofVolumes = volumeFilter({ tx, book, task, filters: general });
     const filters = ofVolumes === undefined ? general : [...general, ofVolumes];
@@ -128,7 +128,7 @@ export class SchedulePass implements Pass {
     let reason: string | undefined;
     const nothing = (): string => {
       if (reason === undefined) {
-        reason = ofVolumes?.obstacle() ?? explain(general, askedNodes(book, wish));
+        reason = ofVolumes?.obstacle() ?? explainNoSuitableNode(general, candidateNodes(book, wish));
         run.looks += task.slot === 0 ? 1 : book.size;
       }
       return reason;
@@ -145,7 +145,7 @@ export class SchedulePass implements Pass {
   }
 
   /** Returns false if the transaction is full. */
-  #write(tx: WriteTx, task: WholeTask, { limit }: Run): boolean {
+  #write(tx: WriteTx, task: NormalizedTask, { limit }: Run): boolean {
     if (tx.tasks.get(task.id) === task) return true;
     if (!tx.fits(limit, [task])) return false;
     tx.tasks.update(task);
@@ -164,7 +164,7 @@ function* idsOf({ waiting, parked }: Group): Generator<{ readonly id: string; re
  * Whether a stopping predecessor may hold the task's resources, which is normal in an update and not reported as an
  * error. A predecessor that keeps running, or whose node is down, will not release them soon.
  */
-function followsLiving(tx: ReadTx, task: WholeTask): boolean {
+function waitsForPredecessor(tx: ReadTx, task: NormalizedTask): boolean {
   if (task.desiredState !== TaskState.READY) return false;
   if (task.cause === UPDATE_CAUSE && stopsUnprepared(tx, task)) return true;
   return tx.tasks
@@ -172,16 +172,16 @@ function followsLiving(tx: ReadTx, task: WholeTask): boolean {
     .some((other) => isLiving(other) && !wantsToRun(other.desiredState) && !isOnDownNode(tx, other));
 }
 
-function isLiving({ status }: WholeTask): boolean {
-  return status.state >= TaskState.ASSIGNED && !isEnded(status.state);
+function isLiving({ status }: NormalizedTask): boolean {
+  return status.state >= TaskState.ASSIGNED && !isTerminal(status.state);
 }
 
-function assigned(task: WholeTask, load: NodeLoad, now: UnixMs): WholeTask {
+function assigned(task: NormalizedTask, load: NodeLoad, now: UnixMs): NormalizedTask {
   const message = "scheduler assigned task to node";
   const status = { ...task.status, state: TaskState.ASSIGNED, atMs: now, message, error: "" };
   return { ...task, nodeId: load.node.id, generic: load.chooseGeneric(task), status };
 }
 
-function noted(task: WholeTask, error: string): WholeTask {
+function noted(task: NormalizedTask, error: string): NormalizedTask {
   return task.status.error === error ? task : { ...task, status: { ...task.status, error } };
 }

@@ -2,23 +2,23 @@
 // dependencies. Created objects are removed once nothing uses them.
 
 import { isJob } from "../../proto/model/service-mode.ts";
-import { wholeServiceSpec } from "../../proto/model/objects.ts";
-import { Action, DeploymentState, type Step, StepKind, StepState } from "../../proto/model/stack.ts";
+import { normalizeServiceSpec } from "../../proto/model/objects.ts";
+import { Action, DeploymentState, type NormalizedStep, StepKind, StepState } from "../../proto/model/stack.ts";
 import { wantsToRun } from "../../proto/model/task-state.ts";
 import { undoFile } from "../control/stack/files.ts";
 import { restoreService } from "../control/stack/write-service.ts";
 import { stopTask } from "../orchestrator/new-task.ts";
 import { liveService } from "../store/lookups.ts";
 import { finish, hasStopped, release, removeService } from "./remove.ts";
-import { countText, standingOf } from "./standing.ts";
-import { NoRoom, type Turn, attempt, current, mark, resume } from "./turn.ts";
+import { countText, serviceProgressOf } from "./standing.ts";
+import { TransactionFull, type Turn, attempt, currentStep, updateStep, resume } from "./turn.ts";
 
-export function goBack(turn: Turn): void {
+export function advanceRollback(turn: Turn): void {
   for (const step of turn.steps()) undoAtOnce(turn, step);
   const services = turn.steps().filter(({ kind }) => kind === StepKind.SERVICE);
   const created = services.filter(({ action }) => action === Action.CREATE);
-  const haveStopped = (steps: readonly Step[]): boolean =>
-    turn.isOverdue || steps.every((step) => hasStopped(turn.tx, current(turn, step)));
+  const haveStopped = (steps: readonly NormalizedStep[]): boolean =>
+    turn.isOverdue || steps.every((step) => hasStopped(turn.tx, currentStep(turn, step)));
   const removeCreated = (): void => {
     for (const step of created) if (!isSettled(turn, step)) removeService(turn, step, StepState.UNDONE);
   };
@@ -33,33 +33,34 @@ export function goBack(turn: Turn): void {
   finish(turn, DeploymentState.ROLLED_BACK);
 }
 
-function isSettled(turn: Turn, step: Step): boolean {
-  return current(turn, step).state >= StepState.UNDONE;
+function isSettled(turn: Turn, step: NormalizedStep): boolean {
+  return currentStep(turn, step).state >= StepState.UNDONE;
 }
 
 /** Undoes what needs no waiting: steps that never started, new services that never ran, secret contents and jobs. */
-function undoAtOnce(turn: Turn, step: Step): void {
+function undoAtOnce(turn: Turn, step: NormalizedStep): void {
   const { action, kind, specBefore, state } = step;
   if (isSettled(turn, step)) return;
   if (specBefore !== undefined) {
-    if (action === Action.UPDATE && isJob(wholeServiceSpec(specBefore))) restore(turn, step);
-  } else if (state === StepState.WAITING || action === Action.KEEP) mark(turn, step, { state: StepState.SKIPPED });
+    if (action === Action.UPDATE && isJob(normalizeServiceSpec(specBefore))) restore(turn, step);
+  } else if (state === StepState.WAITING || action === Action.KEEP)
+    updateStep(turn, step, { state: StepState.SKIPPED });
   else if (kind === StepKind.SERVICE) {
     if (state === StepState.STARTED) removeService(turn, step, StepState.UNDONE);
   } else if (action === Action.UPDATE)
     orFail(turn, step, () => {
       undoFile(turn.tx, step);
-      mark(turn, step, { state: StepState.UNDONE });
+      updateStep(turn, step, { state: StepState.UNDONE });
     });
 }
 
-function orFail(turn: Turn, step: Step, action: () => void): void {
+function orFail(turn: Turn, step: NormalizedStep, action: () => void): void {
   const message = attempt(turn, action);
-  if (message !== undefined) mark(turn, step, { state: StepState.FAILED, message });
+  if (message !== undefined) updateStep(turn, step, { state: StepState.FAILED, message });
 }
 
 /** Returns true when every service is restored or has failed to be. */
-function restoreInOrder(turn: Turn, services: readonly Step[]): boolean {
+function restoreInOrder(turn: Turn, services: readonly NormalizedStep[]): boolean {
   const back = new Set<number>();
   for (const step of services) {
     if (!step.after.every((position) => back.has(position))) continue;
@@ -69,22 +70,24 @@ function restoreInOrder(turn: Turn, services: readonly Step[]): boolean {
   return back.size === services.length;
 }
 
-function restore(turn: Turn, step: Step): void {
+function restore(turn: Turn, step: NormalizedStep): void {
   if (step.state !== StepState.UNDOING)
-    orFail(turn, step, () => mark(turn, step, { objectId: restoreService(turn, step), state: StepState.UNDOING }));
-  if (!isSettled(turn, step)) mark(turn, step, watch(turn, current(turn, step)));
+    orFail(turn, step, () =>
+      updateStep(turn, step, { objectId: restoreService(turn, step), state: StepState.UNDOING }),
+    );
+  if (!isSettled(turn, step)) updateStep(turn, step, watch(turn, currentStep(turn, step)));
 }
 
-function watch(turn: Turn, step: Step): Partial<Step> {
+function watch(turn: Turn, step: NormalizedStep): Partial<NormalizedStep> {
   const { tx } = turn;
   const service = liveService(tx, step.objectId);
   if (service === undefined) return { state: StepState.FAILED, message: "it was removed during the rollback" };
   if (service.jobStatus?.halted === true) {
     const wanted = tx.tasks.byService(service.id).filter((task) => wantsToRun(task.desiredState));
-    if (!wanted.every((task) => stopTask(tx, task, turn.limit))) throw new NoRoom();
+    if (!wanted.every((task) => stopTask(tx, task, turn.limit))) throw new TransactionFull();
     return { state: StepState.UNDONE, message: "not run again" };
   }
-  const standing = standingOf(tx, service);
+  const standing = serviceProgressOf(tx, service);
   const { ready, wanted, failure, trouble } = standing;
   const count = countText(standing, service);
   tx.looked(wanted);

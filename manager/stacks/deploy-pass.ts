@@ -7,19 +7,19 @@ import { newestDeployment } from "../control/stack/deployments.ts";
 import { type NewId, type Pass, earlier, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { WriteTx } from "../store/tx.ts";
-import { goBack } from "./back.ts";
-import { goForward } from "./forward.ts";
-import { goOnRemoving, release } from "./remove.ts";
-import { NoRoom, type Turn, beginTurn, write } from "./turn.ts";
+import { advanceRollback } from "./back.ts";
+import { advanceRollout } from "./forward.ts";
+import { advanceRemoval, release } from "./remove.ts";
+import { TransactionFull, type Turn, beginTurn, write } from "./turn.ts";
 
 /** Poll interval without task or service events, to notice timeouts and down nodes. */
-const LOOK_MS = 250;
-const DEFERRED_LOOK_MS = 5_000;
+const POLL_MS = 250;
+const DEFERRED_POLL_MS = 5_000;
 /** To avoid checking a large stack after every commit, the pass pauses one millisecond per this many tasks. */
 const TASKS_PER_REST_MS = 50;
 /** How long the outcome of a stack's newest deployment, and of older ones, is retained. */
-const NEWEST_KEPT_MS = 7 * 86_400_000;
-const OLDER_KEPT_MS = 300_000;
+const NEWEST_RETENTION_MS = 7 * 86_400_000;
+const OLDER_RETENTION_MS = 300_000;
 
 export class DeployPass implements Pass {
   readonly name = "stacks";
@@ -48,7 +48,7 @@ export class DeployPass implements Pass {
       try {
         return this.#stack(tx, stack, { now, limit });
       } catch (error) {
-        if (error instanceof NoRoom) return "full";
+        if (error instanceof TransactionFull) return "full";
         throw error;
       }
     });
@@ -73,10 +73,10 @@ function advance(turn: Turn): UnixMs | null {
   const { deployment, now } = turn;
   if (hasEnded(deployment)) return clearUp(turn);
   if (deployment.state === DeploymentState.STORING) return turn.isOverdue ? forget(turn) : deployment.deadlineAtMs;
-  if (deployment.state === DeploymentState.DEPLOYING) goForward(turn);
-  else if (deployment.state === DeploymentState.REMOVING) goOnRemoving(turn);
-  else goBack(turn);
-  return now + LOOK_MS;
+  if (deployment.state === DeploymentState.DEPLOYING) advanceRollout(turn);
+  else if (deployment.state === DeploymentState.REMOVING) advanceRemoval(turn);
+  else advanceRollback(turn);
+  return now + POLL_MS;
 }
 
 function clearUp(turn: Turn): UnixMs | null {
@@ -85,8 +85,8 @@ function clearUp(turn: Turn): UnixMs | null {
   // A later deployment may need the object again.
   const deferred = isNewest ? turn.steps().filter(({ state }) => state === StepState.DEFERRED) : [];
   for (const step of deferred) release(turn, step);
-  if (deferred.length > 0) return now + DEFERRED_LOOK_MS;
-  const until = deployment.meta.updatedAtMs + (isNewest ? NEWEST_KEPT_MS : OLDER_KEPT_MS);
+  if (deferred.length > 0) return now + DEFERRED_POLL_MS;
+  const until = deployment.meta.updatedAtMs + (isNewest ? NEWEST_RETENTION_MS : OLDER_RETENTION_MS);
   return until > now ? until : forget(turn);
 }
 

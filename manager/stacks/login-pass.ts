@@ -3,22 +3,22 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { registryOfImage } from "../../proto/model/image-reference.ts";
-import { LoginState, isSameLogin } from "../../proto/model/logins.ts";
-import type { WholeRegistryCredential, WholeService } from "../../proto/model/objects.ts";
+import { CredentialState, isSameCredential } from "../../proto/model/logins.ts";
+import type { NormalizedRegistryCredential, NormalizedService } from "../../proto/model/objects.ts";
 import { Action, DeploymentState, StepKind, hasEnded } from "../../proto/model/stack.ts";
-import { isPaused, isRollback, isUnderWay } from "../../proto/model/update-plan.ts";
-import { addServiceLogin } from "../control/service-logins.ts";
-import { Timetable } from "../orchestrator/timetable.ts";
+import { isPaused, isRollback, isUpdateInProgress } from "../../proto/model/update-plan.ts";
+import { addServiceCredentials } from "../control/service-logins.ts";
+import { TimerBuckets } from "../orchestrator/timetable.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { liveService } from "../store/lookups.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
-import { standingOf } from "./standing.ts";
+import { serviceProgressOf } from "./standing.ts";
 
 /** Task changes of a service within this interval are processed together. */
 const TASKS_GRAIN_MS = 250;
 
-export class LoginPass implements Pass {
+export class CredentialsPass implements Pass {
   readonly name = "logins";
   readonly #newId: NewId;
   readonly #deployments = new Set<string>();
@@ -26,7 +26,7 @@ export class LoginPass implements Pass {
   /** Services whose credentials are waiting for their tasks, and those among them whose tasks have changed. */
   readonly #waiting = new Set<string>();
   readonly #changed = new Set<string>();
-  readonly #due = new Timetable();
+  readonly #due = new TimerBuckets();
 
   constructor(newId: NewId) {
     this.#newId = newId;
@@ -67,7 +67,7 @@ export class LoginPass implements Pass {
       if (service === undefined || source === undefined) continue;
       const copy = { ...source, id: this.#newId() };
       if (!tx.fits(limit, [copy, ...tx.registryCredentials.byService(service.id)])) return "full";
-      addServiceLogin(tx, service, [copy]);
+      addServiceCredentials(tx, service, [copy]);
     }
     if (deployment !== undefined && !hasEnded(deployment)) return steps.length;
     if (!tx.fits(limit, idsOf(sources))) return "full";
@@ -85,19 +85,19 @@ export class LoginPass implements Pass {
       for (const login of logins) tx.registryCredentials.remove(login.id);
       return logins.length;
     }
-    for (const login of logins.filter(({ state }) => state === LoginState.PENDING)) {
+    for (const login of logins.filter(({ state }) => state === CredentialState.PENDING)) {
       const state = outcomeOf(tx, login, service);
-      if (state === LoginState.PENDING) {
+      if (state === CredentialState.PENDING) {
         if (login.deploymentId === "") this.#waiting.add(id);
         continue;
       }
       // Success does not prove that these credentials work, as pulls may have used others. They replace only identical
       // copies.
-      const isReplaced = (other: WholeRegistryCredential): boolean =>
-        state === LoginState.SUCCEEDED &&
+      const isReplaced = (other: NormalizedRegistryCredential): boolean =>
+        state === CredentialState.SUCCEEDED &&
         other.id !== login.id &&
         other.spec.registry === login.spec.registry &&
-        isSameLogin(other.spec, login.spec);
+        isSameCredential(other.spec, login.spec);
       const replaced = logins.filter(isReplaced);
       if (!tx.fits(limit, [login, ...idsOf(replaced)])) return "full";
       for (const other of replaced) tx.registryCredentials.remove(other.id);
@@ -108,7 +108,7 @@ export class LoginPass implements Pass {
 }
 
 /** Whether the service needs the stack's credentials and has neither them nor newer ones. */
-function isMissing(view: ReadTx, source: WholeRegistryCredential, { id, spec }: WholeService): boolean {
+function isMissing(view: ReadTx, source: NormalizedRegistryCredential, { id, spec }: NormalizedService): boolean {
   const { registry } = source.spec;
   if (registryOfImage(spec.task.container.image) !== registry) return false;
   return !view.registryCredentials
@@ -119,23 +119,23 @@ function isMissing(view: ReadTx, source: WholeRegistryCredential, { id, spec }: 
 
 function outcomeOf(
   tx: WriteTx,
-  login: WholeRegistryCredential,
-  service: WholeService,
-): WholeRegistryCredential["state"] {
+  login: NormalizedRegistryCredential,
+  service: NormalizedService,
+): NormalizedRegistryCredential["state"] {
   if (login.deploymentId !== "") {
     const deployment = tx.deployments.get(login.deploymentId);
-    if (deployment !== undefined && !hasEnded(deployment)) return LoginState.PENDING;
-    return deployment?.state === DeploymentState.COMPLETE ? LoginState.SUCCEEDED : LoginState.FAILED;
+    if (deployment !== undefined && !hasEnded(deployment)) return CredentialState.PENDING;
+    return deployment?.state === DeploymentState.COMPLETE ? CredentialState.SUCCEEDED : CredentialState.FAILED;
   }
   const { spec, updateStatus: status } = service;
   if (isRollback(status) || registryOfImage(spec.task.container.image) !== login.spec.registry)
-    return LoginState.FAILED;
-  if (isUnderWay(status) || isPaused(status)) return LoginState.PENDING;
-  const { ready, wanted } = standingOf(tx, service);
+    return CredentialState.FAILED;
+  if (isUpdateInProgress(status) || isPaused(status)) return CredentialState.PENDING;
+  const { ready, wanted } = serviceProgressOf(tx, service);
   tx.looked(wanted);
-  return ready >= wanted ? LoginState.SUCCEEDED : LoginState.PENDING;
+  return ready >= wanted ? CredentialState.SUCCEEDED : CredentialState.PENDING;
 }
 
-function idsOf(logins: readonly WholeRegistryCredential[]): readonly { readonly id: string }[] {
+function idsOf(logins: readonly NormalizedRegistryCredential[]): readonly { readonly id: string }[] {
   return logins.map(({ id }) => ({ id }));
 }

@@ -1,27 +1,35 @@
 // Removes a stack's objects: services first, then the objects they used once their tasks have stopped. Used by `stack
 // rm`, by `--prune` and to undo a failed deploy.
 
-import { Action, DeploymentState, type Step, StepKind, StepState, stepTitle } from "../../proto/model/stack.ts";
+import {
+  Action,
+  DeploymentState,
+  type NormalizedStep,
+  StepKind,
+  StepState,
+  stepTitle,
+} from "../../proto/model/stack.ts";
 import { isOnNetwork } from "../../proto/model/task-networks.ts";
-import { isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
 import { removeObject } from "../control/stack/apply.ts";
-import { isOutOfTheWay } from "../orchestrator/slots.ts";
+import { isTerminatedOrLost } from "../orchestrator/slots.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { type Turn, attempt, conclude, mark, write } from "./turn.ts";
+import { type Turn, attempt, updateDeployment, updateStep, write } from "./turn.ts";
 
 const FAILURES_NAMED_MAX = 10;
 
 /** Whether all of the service's stopping tasks have exited, ignoring nodes that are down. */
-export function hasStopped(tx: ReadTx, { objectId }: Step): boolean {
+export function hasStopped(tx: ReadTx, { objectId }: NormalizedStep): boolean {
   const service = tx.services.get(objectId);
   if (service === undefined) return true;
   const tasks = tx.tasks.byService(objectId);
-  if (!service.pendingDelete) return tasks.every((task) => wantsToRun(task.desiredState) || isOutOfTheWay(tx, task));
+  if (!service.pendingDelete)
+    return tasks.every((task) => wantsToRun(task.desiredState) || isTerminatedOrLost(tx, task));
   // Exited tasks are about to be deleted, and the service with the last one. It holds its addresses until then.
-  return tasks.length > 0 && tasks.every((task) => !isEnded(task.status.state) && isOutOfTheWay(tx, task));
+  return tasks.length > 0 && tasks.every((task) => !isTerminal(task.status.state) && isTerminatedOrLost(tx, task));
 }
 
-export function goOnRemoving(turn: Turn): void {
+export function advanceRemoval(turn: Turn): void {
   const steps = turn.steps().filter(({ action }) => action === Action.REMOVE);
   const services = steps.filter(({ kind }) => kind === StepKind.SERVICE);
   for (const step of services) if (step.state === StepState.WAITING) removeService(turn, step, StepState.DONE);
@@ -30,25 +38,25 @@ export function goOnRemoving(turn: Turn): void {
   finish(turn, DeploymentState.COMPLETE);
 }
 
-export function removeService(turn: Turn, step: Step, state: StepState): void {
+export function removeService(turn: Turn, step: NormalizedStep, state: StepState): void {
   write(turn, () => {
     removeObject(turn.tx, step);
-    mark(turn, step, { state });
+    updateStep(turn, step, { state });
   });
 }
 
 /** Removes a network, secret or config. Defers the removal if only tasks that cannot be stopped now block it. */
-export function release(turn: Turn, step: Step): void {
+export function release(turn: Turn, step: NormalizedStep): void {
   const message = attempt(turn, () => {
     removeObject(turn.tx, step);
-    mark(turn, step, { state: step.action === Action.REMOVE ? StepState.DONE : StepState.UNDONE });
+    updateStep(turn, step, { state: step.action === Action.REMOVE ? StepState.DONE : StepState.UNDONE });
   });
   if (message === undefined) return;
-  mark(turn, step, { state: isComingFree(turn.tx, step) ? StepState.DEFERRED : StepState.FAILED, message });
+  updateStep(turn, step, { state: isBeingReleased(turn.tx, step) ? StepState.DEFERRED : StepState.FAILED, message });
 }
 
 /** Whether it is a network that no service needs and that only departing services and tasks still hold. */
-function isComingFree(tx: ReadTx, { objectId }: Step): boolean {
+function isBeingReleased(tx: ReadTx, { objectId }: NormalizedStep): boolean {
   const services = tx.services.all();
   const users = services.filter(({ spec }) => isOnNetwork(spec.task, objectId));
   if (users.length > 0) return users.every(({ pendingDelete }) => pendingDelete);
@@ -56,7 +64,7 @@ function isComingFree(tx: ReadTx, { objectId }: Step): boolean {
   return services.some(
     ({ id, endpoint }) =>
       endpoint?.virtualAddresses.some(isThere) === true ||
-      tx.tasks.byService(id).some((task) => !isEnded(task.status.state) && task.networks.some(isThere)),
+      tx.tasks.byService(id).some((task) => !isTerminal(task.status.state) && task.networks.some(isThere)),
   );
 }
 
@@ -65,14 +73,14 @@ export function finish(turn: Turn, state: DeploymentState): void {
   const { deployment } = turn;
   const failed = turn.steps().filter((step) => step.state === StepState.FAILED);
   if (failed.length === 0) {
-    conclude(turn, { ...deployment, state });
+    updateDeployment(turn, { ...deployment, state });
     return;
   }
   const verb = state === DeploymentState.COMPLETE ? "remove" : "roll back";
   const lines = failed
     .slice(0, FAILURES_NAMED_MAX)
     .map((step) => `failed to ${verb} ${stepTitle(step)}: ${step.message}`);
-  conclude(turn, {
+  updateDeployment(turn, {
     ...deployment,
     state: DeploymentState.FAILED,
     reason: [deployment.reason, ...lines].join("\n").trim(),

@@ -6,7 +6,7 @@ import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
-import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { hasRegistered } from "../../proto/model/registered.ts";
 import { completionsOf, isGlobal, isJob, replicasOf, scheduleOf } from "../../proto/model/service-mode.ts";
 import { taskName } from "../../proto/model/task-name.ts";
@@ -15,7 +15,7 @@ import { currentPlan } from "../../proto/model/update-plan.ts";
 import { volumeWarningOf } from "../../proto/model/volume-wait.ts";
 import { isOutdated } from "../orchestrator/outdated.ts";
 import { isPeriodic } from "../orchestrator/restart-policy.ts";
-import { type Slot, hasHadItsRun, slotsOf } from "../orchestrator/slots.ts";
+import { type Slot, isFinished, slotsOf } from "../orchestrator/slots.ts";
 import { meetsPlacement } from "../placement/filters.ts";
 import { isOnDownNode } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -24,14 +24,14 @@ import type { ReadTx } from "../store/tx.ts";
 const FAILURES_MAX = 3;
 /** The higher limit for a process that starts and then exits, as many do until their database is up. */
 const EXITS_MAX = 5;
-const OWN_ENDS: readonly TaskState[] = [TaskState.COMPLETE, TaskState.FAILED, TaskState.REJECTED];
+const EXITED_STATES: readonly TaskState[] = [TaskState.COMPLETE, TaskState.FAILED, TaskState.REJECTED];
 
 export interface Failure {
   readonly reason: string;
   readonly taskId?: string | undefined;
 }
 
-export interface Standing {
+export interface ServiceProgress {
   readonly wanted: number;
   /** Slots with the current spec, those of them that are running or completed, and those that completed. */
   readonly fresh: number;
@@ -53,7 +53,7 @@ export interface Standing {
   readonly upAtMs: UnixMs;
 }
 
-export function standingOf(tx: ReadTx, service: WholeService): Standing {
+export function serviceProgressOf(tx: ReadTx, service: NormalizedService): ServiceProgress {
   const { spec } = service;
   const nodes = isGlobal(spec) ? nodesFor(tx, service) : undefined;
   const isIdle = scheduleOf(spec) !== undefined || (isBegun(service) && service.jobStatus?.halted === true);
@@ -65,7 +65,7 @@ export function standingOf(tx: ReadTx, service: WholeService): Standing {
   const troubles = (slots: readonly Slot[]): Failure | undefined =>
     slots.map((slot) => troubleOf(slot, service)).find((trouble) => trouble !== undefined);
   const lastStart = latest(running, ({ current }) => current.runningAtMs);
-  const hopeless = waiting.filter((slot) => isHopeless(slot, service));
+  const hopeless = waiting.filter((slot) => hasFailedPermanently(slot, service));
   return {
     wanted: isIdle ? 0 : (nodes?.size ?? replicasOf(spec) ?? completionsOf(spec) ?? 0),
     fresh: fresh.length,
@@ -86,13 +86,13 @@ export function standingOf(tx: ReadTx, service: WholeService): Standing {
 }
 
 /** "2/3 running" */
-export function countText({ ready, wanted, completed }: Standing, { spec }: WholeService): string {
+export function countText({ ready, wanted, completed }: ServiceProgress, { spec }: NormalizedService): string {
   if (scheduleOf(spec) !== undefined) return "scheduled";
   return `${Math.min(ready, wanted)}/${wanted} ${isJob(spec) || completed > 0 ? "completed" : "running"}`;
 }
 
 /** Nodes in state UNKNOWN count, because all nodes are briefly unknown after an election. */
-function nodesFor(tx: ReadTx, { spec }: WholeService): ReadonlySet<string> {
+function nodesFor(tx: ReadTx, { spec }: NormalizedService): ReadonlySet<string> {
   const nodes = tx.nodes
     .all()
     .filter((node) => node.status.state !== NodeStatus_State.DOWN && hasRegistered(node))
@@ -102,33 +102,35 @@ function nodesFor(tx: ReadTx, { spec }: WholeService): ReadonlySet<string> {
 }
 
 /** Whether the job's latest run uses its current spec. */
-function isBegun({ jobStatus, specVersion }: WholeService): boolean {
+function isBegun({ jobStatus, specVersion }: NormalizedService): boolean {
   return jobStatus?.specVersion === specVersion;
 }
 
-function isFresh(tx: ReadTx, task: WholeTask, service: WholeService): boolean {
+function isFresh(tx: ReadTx, task: NormalizedTask, service: NormalizedService): boolean {
   if (!isJob(service.spec)) return !isOutdated(tx, task, service);
   return isBegun(service) && task.jobIteration === service.jobStatus?.iteration;
 }
 
-function stageOf(tx: ReadTx, slot: Slot, service: WholeService): "running" | "completed" | "waiting" {
+function stageOf(tx: ReadTx, slot: Slot, service: NormalizedService): "running" | "completed" | "waiting" {
   const { current } = slot;
-  if (current.status.state === TaskState.COMPLETE && hasHadItsRun(current, service)) return "completed";
+  if (current.status.state === TaskState.COMPLETE && isFinished(current, service)) return "completed";
   if (isJob(service.spec)) return "waiting";
   if (isPeriodic(service.spec.task.restart) && followsSuccess(current)) return "completed";
   return isServing(current) && !isOnDownNode(tx, current) ? "running" : "waiting";
 }
 
 /** Whether the previous task exited with 0. That task may already be deleted. */
-function followsSuccess({ restarts, quickFailures }: WholeTask): boolean {
+function followsSuccess({ restarts, quickFailures }: NormalizedTask): boolean {
   return restarts > 0 && quickFailures === 0;
 }
 
-function lastEnded({ tasks }: Slot, service: WholeService): WholeTask | undefined {
-  return tasks.findLast((task) => task.specVersion === service.specVersion && OWN_ENDS.includes(task.status.state));
+function lastEnded({ tasks }: Slot, service: NormalizedService): NormalizedTask | undefined {
+  return tasks.findLast(
+    (task) => task.specVersion === service.specVersion && EXITED_STATES.includes(task.status.state),
+  );
 }
 
-function troubleOf(slot: Slot, service: WholeService): Failure | undefined {
+function troubleOf(slot: Slot, service: NormalizedService): Failure | undefined {
   const task = slot.current.status.error === "" ? lastEnded(slot, service) : slot.current;
   if (task === undefined) {
     const hasEnded = slot.current.restarts + slot.current.quickFailures > 0;
@@ -141,9 +143,9 @@ function troubleOf(slot: Slot, service: WholeService): Failure | undefined {
   return { reason: `task ${taskName(task)}: ${why || "it failed"}`, taskId: task.id };
 }
 
-function isHopeless(slot: Slot, service: WholeService): boolean {
+function hasFailedPermanently(slot: Slot, service: NormalizedService): boolean {
   const { current } = slot;
-  if (hasHadItsRun(current, service)) return true;
+  if (isFinished(current, service)) return true;
   const last = lastEnded(slot, service);
   if (last?.status.state === TaskState.REJECTED) return current.quickFailures >= FAILURES_MAX;
   // An explicit max attempts setting is honored in full.
@@ -153,9 +155,9 @@ function isHopeless(slot: Slot, service: WholeService): boolean {
 }
 
 /** The slot's last failure minus one round of attempts. Backoff is ignored, because the delays have grown by now. */
-function failingSince(slot: Slot, service: WholeService): UnixMs {
+function failingSince(slot: Slot, service: NormalizedService): UnixMs {
   const { current } = slot;
-  if (hasHadItsRun(current, service) || lastEnded(slot, service)?.status.state === TaskState.REJECTED) return Infinity;
+  if (isFinished(current, service) || lastEnded(slot, service)?.status.state === TaskState.REJECTED) return Infinity;
   return current.meta.createdAtMs - FAILURES_MAX * (service.spec.task.restart.delayMs ?? DEFAULTS.restartDelayMs);
 }
 

@@ -2,8 +2,8 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
-import type { WholeService } from "../../proto/model/objects.ts";
-import { type Step, type WholeDeployment, withoutPayload } from "../../proto/model/stack.ts";
+import type { NormalizedService } from "../../proto/model/objects.ts";
+import { type NormalizedStep, type NormalizedDeployment, withoutPayload } from "../../proto/model/stack.ts";
 import { isPaused } from "../../proto/model/update-plan.ts";
 import { equalValues } from "../control/equal.ts";
 import { stepsOf } from "../control/stack/deployments.ts";
@@ -13,37 +13,39 @@ import type { NewId } from "../pass.ts";
 import type { WriteTx } from "../store/tx.ts";
 
 /** The transaction is full. Earlier writes are kept, and the next run continues. */
-export class NoRoom extends Error {}
+export class TransactionFull extends Error {}
 
 export interface Turn extends Writer {
   readonly now: UnixMs;
   readonly limit: number;
   /** The steps as they are in the transaction, sorted by position. */
-  readonly steps: () => readonly Step[];
+  readonly steps: () => readonly NormalizedStep[];
   readonly isOverdue: boolean;
 }
 
 export function beginTurn(
   tx: WriteTx,
-  deployment: WholeDeployment,
+  deployment: NormalizedDeployment,
   run: { readonly now: UnixMs; readonly limit: number; readonly newId: NewId },
 ): Turn {
-  const steps = (): readonly Step[] => stepsOf(tx, deployment.id);
+  const steps = (): readonly NormalizedStep[] => stepsOf(tx, deployment.id);
   return { ...run, tx, deployment, steps, isOverdue: run.now >= deployment.deadlineAtMs };
 }
 
 /** Rereads the step, because writing one service may change the step of another. */
-export function current({ tx }: Turn, step: Step): Step {
+export function currentStep({ tx }: Turn, step: NormalizedStep): NormalizedStep {
   return tx.deploymentSteps.get(step.id) ?? step;
 }
 
-/** Runs `action` atomically. If it does not fit, undoes it and throws NoRoom. */
+/** Runs `action` atomically. If it does not fit, undoes it and throws TransactionFull. */
 export function write({ tx, limit }: Turn, action: () => void): void {
   const isFirst = tx.changeCount === 0;
   tx.nested(() => {
     action();
     if (tx.fits(isFirst ? Infinity : limit, [])) return;
-    throw isFirst ? new SwarmError("ResourceExhausted", "the change is too large for the Raft log") : new NoRoom();
+    throw isFirst
+      ? new SwarmError("ResourceExhausted", "the change is too large for the Raft log")
+      : new TransactionFull();
   });
 }
 
@@ -59,19 +61,19 @@ export function attempt(turn: Turn, action: () => void): string | undefined {
 }
 
 /** Updates the step if it changed, dropping its payload, which is no longer needed. */
-export function mark(turn: Turn, step: Step, change: Partial<Step>): void {
-  const before = current(turn, step);
+export function updateStep(turn: Turn, step: NormalizedStep, change: Partial<NormalizedStep>): void {
+  const before = currentStep(turn, step);
   const after = { ...withoutPayload(before), message: "", ...change };
   if (!equalValues(before, after)) write(turn, () => turn.tx.deploymentSteps.update(after));
 }
 
 /** Resumes the service's update. Returns false if it was not paused. */
-export function resume(turn: Turn, service: WholeService): boolean {
+export function resume(turn: Turn, service: NormalizedService): boolean {
   const { updateStatus: status } = service;
   if (isPaused(status)) write(turn, () => turn.tx.services.update({ ...service, updateStatus: resumed(status) }));
   return isPaused(status);
 }
 
-export function conclude(turn: Turn, deployment: WholeDeployment): void {
+export function updateDeployment(turn: Turn, deployment: NormalizedDeployment): void {
   write(turn, () => turn.tx.deployments.update(deployment));
 }

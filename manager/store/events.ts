@@ -64,6 +64,6 @@ export function messageOf<K extends Kind>(kind: K, value: Objects[K]): NonNullab
 /** A normalized object from a log or snapshot, tagged with its kind. */
 export type KindAndObject = { readonly [K in Kind]: { readonly kind: K; readonly object: Objects[K] } }[Kind];
 
-export function wholeObject({ $case: kind, value }: NonNullable<StoreChange["object"]>): KindAndObject {
+export function normalizeObject({ $case: kind, value }: NonNullable<StoreChange["object"]>): KindAndObject {
   return { kind, object: KINDS[kind].whole(value as never) } as KindAndObject;
 }

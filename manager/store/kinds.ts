@@ -16,62 +16,62 @@ import {
 import { RedisSetting } from "../../proto/gen/redis.ts";
 import { VolumeCopy } from "../../proto/gen/volumes.ts";
 import {
-  type WholeAttachment,
-  type WholeCluster,
-  type WholeFile,
-  type WholeFileVersion,
-  type WholeNetwork,
-  type WholeNode,
-  type WholeRedisSetting,
-  type WholeRegistryCredential,
-  type WholeRevision,
-  type WholeService,
-  type WholeTask,
-  type WholeVolumeCopy,
-  wholeAttachment,
-  wholeCluster,
-  wholeFile,
-  wholeFileVersion,
-  wholeNetwork,
-  wholeNode,
-  wholeRedisSetting,
-  wholeRegistryCredential,
-  wholeRevision,
-  wholeService,
-  wholeTask,
+  type NormalizedAttachment,
+  type NormalizedCluster,
+  type NormalizedFile,
+  type NormalizedFileVersion,
+  type NormalizedNetwork,
+  type NormalizedNode,
+  type NormalizedRedisSetting,
+  type NormalizedRegistryCredential,
+  type NormalizedRevision,
+  type NormalizedService,
+  type NormalizedTask,
+  type NormalizedVolumeCopy,
+  normalizeAttachment,
+  normalizeCluster,
+  normalizeFile,
+  normalizeFileVersion,
+  normalizeNetwork,
+  normalizeNode,
+  normalizeRedisSetting,
+  normalizeRegistryCredential,
+  normalizeRevision,
+  normalizeService,
+  normalizeTask,
 } from "../../proto/model/objects.ts";
 import { Deployment, DeploymentStep } from "../../proto/gen/stacks.ts";
-import { type Step, type WholeDeployment, withMeta } from "../../proto/model/stack.ts";
+import { type NormalizedStep, type NormalizedDeployment, withMeta } from "../../proto/model/stack.ts";
 import { Alert, Webhook, WebhookMessage } from "../../proto/gen/alerts.ts";
-import type { WholeAlert, WholeWebhook, WholeWebhookMessage } from "../../proto/model/webhook.ts";
+import type { NormalizedAlert, NormalizedWebhook, NormalizedWebhookMessage } from "../../proto/model/webhook.ts";
 import { type KindDescriptor, type KindName, by } from "./kind.ts";
 import { type SlotName, isSameSlot, slotKey } from "./slot-name.ts";
 
 /** Each kind's object type and secondary indexes. `tx.services` reads and writes the kind `service`. */
 interface Types {
-  readonly cluster: { readonly object: WholeCluster; readonly lookups: unknown };
-  readonly node: { readonly object: WholeNode; readonly lookups: unknown };
+  readonly cluster: { readonly object: NormalizedCluster; readonly lookups: unknown };
+  readonly node: { readonly object: NormalizedNode; readonly lookups: unknown };
   readonly network: {
-    readonly object: WholeNetwork;
+    readonly object: NormalizedNetwork;
     readonly lookups: {
       /** Unique. */
       readonly byName: string;
     };
   };
-  readonly redisSetting: { readonly object: WholeRedisSetting; readonly lookups: unknown };
+  readonly redisSetting: { readonly object: NormalizedRedisSetting; readonly lookups: unknown };
   readonly secret: FileType;
   readonly config: FileType;
-  readonly fileVersion: { readonly object: WholeFileVersion; readonly lookups: { readonly byFile: string } };
+  readonly fileVersion: { readonly object: NormalizedFileVersion; readonly lookups: { readonly byFile: string } };
   readonly attachment: {
-    readonly object: WholeAttachment;
+    readonly object: NormalizedAttachment;
     readonly lookups: { readonly byNode: string; readonly byNetwork: string };
   };
   readonly volume: {
-    readonly object: WholeVolumeCopy;
+    readonly object: NormalizedVolumeCopy;
     readonly lookups: { readonly byName: string; readonly byNode: string };
   };
   readonly service: {
-    readonly object: WholeService;
+    readonly object: NormalizedService;
     readonly lookups: {
       /** Unique, except while one of the services is being removed. */
       readonly byName: string;
@@ -80,7 +80,7 @@ interface Types {
     };
   };
   readonly task: {
-    readonly object: WholeTask;
+    readonly object: NormalizedTask;
     readonly lookups: {
       readonly byService: string;
       /** Unassigned tasks have the key "". */
@@ -89,17 +89,20 @@ interface Types {
       readonly bySlot: SlotName | string;
     };
   };
-  readonly revision: { readonly object: WholeRevision; readonly lookups: { readonly byService: string } };
-  readonly deployment: { readonly object: WholeDeployment; readonly lookups: { readonly byStack: string } };
+  readonly revision: { readonly object: NormalizedRevision; readonly lookups: { readonly byService: string } };
+  readonly deployment: { readonly object: NormalizedDeployment; readonly lookups: { readonly byStack: string } };
   readonly deploymentStep: {
-    readonly object: Step;
+    readonly object: NormalizedStep;
     readonly lookups: { readonly byDeployment: string; readonly byObject: string };
   };
-  readonly webhook: { readonly object: WholeWebhook; readonly lookups: unknown };
-  readonly alert: { readonly object: WholeAlert; readonly lookups: { readonly byObject: string } };
-  readonly webhookMessage: { readonly object: WholeWebhookMessage; readonly lookups: { readonly byWebhook: string } };
+  readonly webhook: { readonly object: NormalizedWebhook; readonly lookups: unknown };
+  readonly alert: { readonly object: NormalizedAlert; readonly lookups: { readonly byObject: string } };
+  readonly webhookMessage: {
+    readonly object: NormalizedWebhookMessage;
+    readonly lookups: { readonly byWebhook: string };
+  };
   readonly registryCredential: {
-    readonly object: WholeRegistryCredential;
+    readonly object: NormalizedRegistryCredential;
     readonly lookups: {
       /** Cluster and service credentials, by the registry name used in image references. */
       readonly byRegistry: string;
@@ -110,7 +113,7 @@ interface Types {
 }
 
 interface FileType {
-  readonly object: WholeFile;
+  readonly object: NormalizedFile;
   readonly lookups: {
     /** Unique, ignoring case. */
     readonly byName: string;
@@ -119,9 +122,12 @@ interface FileType {
 
 const FILE = {
   message: StoredFile,
-  whole: wholeFile,
+  whole: normalizeFile,
   lookups: {
-    byName: { ...by(({ spec }: WholeFile) => spec.name.toLowerCase()), keyAsked: (name: string) => name.toLowerCase() },
+    byName: {
+      ...by(({ spec }: NormalizedFile) => spec.name.toLowerCase()),
+      keyAsked: (name: string) => name.toLowerCase(),
+    },
   },
   secrets: {},
 };
@@ -134,7 +140,7 @@ export type Lookups = { readonly [K in Kind]: Types[K]["lookups"] };
 export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookups[K]> } = {
   cluster: {
     message: Cluster,
-    whole: wholeCluster,
+    whole: normalizeCluster,
     lookups: {},
     secrets: {
       "rootCa.caKeyPem": "shown to nobody",
@@ -142,19 +148,19 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
       "rootCa.joinTokenManager": "shown to operators",
     },
   },
-  node: { message: Node, whole: wholeNode, lookups: {}, secrets: {} },
-  network: { message: Network, whole: wholeNetwork, lookups: { byName: by(({ spec }) => spec.name) }, secrets: {} },
+  node: { message: Node, whole: normalizeNode, lookups: {}, secrets: {} },
+  network: { message: Network, whole: normalizeNetwork, lookups: { byName: by(({ spec }) => spec.name) }, secrets: {} },
   secret: FILE,
   config: FILE,
   fileVersion: {
     message: FileVersion,
-    whole: wholeFileVersion,
+    whole: normalizeFileVersion,
     lookups: { byFile: by(({ fileId }) => fileId) },
     secrets: { data: "shown to nobody" },
   },
   attachment: {
     message: Attachment,
-    whole: wholeAttachment,
+    whole: normalizeAttachment,
     lookups: { byNode: by(({ nodeId }) => nodeId), byNetwork: by(({ networkId }) => networkId) },
     secrets: {},
   },
@@ -166,7 +172,7 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
   },
   service: {
     message: Service,
-    whole: wholeService,
+    whole: normalizeService,
     lookups: {
       byName: by(({ spec }) => spec.name),
       byState: by(({ pendingDelete }) => (pendingDelete ? "removing" : "")),
@@ -176,7 +182,7 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
   },
   task: {
     message: Task,
-    whole: wholeTask,
+    whole: normalizeTask,
     lookups: {
       byService: by(({ serviceId }) => serviceId),
       byNode: by(({ nodeId }) => nodeId),
@@ -192,7 +198,7 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
   },
   revision: {
     message: Revision,
-    whole: wholeRevision,
+    whole: normalizeRevision,
     lookups: { byService: by(({ serviceId }) => serviceId) },
     secrets: {},
     serviceId: ({ serviceId }) => serviceId,
@@ -204,7 +210,12 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
     lookups: { byDeployment: by(({ deploymentId }) => deploymentId), byObject: by(({ objectId }) => objectId) },
     secrets: {},
   },
-  redisSetting: { message: RedisSetting, whole: wholeRedisSetting, lookups: {}, secrets: { url: "shown to nobody" } },
+  redisSetting: {
+    message: RedisSetting,
+    whole: normalizeRedisSetting,
+    lookups: {},
+    secrets: { url: "shown to nobody" },
+  },
   webhook: {
     message: Webhook,
     whole: withMeta,
@@ -220,7 +231,7 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
   },
   registryCredential: {
     message: RegistryCredential,
-    whole: wholeRegistryCredential,
+    whole: normalizeRegistryCredential,
     lookups: {
       byRegistry: by(({ spec }) => spec.registry),
       byService: by(({ serviceId }) => serviceId),

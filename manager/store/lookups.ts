@@ -1,18 +1,18 @@
 // Queries on the store that the API and several passes share.
 
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
-import type { WholeService } from "../../proto/model/objects.ts";
-import { type Step, hasEnded } from "../../proto/model/stack.ts";
+import type { NormalizedService } from "../../proto/model/objects.ts";
+import { type NormalizedStep, hasEnded } from "../../proto/model/stack.ts";
 import type { ReadTx } from "./tx.ts";
 
 /** Returns the service unless it is being removed. */
-export function liveService(view: ReadTx, id: string): WholeService | undefined {
+export function liveService(view: ReadTx, id: string): NormalizedService | undefined {
   const service = view.services.get(id);
   return service?.pendingDelete === false ? service : undefined;
 }
 
 /** A service frees its name when its removal starts, so several may share a name but at most one is live. */
-export function liveServiceNamed(view: ReadTx, name: string): WholeService | undefined {
+export function liveServiceNamed(view: ReadTx, name: string): NormalizedService | undefined {
   return view.services.byName(name).find(({ pendingDelete }) => !pendingDelete);
 }
 
@@ -22,7 +22,7 @@ export function isOnDownNode(view: ReadTx, { nodeId }: { readonly nodeId: string
 }
 
 /** Returns the steps of all stack deployments in progress. Their specs may yet be written or restored. */
-export function activeDeploymentSteps(view: ReadTx): readonly Step[] {
+export function activeDeploymentSteps(view: ReadTx): readonly NormalizedStep[] {
   return view.deployments
     .all()
     .filter((deployment) => !hasEnded(deployment))

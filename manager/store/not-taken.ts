@@ -5,11 +5,11 @@ import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
 const MARK = "taken";
 
 /** Builds an Unavailable error that is marked as safe to retry. */
-export function notTaken(message: string, cause?: unknown): SwarmError {
+export function notAppliedError(message: string, cause?: unknown): SwarmError {
   return new SwarmError("Unavailable", message, { details: { [MARK]: "no" }, ...(cause !== undefined && { cause }) });
 }
 
 /** Whether the failed call changed nothing. Between managers, NotLeader has this meaning. */
-export function isNotTaken(error: unknown): error is SwarmError {
+export function isNotApplied(error: unknown): error is SwarmError {
   return isSwarmError(error, "NotLeader") || (isSwarmError(error) && error.details[MARK] === "no");
 }

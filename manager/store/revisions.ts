@@ -3,10 +3,10 @@
 
 import { Revision } from "../../proto/gen/objects.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
-import { type WholeRevision, type WholeService, wholeRevision } from "../../proto/model/objects.ts";
+import { type NormalizedRevision, type NormalizedService, normalizeRevision } from "../../proto/model/objects.ts";
 import type { ReadTx, WriteTx } from "./tx.ts";
 
-export interface RevisionFacts {
+export interface RevisionMetadata {
   /** A new id. */
   readonly id: string;
   readonly author: string;
@@ -17,15 +17,15 @@ export interface RevisionFacts {
  * Stores the service's spec as its latest revision and prunes the oldest. Returns the updated service, which the caller
  * must write.
  */
-export function addRevision(tx: WriteTx, service: WholeService, facts: RevisionFacts): WholeService {
+export function addRevision(tx: WriteTx, service: NormalizedService, facts: RevisionMetadata): NormalizedService {
   const number = service.revision + 1;
   const { id: serviceId, spec } = service;
-  tx.revisions.create(wholeRevision(Revision.create({ ...facts, serviceId, number, spec })));
+  tx.revisions.create(normalizeRevision(Revision.create({ ...facts, serviceId, number, spec })));
   for (const { id } of revisionsOf(tx, serviceId).slice(DEFAULTS.revisionsMax)) tx.revisions.remove(id);
   return { ...service, revision: number };
 }
 
 /** Returns a service's revisions, newest first. */
-export function revisionsOf(tx: ReadTx, serviceId: string): readonly WholeRevision[] {
+export function revisionsOf(tx: ReadTx, serviceId: string): readonly NormalizedRevision[] {
   return [...tx.revisions.byService(serviceId)].sort((a, b) => b.number - a.number);
 }

@@ -8,12 +8,12 @@ export interface SlotName {
   readonly nodeId: string;
 }
 
-/** Returns a slot's key, which slotNamed parses. */
+/** Returns a slot's key, which parseSlotKey parses. */
 export function slotKey({ serviceId, slot, nodeId }: SlotName): string {
   return slot === 0 ? `${serviceId}/@${nodeId}` : `${serviceId}/${slot}`;
 }
 
-export function slotNamed(key: string): SlotName {
+export function parseSlotKey(key: string): SlotName {
   const end = key.indexOf("/");
   const serviceId = key.slice(0, end);
   if (key[end + 1] === "@") return { serviceId, slot: 0, nodeId: key.slice(end + 2) };

@@ -2,7 +2,7 @@
 // protobuf merges repeated fields, so chunks can be encoded one at a time while the manager keeps working.
 
 import { StoreChange_Action, StoreChanges } from "../../proto/gen/control.ts";
-import { stampOf } from "../../proto/model/stored-changes.ts";
+import { levelStamp } from "../../proto/model/stored-changes.ts";
 import { messageOf } from "./events.ts";
 import { KIND_NAMES, type Kind, type Objects } from "./kinds.ts";
 import type { Tables } from "./tables.ts";
@@ -10,15 +10,15 @@ import type { Tables } from "./tables.ts";
 /** Objects per chunk, which takes a millisecond or two to encode. */
 const PIECE_OBJECTS = 200;
 
-export type Saving = "whole" | "without secrets";
+export type SaveMode = "whole" | "without secrets";
 
 /** Captures the state at the time of the call. The objects are frozen, so copying the lists is enough. */
-export function savedTables(tables: Tables, saving: Saving): Iterable<Uint8Array> {
+export function savedTables(tables: Tables, saving: SaveMode): Iterable<Uint8Array> {
   const lists = KIND_NAMES.filter((kind) => kind !== "redisSetting" || saving === "whole").map((kind) => ({
     kind,
     objects: saving === "whole" ? tables.rows[kind].all() : withoutSecrets(tables, kind),
   }));
-  return pieces(lists, stampOf(tables.needsLevel));
+  return pieces(lists, levelStamp(tables.needsLevel));
 }
 
 function withoutSecrets({ rows }: Tables, kind: Kind): readonly Objects[Kind][] {

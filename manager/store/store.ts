@@ -10,12 +10,12 @@ import { StoreChange_Action, type StoreChanges } from "../../proto/gen/control.t
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { type FeatureFinder, features } from "../../proto/model/features.ts";
 import { decodeStored } from "../../proto/model/stored-changes.ts";
-import { type Origin, type StoreCommit, type StoreEvent, eventOf, wholeObject } from "./events.ts";
+import { type Origin, type StoreCommit, type StoreEvent, eventOf, normalizeObject } from "./events.ts";
 import { type LevelGate, OPEN_GATE } from "./level-gate.ts";
 import { logChanges } from "./log-changes.ts";
-import { notTaken } from "./not-taken.ts";
+import { notAppliedError } from "./not-taken.ts";
 import type { EntryListener, LoggedEntry, ProposalResult, Proposer, ReplayTarget } from "./proposer.ts";
-import { type Saving, savedTables } from "./snapshot.ts";
+import { type SaveMode, savedTables } from "./snapshot.ts";
 import { KIND_NAMES, type Kind, type Objects } from "./kinds.ts";
 import { Tables } from "./tables.ts";
 import { Transactions } from "./transaction.ts";
@@ -36,7 +36,7 @@ export interface StoreOptions {
 }
 
 /** A transaction that has run but is not yet committed. */
-interface Flight {
+interface InFlightTransaction {
   readonly events: readonly StoreEvent[];
   readonly atMs: UnixMs;
   readonly origin: Origin;
@@ -59,7 +59,7 @@ export class Store implements ReplayTarget {
   #changedAtMs: UnixMs = 0;
   readonly #view: ReadTx;
   /** Oldest first. */
-  #flights: Flight[] = [];
+  #flights: InFlightTransaction[] = [];
   #flightBytes = 0;
   /** Updates that are waiting for an in-flight slot. */
   readonly #waiting: (() => void)[] = [];
@@ -140,7 +140,7 @@ export class Store implements ReplayTarget {
   }
 
   /** Captures the committed state and returns it as lazily encoded chunks, which `restore` reads concatenated. */
-  save(saving: Saving = "whole"): Iterable<Uint8Array> {
+  save(saving: SaveMode = "whole"): Iterable<Uint8Array> {
     return savedTables(this.#committed, saving);
   }
 
@@ -156,7 +156,7 @@ export class Store implements ReplayTarget {
     let newest = { version: -1, updatedAtMs: 0 };
     for (const { object } of decodeStored(snapshot).changes) {
       if (object === undefined) continue;
-      const whole = wholeObject(object);
+      const whole = normalizeObject(object);
       if (whole.object.meta.version > newest.version) newest = whole.object.meta;
       const old = this.#committed.rows[whole.kind].get(whole.object.id);
       gone.delete(`${whole.kind}/${whole.object.id}`);
@@ -187,7 +187,7 @@ export class Store implements ReplayTarget {
     const events: StoreEvent[] = [];
     for (const { action, object } of changes.changes) {
       if (object === undefined) continue;
-      const whole = wholeObject(object);
+      const whole = normalizeObject(object);
       const old = this.#committed.rows[whole.kind].get(whole.object.id);
       const after = action === StoreChange_Action.REMOVE ? undefined : whole.object;
       const event = eventOf(whole.kind, { old, object: after });
@@ -206,7 +206,7 @@ export class Store implements ReplayTarget {
 
   async #execute<T>(fn: (tx: WriteTx) => T, origin: Origin): Promise<T> {
     const proposer = this.#proposer;
-    if (proposer === undefined) throw notTaken("this manager is not accepting changes right now");
+    if (proposer === undefined) throw notAppliedError("this manager is not accepting changes right now");
     const transactions = this.#transactions;
     const atMs = this.#now();
     const tx = transactions.begin({
@@ -230,7 +230,14 @@ export class Store implements ReplayTarget {
       return answer;
     }
     const over = Promise.withResolvers<undefined>() as PromiseWithResolvers<unknown> as PromiseWithResolvers<void>;
-    const flight: Flight = { events, atMs, origin, bytes: transactions.changeBytes, state: "flying", over };
+    const flight: InFlightTransaction = {
+      events,
+      atMs,
+      origin,
+      bytes: transactions.changeBytes,
+      state: "flying",
+      over,
+    };
     this.#flights.push(flight);
     this.#flightBytes += flight.bytes;
     try {
@@ -253,24 +260,24 @@ export class Store implements ReplayTarget {
     const last = this.#flights.at(-1);
     await last?.over.promise;
     if (last?.state === "undone")
-      throw notTaken("nothing was changed: an earlier change that this one depends on failed; try again");
+      throw notAppliedError("nothing was changed: an earlier change that this one depends on failed; try again");
   }
 
   /** Throws the caller's error if the changes were not committed. */
-  #check(flight: Flight, result: ProposalResult): void {
+  #check(flight: InFlightTransaction, result: ProposalResult): void {
     if (result.kind === "committed") {
       assert(flight.state === "committed", "onCommit runs before the proposal settles");
       return;
     }
     assert(flight.state !== "committed", "a committed proposal is not also dropped");
-    if (result.kind === "dropped") throw notTaken(`nothing was changed: ${result.reason}`);
+    if (result.kind === "dropped") throw notAppliedError(`nothing was changed: ${result.reason}`);
     throw new SwarmError(
       "Internal",
       `the change may or may not have been made: ${result.reason}; check before retrying`,
     );
   }
 
-  #commit(flight: Flight, entry: LoggedEntry): void {
+  #commit(flight: InFlightTransaction, entry: LoggedEntry): void {
     assert(flight.state === "flying", "no proposal is committed after an earlier one was dropped");
     assert(this.#flights[0] === flight, "proposals are committed in the order in which they were made");
     this.#flights.shift();
@@ -315,7 +322,7 @@ export class Store implements ReplayTarget {
   }
 
   /** Removes a failed transaction, and all later ones, from the newest state. */
-  #undo(flight: Flight): void {
+  #undo(flight: InFlightTransaction): void {
     const position = this.#flights.indexOf(flight);
     if (position >= 0) this.#undoFrom(position);
   }

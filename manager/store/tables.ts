@@ -3,7 +3,7 @@
 import type { Lookup } from "./kind.ts";
 import { KINDS, KIND_NAMES, type Kind, type Objects } from "./kinds.ts";
 import type { ReadsByKind, ReadsOf } from "./tx.ts";
-import { WideMap } from "./wide-map.ts";
+import { ShardedMap } from "./wide-map.ts";
 
 /**
  * A secondary index. It holds ids, so a change that keeps the key costs nothing. Invariant: each key maps to exactly
@@ -13,7 +13,7 @@ class Index<T extends { readonly id: string }> {
   readonly #lookup: Lookup<T, never>;
   readonly #rows: Pick<Rows<T>, "get">;
   /** A single id, which is the common case, or a set of ids. */
-  readonly #groups = new WideMap<string | Set<string>>();
+  readonly #groups = new ShardedMap<string | Set<string>>();
 
   constructor(lookup: Lookup<T, never>, rows: Pick<Rows<T>, "get">) {
     this.#lookup = lookup;
@@ -74,7 +74,7 @@ class Table<K extends Kind> {
 
   constructor(kind: K) {
     const { many, lookups } = KINDS[kind];
-    const rows: Rows<Objects[K]> = many === true ? new WideMap() : new Map<string, Objects[K]>();
+    const rows: Rows<Objects[K]> = many === true ? new ShardedMap() : new Map<string, Objects[K]>();
     const found = Object.entries<Lookup<Objects[K], never>>(lookups).map(([name, lookup]) => {
       const index = new Index(lookup, rows);
       return { index, read: [name, (asked: never) => index.get(lookup.keyAsked(asked))] as const };

@@ -3,19 +3,19 @@
 // unequal shares, so they grow at different times.
 
 /** Number of shards. The last gets about twice as many entries as the first. */
-const PARTS = 64;
+const SHARDS = 64;
 /** Number of hash values. Must be a power of two. */
 const HASHES = 4_096;
 /** Only this many trailing characters are hashed. Ids are random throughout, and each character slows every lookup. */
 const HASHED_MAX = 5;
 
 /** Maps each hash to its shard. The shards' shares grow geometrically. */
-const PART_OF: Uint8Array = Uint8Array.from({ length: HASHES }, (_, hash) =>
-  Math.min(PARTS - 1, Math.floor(PARTS * Math.log2(1 + hash / HASHES))),
+const SHARD_OF: Uint8Array = Uint8Array.from({ length: HASHES }, (_, hash) =>
+  Math.min(SHARDS - 1, Math.floor(SHARDS * Math.log2(1 + hash / HASHES))),
 );
 
-export class WideMap<T> implements Pick<ReadonlyMap<string, T>, "get"> {
-  readonly #parts: readonly Map<string, T>[] = Array.from({ length: PARTS }, () => new Map<string, T>());
+export class ShardedMap<T> implements Pick<ReadonlyMap<string, T>, "get"> {
+  readonly #parts: readonly Map<string, T>[] = Array.from({ length: SHARDS }, () => new Map<string, T>());
 
   get(key: string): T | undefined {
     return this.#partOf(key).get(key);
@@ -43,6 +43,6 @@ export class WideMap<T> implements Pick<ReadonlyMap<string, T>, "get"> {
     for (let at = Math.max(0, key.length - HASHED_MAX); at < key.length; at += 1)
       hash = Math.imul(hash ^ key.charCodeAt(at), 0x9e3779b1);
     // The high bits are the best mixed.
-    return this.#parts[PART_OF[hash >>> 20] ?? 0] as Map<string, T>;
+    return this.#parts[SHARD_OF[hash >>> 20] ?? 0] as Map<string, T>;
   }
 }

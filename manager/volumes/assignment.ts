@@ -3,7 +3,12 @@
 
 import type { TaskVolumes } from "../../proto/gen/objects.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
-import type { WholeNode, WholeService, WholeTask, WholeVolumeCopy } from "../../proto/model/objects.ts";
+import type {
+  NormalizedNode,
+  NormalizedService,
+  NormalizedTask,
+  NormalizedVolumeCopy,
+} from "../../proto/model/objects.ts";
 import { VOLUME_HOMES } from "../../proto/model/features.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { copyOn, withHome } from "./copies.ts";
@@ -14,21 +19,21 @@ import { type VolumeUse, usesOf } from "./uses.ts";
 export interface VolumeAssignment {
   readonly volumes: TaskVolumes | undefined;
   /** Records to write with the task. */
-  readonly copies: readonly WholeVolumeCopy[];
+  readonly copies: readonly NormalizedVolumeCopy[];
 }
 
 interface Placed {
-  readonly service: WholeService;
-  readonly task: WholeTask;
-  readonly node: WholeNode;
+  readonly service: NormalizedService;
+  readonly task: NormalizedTask;
+  readonly node: NormalizedNode;
 }
 
-export function assignVolumes(tx: WriteTx, task: WholeTask, node: WholeNode): VolumeAssignment {
+export function assignVolumes(tx: WriteTx, task: NormalizedTask, node: NormalizedNode): VolumeAssignment {
   const service = tx.services.get(task.serviceId);
   const uses = service === undefined ? [] : usesOf(service, task);
   if (service === undefined || uses.length === 0 || !tx.allows(VOLUME_HOMES)) return { volumes: undefined, copies: [] };
   const placed = { service, task, node };
-  const here = (use: VolumeUse): WholeVolumeCopy => copyOn(tx, node, use.name);
+  const here = (use: VolumeUse): NormalizedVolumeCopy => copyOn(tx, node, use.name);
   const owned = uses.filter((use) => use.isOwner && !here(use).shared);
   // An existing home moves only once the task has started, because the move can be cancelled until then.
   const moved = owned.filter(({ name }) => (ownHomeOf(tx, placed, name)?.nodeId ?? node.id) !== node.id);

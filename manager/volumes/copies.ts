@@ -3,7 +3,7 @@
 
 import { VolumeCopy } from "../../proto/gen/volumes.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
-import type { WholeNode, WholeVolumeCopy } from "../../proto/model/objects.ts";
+import type { NormalizedNode, NormalizedVolumeCopy } from "../../proto/model/objects.ts";
 import { withMeta } from "../../proto/model/stack.ts";
 import { isTemplate } from "../../proto/model/task-template.ts";
 import { liveServiceNamed } from "../store/lookups.ts";
@@ -17,17 +17,17 @@ export function copyId({ name, nodeId }: { readonly name: string; readonly nodeI
 }
 
 /** Returns the stored record of the volume on this node, or a new unsaved one. */
-export function copyOn(tx: ReadTx, node: WholeNode, name: string): WholeVolumeCopy {
+export function copyOn(tx: ReadTx, node: NormalizedNode, name: string): NormalizedVolumeCopy {
   const id = copyId({ name, nodeId: node.id });
   return tx.volumes.get(id) ?? withMeta(VolumeCopy.create({ id, name, nodeId: node.id, hostname: nodeName(node) }));
 }
 
-export function isHome({ homeOf }: WholeVolumeCopy): boolean {
+export function isHome({ homeOf }: NormalizedVolumeCopy): boolean {
   return homeOf.length > 0;
 }
 
 /** Whether a service that has its home on this copy still exists and may mount it. */
-export function isHomeInUse(tx: ReadTx, { homeOf, name }: WholeVolumeCopy): boolean {
+export function isHomeInUse(tx: ReadTx, { homeOf, name }: NormalizedVolumeCopy): boolean {
   return homeOf
     .flatMap((serviceName) => liveServiceNamed(tx, serviceName) ?? [])
     .some(({ spec }) => spec.task.container.mounts.some(({ source }) => source === name || isTemplate(source)));
@@ -37,7 +37,11 @@ export function isHomeInUse(tx: ReadTx, { homeOf, name }: WholeVolumeCopy): bool
  * Returns the records to write to make `copy` the home of these services. The former users of a copy follow the last
  * service that leaves it. A copy that is no longer a home becomes stale if it has data.
  */
-export function withHome(tx: ReadTx, copy: WholeVolumeCopy, services: readonly string[]): readonly WholeVolumeCopy[] {
+export function withHome(
+  tx: ReadTx,
+  copy: NormalizedVolumeCopy,
+  services: readonly string[],
+): readonly NormalizedVolumeCopy[] {
   const left = tx.volumes
     .byName(copy.name)
     .filter((other) => other.id !== copy.id && other.homeOf.some((name) => services.includes(name)))
@@ -55,14 +59,14 @@ export function withHome(tx: ReadTx, copy: WholeVolumeCopy, services: readonly s
  * Returns the records to write so that `copy` is no longer a home. It becomes stale, as does every other copy with data
  * that is not a home, so that a reset database starts empty rather than on an older copy.
  */
-export function withoutHome(tx: ReadTx, copy: WholeVolumeCopy): readonly WholeVolumeCopy[] {
+export function withoutHome(tx: ReadTx, copy: NormalizedVolumeCopy): readonly NormalizedVolumeCopy[] {
   const others = tx.volumes
     .byName(copy.name)
     .filter((other) => other.id !== copy.id && other.hasData && !other.stale && !other.shared && !isHome(other));
   return [...others, copy].map((each) => ({ ...each, homeOf: [], stale: true }));
 }
 
-export function putCopies(tx: WriteTx, copies: readonly WholeVolumeCopy[]): void {
+export function putCopies(tx: WriteTx, copies: readonly NormalizedVolumeCopy[]): void {
   for (const copy of copies) {
     if (tx.volumes.get(copy.id) === undefined) tx.volumes.create(copy);
     else tx.volumes.update(copy);

@@ -3,9 +3,9 @@
 
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
-import type { WholeService, WholeTask, WholeVolumeCopy } from "../../proto/model/objects.ts";
+import type { NormalizedService, NormalizedTask, NormalizedVolumeCopy } from "../../proto/model/objects.ts";
 import { isJob } from "../../proto/model/service-mode.ts";
-import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
 import { type Filter, acceptsAll, meetsPlacement } from "../placement/filters.ts";
 import type { LoadBook } from "../placement/load-book.ts";
 import type { NodeLoad } from "../placement/node-load.ts";
@@ -23,17 +23,17 @@ export interface VolumeFilter extends Filter {
   readonly obstacle: () => string | undefined;
 }
 
-interface Question {
+interface FilterContext {
   readonly tx: ReadTx;
   readonly book: LoadBook;
-  readonly service: WholeService;
-  readonly task: WholeTask;
+  readonly service: NormalizedService;
+  readonly task: NormalizedTask;
   /** All the other filters of the task. */
   readonly filters: readonly Filter[];
 }
 
 /** Returns undefined if the task's data does not restrict its placement. */
-export function volumeFilter(asked: Omit<Question, "service">): VolumeFilter | undefined {
+export function volumeFilter(asked: Omit<FilterContext, "service">): VolumeFilter | undefined {
   const { tx, task } = asked;
   const service = tx.services.get(task.serviceId);
   if (service === undefined || task.spec.container.mounts.length === 0) return undefined;
@@ -66,7 +66,7 @@ function nowhere(reason: string): VolumeFilter {
 
 /** Accepts nodes that have all required copies and no stale copy of the other `uses`. */
 function onlyWithData(
-  question: Question,
+  question: FilterContext,
   { uses, requirements }: { readonly uses: readonly VolumeUse[]; readonly requirements: readonly Requirement[] },
 ): VolumeFilter {
   const { tx, book, service, filters } = question;
@@ -101,7 +101,10 @@ function onlyWithData(
 }
 
 /** With policy `empty`, whether a node with the data accepts the task now or is about to. */
-function isWorthWaiting({ tx, book, service, task, filters }: Question, requirements: readonly Requirement[]): boolean {
+function isWorthWaiting(
+  { tx, book, service, task, filters }: FilterContext,
+  requirements: readonly Requirement[],
+): boolean {
   const homes = (requirements[0]?.copies ?? []).flatMap(({ nodeId }) =>
     satisfies(requirements, nodeId) ? (book.get(nodeId) ?? []) : [],
   );
@@ -117,13 +120,15 @@ function isWorthWaiting({ tx, book, service, task, filters }: Question, requirem
     // The slot's own task, or one that is stopping, holds the port or the reservation.
     return tx.tasks
       .byNode(node.id)
-      .some((other) => !isEnded(other.status.state) && (!wantsToRun(other.desiredState) || other.id === task.replaces));
+      .some(
+        (other) => !isTerminal(other.status.state) && (!wantsToRun(other.desiredState) || other.id === task.replaces),
+      );
   });
 }
 
 /** For a task that can go anywhere, each preference narrows the choice unless it would leave no node. */
 function preferred(
-  question: Question,
+  question: FilterContext,
   uses: readonly VolumeUse[],
   isAllowed: (load: NodeLoad) => boolean,
 ): VolumeFilter {
@@ -156,7 +161,7 @@ function only(accepts: (load: NodeLoad) => boolean): VolumeFilter {
   return { accepts, reason: () => "", refusals: () => [], obstacle: () => undefined };
 }
 
-function staleCopyOn(tx: ReadTx, uses: readonly VolumeUse[], nodeId: string): WholeVolumeCopy | undefined {
+function staleCopyOn(tx: ReadTx, uses: readonly VolumeUse[], nodeId: string): NormalizedVolumeCopy | undefined {
   return uses
     .map(({ name }) => tx.volumes.get(copyId({ name, nodeId })))
     .find((copy) => copy !== undefined && copy.stale && copy.hasData);

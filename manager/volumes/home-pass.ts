@@ -4,9 +4,14 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { VOLUME_HOMES } from "../../proto/model/features.ts";
-import type { WholeNode, WholeService, WholeTask, WholeVolumeCopy } from "../../proto/model/objects.ts";
+import type {
+  NormalizedNode,
+  NormalizedService,
+  NormalizedTask,
+  NormalizedVolumeCopy,
+} from "../../proto/model/objects.ts";
 import { replicasOf } from "../../proto/model/service-mode.ts";
-import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
 import { type Pass, type StepResult, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
@@ -54,12 +59,12 @@ export class HomePass implements Pass {
     return servicesSeen && nodesSeen && copiesSeen ? null : now;
   }
 
-  #observeTask(task: WholeTask, isRemoved: boolean): void {
+  #observeTask(task: NormalizedTask, isRemoved: boolean): void {
     if (isRemoved) this.#dirtyTasks.delete(task.id);
     else this.#mark([task]);
   }
 
-  #mark(tasks: readonly WholeTask[]): number {
+  #mark(tasks: readonly NormalizedTask[]): number {
     for (const { id, spec, status } of tasks)
       if (status.state >= TaskState.ASSIGNED && spec.container.mounts.length > 0) this.#dirtyTasks.add(id);
     return tasks.length;
@@ -70,13 +75,13 @@ export class HomePass implements Pass {
     const service = task === undefined ? undefined : tx.services.get(task.serviceId);
     if (task === undefined || service === undefined) return 1;
     const names = usesOf(service, task).flatMap(({ isOwner, name }) => (isOwner ? [name] : []));
-    if (isEnded(task.status.state))
+    if (isTerminal(task.status.state))
       for (const name of names) this.#dirtyCopies.add(copyId({ name, nodeId: task.nodeId }));
     const node = tx.nodes.get(task.nodeId);
     if (node === undefined) return 1;
     const copies = names.flatMap((name) => changesOf(tx, { service, task, node }, name));
     const { volumes } = task;
-    const isDecided = volumes?.movesHome === true && (hasTakenOver(tx, task) || isEnded(task.status.state));
+    const isDecided = volumes?.movesHome === true && (hasTakenOver(tx, task) || isTerminal(task.status.state));
     if (!tx.fits(limit, isDecided ? [...copies, task] : copies)) return "full";
     putCopies(tx, copies);
     if (isDecided) tx.tasks.update({ ...task, volumes: { ...volumes, movesHome: false } });
@@ -86,9 +91,13 @@ export class HomePass implements Pass {
 
 function changesOf(
   tx: ReadTx,
-  { service, task, node }: { readonly service: WholeService; readonly task: WholeTask; readonly node: WholeNode },
+  {
+    service,
+    task,
+    node,
+  }: { readonly service: NormalizedService; readonly task: NormalizedTask; readonly node: NormalizedNode },
   name: string,
-): readonly WholeVolumeCopy[] {
+): readonly NormalizedVolumeCopy[] {
   const copy = copyOn(tx, node, name);
   const home = storedHomeOf(tx, service, name);
   if (copy.shared) return [];
@@ -102,7 +111,7 @@ function changesOf(
 }
 
 /** Whether the task has started and the task that it replaces will not continue instead. */
-function hasTakenOver(tx: ReadTx, task: WholeTask): boolean {
+function hasTakenOver(tx: ReadTx, task: NormalizedTask): boolean {
   const before = tx.tasks.get(task.replaces);
   const isAlone = before === undefined || !wantsToRun(before.desiredState);
   return hasStarted(task) && (isAlone || task.status.state === TaskState.RUNNING);
@@ -121,8 +130,8 @@ function tidyCopy(tx: WriteTx, id: string, limit: number): StepResult {
   return 1;
 }
 
-function isInUse(tx: ReadTx, { homeOf, nodeId }: WholeVolumeCopy): boolean {
+function isInUse(tx: ReadTx, { homeOf, nodeId }: NormalizedVolumeCopy): boolean {
   return tx.tasks
     .byNode(nodeId)
-    .some((task) => homeOf.includes(task.serviceName) && (!isEnded(task.status.state) || hasStarted(task)));
+    .some((task) => homeOf.includes(task.serviceName) && (!isTerminal(task.status.state) || hasStarted(task)));
 }

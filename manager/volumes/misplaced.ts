@@ -1,14 +1,14 @@
 // Detects a task that is on the wrong copy of a volume, because an operator chose another copy, forgot this one, or set
 // policy `wait` before the task could start without its data.
 
-import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { copyId, isHome } from "./copies.ts";
 import { obstacleFor, waitsForVolumes } from "./obstacle.ts";
 import { requirementsOf, storedHomeOf } from "./requirements.ts";
 import { hasStarted, usesOf } from "./uses.ts";
 
-export function isMisplaced(tx: ReadTx, service: WholeService, task: WholeTask): boolean {
+export function isMisplaced(tx: ReadTx, service: NormalizedService, task: NormalizedTask): boolean {
   if (task.volumes?.movesHome === true) return !hasStarted(task) && waitsForVolumes(tx, service);
   const isWrong = usesOf(service, task).some(({ isOwner, name }) => {
     const here = tx.volumes.get(copyId({ name, nodeId: task.nodeId }));

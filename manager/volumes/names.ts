@@ -3,9 +3,9 @@
 
 import { isSwarmError } from "../../proto/base/errors.ts";
 import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
-import { type WholeNode, type WholeService, wholeServiceSpec } from "../../proto/model/objects.ts";
+import { type NormalizedNode, type NormalizedService, normalizeServiceSpec } from "../../proto/model/objects.ts";
 import { taskName } from "../../proto/model/task-name.ts";
-import { type TemplateFacts, fillIn, isTemplate } from "../../proto/model/task-template.ts";
+import { type TemplateContext, renderTemplate, isTemplate } from "../../proto/model/task-template.ts";
 import { specsOf } from "../../proto/model/working-spec.ts";
 import { activeDeploymentSteps } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -13,7 +13,7 @@ import type { ReadTx } from "../store/tx.ts";
 /** A placeholder for any slot number during template expansion. */
 const ANY_SLOT = "7391846205";
 
-type PlannedService = Pick<WholeService, "id" | "spec">;
+type PlannedService = Pick<NormalizedService, "id" | "spec">;
 
 interface Named {
   readonly service: PlannedService;
@@ -30,7 +30,7 @@ export class VolumeNames {
    */
   constructor(
     tx: ReadTx,
-    mountsOf: (service: WholeService) => readonly Mount[],
+    mountsOf: (service: NormalizedService) => readonly Mount[],
     planned: readonly PlannedService[] = [],
   ) {
     const existing = tx.services.all().filter(({ pendingDelete }) => !pendingDelete);
@@ -44,7 +44,9 @@ export class VolumeNames {
   }
 
   /** Returns a function that maps a volume name on this node to the sorted names of its services. */
-  on(node: Pick<WholeNode, "id"> & Partial<Pick<WholeNode, "description">>): (name: string) => readonly string[] {
+  on(
+    node: Pick<NormalizedNode, "id"> & Partial<Pick<NormalizedNode, "description">>,
+  ): (name: string) => readonly string[] {
     const { architecture = "", os = "" } = node.description?.platform ?? {};
     const hostname = node.description?.hostname ?? "";
     const Node = { ID: node.id, Hostname: hostname, Platform: { OS: os, Architecture: architecture } };
@@ -70,7 +72,7 @@ export class VolumeNames {
 }
 
 /** The mounts that a service has now, and those that a rollback would give it. */
-export function currentAndPreviousMounts(service: WholeService): readonly Mount[] {
+export function currentAndPreviousMounts(service: NormalizedService): readonly Mount[] {
   return specsOf(service).flatMap(({ task }) => task.container.mounts);
 }
 
@@ -78,7 +80,7 @@ export function currentAndPreviousMounts(service: WholeService): readonly Mount[
 export function plannedServices(tx: ReadTx): readonly PlannedService[] {
   return activeDeploymentSteps(tx)
     .flatMap(({ service, specBefore }) => [service, specBefore].filter((spec) => spec !== undefined))
-    .map((spec) => ({ id: "", spec: wholeServiceSpec(spec) }));
+    .map((spec) => ({ id: "", spec: normalizeServiceSpec(spec) }));
 }
 
 function namedBy(service: PlannedService, mounts: readonly Mount[]): readonly Named[] {
@@ -86,9 +88,9 @@ function namedBy(service: PlannedService, mounts: readonly Mount[]): readonly Na
   return [...new Set(volumes.map(({ source }) => source))].map((source) => ({ service, source }));
 }
 
-function filledIn(source: string, facts: TemplateFacts): readonly string[] {
+function filledIn(source: string, facts: TemplateContext): readonly string[] {
   try {
-    return [fillIn(source, facts)];
+    return [renderTemplate(source, facts)];
   } catch (error) {
     // The node rejects such a task, so it has no volume.
     if (isSwarmError(error, "InvalidArgument")) return [];

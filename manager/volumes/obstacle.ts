@@ -5,24 +5,29 @@ import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { levelForTask } from "../../proto/model/features.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
-import type { WholeNode, WholeService, WholeTask, WholeVolumeCopy } from "../../proto/model/objects.ts";
+import type {
+  NormalizedNode,
+  NormalizedService,
+  NormalizedTask,
+  NormalizedVolumeCopy,
+} from "../../proto/model/objects.ts";
 import { volumePolicyOf } from "../../proto/model/storage.ts";
-import { meetsPlacement, recent } from "../placement/filters.ts";
+import { meetsPlacement, formatLevelFilter } from "../placement/filters.ts";
 import { NodeLoad } from "../placement/node-load.ts";
-import { type Refusal, refusedByResources } from "../placement/refusals.ts";
+import { type Rejection, rejectedByResources } from "../placement/refusals.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { type Requirement, requirementsOf, satisfies } from "./requirements.ts";
-import { type TaskFacts, hasStarted, nextTaskOf } from "./uses.ts";
+import { type VolumeTask, hasStarted, nextTaskOf } from "./uses.ts";
 
 const NODES_NAMED_MAX = 5;
 
 /** Whether the effective policy is `wait`. */
-export function waitsForVolumes(tx: ReadTx, service: WholeService): boolean {
+export function waitsForVolumes(tx: ReadTx, service: NormalizedService): boolean {
   return volumePolicyOf(tx.clusters.all()[0], service.spec) === "wait";
 }
 
 /** Whether a successor of the task would have to wait for its data. Stopping the task would then be an outage. */
-export function isHeldByVolume(tx: ReadTx, service: WholeService, task: WholeTask): boolean {
+export function isHeldByVolume(tx: ReadTx, service: NormalizedService, task: NormalizedTask): boolean {
   const requirements = requirementsOf(tx, service, nextTaskOf(service, task.slot));
   if (requirements.length === 0 || !waitsForVolumes(tx, service)) return false;
   const hasData = hasStarted(task) || requirements.some(({ copies }) => copies.some((copy) => copy.hasData));
@@ -30,20 +35,20 @@ export function isHeldByVolume(tx: ReadTx, service: WholeService, task: WholeTas
 }
 
 /** Like `obstacleOf`, for the task's own volumes. */
-export function obstacleFor(tx: ReadTx, service: WholeService, task: TaskFacts): string | undefined {
+export function obstacleFor(tx: ReadTx, service: NormalizedService, task: VolumeTask): string | undefined {
   return obstacleOf(tx, service, requirementsOf(tx, service, task));
 }
 
 /** Returns undefined if a node with all the data accepts the service's tasks. Usage by other tasks is ignored. */
 export function obstacleOf(
   tx: ReadTx,
-  service: WholeService,
+  service: NormalizedService,
   requirements: readonly Requirement[],
 ): string | undefined {
   const ambiguous = requirements.find(({ isAmbiguous }) => isAmbiguous);
   if (ambiguous !== undefined)
     return `volume ${ambiguous.name} has data on ${nodesOf(tx, ambiguous.copies)}: choose the right copy with ${useCommand(ambiguous.name)}`;
-  const isUsable = (copy: WholeVolumeCopy): boolean => troubleOf(tx, service, copy) === undefined;
+  const isUsable = (copy: NormalizedVolumeCopy): boolean => troubleOf(tx, service, copy) === undefined;
   for (const { copies } of requirements)
     if (!copies.some(isUsable)) return copies.map((copy) => troubleOf(tx, service, copy)).at(0);
   const [first] = requirements;
@@ -53,7 +58,7 @@ export function obstacleOf(
   return `${places.join(" and ")}, but the task needs them on one node: copy one over and choose it with ${useCommand("NAME")}`;
 }
 
-function troubleOf(tx: ReadTx, service: WholeService, copy: WholeVolumeCopy): string | undefined {
+function troubleOf(tx: ReadTx, service: NormalizedService, copy: NormalizedVolumeCopy): string | undefined {
   const node = tx.nodes.get(copy.nodeId);
   const host = hostOf(tx, copy);
   const forget = `start on an empty volume with "tsswarm volume forget ${copy.name}"`;
@@ -71,17 +76,17 @@ function troubleOf(tx: ReadTx, service: WholeService, copy: WholeVolumeCopy): st
   if (!meetsPlacement(node, service.spec.task.placement))
     return `${where}, which the service's constraints exclude: change the constraints or the node's labels, ${use}, or ${leave}`;
   if (node.status.state !== NodeStatus_State.READY) return `${where}, which has not reported yet: wait for ${host}`;
-  const refusal = refusalWhenEmpty(node, service);
+  const refusal = rejectionWhenEmpty(node, service);
   return refusal === undefined ? undefined : `${where}, ${cannotTake(refusal)}`;
 }
 
 /** Returns a rejection if the node is too old or too small for the service's tasks even when empty. */
-function refusalWhenEmpty(node: WholeNode, { spec: { task } }: WholeService): Refusal | undefined {
+function rejectionWhenEmpty(node: NormalizedNode, { spec: { task } }: NormalizedService): Rejection | undefined {
   const load = new NodeLoad(node, []);
-  return recent(levelForTask(task))?.refusals(load)[0] ?? refusedByResources(load, task.reservations)[0];
+  return formatLevelFilter(levelForTask(task))?.refusals(load)[0] ?? rejectedByResources(load, task.reservations)[0];
 }
 
-export function cannotTake({ remedy, sentence }: Refusal): string {
+export function cannotTake({ remedy, sentence }: Rejection): string {
   return `which cannot take the task (${sentence}): ${remedy}`;
 }
 
@@ -89,13 +94,13 @@ export function useCommand(name: string): string {
   return `"tsswarm volume use ${name} NODE"`;
 }
 
-export function hostOf(tx: ReadTx, { hostname, nodeId }: WholeVolumeCopy): string {
+export function hostOf(tx: ReadTx, { hostname, nodeId }: NormalizedVolumeCopy): string {
   const node = tx.nodes.get(nodeId);
   return node === undefined ? hostname : nodeName(node);
 }
 
 /** "w1, w2" */
-export function nodesOf(tx: ReadTx, copies: readonly WholeVolumeCopy[]): string {
+export function nodesOf(tx: ReadTx, copies: readonly NormalizedVolumeCopy[]): string {
   const names = copies.map((copy) => hostOf(tx, copy)).sort();
   return shortList(names, NODES_NAMED_MAX);
 }

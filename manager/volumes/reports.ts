@@ -2,7 +2,7 @@
 
 import type { ReportVolumesRequest, VolumeReport } from "../../proto/gen/volumes.ts";
 import { VOLUME_HOMES } from "../../proto/model/features.ts";
-import type { WholeNode, WholeVolumeCopy } from "../../proto/model/objects.ts";
+import type { NormalizedNode, NormalizedVolumeCopy } from "../../proto/model/objects.ts";
 import { VOLUMES_MAX } from "../../proto/model/volume.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { copyOn, isHome, putCopies, withoutHome } from "./copies.ts";
@@ -50,7 +50,7 @@ export function storeReports(
 /** Returns false if the transaction is full. The copy's own record is written last, so the report can be retried. */
 function storeReport(
   tx: WriteTx,
-  { isFull, node }: { readonly isFull: boolean; readonly node: WholeNode },
+  { isFull, node }: { readonly isFull: boolean; readonly node: NormalizedNode },
   report: VolumeReport,
 ): boolean {
   const copy = copyOn(tx, node, report.name);
@@ -69,24 +69,24 @@ function storeReport(
   return true;
 }
 
-function blank(copy: WholeVolumeCopy): WholeVolumeCopy {
+function blank(copy: NormalizedVolumeCopy): NormalizedVolumeCopy {
   return { ...copy, homeOf: [], hasData: false, stale: false, missing: false };
 }
 
-function present(copy: WholeVolumeCopy, { hasData, shared }: VolumeReport): WholeVolumeCopy {
+function present(copy: NormalizedVolumeCopy, { hasData, shared }: VolumeReport): NormalizedVolumeCopy {
   if (shared) return { ...copy, homeOf: [], stale: false, missing: false, reported: true, shared };
   // An empty volume recreated under the same name is not the lost one.
   const missing = copy.missing && copy.hasData && !hasData && isHome(copy);
   return { ...copy, hasData: copy.hasData || hasData, missing, reported: true, shared };
 }
 
-function absent(copy: WholeVolumeCopy, { removed }: VolumeReport): WholeVolumeCopy | undefined {
+function absent(copy: NormalizedVolumeCopy, { removed }: VolumeReport): NormalizedVolumeCopy | undefined {
   if (removed || !isHome(copy)) return undefined;
   // A record derived from a task may exist before the node has created the volume.
   return copy.reported ? { ...copy, missing: true } : copy;
 }
 
-function isSame(a: WholeVolumeCopy, b: WholeVolumeCopy): boolean {
+function isSame(a: NormalizedVolumeCopy, b: NormalizedVolumeCopy): boolean {
   const flags = ["hasData", "missing", "reported", "shared", "stale"] as const;
   return a.homeOf.length === b.homeOf.length && flags.every((flag) => a[flag] === b[flag]);
 }

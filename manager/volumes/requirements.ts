@@ -1,38 +1,38 @@
 // Determines which copies of its volumes hold a task's data. Read-only.
 
-import type { WholeService, WholeVolumeCopy } from "../../proto/model/objects.ts";
+import type { NormalizedService, NormalizedVolumeCopy } from "../../proto/model/objects.ts";
 import { meetsPlacement } from "../placement/filters.ts";
 import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { copyOn, isHome, isHomeInUse } from "./copies.ts";
-import { type TaskFacts, type VolumeUse, hasStarted, usesOf } from "./uses.ts";
+import { type VolumeTask, type VolumeUse, hasStarted, usesOf } from "./uses.ts";
 
 export interface Requirement {
   readonly name: string;
   /** Never empty. Any of them is acceptable unless the requirement is ambiguous. */
-  readonly copies: readonly WholeVolumeCopy[];
+  readonly copies: readonly NormalizedVolumeCopy[];
   /** Several copies have data and none is a home, so an operator must choose. */
   readonly isAmbiguous: boolean;
 }
 
 /** Returns one requirement for each volume whose existing copies restrict the task's placement. */
-export function requirementsOf(tx: ReadTx, service: WholeService, task: TaskFacts): readonly Requirement[] {
+export function requirementsOf(tx: ReadTx, service: NormalizedService, task: VolumeTask): readonly Requirement[] {
   return usesOf(service, task).flatMap((use) => {
     const own = use.isOwner ? ownHomeOf(tx, { service, task }, use.name) : undefined;
     return own === undefined ? requirementWithoutHome(tx, service, use) : [anyOf(use, [own])];
   });
 }
 
-export function storedHomeOf(tx: ReadTx, { spec }: WholeService, name: string): WholeVolumeCopy | undefined {
+export function storedHomeOf(tx: ReadTx, { spec }: NormalizedService, name: string): NormalizedVolumeCopy | undefined {
   return tx.volumes.byName(name).find(({ homeOf }) => homeOf.includes(spec.name));
 }
 
 /** The stored home or, until one is stored, the copy on which the slot last ran. */
 export function ownHomeOf(
   tx: ReadTx,
-  { service, task }: { readonly service: WholeService; readonly task: TaskFacts },
+  { service, task }: { readonly service: NormalizedService; readonly task: VolumeTask },
   name: string,
-): WholeVolumeCopy | undefined {
+): NormalizedVolumeCopy | undefined {
   const stored = storedHomeOf(tx, service, name);
   if (stored !== undefined) return stored;
   const last = tx.tasks
@@ -45,7 +45,7 @@ export function ownHomeOf(
   return copy === undefined || copy.stale || copy.shared ? undefined : { ...copy, hasData: true };
 }
 
-function requirementWithoutHome(tx: ReadTx, service: WholeService, use: VolumeUse): readonly Requirement[] {
+function requirementWithoutHome(tx: ReadTx, service: NormalizedService, use: VolumeUse): readonly Requirement[] {
   const all = tx.volumes.byName(use.name).toSorted((a, b) => (a.id < b.id ? -1 : 1));
   const allowed = all.filter(({ nodeId }) => mayRunOn(tx, service, nodeId));
   if (allowed.some(isHome)) return [amongHomes(tx, use, allowed.filter(isHome))];
@@ -64,18 +64,18 @@ function requirementWithoutHome(tx: ReadTx, service: WholeService, use: VolumeUs
 }
 
 /** Prefers homes that are in use. Among several unused ones, there is no way to tell which has the newest data. */
-function amongHomes(tx: ReadTx, use: VolumeUse, homes: readonly WholeVolumeCopy[]): Requirement {
+function amongHomes(tx: ReadTx, use: VolumeUse, homes: readonly NormalizedVolumeCopy[]): Requirement {
   const inUse = homes.filter((home) => isHomeInUse(tx, home));
   if (inUse.length > 0) return anyOf(use, inUse);
   return { name: use.name, copies: homes, isAmbiguous: use.isOwner && homes.length > 1 };
 }
 
-function mayRunOn(tx: ReadTx, { spec }: WholeService, nodeId: string): boolean {
+function mayRunOn(tx: ReadTx, { spec }: NormalizedService, nodeId: string): boolean {
   const node = tx.nodes.get(nodeId);
   return node !== undefined && meetsPlacement(node, spec.task.placement);
 }
 
-function anyOf({ name }: VolumeUse, copies: readonly WholeVolumeCopy[]): Requirement {
+function anyOf({ name }: VolumeUse, copies: readonly NormalizedVolumeCopy[]): Requirement {
   return { name, copies, isAmbiguous: false };
 }
 
@@ -87,8 +87,8 @@ export function satisfies(requirements: readonly Requirement[], nodeId: string):
 /** Whether the task is on the home of one of its volumes. */
 export function isHomeNodeOf(
   tx: ReadTx,
-  service: WholeService,
-  task: TaskFacts & { readonly nodeId: string },
+  service: NormalizedService,
+  task: VolumeTask & { readonly nodeId: string },
 ): boolean {
   return usesOf(service, task).some(({ name }) => storedHomeOf(tx, service, name)?.nodeId === task.nodeId);
 }

@@ -1,9 +1,9 @@
 // The named local volumes that decide where a task runs, and the other services that mount them.
 
 import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
-import type { WholeService, WholeServiceSpec, WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedService, NormalizedServiceSpec, NormalizedTask } from "../../proto/model/objects.ts";
 import { isGlobal, isJob } from "../../proto/model/service-mode.ts";
-import { isPerNode, isPerSlot, isSingleReplica, sourceIn, storageKindOf } from "../../proto/model/storage.ts";
+import { isPerNode, isPerSlot, isSingleReplica, mountSourceForSlot, storageKindOf } from "../../proto/model/storage.ts";
 import { isTemplate } from "../../proto/model/task-template.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -15,45 +15,45 @@ export interface VolumeUse {
 }
 
 /** The task fields that the volume rules need, so that they also apply to a task that does not exist yet. */
-export type TaskFacts = Pick<WholeTask, "slot" | "spec" | "serviceId" | "serviceName" | "serviceLabels">;
+export type VolumeTask = Pick<NormalizedTask, "slot" | "spec" | "serviceId" | "serviceName" | "serviceLabels">;
 
 const STARTED: readonly TaskState[] = [TaskState.STARTING, TaskState.RUNNING, TaskState.COMPLETE, TaskState.FAILED];
 
 /** Lists each volume once. */
-export function usesOf({ spec }: WholeService, task: TaskFacts): readonly VolumeUse[] {
+export function usesOf({ spec }: NormalizedService, task: VolumeTask): readonly VolumeUse[] {
   const { mounts } = task.spec.container;
   if (mounts.length === 0) return [];
   const owners = new Map<string, boolean>();
   for (const mount of mounts) {
     if (!affectsPlacement(spec, mount)) continue;
-    const name = sourceIn(mount, task);
+    const name = mountSourceForSlot(mount, task);
     if (!isTemplate(name)) owners.set(name, owners.get(name) === true || givesHome(spec, mount));
   }
   return [...owners].map(([name, isOwner]) => ({ name, isOwner }));
 }
 
 /** Returns the mounts of the service's current spec that give their volume a home. */
-export function homedMounts({ spec }: WholeService): readonly Mount[] {
+export function homedMounts({ spec }: NormalizedService): readonly Mount[] {
   return spec.task.container.mounts.filter((mount) => givesHome(spec, mount));
 }
 
 /** Global services, and replicas that share a volume name, have one directory per node and can run anywhere. */
-function affectsPlacement(spec: WholeServiceSpec, mount: Mount): boolean {
+function affectsPlacement(spec: NormalizedServiceSpec, mount: Mount): boolean {
   if (isGlobal(spec) || storageKindOf(mount) !== "local" || isPerNode(mount)) return false;
   return isSingleReplica(spec) || isJob(spec) || isPerSlot(mount);
 }
 
-function givesHome(spec: WholeServiceSpec, mount: Mount): boolean {
+function givesHome(spec: NormalizedServiceSpec, mount: Mount): boolean {
   return !mount.readOnly && !isJob(spec) && affectsPlacement(spec, mount);
 }
 
 /** Describes the task that the service would now get for this slot. */
-export function nextTaskOf({ id, spec }: WholeService, slot: number): TaskFacts {
+export function nextTaskOf({ id, spec }: NormalizedService, slot: number): VolumeTask {
   return { slot, spec: spec.task, serviceId: id, serviceName: spec.name, serviceLabels: spec.labels };
 }
 
 /** Returns the other services, except jobs, whose task in this slot would use one of the volumes. */
-export function sharersOf(tx: ReadTx, task: TaskFacts, uses: readonly VolumeUse[]): readonly WholeService[] {
+export function sharersOf(tx: ReadTx, task: VolumeTask, uses: readonly VolumeUse[]): readonly NormalizedService[] {
   const isShared = ({ name }: VolumeUse): boolean => uses.some((use) => use.name === name);
   return tx.services.all().filter((other) => {
     if (other.id === task.serviceId || other.pendingDelete || isJob(other.spec)) return false;
@@ -68,6 +68,6 @@ function isVolume({ type }: Mount): boolean {
 }
 
 /** Whether the task's process is known to have started, and so may have written to its volumes. */
-export function hasStarted({ runningAtMs, status }: WholeTask): boolean {
+export function hasStarted({ runningAtMs, status }: NormalizedTask): boolean {
   return runningAtMs > 0 || STARTED.includes(status.state) || status.container?.exitCode !== undefined;
 }

@@ -3,37 +3,37 @@
 import { Service } from "../../proto/gen/objects.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
 import {
-  type WholeNode,
-  type WholeService,
-  type WholeServiceSpec,
-  type WholeTask,
-  wholeService,
+  type NormalizedNode,
+  type NormalizedService,
+  type NormalizedServiceSpec,
+  type NormalizedTask,
+  normalizeService,
 } from "../../proto/model/objects.ts";
 import { replicasOf } from "../../proto/model/service-mode.ts";
 import { taskName } from "../../proto/model/task-name.ts";
-import { isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
 import { isForceDrained, meetsPlacement } from "../placement/filters.ts";
 import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { isHome } from "./copies.ts";
 import { hostOf, nodesOf, obstacleOf, useCommand, waitsForVolumes } from "./obstacle.ts";
 import { type Requirement, requirementsOf } from "./requirements.ts";
-import { type TaskFacts, nextTaskOf, sharersOf, usesOf } from "./uses.ts";
+import { type VolumeTask, nextTaskOf, sharersOf, usesOf } from "./uses.ts";
 
 /** Maximum slots checked per service. */
 const SLOTS_MAX = 20;
 
 /** Accepts a stored or a proposed spec. */
-export function homeWarnings(view: ReadTx, spec: WholeServiceSpec): readonly string[] {
+export function homeWarnings(view: ReadTx, spec: NormalizedServiceSpec): readonly string[] {
   if (spec.task.container.mounts.length === 0) return [];
   const stored = liveServiceNamed(view, spec.name);
-  const service = { ...(stored ?? wholeService(Service.create())), spec };
+  const service = { ...(stored ?? normalizeService(Service.create())), spec };
   const count = Math.min(SLOTS_MAX, replicasOf(service.spec) ?? 1);
   const tasks = Array.from({ length: count }, (_, index) => nextTaskOf(service, index + 1));
   return [...new Set(tasks.flatMap((task) => [...unavailable(view, service, task), ...apart(view, service, task)]))];
 }
 
-function unavailable(view: ReadTx, service: WholeService, task: TaskFacts): readonly string[] {
+function unavailable(view: ReadTx, service: NormalizedService, task: VolumeTask): readonly string[] {
   const requirements = requirementsOf(view, service, task).filter(({ copies }) =>
     copies.some(({ hasData }) => hasData),
   );
@@ -48,7 +48,7 @@ function unavailable(view: ReadTx, service: WholeService, task: TaskFacts): read
 }
 
 /** Warns about services that mount the same volume name but get different copies. */
-function apart(view: ReadTx, service: WholeService, task: TaskFacts): readonly string[] {
+function apart(view: ReadTx, service: NormalizedService, task: VolumeTask): readonly string[] {
   return usesOf(service, task).flatMap((use) => {
     const own = nodesFor(view, { service, task }, use.name);
     const others = sharersOf(view, task, [use]).filter((other) => {
@@ -68,7 +68,7 @@ function apart(view: ReadTx, service: WholeService, task: TaskFacts): readonly s
 /** Returns the IDs of the nodes on which the task could use the volume. */
 function nodesFor(
   view: ReadTx,
-  { service, task }: { readonly service: WholeService; readonly task: TaskFacts },
+  { service, task }: { readonly service: NormalizedService; readonly task: VolumeTask },
   name: string,
 ): ReadonlySet<string> {
   const copies = requirementsOf(view, service, task).find((each) => each.name === name)?.copies;
@@ -78,14 +78,14 @@ function nodesFor(
 }
 
 /** Describes the effect of a drain on the tasks whose data is on the node, whether or not it is already drained. */
-export function drainWarnings(view: ReadTx, node: WholeNode): readonly string[] {
+export function drainWarnings(view: ReadTx, node: NormalizedNode): readonly string[] {
   const tasks = view.tasks
     .byNode(node.id)
-    .filter((task) => wantsToRun(task.desiredState) && !isEnded(task.status.state));
+    .filter((task) => wantsToRun(task.desiredState) && !isTerminal(task.status.state));
   return tasks.flatMap((task) => drainWarning(view, node, task) ?? []).sort();
 }
 
-function drainWarning(view: ReadTx, node: WholeNode, task: WholeTask): string | undefined {
+function drainWarning(view: ReadTx, node: NormalizedNode, task: NormalizedTask): string | undefined {
   const service = view.services.get(task.serviceId);
   const isOnlyHere = ({ copies }: Requirement): boolean => copies.every(({ nodeId }) => nodeId === node.id);
   const names = (service === undefined ? [] : requirementsOf(view, service, task))

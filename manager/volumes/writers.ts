@@ -5,25 +5,31 @@
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
-import type { WholeNode, WholeService, WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isGlobal } from "../../proto/model/service-mode.ts";
-import { dataMountsOf, exclusiveMounts, isSingleReplica, sourceIn, storageKindOf } from "../../proto/model/storage.ts";
+import {
+  dataMountsOf,
+  exclusiveMounts,
+  isSingleReplica,
+  mountSourceForSlot,
+  storageKindOf,
+} from "../../proto/model/storage.ts";
 import { taskName } from "../../proto/model/task-name.ts";
-import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
-import { UPDATE_CAUSE, currentPlan, planOf } from "../../proto/model/update-plan.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
+import { UPDATE_CAUSE, currentPlan, updatePlanOf } from "../../proto/model/update-plan.ts";
 import { isForceDrained } from "../placement/filters.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { copyId } from "./copies.ts";
 import { waitsForVolumes } from "./obstacle.ts";
 
 export interface Writer {
-  readonly task: WholeTask;
-  readonly node: WholeNode;
+  readonly task: NormalizedTask;
+  readonly node: NormalizedNode;
   /** The node is down but its host responds, so the daemon has stopped and the container is probably still running. */
   readonly isUnattended: boolean;
 }
 
-export function earlierWriters(tx: ReadTx, service: WholeService, task: WholeTask): readonly Writer[] {
+export function earlierWriters(tx: ReadTx, service: NormalizedService, task: NormalizedTask): readonly Writer[] {
   const mounts = exclusiveMounts(service.spec, task.spec.container.mounts);
   if (mounts.length === 0) return [];
   return candidatesOf(tx, { service, task, mounts }).flatMap((other) => {
@@ -44,7 +50,7 @@ export function earlierWriters(tx: ReadTx, service: WholeService, task: WholeTas
  * Whether a task on a down node must never be orphaned, which would let a successor start beside it. This applies with
  * policy `wait` while the task should run or its host responds.
  */
-export function isAwaitedWriter(tx: ReadTx, task: WholeTask): boolean {
+export function isAwaitedWriter(tx: ReadTx, task: NormalizedTask): boolean {
   const service = tx.services.get(task.serviceId);
   const node = tx.nodes.get(task.nodeId);
   if (service === undefined || node === undefined || isGlobal(service.spec) || !mayRun(task)) return false;
@@ -58,31 +64,31 @@ export function waitingFor(tx: ReadTx, { isUnattended, node, task }: Writer): st
   const mount = sharedMountOf(tx, task);
   if (!isUnattended || mount === undefined)
     return `it is waiting for task ${taskName(task)} (${task.id}) to stop on ${host}: only one task at a time may write to its data`;
-  const source = sourceIn(mount, task) || mount.target;
+  const source = mountSourceForSlot(mount, task) || mount.target;
   const what = mount.type === Mount_Type.BIND ? `bind mount ${source}` : `volume ${source}`;
   return `${what} may still be in use on ${host}, whose host responds although its daemon does not: start tsswarmd on ${host}, or make sure that the container has stopped and run "tsswarm node drain --force ${host}"`;
 }
 
 /** Two tasks may overlap only if the service explicitly sets start-first. */
-function startsFirst(service: WholeService, { cause }: WholeTask): boolean {
-  return (cause === UPDATE_CAUSE ? currentPlan(service) : planOf(service.spec.update)).startFirst;
+function startsFirst(service: NormalizedService, { cause }: NormalizedTask): boolean {
+  return (cause === UPDATE_CAUSE ? currentPlan(service) : updatePlanOf(service.spec.update)).startFirst;
 }
 
 /** With `drain --force`, the operator confirms that the node's tasks have stopped. */
-function isAwaitedHost(tx: ReadTx, service: WholeService, node: WholeNode): boolean {
+function isAwaitedHost(tx: ReadTx, service: NormalizedService, node: NormalizedNode): boolean {
   return node.status.hostAnswers === true && !isForceDrained(node) && waitsForVolumes(tx, service);
 }
 
 /** A task with desired state READY has never been allowed to start. */
-function mayRun({ desiredState, status }: WholeTask): boolean {
-  return status.state >= TaskState.ASSIGNED && !isEnded(status.state) && desiredState !== TaskState.READY;
+function mayRun({ desiredState, status }: NormalizedTask): boolean {
+  return status.state >= TaskState.ASSIGNED && !isTerminal(status.state) && desiredState !== TaskState.READY;
 }
 
 /** The tasks of the same slot, and those of removed services that mount the same data. */
 function candidatesOf(
   tx: ReadTx,
-  facts: { readonly service: WholeService; readonly task: WholeTask; readonly mounts: readonly Mount[] },
-): readonly WholeTask[] {
+  facts: { readonly service: NormalizedService; readonly task: NormalizedTask; readonly mounts: readonly Mount[] },
+): readonly NormalizedTask[] {
   const { service, task, mounts } = facts;
   // A single replica may have had another slot before it was scaled to 0.
   const own = isSingleReplica(service.spec) ? tx.tasks.byService(service.id) : tx.tasks.bySlot(task);
@@ -91,21 +97,21 @@ function candidatesOf(
     .flatMap(({ id }) => (id === service.id ? [] : tx.tasks.byService(id)));
   if (removed.length === 0) return own;
   const keys = new Set(mounts.flatMap((mount) => keysOf(mount, task)));
-  const sharesData = (other: WholeTask): boolean =>
+  const sharesData = (other: NormalizedTask): boolean =>
     dataMountsOf(other.spec.container.mounts).some((mount) => keysOf(mount, other).some((key) => keys.has(key)));
   return [...own, ...removed.filter(sharesData)];
 }
 
 /** Mounts that share a key may access the same files. */
-function keysOf(mount: Mount, task: WholeTask): readonly string[] {
-  return [sourceIn(mount, task), mount.volumeOptions["device"] ?? ""].filter((key) => key !== "");
+function keysOf(mount: Mount, task: NormalizedTask): readonly string[] {
+  return [mountSourceForSlot(mount, task), mount.volumeOptions["device"] ?? ""].filter((key) => key !== "");
 }
 
 /** A volume is also shared storage if it was created with a `device` on the node and the service only names it. */
-function sharedMountOf(tx: ReadTx, task: WholeTask): Mount | undefined {
+function sharedMountOf(tx: ReadTx, task: NormalizedTask): Mount | undefined {
   return dataMountsOf(task.spec.container.mounts).find(
     (mount) =>
       storageKindOf(mount) === "shared" ||
-      tx.volumes.get(copyId({ name: sourceIn(mount, task), nodeId: task.nodeId }))?.shared === true,
+      tx.volumes.get(copyId({ name: mountSourceForSlot(mount, task), nodeId: task.nodeId }))?.shared === true,
   );
 }

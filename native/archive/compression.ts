@@ -3,15 +3,15 @@
 import { pipeline, Readable } from "node:stream";
 import { createGunzip, createGzip, createZstdDecompress } from "node:zlib";
 import { errorText, SwarmError } from "../../proto/base/errors.ts";
-import { byProgram, type OutsideCompression } from "./outside-decompressor.ts";
+import { decompressExternally, type ExternalCompression } from "./outside-decompressor.ts";
 import { zstdFrames } from "./zstd-frames.ts";
 
-export type Compression = "none" | "gzip" | "zstd" | OutsideCompression;
+export type Compression = "none" | "gzip" | "zstd" | ExternalCompression;
 
 /** The number of bytes needed to detect the compression. */
 const HEAD_BYTES = 6;
 /** Larger buffers are returned to the system one at a time, which costs more than processing them. */
-export const PIECE_BYTES: number = 64 * 1024;
+export const CHUNK_BYTES: number = 64 * 1024;
 
 const MAGIC: readonly (readonly [RegExp, Compression])[] = [
   [/^1f8b/, "gzip"],
@@ -46,14 +46,14 @@ export async function* decompress(source: AsyncIterable<Uint8Array>): AsyncGener
         yield* whole;
         return;
       case "gzip":
-        yield* undone(whole, compression);
+        yield* decompressWithZlib(whole, compression);
         return;
       case "zstd":
-        yield* undone(zstdFrames(whole), compression);
+        yield* decompressWithZlib(zstdFrames(whole), compression);
         return;
       case "bzip2":
       case "xz":
-        yield* byProgram(whole, compression);
+        yield* decompressExternally(whole, compression);
     }
   } finally {
     await iterator.return?.();
@@ -62,7 +62,7 @@ export async function* decompress(source: AsyncIterable<Uint8Array>): AsyncGener
 
 /** The output is deterministic. Level 5 takes half the time of the default level 6 and is about 1% larger. */
 export async function* gzip(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  const compressor = createGzip({ level: 5, chunkSize: PIECE_BYTES });
+  const compressor = createGzip({ level: 5, chunkSize: CHUNK_BYTES });
   // A source error also destroys the compressor, so the loop below sees it.
   pipeline(Readable.from(source), compressor, () => undefined);
   try {
@@ -81,8 +81,11 @@ async function* joined(head: Uint8Array, rest: AsyncIterator<Uint8Array>): Async
   }
 }
 
-async function* undone(source: AsyncIterable<Uint8Array>, compression: "gzip" | "zstd"): AsyncGenerator<Uint8Array> {
-  const options = { chunkSize: PIECE_BYTES };
+async function* decompressWithZlib(
+  source: AsyncIterable<Uint8Array>,
+  compression: "gzip" | "zstd",
+): AsyncGenerator<Uint8Array> {
+  const options = { chunkSize: CHUNK_BYTES };
   const decompressor = compression === "gzip" ? createGunzip(options) : createZstdDecompress(options);
   // A source error also destroys the decompressor, so the loop below sees errors from both.
   pipeline(Readable.from(source), decompressor, () => undefined);

@@ -13,15 +13,15 @@ let collect: Collect | undefined;
 let passed = 0;
 
 /** Call this for every chunk that is streamed. */
-export function freePieces(bytes: number): void {
+export function collectChunks(bytes: number): void {
   passed += bytes;
   if (passed < EVERY_BYTES) return;
   passed = 0;
-  collect ??= exposed();
+  collect ??= exposeGc();
   collect({ type: "minor" });
 }
 
-function exposed(): Collect {
+function exposeGc(): Collect {
   setFlagsFromString("--expose-gc");
   const found = runInNewContext("gc") as Collect;
   setFlagsFromString("--no-expose-gc");

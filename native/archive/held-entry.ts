@@ -9,7 +9,7 @@ import { type DirFd, O_PATH } from "./layer-files.ts";
 /** One descriptor is open per level. */
 const DEPTH_MAX = 500;
 
-export interface HeldEntry extends Disposable {
+export interface EntryHandle extends Disposable {
   readonly fd: number;
   readonly stat: BigIntStats;
   /** A path that resolves to the entry itself, even if it is a symlink. */
@@ -21,7 +21,7 @@ export function pathIn(dir: DirFd, name: string): Buffer {
 }
 
 /** Returns undefined if the entry does not exist. `name` must not contain a slash or be "..". */
-export function holdEntry(dir: DirFd, name: string): HeldEntry | undefined {
+export function openEntry(dir: DirFd, name: string): EntryHandle | undefined {
   let fd: number | undefined;
   try {
     const held = (fd = openSync(pathIn(dir, name), O_PATH | constants.O_NOFOLLOW));
@@ -39,13 +39,13 @@ export function holdEntry(dir: DirFd, name: string): HeldEntry | undefined {
 }
 
 /** Returns the names in sorted order. `depth` is the number of directories above `dir` in this walk. */
-export function namesIn(dir: DirFd, depth: number): readonly string[] {
+export function listNames(dir: DirFd, depth: number): readonly string[] {
   if (depth > DEPTH_MAX)
     throw new SwarmError("FailedPrecondition", `directories are nested more than ${DEPTH_MAX} levels deep`);
   return readdirSync(`/proc/self/fd/${dir}`, { encoding: "latin1" }).sort();
 }
 
 /** Whether this is an overlayfs whiteout. */
-export function hidesLower(stat: BigIntStats): boolean {
+export function isWhiteoutStat(stat: BigIntStats): boolean {
   return stat.isCharacterDevice() && stat.rdev === 0n;
 }

@@ -25,9 +25,9 @@ import {
   setTimesOf,
   setXattr,
 } from "./layer-files.ts";
-import { folderBelow } from "./layers-below.ts";
-import { MadeFacts } from "./made-facts.ts";
-import { shownName, type TarEntry, type TarSink } from "./tar-entry.ts";
+import { lowerDirectoryMetadata } from "./layers-below.ts";
+import { CreationDefaults } from "./made-facts.ts";
+import { quoteName, type TarEntry, type TarSink } from "./tar-entry.ts";
 
 const WHITEOUT = ".wh.";
 const WHITEOUT_META = ".wh..wh.";
@@ -40,7 +40,7 @@ const LINKS_MAX = 40;
 export class LayerApplier implements TarSink {
   readonly #root: DirFd;
   readonly #below: readonly string[];
-  readonly #defaults: MadeFacts;
+  readonly #defaults: CreationDefaults;
   readonly #open = new Map<string, DirFd>();
   /** Directory mtimes are set last, because creating a file changes its parent's mtime. */
   readonly #times = new Map<string, bigint>();
@@ -50,7 +50,7 @@ export class LayerApplier implements TarSink {
   private constructor(root: DirFd, below: readonly string[]) {
     this.#root = root;
     this.#below = below;
-    this.#defaults = new MadeFacts(root);
+    this.#defaults = new CreationDefaults(root);
   }
 
   /** `folder` must exist and be empty. `below` lists the lower layers, topmost first. Always call close(). */
@@ -93,7 +93,7 @@ export class LayerApplier implements TarSink {
         this.#bytes += entry.sizeBytes;
         return;
       case "symlink":
-        if (entry.linkPath === "") throw refused(entry, "is a symlink with an empty target");
+        if (entry.linkPath === "") throw invalidEntry(entry, "is a symlink with an empty target");
         this.#clear(dir, name);
         makeSymlink(dir, { name, target: entry.linkPath });
         break;
@@ -161,7 +161,7 @@ export class LayerApplier implements TarSink {
 
   /** Applies mode, owner and xattrs to the layer's root. An entry of any other type there is rejected as unsafe. */
   #rootEntry(entry: TarEntry): void {
-    if (entry.kind !== "directory") throw refused(entry, "would replace the root of the layer");
+    if (entry.kind !== "directory") throw invalidEntry(entry, "would replace the root of the layer");
     this.#finish(this.#directory([]), ".", entry);
     this.#times.set("", entry.mtimeNs);
   }
@@ -172,7 +172,7 @@ export class LayerApplier implements TarSink {
     this.#clear(dir, name);
     const again = createFile(dir, name, mode & 0o777);
     if (again !== "EEXIST") return again;
-    throw new SwarmError("Internal", `${shownName(name)} reappeared while the layer was being unpacked`);
+    throw new SwarmError("Internal", `${quoteName(name)} reappeared while the layer was being unpacked`);
   }
 
   /** Sets owner, mode and xattrs. The xattrs come last because chown clears file capabilities. */
@@ -189,7 +189,10 @@ export class LayerApplier implements TarSink {
       const userAttributeOnSpecial =
         attribute.startsWith("user.") && entry.kind !== "file" && entry.kind !== "directory";
       if (result === "EPERM" && !userAttributeOnSpecial) {
-        throw refused(entry, `has the extended attribute ${shownName(attribute)}, which cannot be set on this host`);
+        throw invalidEntry(
+          entry,
+          `has the extended attribute ${quoteName(attribute)}, which cannot be set on this host`,
+        );
       }
     }
   }
@@ -226,7 +229,7 @@ export class LayerApplier implements TarSink {
   /** A whiteout hides only lower layers. This layer's own entry stays, whichever comes first in the archive. */
   #whiteout(above: readonly string[], name: string): void {
     if (name === "" || name === "." || name === "..") {
-      throw new SwarmError("InvalidArgument", `invalid whiteout in layer: ${shownName(name)} is not a file name`);
+      throw new SwarmError("InvalidArgument", `invalid whiteout in layer: ${quoteName(name)} is not a file name`);
     }
     const dir = this.#directory(above);
     const existing = openChild(dir, name);
@@ -241,15 +244,19 @@ export class LayerApplier implements TarSink {
   #hardlink(dir: DirFd, name: string, entry: TarEntry): void {
     const target = cleanPath(entry.linkPath);
     const targetName = target.at(-1);
-    if (targetName === undefined) throw refused(entry, "is a hardlink to the root");
+    if (targetName === undefined) throw invalidEntry(entry, "is a hardlink to the root");
     const targetDir = this.#directory(target.slice(0, -1), { keep: dir });
-    if (targetDir === dir && targetName === name) throw refused(entry, "is a hardlink to itself");
+    if (targetDir === dir && targetName === name) throw invalidEntry(entry, "is a hardlink to itself");
     if (removeAll(dir, name)) this.#forget(dir, targetDir);
     const result = makeHardlink({ dir: targetDir, name: targetName }, { dir, name });
     if (result === "ENOENT") {
-      throw refused(entry, `is a hardlink to ${shownName(entry.linkPath)}, which does not appear earlier in the layer`);
+      throw invalidEntry(
+        entry,
+        `is a hardlink to ${quoteName(entry.linkPath)}, which does not appear earlier in the layer`,
+      );
     }
-    if (result === "EPERM") throw refused(entry, `is a hardlink to ${shownName(entry.linkPath)}, which is a directory`);
+    if (result === "EPERM")
+      throw invalidEntry(entry, `is a hardlink to ${quoteName(entry.linkPath)}, which is a directory`);
   }
 
   /** Opens the directory at `parts`, creating it and its parents if needed. Valid until the next call. */
@@ -262,7 +269,7 @@ export class LayerApplier implements TarSink {
     if (typeof dir === "string") {
       throw new SwarmError(
         "InvalidArgument",
-        `invalid layer: parent path ${shownName(path)} is not a directory (${dir})`,
+        `invalid layer: parent path ${quoteName(path)} is not a directory (${dir})`,
       );
     }
     if (this.#open.size >= OPEN_DIRECTORIES_MAX) {
@@ -288,7 +295,7 @@ export class LayerApplier implements TarSink {
     if (isWhiteout(parent, name)) {
       this.#makeDirectory(parent, name);
     } else if (makeDirectory(parent, name, 0o755) === "made") {
-      const metadata = folderBelow(this.#below, parts);
+      const metadata = lowerDirectoryMetadata(this.#below, parts);
       if (metadata !== undefined) {
         this.#defaults.directory(metadata);
         setOwnerAndMode(parent, { name, ...metadata });
@@ -329,6 +336,6 @@ export function cleanPath(path: string): string[] {
   return parts;
 }
 
-function refused(entry: TarEntry, why: string): SwarmError {
-  return new SwarmError("InvalidArgument", `layer entry ${shownName(entry.path)} ${why}`);
+function invalidEntry(entry: TarEntry, why: string): SwarmError {
+  return new SwarmError("InvalidArgument", `layer entry ${quoteName(entry.path)} ${why}`);
 }

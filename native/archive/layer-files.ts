@@ -5,7 +5,7 @@ import { constants as fileConstants, lstatSync, readdirSync } from "node:fs";
 import { constants } from "node:os";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { check, errnoError, lastErrno, libc } from "../ffi.ts";
-import { shownName } from "./tar-entry.ts";
+import { quoteName } from "./tar-entry.ts";
 
 /** A directory file descriptor. The caller that opens it must close it. */
 export type DirFd = number;
@@ -97,10 +97,10 @@ ENTRY_OF_SAME_MOUNT.writeBigUInt64LE(BigInt(O_PATH | O_NOFOLLOW | O_CLOEXEC), 0)
 ENTRY_OF_SAME_MOUNT.writeBigUInt64LE(RESOLVE_NO_XDEV, 16);
 
 /** openat2 fails with EAGAIN when a rename elsewhere on the host races with the lookup, so it is retried. */
-const LOOKUP_TRIES = 100;
+const LOOKUP_ATTEMPTS = 100;
 
 /** Lookup failures that are caused by the path and not by the host. */
-export type Refusal = "ENOENT" | "ENOTDIR" | "ELOOP";
+export type LookupFailure = "ENOENT" | "ENOTDIR" | "ELOOP";
 
 /** Returns the result of the last call, or the errno name if it is in `expected`. Throws on any other errno. */
 function attempt<R extends keyof typeof constants.errno>(
@@ -124,31 +124,31 @@ export function openRoot(path: string): DirFd {
 }
 
 /** Opens a directory inside `root`. Symlinks and ".." are followed but cannot escape the root. */
-export function openInRoot(root: DirFd, path: string): DirFd | Refusal {
+export function openInRoot(root: DirFd, path: string): DirFd | LookupFailure {
   const name = bytes(path === "" ? "." : path);
   for (let tries = 1; ; tries++) {
     const result = attempt(
       openat2(SYS_OPENAT2, root, name, DIRECTORY_IN_ROOT, 24),
       ["ENOENT", "ENOTDIR", "ELOOP", "EAGAIN"],
-      () => `cannot open directory ${shownName(path)}`,
+      () => `cannot open directory ${quoteName(path)}`,
     );
     if (result !== "EAGAIN") return result;
-    if (tries === LOOKUP_TRIES) throw errnoError(constants.errno.EAGAIN, `cannot open directory ${shownName(path)}`);
+    if (tries === LOOKUP_ATTEMPTS) throw errnoError(constants.errno.EAGAIN, `cannot open directory ${quoteName(path)}`);
   }
 }
 
 /** Opens a subdirectory of `dir` without following a symlink. Unlike the O_PATH descriptors, it is readable. */
-export function openChild(dir: DirFd, name: string): DirFd | Refusal {
+export function openChild(dir: DirFd, name: string): DirFd | LookupFailure {
   return attempt(
     openat(dir, bytes(name), O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0),
     ["ENOENT", "ENOTDIR", "ELOOP"],
-    () => `cannot open directory ${shownName(name)}`,
+    () => `cannot open directory ${quoteName(name)}`,
   );
 }
 
 export function isMountPoint(dir: DirFd, name: string): boolean {
   const opened = openat2(SYS_OPENAT2, dir, bytes(name), ENTRY_OF_SAME_MOUNT, 24);
-  const result = attempt(opened, ["ENOENT", "EXDEV"], () => `cannot open ${shownName(name)}`);
+  const result = attempt(opened, ["ENOENT", "EXDEV"], () => `cannot open ${quoteName(name)}`);
   if (typeof result === "number") close(result);
   return result === "EXDEV";
 }
@@ -156,20 +156,20 @@ export function isMountPoint(dir: DirFd, name: string): boolean {
 /** Creates a file and returns its descriptor for use with node:fs. The umask applies to `mode`. */
 export function createFile(dir: DirFd, name: string, mode: number): number | "EEXIST" {
   const flags = O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC;
-  return attempt(openat(dir, bytes(name), flags, mode), ["EEXIST"], () => `cannot create file ${shownName(name)}`);
+  return attempt(openat(dir, bytes(name), flags, mode), ["EEXIST"], () => `cannot create file ${quoteName(name)}`);
 }
 
 export function makeDirectory(dir: DirFd, name: string, mode: number): "made" | "EEXIST" {
   const result = attempt(
     mkdirat(dir, bytes(name), mode),
     ["EEXIST"],
-    () => `cannot create directory ${shownName(name)}`,
+    () => `cannot create directory ${quoteName(name)}`,
   );
   return result === "EEXIST" ? "EEXIST" : "made";
 }
 
 export function makeSymlink(dir: DirFd, link: { readonly name: string; readonly target: string }): void {
-  check(symlinkat(bytes(link.target), dir, bytes(link.name)), `cannot create symlink ${shownName(link.name)}`);
+  check(symlinkat(bytes(link.target), dir, bytes(link.name)), `cannot create symlink ${quoteName(link.name)}`);
 }
 
 /** If `from` is a symlink, the link itself is hardlinked and not its target. */
@@ -180,7 +180,7 @@ export function makeHardlink(
   const result = attempt(
     linkat(from.dir, bytes(from.name), to.dir, bytes(to.name), 0),
     ["ENOENT", "EPERM"],
-    () => `cannot create hardlink ${shownName(to.name)}`,
+    () => `cannot create hardlink ${quoteName(to.name)}`,
   );
   return typeof result === "string" ? result : "made";
 }
@@ -196,7 +196,7 @@ export function makeNode(
   const device = (node.minor & 0xff) + (node.major << 8) + (node.minor & 0xfff00) * 4096;
   check(
     mknodat(SYS_MKNODAT, dir, bytes(node.name), NODE_BITS[node.kind] | 0o600, device),
-    `cannot create ${shownName(node.name)}`,
+    `cannot create ${quoteName(node.name)}`,
   );
 }
 
@@ -212,7 +212,7 @@ export function readLink(dir: DirFd, name: string): string | undefined {
   const result = attempt(
     readlinkat(dir, bytes(name), buffer, buffer.length),
     ["EINVAL", "ENOENT"],
-    () => `cannot read ${shownName(name)}`,
+    () => `cannot read ${quoteName(name)}`,
   );
   return typeof result === "string" ? undefined : buffer.toString("latin1", 0, result);
 }
@@ -225,17 +225,17 @@ export function removeAll(dir: DirFd, name: string, depth = 0): boolean {
   if (depth > DEPTH_MAX) {
     throw new SwarmError("InvalidArgument", `layer has directories nested more than ${DEPTH_MAX} levels deep`);
   }
-  const gone = attempt(unlinkat(dir, bytes(name), 0), ["ENOENT", "EISDIR"], () => `cannot remove ${shownName(name)}`);
+  const gone = attempt(unlinkat(dir, bytes(name), 0), ["ENOENT", "EISDIR"], () => `cannot remove ${quoteName(name)}`);
   if (gone !== "EISDIR") return gone !== "ENOENT";
   const inner = openChild(dir, name);
-  if (typeof inner === "string") throw errnoError(constants.errno.ENOTDIR, `cannot remove ${shownName(name)}`);
+  if (typeof inner === "string") throw errnoError(constants.errno.ENOTDIR, `cannot remove ${quoteName(name)}`);
   try {
     for (const child of readdirSync(`/proc/self/fd/${inner}`, { encoding: "latin1" }))
       removeAll(inner, child, depth + 1);
   } finally {
     close(inner);
   }
-  check(unlinkat(dir, bytes(name), AT_REMOVEDIR), `cannot remove directory ${shownName(name)}`);
+  check(unlinkat(dir, bytes(name), AT_REMOVEDIR), `cannot remove directory ${quoteName(name)}`);
   return true;
 }
 
@@ -248,10 +248,10 @@ export function setOwnerAndMode(
   attempt(
     fchownat(dir, name, entry.uid, entry.gid, AT_SYMLINK_NOFOLLOW),
     [],
-    () => `cannot chown ${shownName(entry.name)}`,
+    () => `cannot chown ${quoteName(entry.name)}`,
   );
   if (entry.mode !== undefined) {
-    attempt(fchmodat(dir, name, entry.mode, 0), [], () => `cannot chmod ${shownName(entry.name)}`);
+    attempt(fchmodat(dir, name, entry.mode, 0), [], () => `cannot chmod ${quoteName(entry.name)}`);
   }
 }
 
@@ -263,7 +263,7 @@ export function setXattr(
   const result = attempt(
     lsetxattr(bytes(`/proc/self/fd/${dir}/${entry.name}`), bytes(entry.attribute), entry.value, entry.value.length, 0),
     ["EOPNOTSUPP", "EPERM"],
-    () => `cannot set ${shownName(entry.attribute)} of ${shownName(entry.name)}`,
+    () => `cannot set ${quoteName(entry.attribute)} of ${quoteName(entry.name)}`,
   );
   if (typeof result === "number") return "set";
   return result === "EPERM" ? "EPERM" : "unsupported";
@@ -282,7 +282,7 @@ export function xattrsOf(dir: DirFd, name: string): ReadonlyMap<string, Buffer> 
 export function xattrsAt(hostPath: string): ReadonlyMap<string, Buffer> {
   const path = bytes(hostPath);
   const what = (): string =>
-    `cannot read the attributes of ${shownName(hostPath.slice(hostPath.lastIndexOf("/") + 1))}`;
+    `cannot read the attributes of ${quoteName(hostPath.slice(hostPath.lastIndexOf("/") + 1))}`;
   const length = attempt(llistxattr(path, xattrBuffer, xattrBuffer.length), ["EOPNOTSUPP", "ENOENT"], what);
   if (typeof length !== "number" || length === 0) return new Map();
   const names = xattrBuffer.toString("latin1", 0, length - 1).split("\0");
@@ -314,7 +314,7 @@ export function setTimes(dir: DirFd, entry: { readonly name: string; readonly mt
   attempt(
     utimensat(dir, bytes(entry.name), timespecs(entry.mtimeNs), AT_SYMLINK_NOFOLLOW),
     [],
-    () => `cannot set the time of ${shownName(entry.name)}`,
+    () => `cannot set the time of ${quoteName(entry.name)}`,
   );
 }
 

@@ -7,12 +7,12 @@ import { open } from "node:fs/promises";
 import { parentPort } from "node:worker_threads";
 import { defined } from "../../proto/base/assert.ts";
 import { errorText, isSwarmError, SwarmError } from "../../proto/base/errors.ts";
-import { decompress, PIECE_BYTES } from "./compression.ts";
-import { freePieces } from "./free-pieces.ts";
+import { decompress, CHUNK_BYTES } from "./compression.ts";
+import { collectChunks } from "./free-pieces.ts";
 import { LayerApplier } from "./layer-applier.ts";
 import { syncFileSystem } from "./layer-files.ts";
 import { packLayer } from "./layer-packer.ts";
-import type { LayerAnswer, LayerMessage, LayerRequest, LayerResult, LayerTask } from "./layer.ts";
+import type { LayerReply, LayerMessage, LayerRequest, LayerResult, LayerTask } from "./layer.ts";
 import { TarReader } from "./tar-reader.ts";
 
 const port = defined(parentPort, "the port of a Worker");
@@ -32,11 +32,11 @@ port.on("message", (message: LayerMessage) => {
 });
 
 async function answer(id: number, task: LayerTask): Promise<void> {
-  let reply: LayerAnswer;
+  let reply: LayerReply;
   try {
     reply = { kind: "done", id, result: await run(id, task) };
   } catch (error) {
-    const known = operatingError(error);
+    const known = toLayerError(error);
     reply = { kind: "failed", id, code: known.code, message: known.message, details: known.details };
   }
   cancelled.delete(id);
@@ -72,7 +72,7 @@ async function unpack(id: number, request: LayerRequest): Promise<LayerResult> {
       }
       hash.update(chunk);
       reader.push(chunk);
-      freePieces(chunk.length);
+      collectChunks(chunk.length);
     }
     reader.finish();
     applier.finish();
@@ -111,7 +111,7 @@ async function* layerBytes(request: LayerRequest): AsyncGenerator<Uint8Array> {
     const stored = file.createReadStream({
       start: request.offset,
       end: request.offset + request.length - 1,
-      highWaterMark: PIECE_BYTES,
+      highWaterMark: CHUNK_BYTES,
       autoClose: false,
     });
     yield* decompress(stored as AsyncIterable<Buffer>);
@@ -121,7 +121,7 @@ async function* layerBytes(request: LayerRequest): AsyncGenerator<Uint8Array> {
 }
 
 /** Converts node:fs errors, such as a full disk, to a SwarmError. */
-function operatingError(error: unknown): SwarmError {
+function toLayerError(error: unknown): SwarmError {
   if (isSwarmError(error)) return error;
   const errno = (error as NodeJS.ErrnoException).code ?? "";
   const full = errno === "ENOSPC" || errno === "EDQUOT";

@@ -41,7 +41,7 @@ export type LayerMessage =
   | { readonly kind: "cancel"; readonly id: number }
   | { readonly kind: "stop" };
 
-export type LayerAnswer =
+export type LayerReply =
   | { readonly kind: "done"; readonly id: number; readonly result: LayerResult | undefined }
   | {
       readonly kind: "failed";
@@ -169,7 +169,7 @@ export class LayerUnpacker {
       // Decompressed chunks are short-lived, and a small young generation frees them promptly.
       resourceLimits: { maxYoungGenerationSizeMb: 1 },
     });
-    worker.on("message", (answer: LayerAnswer) => {
+    worker.on("message", (answer: LayerReply) => {
       const job = this.#running;
       if (job?.id !== answer.id) return;
       this.#running = undefined;

@@ -3,7 +3,7 @@
 
 import { type BigIntStats, lstatSync } from "node:fs";
 
-export interface FolderFacts {
+export interface DirectoryMetadata {
   readonly mode: number;
   readonly uid: number;
   readonly gid: number;
@@ -14,7 +14,10 @@ export interface FolderFacts {
  * Returns the metadata from the topmost layer that has the directory, or undefined if it is missing or hidden. `layers`
  * is ordered topmost first and `parts` are the path components.
  */
-export function folderBelow(layers: readonly string[], parts: readonly string[]): FolderFacts | undefined {
+export function lowerDirectoryMetadata(
+  layers: readonly string[],
+  parts: readonly string[],
+): DirectoryMetadata | undefined {
   for (const layer of layers) {
     const found = follow(layer, parts);
     if (found === "missing") continue;

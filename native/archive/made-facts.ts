@@ -7,7 +7,7 @@ import { type DirFd, xattrsOf } from "./layer-files.ts";
 const SETGID = 0o2000;
 const DEFAULT_ACL = "system.posix_acl_default";
 
-export class MadeFacts {
+export class CreationDefaults {
   /** Invariant: false once any directory may give new files a different group or different permissions. */
   #isPlain: boolean;
   readonly #umask: number;

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { pipeline, Readable } from "node:stream";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
 
-export type OutsideCompression = "bzip2" | "xz";
+export type ExternalCompression = "bzip2" | "xz";
 
 interface Program {
   readonly args: readonly string[];
@@ -13,7 +13,7 @@ interface Program {
   readonly package: string;
 }
 
-const PROGRAMS: Readonly<Record<OutsideCompression, Program>> = {
+const PROGRAMS: Readonly<Record<ExternalCompression, Program>> = {
   bzip2: { args: ["-dc"], package: "bzip2" },
   // No xz preset needs more memory than this.
   xz: { args: ["-dc", "--memlimit-decompress=1GiB"], package: "xz-utils" },
@@ -21,9 +21,9 @@ const PROGRAMS: Readonly<Record<OutsideCompression, Program>> = {
 const ERROR_LENGTH_MAX = 500;
 
 /** Throws FailedPrecondition if the binary is not in `path`, and InvalidArgument for corrupt data. */
-export async function* byProgram(
+export async function* decompressExternally(
   source: AsyncIterable<Uint8Array>,
-  compression: OutsideCompression,
+  compression: ExternalCompression,
   path: string = process.env["PATH"] ?? "/usr/bin:/bin",
 ): AsyncGenerator<Uint8Array> {
   const child = spawn(compression, PROGRAMS[compression].args, { env: { PATH: path, LC_ALL: "C" } });
@@ -56,7 +56,7 @@ export async function* byProgram(
   }
 }
 
-function missing(compression: OutsideCompression, cause: unknown): SwarmError {
+function missing(compression: ExternalCompression, cause: unknown): SwarmError {
   if ((cause as NodeJS.ErrnoException).code !== "ENOENT")
     return new SwarmError("Internal", `failed to start ${compression}: ${errorText(cause)}`, { cause });
   return new SwarmError(

@@ -2,10 +2,10 @@
 // Worker.
 
 import type { BigIntStats } from "node:fs";
-import { padded } from "../../proto/base/tar-blocks.ts";
+import { padToBlock } from "../../proto/base/tar-blocks.ts";
 import { check, errnoName, lastErrno, libc } from "../ffi.ts";
 import { TAR_LIMITS } from "./tar-entry.ts";
-import type { SparsePiece } from "./tar-sparse.ts";
+import type { SparseRegion } from "./tar-sparse.ts";
 
 const SEEK_DATA = 3;
 const SEEK_HOLE = 4;
@@ -20,7 +20,7 @@ const lseek = libc<(fd: number, offset: number, whence: number) => number>(
 );
 
 export interface SparseMap {
-  readonly pieces: readonly SparsePiece[];
+  readonly pieces: readonly SparseRegion[];
   /** The encoded map, padded to whole blocks. It precedes the data. */
   readonly text: Uint8Array;
   readonly pax: Readonly<Record<string, string>>;
@@ -30,7 +30,7 @@ export interface SparseMap {
 export function sparseMapOf(fd: number, stat: BigIntStats): SparseMap | undefined {
   if (stat.size - stat.blocks * 512n < HOLES_BYTES_MIN) return undefined;
   const size = Number(stat.size);
-  const pieces: SparsePiece[] = [];
+  const pieces: SparseRegion[] = [];
   for (let end = 0; end < size;) {
     const position = lseek(fd, end, SEEK_DATA);
     if (position >= size || (position < 0 && errnoName(lastErrno()) === "ENXIO")) break;
@@ -40,9 +40,9 @@ export function sparseMapOf(fd: number, stat: BigIntStats): SparseMap | undefine
   return sparseMap(pieces, size);
 }
 
-export function sparseMap(data: readonly SparsePiece[], size: number): SparseMap {
+export function sparseMap(data: readonly SparseRegion[], size: number): SparseMap {
   const pieces = [...data, { position: size, length: 0 }];
   const lines = [pieces.length, ...pieces.flatMap(({ length, position }) => [position, length]), ""];
   const pax = { "GNU.sparse.major": "1", "GNU.sparse.minor": "0", "GNU.sparse.realsize": String(size) };
-  return { pieces, pax, text: padded(Buffer.from(lines.join("\n"))) };
+  return { pieces, pax, text: padToBlock(Buffer.from(lines.join("\n"))) };
 }

@@ -72,7 +72,7 @@ export function tarTooLarge(offset: number, what: string): SwarmError {
 }
 
 /** Quotes a byte string for an error message, truncating it if it is long. */
-export function shownName(name: string): string {
+export function quoteName(name: string): string {
   const text = JSON.stringify(Buffer.from(name, "latin1").toString("utf8"));
   return text.length > 200 ? `${text.slice(0, 200)}..."` : text;
 }

@@ -4,10 +4,10 @@
 import { assert } from "../../proto/base/assert.ts";
 import { decodeHeader, isZeroBlock, numberField, type TarHeader } from "./tar-header.ts";
 import { decodePax, paxName, paxNumber, paxTimeNs, paxXattrs, type PaxRecords } from "./tar-pax.ts";
-import { checkPieces, oldSparsePieces, recordSparsePieces, SparseMapText, type SparsePiece } from "./tar-sparse.ts";
+import { checkRegions, oldSparseRegions, recordSparseRegions, SparseMapText, type SparseRegion } from "./tar-sparse.ts";
 import {
   padded,
-  shownName,
+  quoteName,
   TAR_BLOCK,
   TAR_LIMITS,
   tarError,
@@ -184,7 +184,7 @@ export class TarReader {
     let path = paxName(records, "path", offset) ?? pending.longPath ?? header.path;
     let kind = KINDS.get(header.type);
     if (kind === undefined)
-      throw tarError(offset, `${shownName(path)} has unknown type ${JSON.stringify(header.type)}`);
+      throw tarError(offset, `${quoteName(path)} has unknown type ${JSON.stringify(header.type)}`);
     if (kind === "file" && header.oldType && path.endsWith("/")) kind = "directory";
     const linkPath =
       kind === "symlink" || kind === "hardlink"
@@ -194,7 +194,7 @@ export class TarReader {
     const stored = kind === "file" ? (paxNumber(records, "size", offset) ?? header.size) : 0;
     let sizeBytes = stored;
     let dataBytes = stored;
-    let pieces: readonly SparsePiece[] | undefined;
+    let pieces: readonly SparseRegion[] | undefined;
     if (kind === "file" && header.type === "S") {
       sizeBytes = numberField(header.block, { at: 483, length: 12, offset, what: "real size" });
       pieces = yield* this.#oldSparseMap(header.block, offset);
@@ -207,12 +207,12 @@ export class TarReader {
     } else if (kind === "file" && records.has("GNU.sparse.map")) {
       path = paxName(records, "GNU.sparse.name", offset) ?? path;
       sizeBytes = paxNumber(records, "GNU.sparse.size", offset) ?? stored;
-      pieces = recordSparsePieces(records.get("GNU.sparse.map") ?? Buffer.alloc(0), offset);
+      pieces = recordSparseRegions(records.get("GNU.sparse.map") ?? Buffer.alloc(0), offset);
     }
     if (path === "") throw tarError(offset, "entry has no name");
-    if (sizeBytes < 0) throw tarError(offset, `the size of ${shownName(path)} is negative`);
+    if (sizeBytes < 0) throw tarError(offset, `the size of ${quoteName(path)} is negative`);
     if (pieces !== undefined) {
-      checkPieces(pieces, { sizeBytes, dataBytes, offset, piecesMax: this.#limits.sparsePiecesMax });
+      checkRegions(pieces, { sizeBytes, dataBytes, offset, piecesMax: this.#limits.sparsePiecesMax });
     }
     this.#sink.entry({
       kind,
@@ -233,7 +233,7 @@ export class TarReader {
     this.#sink.end();
   }
 
-  *#piece(piece: SparsePiece): Parse<void> {
+  *#piece(piece: SparseRegion): Parse<void> {
     let done = 0;
     while (done < piece.length) {
       const bytes = yield { kind: "upTo", bytes: piece.length - done };
@@ -244,13 +244,13 @@ export class TarReader {
   }
 
   /** Reads an old GNU sparse map, which has four regions in the header and 21 in each extension block. */
-  *#oldSparseMap(header: Buffer, offset: number): Parse<SparsePiece[]> {
-    const pieces = oldSparsePieces(header, { at: 386, count: 4, offset });
+  *#oldSparseMap(header: Buffer, offset: number): Parse<SparseRegion[]> {
+    const pieces = oldSparseRegions(header, { at: 386, count: 4, offset });
     let goesOn = header[482] !== 0;
     while (goesOn) {
       if (pieces.length > this.#limits.sparsePiecesMax) throw tarTooLarge(offset, "sparse file has too many regions");
       const block = yield* this.#exact(TAR_BLOCK);
-      const found = oldSparsePieces(block, { at: 0, count: 21, offset });
+      const found = oldSparseRegions(block, { at: 0, count: 21, offset });
       goesOn = block[504] !== 0;
       if (goesOn && found.length === 0) throw tarError(offset, "sparse map has an empty block");
       pieces.push(...found);
@@ -262,7 +262,7 @@ export class TarReader {
   *#sparseMapBlocks(
     dataBytes: number,
     offset: number,
-  ): Parse<{ readonly pieces: readonly SparsePiece[]; readonly bytes: number }> {
+  ): Parse<{ readonly pieces: readonly SparseRegion[]; readonly bytes: number }> {
     const text = new SparseMapText({ offset, piecesMax: this.#limits.sparsePiecesMax });
     for (let bytes = TAR_BLOCK; bytes <= dataBytes; bytes += TAR_BLOCK) {
       const pieces = text.take(yield* this.#exact(TAR_BLOCK));

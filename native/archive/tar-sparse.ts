@@ -4,17 +4,17 @@ import { numberField } from "./tar-header.ts";
 import { TAR_BLOCK, tarError, tarTooLarge } from "./tar-entry.ts";
 
 /** A data region, in bytes. The gaps between regions are holes. */
-export interface SparsePiece {
+export interface SparseRegion {
   readonly position: number;
   readonly length: number;
 }
 
 /** Reads up to `count` old GNU regions starting at `at`, stopping at the first empty slot. */
-export function oldSparsePieces(
+export function oldSparseRegions(
   block: Buffer,
   slots: { readonly at: number; readonly count: number; readonly offset: number },
-): SparsePiece[] {
-  const pieces: SparsePiece[] = [];
+): SparseRegion[] {
+  const pieces: SparseRegion[] = [];
   for (let index = 0; index < slots.count; index++) {
     const at = slots.at + index * 24;
     if (block[at] === 0 || block[at + 12] === 0) break;
@@ -27,7 +27,7 @@ export function oldSparsePieces(
 }
 
 /** Parses a "GNU.sparse.map" record, which has the form "position,length,position,length". */
-export function recordSparsePieces(record: Buffer, offset: number): SparsePiece[] {
+export function recordSparseRegions(record: Buffer, offset: number): SparseRegion[] {
   const text = record.toString("latin1");
   const numbers = text === "" ? [] : text.split(",").map((digits) => decimal(digits, offset));
   return pairs(numbers, offset);
@@ -46,7 +46,7 @@ export class SparseMapText {
   }
 
   /** Parses one more block. Returns the regions once the map is complete, and undefined until then. */
-  take(block: Buffer): SparsePiece[] | undefined {
+  take(block: Buffer): SparseRegion[] | undefined {
     for (const byte of block.subarray(0, TAR_BLOCK)) {
       if (byte !== 0x0a) {
         this.#line += String.fromCharCode(byte);
@@ -64,8 +64,8 @@ export class SparseMapText {
 }
 
 /** Throws SwarmError unless the regions are in order, fit in the file and add up to the stored data. */
-export function checkPieces(
-  pieces: readonly SparsePiece[],
+export function checkRegions(
+  pieces: readonly SparseRegion[],
   file: { readonly sizeBytes: number; readonly dataBytes: number; readonly offset: number; readonly piecesMax: number },
 ): void {
   if (pieces.length > file.piecesMax) throw tooMany(file.offset);
@@ -90,9 +90,9 @@ function decimal(digits: string, offset: number): number {
   return value;
 }
 
-function pairs(numbers: readonly number[], offset: number): SparsePiece[] {
+function pairs(numbers: readonly number[], offset: number): SparseRegion[] {
   if (numbers.length % 2 !== 0) throw tarError(offset, "sparse map has an incomplete region");
-  const pieces: SparsePiece[] = [];
+  const pieces: SparseRegion[] = [];
   for (let index = 0; index < numbers.length; index += 2) {
     pieces.push({ position: numbers[index] ?? 0, length: numbers[index + 1] ?? 0 });
   }

@@ -5,16 +5,16 @@ import { type BigIntStats, closeSync, openSync, readSync } from "node:fs";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { memberHeader, TAR_END, type TarMember } from "../../proto/base/tar-blocks.ts";
 import { deviceNumbers } from "../device-numbers.ts";
-import { type HeldEntry, hidesLower, holdEntry, namesIn } from "./held-entry.ts";
+import { type EntryHandle, isWhiteoutStat, openEntry, listNames } from "./held-entry.ts";
 import { type DirFd, OPAQUE_ATTRIBUTE, readLink, xattrsOf } from "./layer-files.ts";
-import { padded, shownName } from "./tar-entry.ts";
-import type { SparsePiece } from "./tar-sparse.ts";
+import { padded, quoteName } from "./tar-entry.ts";
+import type { SparseRegion } from "./tar-sparse.ts";
 import { sparseMapOf } from "./sparse-map.ts";
 
 const READ_BYTES = 256 * 1024;
 const SECOND_NS = 1_000_000_000n;
 /** With these xattrs, an upper directory is meaningful only to the overlay mount that wrote it. */
-const BORROWING = ["trusted.overlay.metacopy", "trusted.overlay.redirect"];
+const REDIRECT_XATTRS = ["trusted.overlay.metacopy", "trusted.overlay.redirect"];
 
 export interface PackOptions {
   /** Converts overlayfs whiteouts and opaque directories to OCI format, and keeps sub-second mtimes. */
@@ -25,7 +25,7 @@ export interface PackOptions {
   readonly without?: ReadonlySet<string>;
 }
 
-interface Place {
+interface EntryPath {
   readonly name: string;
   /** The path in the archive, or "" for a directory whose entries have no prefix. */
   readonly path: string;
@@ -33,7 +33,7 @@ interface Place {
 
 type Member = Omit<TarMember, "data"> & { readonly size: number };
 /** Each chunk is valid until the next is requested. */
-type Pieces = Generator<Uint8Array, void, undefined>;
+type Chunks = Generator<Uint8Array, void, undefined>;
 
 export class TreePacker {
   fileBytes = 0;
@@ -47,32 +47,32 @@ export class TreePacker {
     this.#options = options;
   }
 
-  *pack(dir: DirFd, at: Place): Pieces {
+  *pack(dir: DirFd, at: EntryPath): Chunks {
     yield* this.#entry(dir, at, 0);
     yield TAR_END;
   }
 
   /** Packs a directory's contents without an entry for the directory itself. */
-  *packContent(dir: DirFd): Pieces {
-    for (const name of namesIn(dir, 0)) yield* this.#entry(dir, { name, path: name }, 1);
+  *packContent(dir: DirFd): Chunks {
+    for (const name of listNames(dir, 0)) yield* this.#entry(dir, { name, path: name }, 1);
     yield TAR_END;
   }
 
-  *#entry(dir: DirFd, { name, path }: Place, depth: number): Pieces {
-    using held = this.#options.without?.has(path) === true ? undefined : holdEntry(dir, name);
+  *#entry(dir: DirFd, { name, path }: EntryPath, depth: number): Chunks {
+    using held = this.#options.without?.has(path) === true ? undefined : openEntry(dir, name);
     // A socket is useless without its listening process.
     if (held === undefined || held.stat.isSocket()) return;
     this.entries++;
     const { isLayer } = this.#options;
-    if (isLayer && hidesLower(held.stat)) {
+    if (isLayer && isWhiteoutStat(held.stat)) {
       yield memberHeader({ path: `${path.slice(0, -name.length)}.wh.${name}`, size: 0, mode: 0 });
       return;
     }
     const xattrs = xattrsOf(dir, name);
-    if (isLayer && BORROWING.some((attribute) => xattrs.has(attribute)))
+    if (isLayer && REDIRECT_XATTRS.some((attribute) => xattrs.has(attribute)))
       throw new SwarmError(
         "FailedPrecondition",
-        `cannot add ${shownName(path)} to a layer: it was written by overlayfs with metacopy or redirect_dir enabled; ` +
+        `cannot add ${quoteName(path)} to a layer: it was written by overlayfs with metacopy or redirect_dir enabled; ` +
           "export the container instead",
       );
     const member = { path, size: 0, ...this.#metadata(held.stat, xattrs) };
@@ -84,11 +84,11 @@ export class TreePacker {
     yield memberHeader({ ...member, path: prefix || "./", type: "5" });
     if (isLayer && xattrs.has(OPAQUE_ATTRIBUTE))
       yield memberHeader({ path: `${prefix}.wh..wh..opq`, size: 0, mode: 0 });
-    for (const child of namesIn(held.fd, depth))
+    for (const child of listNames(held.fd, depth))
       yield* this.#entry(held.fd, { name: child, path: prefix + child }, depth + 1);
   }
 
-  *#leaf(held: HeldEntry, member: Member): Pieces {
+  *#leaf(held: EntryHandle, member: Member): Chunks {
     const { stat } = held;
     const inode = `${stat.dev}:${stat.ino}`;
     const first = stat.nlink > 1n ? this.#linked.get(inode) : undefined;
@@ -104,7 +104,7 @@ export class TreePacker {
     }
   }
 
-  *#file(held: HeldEntry, member: Member): Pieces {
+  *#file(held: EntryHandle, member: Member): Chunks {
     if (member.size === 0) {
       yield memberHeader(member);
       return;
@@ -124,7 +124,7 @@ export class TreePacker {
     }
   }
 
-  *#data(fd: number, { length, position }: SparsePiece): Pieces {
+  *#data(fd: number, { length, position }: SparseRegion): Chunks {
     for (let done = 0; done < length;) {
       const room = this.#buffer.subarray(0, Math.min(READ_BYTES, length - done));
       const read = readSync(fd, room, 0, room.length, position + done);

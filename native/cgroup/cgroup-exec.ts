@@ -6,7 +6,7 @@ import { readControl } from "./cgroup-files.ts";
 import type { Cgroup } from "./cgroup-types.ts";
 
 /** Returns the directory of the child cgroup that `pid` has moved to, or undefined if `cgroup` itself can be used. */
-export function execGroup(cgroup: Cgroup | undefined, pid: number): string | undefined {
+export function execCgroupDir(cgroup: Cgroup | undefined, pid: number): string | undefined {
   if (cgroup?.v2Dir === undefined || (readControl(cgroup.v2Dir, "cgroup.subtree_control") ?? "") === "")
     return undefined;
   const start = `0::${cgroup.path}/`;

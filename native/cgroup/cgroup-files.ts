@@ -22,7 +22,7 @@ export function readControl(dir: string, file: string): string | undefined {
   } catch (error) {
     const code = errnoOf(error);
     if (code === "ENOENT" || code === "ENODEV" || code === "EOPNOTSUPP") return undefined;
-    throw refused(dir, `reading ${file}`, error);
+    throw cgroupError(dir, `reading ${file}`, error);
   }
 }
 
@@ -41,11 +41,11 @@ export function writeControl(dir: string, file: string, value: string): void {
         { cause: error },
       );
     }
-    throw refused(dir, `writing ${JSON.stringify(value)} to ${file}`, error);
+    throw cgroupError(dir, `writing ${JSON.stringify(value)} to ${file}`, error);
   }
 }
 
-function refused(dir: string, what: string, error: unknown): SwarmError {
+function cgroupError(dir: string, what: string, error: unknown): SwarmError {
   return new SwarmError("FailedPrecondition", `cgroup ${dir}: ${what} failed: ${errorText(error)}`, {
     cause: error,
     details: { errno: errnoOf(error) ?? "" },
@@ -67,18 +67,18 @@ export function readKeyed(dir: string, { file, key }: { readonly file: string; r
 }
 
 /** Creates a cgroup. Returns false if it already exists. */
-export function makeGroup(dir: string): boolean {
+export function createCgroupDir(dir: string): boolean {
   try {
     mkdirSync(dir);
     return true;
   } catch (error) {
     if (errnoOf(error) === "EEXIST") return false;
-    throw refused(dir, "mkdir", error);
+    throw cgroupError(dir, "mkdir", error);
   }
 }
 
 /** Returns the direct children of `dir`, or an empty list if it does not exist. */
-export function childGroups(dir: string): readonly string[] {
+export function childCgroups(dir: string): readonly string[] {
   try {
     return readdirSync(dir, { withFileTypes: true })
       .filter((entry) => entry.isDirectory())
@@ -86,34 +86,34 @@ export function childGroups(dir: string): readonly string[] {
       .sort();
   } catch (error) {
     if (errnoOf(error) === "ENOENT") return [];
-    throw refused(dir, "readdir", error);
+    throw cgroupError(dir, "readdir", error);
   }
 }
 
 /** Returns `dir` and all its descendants, deepest first. */
-export function groupTree(dir: string, depth = 0): readonly string[] {
+export function cgroupTree(dir: string, depth = 0): readonly string[] {
   if (depth > DEPTH_MAX)
     throw new SwarmError(
       "ResourceExhausted",
       `cgroup ${dir} is nested more than ${DEPTH_MAX} levels deep; remove it manually`,
     );
-  return [...childGroups(dir).flatMap((child) => groupTree(join(dir, child), depth + 1)), dir];
+  return [...childCgroups(dir).flatMap((child) => cgroupTree(join(dir, child), depth + 1)), dir];
 }
 
 /** Returns the PIDs in `dir` and its descendants. */
 export function processesIn(dir: string): readonly number[] {
   const pids = new Set<number>();
-  for (const group of groupTree(dir)) {
+  for (const group of cgroupTree(dir)) {
     for (const line of (readControl(group, "cgroup.procs") ?? "").split("\n")) if (line !== "") pids.add(Number(line));
   }
   return [...pids];
 }
 
 /** Removes `dir` and its descendants, waiting for killed processes to exit. Succeeds if it does not exist. */
-export async function removeGroup(dir: string, clock: Clock, signal: AbortSignal): Promise<void> {
+export async function removeCgroupDir(dir: string, clock: Clock, signal: AbortSignal): Promise<void> {
   const endMs = clock.monotonicMs() + REMOVE_WAIT_MS;
   for (let stepMs = 1; ; stepMs = Math.min(stepMs * 2, REMOVE_STEP_MAX_MS)) {
-    const left = groupTree(dir).filter((group) => !removed(group));
+    const left = cgroupTree(dir).filter((group) => !tryRemove(group));
     if (left.length === 0) return;
     if (clock.monotonicMs() >= endMs) {
       const pids = processesIn(dir).slice(0, 5).join(", ");
@@ -127,7 +127,7 @@ export async function removeGroup(dir: string, clock: Clock, signal: AbortSignal
 }
 
 /** Returns false while the cgroup is busy. */
-function removed(dir: string): boolean {
+function tryRemove(dir: string): boolean {
   try {
     rmdirSync(dir);
     return true;
@@ -135,6 +135,6 @@ function removed(dir: string): boolean {
     const code = errnoOf(error);
     if (code === "ENOENT") return true;
     if (code === "EBUSY" || code === "ENOTEMPTY") return false;
-    throw refused(dir, "rmdir", error);
+    throw cgroupError(dir, "rmdir", error);
   }
 }

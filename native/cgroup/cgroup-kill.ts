@@ -69,7 +69,7 @@ export async function waitFrozen(options: {
 }
 
 /** Throws if the current process is in the cgroup, because it would kill itself. */
-export function refuseOwn(cgroup: Cgroup): void {
+export function rejectOwnCgroup(cgroup: Cgroup): void {
   if (cgroup.procs().includes(process.pid))
     throw new SwarmError(
       "FailedPrecondition",

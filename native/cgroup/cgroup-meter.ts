@@ -6,7 +6,7 @@ import { readControl } from "./cgroup-files.ts";
 import type { ControlReader } from "./cgroup-usage.ts";
 
 /** Limits, peaks, failure counts, per-CPU usage and I/O counts are skipped and read as 0. */
-const LEFT_OUT: ReadonlySet<string> = new Set([
+const SKIPPED_FILES: ReadonlySet<string> = new Set([
   ...["memory.limit_in_bytes", "memory.max_usage_in_bytes", "memory.failcnt", "cpuacct.usage_percpu"],
   ...["blkio.throttle.io_serviced_recursive", "memory.max", "memory.peak", "memory.events", "pids.max"],
 ]);
@@ -15,22 +15,22 @@ const MEMORY_LINES = /^(?:total_rss|total_cache|total_inactive_file|anon|file|in
 /** Well under a page, because a read of a /proc list stops at the last line that fits in a page and looks like EOF. */
 const BUFFER = Buffer.allocUnsafeSlow(3_072);
 
-function briefly(read: ControlReader): ControlReader {
+function essentialOnly(read: ControlReader): ControlReader {
   return (dir, file) => {
-    const text = LEFT_OUT.has(file) ? undefined : read(dir, file);
+    const text = SKIPPED_FILES.has(file) ? undefined : read(dir, file);
     return file === "memory.stat" ? text?.match(MEMORY_LINES)?.join("\n") : text;
   };
 }
 
-export const readBriefly: ControlReader = briefly(readControl);
+export const readEssentialStats: ControlReader = essentialOnly(readControl);
 
 /** Caches the open cgroup files of one container. */
 export class CgroupMeter {
   /** Keyed by file name. */
   readonly #open = new Map<string, number>();
 
-  /** Like `readBriefly`, but keeps up to seven descriptors open. */
-  readonly read: ControlReader = briefly((dir, file) => this.tryRead(dir, file) ?? readControl(dir, file));
+  /** Like `readEssentialStats`, but keeps up to seven descriptors open. */
+  readonly read: ControlReader = essentialOnly((dir, file) => this.tryRead(dir, file) ?? readControl(dir, file));
 
   /** Returns undefined if the file is too long for the buffer or cannot be read. */
   tryRead(dir: string, file: string): string | undefined {

@@ -6,16 +6,16 @@ import { join } from "node:path";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import {
-  childGroups,
+  childCgroups,
   errnoOf,
-  groupTree,
-  makeGroup,
+  cgroupTree,
+  createCgroupDir,
   processesIn,
   readControl,
-  removeGroup,
+  removeCgroupDir,
   writeControl,
 } from "./cgroup-files.ts";
-import { killListed, refuseOwn, waitFrozen } from "./cgroup-kill.ts";
+import { killListed, rejectOwnCgroup, waitFrozen } from "./cgroup-kill.ts";
 import type { Cgroup, CgroupDriver, CgroupLayout, OomSource } from "./cgroup-types.ts";
 import { type CgroupUsage, type ControlReader, usageV1 } from "./cgroup-usage.ts";
 import { applyV1, checkV1 } from "./cgroup-v1-limits.ts";
@@ -46,7 +46,7 @@ export function v1Driver(layout: CgroupLayout, clock: Clock): CgroupDriver {
         for (const root of roots) {
           const dir = join(root, path);
           makeParents(root, path, dir === cpuset);
-          if (!makeGroup(dir))
+          if (!createCgroupDir(dir))
             throw new SwarmError("AlreadyExists", `cgroup ${dir} already exists; remove its container first`);
           created.push(dir);
           if (dir === cpuset) inheritCpuset(dir);
@@ -62,12 +62,12 @@ export function v1Driver(layout: CgroupLayout, clock: Clock): CgroupDriver {
 
     find: group,
 
-    children: (path) => [...new Set(roots.flatMap((root) => childGroups(join(root, path))))].sort(),
+    children: (path) => [...new Set(roots.flatMap((root) => childCgroups(join(root, path))))].sort(),
 
     async removeTree(path, signal) {
       const found = group(path);
       if (found === undefined) return;
-      refuseOwn(found);
+      rejectOwnCgroup(found);
       found.kill();
       await found.remove(signal);
     },
@@ -148,14 +148,14 @@ class V1Cgroup implements Cgroup {
       list: () => this.procs(),
       between: () => {
         // On v1, a frozen process handles SIGKILL only after it is thawed.
-        for (const dir of freezers === undefined ? [] : groupTree(freezers))
+        for (const dir of freezers === undefined ? [] : cgroupTree(freezers))
           if (readControl(dir, "freezer.self_freezing") === "1") writeControl(dir, "freezer.state", "THAWED");
       },
     });
   }
 
   async remove(signal: AbortSignal): Promise<void> {
-    for (const dir of this.#all) await removeGroup(dir, this.#clock, signal);
+    for (const dir of this.#all) await removeCgroupDir(dir, this.#clock, signal);
   }
 
   procs(): readonly number[] {
@@ -176,7 +176,7 @@ function makeParents(root: string, path: string, isCpuset: boolean): void {
   const parts = path.split("/").slice(1, -1);
   parts.forEach((_, index) => {
     const dir = join(root, ...parts.slice(0, index + 1));
-    makeGroup(dir);
+    createCgroupDir(dir);
     if (isCpuset) inheritCpuset(dir);
   });
 }

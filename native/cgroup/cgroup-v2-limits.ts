@@ -10,7 +10,7 @@ export interface ControlValue {
 }
 
 /** Returns the controllers that these limits require. Device rules use BPF and need none. */
-export function neededV2({ cpu, memory, pids }: SpecResources): readonly string[] {
+export function requiredV2Controllers({ cpu, memory, pids }: SpecResources): readonly string[] {
   const requested: readonly (readonly [string, boolean])[] = [
     ["cpu", cpu?.shares !== undefined || cpu?.quota !== undefined || cpu?.period !== undefined],
     ["cpuset", cpu?.cpus !== undefined || cpu?.mems !== undefined],

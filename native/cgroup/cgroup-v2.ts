@@ -7,20 +7,20 @@ import { assert, defined } from "../../proto/base/assert.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import {
-  childGroups,
-  makeGroup,
+  childCgroups,
+  createCgroupDir,
   processesIn,
   readControl,
   readKeyed,
   readNumber,
-  removeGroup,
+  removeCgroupDir,
   writeControl,
 } from "./cgroup-files.ts";
-import { killListed, refuseOwn, waitFrozen } from "./cgroup-kill.ts";
+import { killListed, rejectOwnCgroup, waitFrozen } from "./cgroup-kill.ts";
 import type { Cgroup, CgroupDriver, CgroupLayout, DeviceFilter, OomSource } from "./cgroup-types.ts";
 import { type CgroupUsage, type ControlReader, usageV2 } from "./cgroup-usage.ts";
 import { missingController } from "./cgroup-v1-limits.ts";
-import { neededV2, valuesV2 } from "./cgroup-v2-limits.ts";
+import { requiredV2Controllers, valuesV2 } from "./cgroup-v2-limits.ts";
 import type { SpecResources } from "../container/runtime-spec.ts";
 
 /** Enabled for all our cgroups if the host has them. The io controller is used only for stats. */
@@ -37,11 +37,11 @@ export function v2Driver(layout: CgroupLayout, clock: Clock, deviceFilter: Devic
       assert(parts.length > 0, "a cgroup path has a name");
       for (let depth = 0; depth < parts.length; depth += 1) {
         const dir = join(root, ...parts.slice(0, depth));
-        if (depth > 0) makeGroup(dir);
-        handDown(dir, neededV2(resources));
+        if (depth > 0) createCgroupDir(dir);
+        enableControllers(dir, requiredV2Controllers(resources));
       }
       const dir = join(root, path);
-      if (!makeGroup(dir))
+      if (!createCgroupDir(dir))
         throw new SwarmError("AlreadyExists", `cgroup ${dir} already exists; remove its container first`);
       try {
         const made = group(path);
@@ -55,12 +55,12 @@ export function v2Driver(layout: CgroupLayout, clock: Clock, deviceFilter: Devic
 
     find: (path) => (existsSync(join(root, path)) ? group(path) : undefined),
 
-    children: (path) => childGroups(join(root, path)),
+    children: (path) => childCgroups(join(root, path)),
 
     async removeTree(path, signal) {
       if (!existsSync(join(root, path))) return;
       const found = group(path);
-      refuseOwn(found);
+      rejectOwnCgroup(found);
       found.kill();
       await found.remove(signal);
     },
@@ -68,7 +68,7 @@ export function v2Driver(layout: CgroupLayout, clock: Clock, deviceFilter: Devic
 }
 
 /** Enables our controllers for the children of `dir`. Throws if one in `needed` is unavailable. */
-function handDown(dir: string, needed: readonly string[]): void {
+function enableControllers(dir: string, needed: readonly string[]): void {
   const words = (file: string): readonly string[] => (readControl(dir, file) ?? "").split(" ");
   const offered = words("cgroup.controllers");
   const enabled = words("cgroup.subtree_control");
@@ -153,7 +153,7 @@ class V2Cgroup implements Cgroup {
   }
 
   remove(signal: AbortSignal): Promise<void> {
-    return removeGroup(this.v2Dir, this.#clock, signal);
+    return removeCgroupDir(this.v2Dir, this.#clock, signal);
   }
 
   procs(): readonly number[] {

@@ -11,7 +11,7 @@ import type { Cgroup, CgroupDriver } from "../cgroup/cgroup-types.ts";
 import { openCgroups } from "../cgroup/cgroup.ts";
 import { readExitFile } from "./exit-file.ts";
 import { resumeLog } from "./log-resume.ts";
-import { type OverlayFolders, overlayFolders, readyOverlay } from "./overlay-folders.ts";
+import { type OverlayDirs, overlayDirs, prepareOverlay } from "./overlay-folders.ts";
 import { compilePlan } from "./plan.ts";
 import { defaultShimPath } from "../programs.ts";
 import type { SpecSeccomp } from "./runtime-spec.ts";
@@ -32,7 +32,7 @@ export interface ContainerRuntimeOptions {
 /** The maximum length of a Unix socket path, in bytes. */
 const SOCKET_PATH_MAX = 107;
 /** The timeout for a shim's reply. A healthy shim replies immediately. */
-const ANSWER_MS = 10_000;
+const REPLY_TIMEOUT_MS = 10_000;
 
 /** Throws NotFound if the shim has not been built. */
 export function openContainerRuntime(options: ContainerRuntimeOptions): ContainerRuntime {
@@ -40,18 +40,18 @@ export function openContainerRuntime(options: ContainerRuntimeOptions): Containe
   return new ShimRuntime({ binary, clock: options.clock, cgroups: options.cgroups ?? openCgroups() });
 }
 
-interface RuntimeParts {
+interface RuntimeDeps {
   readonly binary: ShimBinary;
   readonly clock: Clock;
   readonly cgroups: CgroupDriver;
 }
 
 class ShimRuntime implements ContainerRuntime {
-  readonly #deps: RuntimeParts;
+  readonly #deps: RuntimeDeps;
   /** Compiled filters are cached, because compiling takes milliseconds and most containers share a profile. */
   readonly #filters = new WeakMap<SpecSeccomp, Uint8Array>();
 
-  constructor(deps: RuntimeParts) {
+  constructor(deps: RuntimeDeps) {
     this.#deps = deps;
   }
 
@@ -64,7 +64,7 @@ class ShimRuntime implements ContainerRuntime {
     try {
       const filter = this.#filter(spec.linux.seccomp);
       cgroup = cgroups.create(spec.linux.cgroupsPath, spec.linux.resources ?? {});
-      makeFolders(options, paths);
+      createDirectories(options, paths);
       const plan = compilePlan({ ...options, ...paths, cgroup, filter, firstLine });
       writeFileSync(paths.planPath, plan, { mode: 0o600 });
       const { pid } = await spawnShim(binary, paths.planPath, signal);
@@ -87,7 +87,7 @@ class ShimRuntime implements ContainerRuntime {
       await this.#undo(cgroup, paths);
       return { kind: "exited", exit: before };
     }
-    const client = await connectOrNothing(paths.socketPath, signal);
+    const client = await tryConnect(paths.socketPath, signal);
     if (client === undefined) {
       // The container may have exited since the first check.
       const exit = readExitFile(paths.exitPath);
@@ -96,7 +96,7 @@ class ShimRuntime implements ContainerRuntime {
     }
     try {
       const state = await withDeadline(
-        { clock, ms: ANSWER_MS, what: `the shim of container ${options.id}`, parent: signal },
+        { clock, ms: REPLY_TIMEOUT_MS, what: `the shim of container ${options.id}`, parent: signal },
         (bounded) => client.state(bounded),
       );
       if (state.status === "stopped") {
@@ -126,7 +126,7 @@ class ShimRuntime implements ContainerRuntime {
   async #undo(cgroup: Cgroup | undefined, paths: ContainerPaths): Promise<void> {
     const { clock } = this.#deps;
     cgroup?.kill();
-    await withDeadline({ clock, ms: ANSWER_MS, what: "removing the container's cgroup" }, async (signal) =>
+    await withDeadline({ clock, ms: REPLY_TIMEOUT_MS, what: "removing the container's cgroup" }, async (signal) =>
       cgroup?.remove(signal),
     );
     rmSync(paths.planPath, { force: true });
@@ -134,7 +134,7 @@ class ShimRuntime implements ContainerRuntime {
   }
 }
 
-async function connectOrNothing(path: string, signal: AbortSignal): Promise<ShimClient | undefined> {
+async function tryConnect(path: string, signal: AbortSignal): Promise<ShimClient | undefined> {
   try {
     return await ShimClient.connect(path, signal);
   } catch (error) {
@@ -143,7 +143,7 @@ async function connectOrNothing(path: string, signal: AbortSignal): Promise<Shim
   }
 }
 
-export interface ContainerPaths extends OverlayFolders {
+export interface ContainerPaths extends OverlayDirs {
   readonly planPath: string;
   readonly exitPath: string;
   readonly socketPath: string;
@@ -161,14 +161,14 @@ function containerPaths({ id, dir, runDir }: Pick<ContainerOptions, "id" | "dir"
     planPath: join(dir, "plan"),
     exitPath: join(dir, "exit.json"),
     socketPath,
-    ...overlayFolders(dir),
+    ...overlayDirs(dir),
   };
 }
 
-function makeFolders(options: ContainerOptions, paths: ContainerPaths): void {
+function createDirectories(options: ContainerOptions, paths: ContainerPaths): void {
   mkdirSync(options.runDir, { recursive: true, mode: 0o700 });
   rmSync(paths.exitPath, { force: true });
   if (options.layers.length === 0) return;
   mkdirSync(options.spec.root.path, { recursive: true, mode: 0o755 });
-  readyOverlay(paths);
+  prepareOverlay(paths);
 }

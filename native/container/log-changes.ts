@@ -6,11 +6,11 @@ import { dirname } from "node:path";
 import type { Clock } from "../../proto/base/clock.ts";
 
 /** The polling interval, in case the watcher misses a change. */
-const LOOK_MS = 1000;
-const LOOK_UNWATCHED_MS = 200;
+const POLL_MS = 1000;
+const POLL_UNWATCHED_MS = 200;
 
 /** Watches the log's directory for changes. */
-export class Changes {
+export class LogWatcher {
   readonly #clock: Clock;
   readonly #signal: AbortSignal;
   readonly #watcher: FSWatcher | undefined;
@@ -29,7 +29,7 @@ export class Changes {
   /** Resolves on a change since the last wait, or after the polling interval. Rejects with the signal's reason. */
   wait(): Promise<void> {
     return new Promise((resolve, reject) => {
-      const ms = this.#watcher === undefined ? LOOK_UNWATCHED_MS : LOOK_MS;
+      const ms = this.#watcher === undefined ? POLL_UNWATCHED_MS : POLL_MS;
       const settle = (): void => {
         this.#wake = undefined;
         this.#raised = false;

@@ -2,7 +2,7 @@
 // by rotation or a full disk are reported as lost and never silently skipped.
 
 import type { Clock } from "../../proto/base/clock.ts";
-import { Changes } from "./log-changes.ts";
+import { LogWatcher } from "./log-changes.ts";
 import { type LogFile, type StoredLine, closeAll, openAll, openFrom } from "./log-file.ts";
 import { type LogLine, isNumberLine, parseLogLine } from "./log-line.ts";
 import { type Tail, findTail, isBefore } from "./log-tail.ts";
@@ -38,7 +38,7 @@ export async function* readLogs(
   options: ReadLogsOptions,
   signal: AbortSignal,
 ): AsyncGenerator<LogLineRecord, void, undefined> {
-  const changes = options.follow ? new Changes(options, signal) : undefined;
+  const changes = options.follow ? new LogWatcher(options, signal) : undefined;
   const reader = new LogReader(options, () => options.path);
   try {
     await reader.begin(signal);

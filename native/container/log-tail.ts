@@ -1,11 +1,11 @@
 // Finds the last lines of a log by reading backward. A long line spans several records, which may be interleaved with
 // the other stream, so each stream has its own start position.
 
-import { LastLines } from "../../proto/base/last-lines.ts";
+import { LogTail } from "../../proto/base/last-lines.ts";
 import type { LogFile } from "./log-file.ts";
 import { type LogLine, parseLogLine } from "./log-line.ts";
 
-export interface Place {
+export interface LogPosition {
   /** The number of the file's first line. */
   readonly file: number;
   readonly offset: number;
@@ -13,14 +13,14 @@ export interface Place {
 
 export interface Tail {
   /** The first record of the tail. `stdout` and `stderr` are the first record of each stream. */
-  readonly start: Place;
-  readonly stdout: Place;
-  readonly stderr: Place;
+  readonly start: LogPosition;
+  readonly stdout: LogPosition;
+  readonly stderr: LogPosition;
   /** The last record of the tail. */
-  readonly last: Place;
+  readonly last: LogPosition;
 }
 
-export function isBefore(position: Place, other: Place): boolean {
+export function isBefore(position: LogPosition, other: LogPosition): boolean {
   return position.file === other.file ? position.offset < other.offset : position.file < other.file;
 }
 
@@ -30,9 +30,9 @@ export async function findTail(
   { count, matches }: { readonly count: number; readonly matches: (line: LogLine) => boolean },
   signal: AbortSignal,
 ): Promise<Tail> {
-  const lastLines = new LastLines(count);
+  const lastLines = new LogTail(count);
   let tail: Tail | undefined;
-  let last: Place | undefined;
+  let last: LogPosition | undefined;
   for (const file of files.toReversed()) {
     for await (const lines of file.readBackward()) {
       signal.throwIfAborted();
@@ -51,6 +51,6 @@ export async function findTail(
   return tail ?? emptyAt({ file: 0, offset: 0 });
 }
 
-function emptyAt(end: Place): Tail {
+function emptyAt(end: LogPosition): Tail {
   return { start: end, stdout: end, stderr: end, last: end };
 }

@@ -3,17 +3,17 @@
 import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 
-export interface OverlayFolders {
+export interface OverlayDirs {
   readonly upperDir: string;
   readonly workDir: string;
 }
 
-export function overlayFolders(dir: string): OverlayFolders {
+export function overlayDirs(dir: string): OverlayDirs {
   return { upperDir: join(dir, "upper"), workDir: join(dir, "work") };
 }
 
 /** The directories must not be in use. */
-export function readyOverlay({ upperDir, workDir }: OverlayFolders): void {
+export function prepareOverlay({ upperDir, workDir }: OverlayDirs): void {
   mkdirSync(upperDir, { recursive: true, mode: 0o755 });
   mkdirSync(workDir, { recursive: true, mode: 0o700 });
   // A volatile mount leaves this marker, and the kernel rejects the next mount while it exists.

@@ -31,7 +31,7 @@ export interface PlanOptions {
 /** Throws InvalidArgument if the spec uses a feature that the shim does not support. */
 export function compilePlan(options: PlanOptions): Buffer {
   const plan = new PlanWriter();
-  addSurroundings(plan, options);
+  addShimSettings(plan, options);
   addRoot(plan, options);
   const { process } = options.spec;
   if (process.terminal === true) {
@@ -72,7 +72,7 @@ const CLONE: Readonly<Record<NamespaceType, number>> = {
 
 const S_IFREG = 0o100000;
 
-function addSurroundings(plan: PlanWriter, options: PlanOptions): void {
+function addShimSettings(plan: PlanWriter, options: PlanOptions): void {
   const { namespaces } = options.spec.linux;
   let flags = 0;
   for (const { type, path } of namespaces) {
@@ -105,7 +105,7 @@ function addRoot(plan: PlanWriter, { spec, layers, upperDir, workDir }: PlanOpti
   if (own("network")) plan.add("LOOPBACK");
   if (layers.length === 0) plan.add("BIND_ROOT", spec.root.path);
   else plan.add("OVERLAY", spec.root.path, upperDir, workDir, ...layers);
-  if (layers.length > 0) addMarks(plan, spec.mounts);
+  if (layers.length > 0) addMarkerFiles(plan, spec.mounts);
   addMounts(plan, spec.mounts, linux.devices ?? []);
   plan.add("DIRECTORY", workingDirectory(spec.process));
   for (const [name, value] of Object.entries(linux.sysctl ?? {})) addSysctl(plan, name, value);
@@ -118,7 +118,7 @@ function addRoot(plan: PlanWriter, { spec, layers, upperDir, workDir }: PlanOpti
 }
 
 /** Creates /etc/mtab and Docker's /.dockerenv marker in the root file system, before any mounts. */
-function addMarks(plan: PlanWriter, mounts: readonly SpecMount[]): void {
+function addMarkerFiles(plan: PlanWriter, mounts: readonly SpecMount[]): void {
   const isCovered = (path: string): boolean => mounts.some((mount) => mount.destination === path);
   // The shim keeps an existing file from the image.
   if (!isCovered("/etc/mtab")) plan.add("SYMLINK", "/proc/mounts", "/etc/mtab");

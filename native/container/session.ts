@@ -113,7 +113,7 @@ class ShimSession implements ExecSession {
   async #send(data: Uint8Array): Promise<void> {
     if (!this.#stdin) throw new SwarmError("FailedPrecondition", "standard input is not open");
     for (let from = 0; from < data.length; from += FRAME_STDIN_MAX) {
-      if (this.#connection.closed) throw cut();
+      if (this.#connection.closed) throw disconnectedError();
       this.#taken = Promise.withResolvers();
       this.#connection.send(FRAME.STDIN, data.subarray(from, from + FRAME_STDIN_MAX));
       await this.#taken.promise;
@@ -156,13 +156,13 @@ class ShimSession implements ExecSession {
   #onClose(): void {
     this.stdout.push(null);
     this.stderr.push(null);
-    this.#opened.reject(cut());
-    this.#exit.reject(cut());
-    this.#taken?.reject(cut());
+    this.#opened.reject(disconnectedError());
+    this.#exit.reject(disconnectedError());
+    this.#taken?.reject(disconnectedError());
   }
 }
 
-function cut(): SwarmError {
+function disconnectedError(): SwarmError {
   return new SwarmError(
     "Unavailable",
     "the session was disconnected: its output was not read fast enough, or the container's shim exited",

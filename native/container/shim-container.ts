@@ -5,7 +5,7 @@ import { rmSync } from "node:fs";
 import { abortable, withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
-import { execGroup } from "../cgroup/cgroup-exec.ts";
+import { execCgroupDir } from "../cgroup/cgroup-exec.ts";
 import type { Cgroup } from "../cgroup/cgroup-types.ts";
 import type { CgroupUsage, ControlReader } from "../cgroup/cgroup-usage.ts";
 import { readExitFile } from "./exit-file.ts";
@@ -29,7 +29,7 @@ export interface ShimContainerOptions {
 
 /** The limit on reconnects when the connection drops before the container has exited. */
 const RECONNECTS_MAX = 5;
-const ANSWER_MS = 10_000;
+const REPLY_TIMEOUT_MS = 10_000;
 const SHUTDOWN_MS = 15_000;
 
 export class ShimContainer implements Container {
@@ -93,9 +93,9 @@ export class ShimContainer implements Container {
       );
     }
     const { clock, socketPath } = this.#options;
-    const open = { type: FRAME.EXEC, payload: compileExecPlan(options, execGroup(this.#options.cgroup, this.pid)) };
+    const open = { type: FRAME.EXEC, payload: compileExecPlan(options, execCgroupDir(this.#options.cgroup, this.pid)) };
     return withDeadline(
-      { clock, ms: ANSWER_MS, what: "starting a command in the container", parent: signal },
+      { clock, ms: REPLY_TIMEOUT_MS, what: "starting a command in the container", parent: signal },
       (bounded) =>
         openSession({ path: socketPath, open, stdin: options.stdin || options.tty, atEnd: this.#atEnd }, bounded),
     );

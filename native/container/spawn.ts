@@ -52,7 +52,7 @@ export function openShimBinary(path: string): ShimBinary {
   return { path: `/proc/self/fd/${tree}`, close: () => closeSync(tree) };
 }
 
-export interface MadeContainer {
+export interface CreatedContainer {
   /** The PID of the container's init process. */
   readonly pid: number;
   readonly shimPid: number;
@@ -62,7 +62,7 @@ export interface MadeContainer {
  * Runs the shim and resolves when the container is created and waiting to be started. Rejects with FailedPrecondition
  * and the shim's message. After an abort, the shim sees the closed pipe and destroys the container.
  */
-export async function spawnShim(binary: ShimBinary, planPath: string, signal: AbortSignal): Promise<MadeContainer> {
+export async function spawnShim(binary: ShimBinary, planPath: string, signal: AbortSignal): Promise<CreatedContainer> {
   signal.throwIfAborted();
   const { output, pid } = startProgram({ path: binary.path, args: ["tsswarm-shim", planPath] });
   try {
@@ -73,7 +73,7 @@ export async function spawnShim(binary: ShimBinary, planPath: string, signal: Ab
   }
 }
 
-function parseReady(text: string): MadeContainer {
+function parseReady(text: string): CreatedContainer {
   const ready = /^R (\d+) (\d+)\n$/.exec(text);
   if (ready !== null) return { pid: Number(ready[1]), shimPid: Number(ready[2]) };
   if (text.startsWith("E ")) throw new SwarmError("FailedPrecondition", text.slice(2).trim());

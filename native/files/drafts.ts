@@ -9,12 +9,12 @@ import { diskErrorCode } from "../../proto/base/disk.ts";
 import { pathIn } from "../archive/held-entry.ts";
 import type { DirFd } from "../archive/layer-files.ts";
 import { check, libc } from "../ffi.ts";
-import { findFolder } from "./root-paths.ts";
+import { findDirectory } from "./root-paths.ts";
 
 const O_TMPFILE = 0o20000000 | constants.O_DIRECTORY;
 const AT_FDCWD = -100;
 const AT_SYMLINK_FOLLOW = 0x400;
-const DRAFT = /^\.tsswarm-\d+-\d+-\d+$/;
+const TEMP_NAME = /^\.tsswarm-\d+-\d+-\d+$/;
 
 const linkat = libc<(fromDir: number, from: string, toDir: number, to: string, flags: number) => number>(
   "int linkat(int from_dir, const char *from, int to_dir, const char *to, int flags)",
@@ -22,7 +22,7 @@ const linkat = libc<(fromDir: number, from: string, toDir: number, to: string, f
 
 let count = 0;
 
-export class Drafts implements Disposable {
+export class TempFiles implements Disposable {
   readonly #notePath: string | undefined;
   #note: number | undefined;
 
@@ -61,14 +61,14 @@ export function openUnnamed(dir: DirFd): number | undefined {
   }
 }
 
-export function giveName(fd: number, { dir, name }: { readonly dir: DirFd; readonly name: string }): void {
+export function linkUnnamed(fd: number, { dir, name }: { readonly dir: DirFd; readonly name: string }): void {
   check(linkat(AT_FDCWD, `/proc/self/fd/${fd}`, dir, name, AT_SYMLINK_FOLLOW), "cannot link a copied file");
 }
 
 /** Removes the temporary file recorded in a note, if it still exists. */
-export function removeNotedDraft(root: DirFd, notePath: string): void {
+export function removeNotedTempFile(root: DirFd, notePath: string): void {
   const parts = readFileSync(notePath, "latin1").split("\0", 1).join("").split("/");
   const name = parts.pop() ?? "";
-  using dir = DRAFT.test(name) ? findFolder(root, parts) : undefined;
+  using dir = TEMP_NAME.test(name) ? findDirectory(root, parts) : undefined;
   if (dir !== undefined) rmSync(pathIn(dir.fd, name), { force: true });
 }

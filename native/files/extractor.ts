@@ -5,7 +5,7 @@
 import { chmodSync, closeSync, ftruncateSync, openSync, renameSync, rmdirSync, unlinkSync, writeSync } from "node:fs";
 import { posix } from "node:path";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { holdEntry, namesIn, pathIn } from "../archive/held-entry.ts";
+import { openEntry, listNames, pathIn } from "../archive/held-entry.ts";
 import { cleanPath } from "../archive/layer-applier.ts";
 import {
   type DirFd,
@@ -19,10 +19,10 @@ import {
   setTimesOf,
   setXattr,
 } from "../archive/layer-files.ts";
-import { shownName, type TarEntry, type TarSink } from "../archive/tar-entry.ts";
-import { type Drafts, giveName, openUnnamed } from "./drafts.ts";
+import { quoteName, type TarEntry, type TarSink } from "../archive/tar-entry.ts";
+import { type TempFiles, linkUnnamed, openUnnamed } from "./drafts.ts";
 import type { Owner } from "./root-owner.ts";
-import { type Folder, findFolder, needFolder, resolved } from "./root-paths.ts";
+import { type DirHandle, findDirectory, requireDirectory, resolveSymlinks } from "./root-paths.ts";
 
 export interface ExtractOptions {
   /** The path components of the destination directory. */
@@ -31,13 +31,13 @@ export interface ExtractOptions {
   readonly owner: Owner | undefined;
   /** Reject replacing a directory with a non-directory, and the reverse. */
   readonly keepsKinds: boolean;
-  readonly drafts: Drafts;
+  readonly drafts: TempFiles;
 }
 
 /** The entry being extracted. */
 interface Current {
   readonly entry: TarEntry;
-  readonly dir: Folder;
+  readonly dir: DirHandle;
   /** The path components of `dir`. */
   readonly dirParts: readonly string[];
   readonly name: string;
@@ -64,26 +64,26 @@ export class Extractor implements TarSink, Disposable {
     const parts = this.#partsOf(entry.path);
     const name = parts.at(-1);
     if (name === undefined || parts.length === this.#options.into.length) {
-      if (entry.kind !== "directory") throw refused(entry, "would replace the destination directory");
+      if (entry.kind !== "directory") throw invalidEntry(entry, "would replace the destination directory");
       return;
     }
     const dirParts = parts.slice(0, -1);
     const current: Current = { entry, name, dirParts, dir: this.#directory(dirParts) };
     this.#current = current;
     if (entry.kind === "directory") this.#times.set(parts.join("/"), entry.mtimeNs);
-    using old = holdEntry(current.dir.fd, name);
+    using old = openEntry(current.dir.fd, name);
     if (old !== undefined && this.#options.keepsKinds && old.stat.isDirectory() !== (entry.kind === "directory")) {
       const [was, comes] = old.stat.isDirectory() ? ["", "non-"] : ["non-", ""];
       throw new SwarmError(
         "InvalidArgument",
-        `cannot overwrite ${was}directory ${shownName(`/${parts.join("/")}`)} with ${comes}directory ${shownName(entry.path)}`,
+        `cannot overwrite ${was}directory ${quoteName(`/${parts.join("/")}`)} with ${comes}directory ${quoteName(entry.path)}`,
       );
     }
     if (old?.stat.isDirectory() === true && entry.kind === "directory") return;
     if (old === undefined || !isMountPoint(current.dir.fd, name)) this.#make(current);
     // A bind-mounted file can only be written in place.
     else if (entry.kind === "file" && old.stat.isFile()) current.fd = openSync(old.path, "w");
-    else throw mounted(name);
+    else throw mountPointError(name);
   }
 
   data(bytes: Uint8Array, position: number): void {
@@ -95,13 +95,13 @@ export class Extractor implements TarSink, Disposable {
   end(): void {
     if (this.#current === undefined) return;
     const { dir, entry, fd, isUnnamed, name } = this.#current;
-    if (fd !== undefined && isUnnamed === true) giveName(fd, { dir: dir.fd, name: this.#nameDraft(this.#current) });
+    if (fd !== undefined && isUnnamed === true) linkUnnamed(fd, { dir: dir.fd, name: this.#nameDraft(this.#current) });
     const { draft } = this.#current;
     if (fd !== undefined && entry.sparse) ftruncateSync(fd, entry.sizeBytes);
     if (entry.kind === "directory" || (draft !== undefined && entry.kind !== "hardlink"))
       this.#setMetadata(dir.fd, draft ?? name, entry);
     if (draft !== undefined) {
-      using old = holdEntry(dir.fd, name);
+      using old = openEntry(dir.fd, name);
       if (old?.stat.isDirectory() === true) remove(dir.fd, name);
       renameSync(pathIn(dir.fd, draft), pathIn(dir.fd, name));
       // rename(2) leaves the temporary link in place if both names already refer to the same file.
@@ -113,7 +113,7 @@ export class Extractor implements TarSink, Disposable {
   /** Sets the directory mtimes. Call it after the last entry. */
   finish(): void {
     for (const [path, mtimeNs] of this.#times) {
-      using dir = findFolder(this.#root, [path]);
+      using dir = findDirectory(this.#root, [path]);
       if (dir !== undefined) setTimesOf(dir.fd, mtimeNs);
     }
   }
@@ -147,9 +147,9 @@ export class Extractor implements TarSink, Disposable {
     else if (entry.kind === "symlink") makeSymlink(dir, { name, target: entry.linkPath });
     else if (entry.kind === "hardlink") {
       const parts = this.#partsOf(entry.linkPath);
-      using from = findFolder(this.#root, parts.slice(0, -1));
+      using from = findDirectory(this.#root, parts.slice(0, -1));
       if (from === undefined || makeHardlink({ dir: from.fd, name: parts.at(-1) ?? "." }, { dir, name }) !== "made")
-        throw refused(entry, `is a hard link to ${shownName(entry.linkPath)}, which is missing or is a directory`);
+        throw invalidEntry(entry, `is a hard link to ${quoteName(entry.linkPath)}, which is missing or is a directory`);
     } else makeNode(dir, { name, kind: entry.kind, major: entry.deviceMajor, minor: entry.deviceMinor });
   }
 
@@ -169,44 +169,45 @@ export class Extractor implements TarSink, Disposable {
   }
 
   #partsOf(path: string): readonly string[] {
-    if (/^\.\.(?:\/|$)/.test(posix.normalize(path))) throw refused({ path }, "is outside the destination directory");
+    if (/^\.\.(?:\/|$)/.test(posix.normalize(path)))
+      throw invalidEntry({ path }, "is outside the destination directory");
     return [...this.#options.into, ...cleanPath(path)];
   }
 
   /** Opens a directory, creating it and its parents if needed. */
-  #directory(parts: readonly string[]): Folder {
-    const found = findFolder(this.#root, parts);
+  #directory(parts: readonly string[]): DirHandle {
+    const found = findDirectory(this.#root, parts);
     if (found !== undefined) return found;
-    const real = resolved(this.#root, parts);
+    const real = resolveSymlinks(this.#root, parts);
     for (const [index, name] of real.entries()) {
-      using above = needFolder(this.#root, real.slice(0, index));
+      using above = requireDirectory(this.#root, real.slice(0, index));
       if (makeDirectory(above.fd, name, 0o755) === "made") setMode(above.fd, name, 0o755);
     }
-    return needFolder(this.#root, real);
+    return requireDirectory(this.#root, real);
   }
 }
 
 /** Uses a handle, because chmod by name could follow a newly created symlink to a host file. */
 function setMode(dir: DirFd, name: string, mode: number): void {
-  using held = holdEntry(dir, name);
+  using held = openEntry(dir, name);
   if (held?.stat.isSymbolicLink() === false) chmodSync(held.path, mode);
 }
 
 /** Removes recursively but stops at mount points, which the kernel protects only in the caller's own namespace. */
 function remove(dir: DirFd, name: string, depth = 0): void {
-  using held = holdEntry(dir, name);
+  using held = openEntry(dir, name);
   if (held === undefined) return;
-  if (isMountPoint(dir, name)) throw mounted(name);
+  if (isMountPoint(dir, name)) throw mountPointError(name);
   if (held.stat.isDirectory()) {
-    for (const child of namesIn(held.fd, depth)) remove(held.fd, child, depth + 1);
+    for (const child of listNames(held.fd, depth)) remove(held.fd, child, depth + 1);
     rmdirSync(pathIn(dir, name));
   } else unlinkSync(pathIn(dir, name));
 }
 
-function mounted(name: string): SwarmError {
-  return new SwarmError("InvalidArgument", `cannot replace ${shownName(name)}: it is a mount point`);
+function mountPointError(name: string): SwarmError {
+  return new SwarmError("InvalidArgument", `cannot replace ${quoteName(name)}: it is a mount point`);
 }
 
-function refused({ path }: Pick<TarEntry, "path">, why: string): SwarmError {
-  return new SwarmError("InvalidArgument", `archive entry ${shownName(path)} ${why}`);
+function invalidEntry({ path }: Pick<TarEntry, "path">, why: string): SwarmError {
+  return new SwarmError("InvalidArgument", `archive entry ${quoteName(path)} ${why}`);
 }

@@ -5,13 +5,13 @@ import { mkdirSync } from "node:fs";
 import { cleanPath } from "../archive/layer-applier.ts";
 import { TarReader } from "../archive/tar-reader.ts";
 import { TreePacker } from "../archive/tree-packer.ts";
-import { overlayFolders } from "../container/overlay-folders.ts";
-import { Drafts, removeNotedDraft } from "./drafts.ts";
+import { overlayDirs } from "../container/overlay-folders.ts";
+import { TempFiles, removeNotedTempFile } from "./drafts.ts";
 import { Extractor } from "./extractor.ts";
-import { type FileChange, changesOf, scaffolding } from "./layer-changes.ts";
+import { type FileChange, changesOf, runtimeStubs } from "./layer-changes.ts";
 import { mountStubs } from "./mount-stubs.ts";
 import { ownerOf } from "./root-owner.ts";
-import { type PathFacts, factsOf, needFolder, placeOf, rootAt, toBytes } from "./root-paths.ts";
+import { type PathInfo, statPath, requireDirectory, locatePath, rootAt, toBytes } from "./root-paths.ts";
 
 const STEP_BYTES = 512 * 1024;
 const STEP_CHANGES = 1000;
@@ -30,7 +30,7 @@ interface WritableLayer {
 }
 
 export interface FileJobs {
-  stat(request: InRoot): Generator<PathFacts>;
+  stat(request: InRoot): Generator<PathInfo>;
   /** Packs the path as a tar, named after its last component. */
   pack(request: InRoot): Generator<Uint8Array>;
   /** Packs the whole root as a tar. */
@@ -56,27 +56,27 @@ export interface FileJobs {
 export const FILE_JOBS: FileJobs = {
   *stat(request) {
     using root = rootAt(request.root);
-    yield factsOf(root.fd, toBytes(request.path));
+    yield statPath(root.fd, toBytes(request.path));
   },
 
   *pack(request) {
-    const { above, called, name } = placeOf(toBytes(request.path));
+    const { above, called, name } = locatePath(toBytes(request.path));
     using root = rootAt(request.root);
-    using dir = needFolder(root.fd, above);
-    yield* gathered(new TreePacker({ isLayer: false }).pack(dir.fd, { name, path: called }));
+    using dir = requireDirectory(root.fd, above);
+    yield* coalesceChunks(new TreePacker({ isLayer: false }).pack(dir.fd, { name, path: called }));
   },
 
   *packRoot(request) {
     using root = rootAt(request.root);
-    yield* gathered(new TreePacker({ isLayer: false }).pack(root.fd, { name: ".", path: "" }));
+    yield* coalesceChunks(new TreePacker({ isLayer: false }).pack(root.fd, { name: ".", path: "" }));
   },
 
   *unpack(request) {
     const into = cleanPath(toBytes(request.path));
     using root = rootAt(request.root);
-    needFolder(root.fd, into)[Symbol.dispose]();
+    requireDirectory(root.fd, into)[Symbol.dispose]();
     const owner = request.user === "" ? undefined : ownerOf(root.fd, request.user);
-    using drafts = new Drafts(request.note);
+    using drafts = new TempFiles(request.note);
     using extractor = new Extractor(root.fd, { into, owner, drafts, keepsKinds: request.keepsKinds });
     const reader = new TarReader(extractor);
     for (let piece = yield; piece !== undefined; piece = yield) reader.push(piece);
@@ -86,7 +86,7 @@ export const FILE_JOBS: FileJobs = {
 
   *removeDraft(request) {
     using root = rootAt(request.root);
-    removeNotedDraft(root.fd, request.note);
+    removeNotedTempFile(root.fd, request.note);
     yield;
   },
 
@@ -101,25 +101,25 @@ export const FILE_JOBS: FileJobs = {
   *packStep({ dir, latestS, layers, mountPoints }) {
     using upper = upperOf(dir);
     const packer = new TreePacker({ isLayer: true, latestS, without: mountStubs(upper.fd, layers, mountPoints) });
-    yield* gathered(packer.packContent(upper.fd));
+    yield* coalesceChunks(packer.packContent(upper.fd));
   },
 
   *packLayer({ dir, layers }) {
     using upper = upperOf(dir);
-    const packer = new TreePacker({ isLayer: true, without: scaffolding(upper.fd, layers) });
-    yield* gathered(packer.pack(upper.fd, { name: ".", path: "" }));
+    const packer = new TreePacker({ isLayer: true, without: runtimeStubs(upper.fd, layers) });
+    yield* coalesceChunks(packer.pack(upper.fd, { name: ".", path: "" }));
   },
 };
 
 /** Creates the upper directory if needed, because a container that never started has none. */
 function upperOf(dir: string): ReturnType<typeof rootAt> {
-  const { upperDir } = overlayFolders(dir);
+  const { upperDir } = overlayDirs(dir);
   mkdirSync(upperDir, { recursive: true, mode: 0o755 });
   return rootAt(upperDir);
 }
 
 /** Regroups chunks into steps of STEP_BYTES. Each is valid until the next is requested. */
-export function* gathered(pieces: Iterable<Uint8Array>): Generator<Uint8Array> {
+export function* coalesceChunks(pieces: Iterable<Uint8Array>): Generator<Uint8Array> {
   const step = new Uint8Array(STEP_BYTES);
   let filled = 0;
   for (const piece of pieces) {

@@ -4,14 +4,14 @@
 import { Worker } from "node:worker_threads";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { freePieces } from "../archive/free-pieces.ts";
+import { collectChunks } from "../archive/free-pieces.ts";
 import type { FileJobs } from "./file-jobs.ts";
 
 const WORKERS_MAX = 4;
 const IDLE_MS = 5_000;
 
 type Name = keyof FileJobs;
-type Asked<Job extends Name> = Parameters<FileJobs[Job]>[0];
+type JobRequest<Job extends Name> = Parameters<FileJobs[Job]>[0];
 type Yielded<Job extends Name> = ReturnType<FileJobs[Job]> extends Iterable<infer Value> ? Value : never;
 
 export type Step = { readonly id: number } & (
@@ -20,7 +20,7 @@ export type Step = { readonly id: number } & (
   | { readonly kind: "end" }
 );
 
-export type StepAnswer =
+export type StepReply =
   | { readonly kind: "done"; readonly result: IteratorResult<unknown> }
   | ({ readonly kind: "failed" } & Pick<SwarmError, "code" | "details" | "message">);
 
@@ -46,7 +46,7 @@ export class FileWorkers {
    */
   async *run<Job extends Name>(
     name: Job,
-    request: Asked<Job>,
+    request: JobRequest<Job>,
   ): AsyncGenerator<Yielded<Job>, void, Uint8Array | undefined> {
     const id = this.#ids++;
     const thread = this.#choose();
@@ -55,7 +55,7 @@ export class FileWorkers {
     try {
       for (let step = await this.#send(thread, { id, kind: "begin", name, request }); step.done !== true;) {
         const input = yield step.value as Yielded<Job>;
-        freePieces(step.value instanceof Uint8Array ? step.value.length : (input?.length ?? 0));
+        collectChunks(step.value instanceof Uint8Array ? step.value.length : (input?.length ?? 0));
         step = await this.#send(thread, { id, kind: "next", input });
       }
     } finally {
@@ -86,7 +86,7 @@ export class FileWorkers {
     const file = import.meta.url.endsWith(".ts") ? "./files-worker.ts" : "./files-worker.js";
     const worker = new Worker(new URL(file, import.meta.url), { name: "files", execArgv: [] });
     const thread: Thread = { worker, waiting: [], jobs: 0 };
-    worker.on("message", (answer: StepAnswer) => {
+    worker.on("message", (answer: StepReply) => {
       const waiting = thread.waiting.shift();
       if (answer.kind === "done") waiting?.resolve(answer.result);
       else waiting?.reject(new SwarmError(answer.code, answer.message, { details: answer.details }));

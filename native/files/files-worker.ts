@@ -4,20 +4,20 @@ import { constants } from "node:os";
 import { parentPort } from "node:worker_threads";
 import { defined } from "../../proto/base/assert.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
-import { freePieces } from "../archive/free-pieces.ts";
+import { collectChunks } from "../archive/free-pieces.ts";
 import { errnoError } from "../ffi.ts";
 import { FILE_JOBS } from "./file-jobs.ts";
-import type { Step, StepAnswer } from "./file-workers.ts";
+import type { Step, StepReply } from "./file-workers.ts";
 
 const port = defined(parentPort, "the port of a Worker");
 const jobs = new Map<number, Generator<unknown, void, Uint8Array | undefined>>();
 
 port.on("message", (step: Step) => {
   try {
-    port.postMessage({ kind: "done", result: take(step) } satisfies StepAnswer);
+    port.postMessage({ kind: "done", result: take(step) } satisfies StepReply);
   } catch (error) {
-    const { code, details, message } = known(error);
-    port.postMessage({ kind: "failed", code, details, message } satisfies StepAnswer);
+    const { code, details, message } = toFileError(error);
+    port.postMessage({ kind: "failed", code, details, message } satisfies StepReply);
   }
 });
 
@@ -29,12 +29,12 @@ function take(step: Step): IteratorResult<unknown> {
     return job.return();
   }
   const input = step.kind === "next" ? step.input : undefined;
-  freePieces(input?.length ?? 0);
+  collectChunks(input?.length ?? 0);
   return job.next(input);
 }
 
 /** Replaces node:fs messages, whose /proc/self/fd paths mean nothing to users. */
-function known(error: unknown): SwarmError {
+function toFileError(error: unknown): SwarmError {
   if (isSwarmError(error)) return error;
   const { code, syscall } = error as NodeJS.ErrnoException;
   const errno = Object.entries(constants.errno).find(([name]) => name === code)?.[1];

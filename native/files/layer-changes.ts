@@ -2,9 +2,9 @@
 // that the layer touches are read in the image. Blocks, so use it only in a Worker.
 
 import { lstatSync, readdirSync } from "node:fs";
-import { type HeldEntry, hidesLower, holdEntry, namesIn } from "../archive/held-entry.ts";
+import { type EntryHandle, isWhiteoutStat, openEntry, listNames } from "../archive/held-entry.ts";
 import { type DirFd, OPAQUE_ATTRIBUTE, readLink, xattrsAt, xattrsOf } from "../archive/layer-files.ts";
-import { folderBelow } from "../archive/layers-below.ts";
+import { lowerDirectoryMetadata } from "../archive/layers-below.ts";
 import { toBytes, toText } from "./root-paths.ts";
 
 export interface FileChange {
@@ -31,7 +31,7 @@ export function changesOf(upper: DirFd, layers: readonly string[]): Iterable<Fil
     depth: 0,
     below: layers.map(toBytes),
     isOpaque: false,
-    without: scaffolding(upper, layers),
+    without: runtimeStubs(upper, layers),
   });
 }
 
@@ -39,13 +39,13 @@ function* walk(dir: DirFd, level: Level): Generator<FileChange> {
   const hidden = level.isOpaque
     ? level.below.flatMap((directory) => readdirSync(Buffer.from(directory, "latin1"), "latin1"))
     : [];
-  for (const name of new Set([...namesIn(dir, level.depth), ...hidden])) {
+  for (const name of new Set([...listNames(dir, level.depth), ...hidden])) {
     const inner = level.prefix + name;
     if (level.without.has(inner)) continue;
     const path = toText(`/${inner}`);
-    const below = lookUp(level.below, name);
-    using held = holdEntry(dir, name);
-    if (held === undefined || hidesLower(held.stat)) {
+    const below = lookUpInLayers(level.below, name);
+    using held = openEntry(dir, name);
+    if (held === undefined || isWhiteoutStat(held.stat)) {
       if (below !== undefined) yield { path, kind: "deleted" };
       continue;
     }
@@ -60,12 +60,12 @@ function* walk(dir: DirFd, level: Level): Generator<FileChange> {
  * Looks up a name as overlayfs does. Returns the merged directories, an empty list for a file, or undefined if the name
  * does not exist.
  */
-export function lookUp(directories: readonly string[], name: string): readonly string[] | undefined {
+export function lookUpInLayers(directories: readonly string[], name: string): readonly string[] | undefined {
   const found: string[] = [];
   for (const path of directories.map((directory) => `${directory}/${name}`)) {
     const stat = lstatSync(Buffer.from(path, "latin1"), { bigint: true, throwIfNoEntry: false });
     if (stat === undefined) continue;
-    if (hidesLower(stat)) break;
+    if (isWhiteoutStat(stat)) break;
     if (!stat.isDirectory()) return found;
     found.push(path);
     if (xattrsAt(path).has(OPAQUE_ATTRIBUTE)) break;
@@ -74,25 +74,25 @@ export function lookUp(directories: readonly string[], name: string): readonly s
 }
 
 /** Returns the paths that are in the layer only as standard mount points or marker files. */
-export function scaffolding(upper: DirFd, layers: readonly string[]): ReadonlySet<string> {
-  const paths = blanks(upper, [".dockerenv", "dev", "proc", "sys"]);
-  using etc = holdEntry(upper, "etc");
+export function runtimeStubs(upper: DirFd, layers: readonly string[]): ReadonlySet<string> {
+  const paths = emptyStubs(upper, [".dockerenv", "dev", "proc", "sys"]);
+  using etc = openEntry(upper, "etc");
   if (etc?.stat.isDirectory() !== true) return new Set(paths);
-  const inEtc = blanks(etc.fd, ["hostname", "hosts", "mtab", "resolv.conf"]).map((name) => `etc/${name}`);
-  const was = folderBelow(layers, ["etc"]) ?? { mode: 0o755, uid: 0, gid: 0 };
+  const inEtc = emptyStubs(etc.fd, ["hostname", "hosts", "mtab", "resolv.conf"]).map((name) => `etc/${name}`);
+  const was = lowerDirectoryMetadata(layers, ["etc"]) ?? { mode: 0o755, uid: 0, gid: 0 };
   const { gid, mode, uid } = etc.stat;
   const isSame = Number(mode & 0o7777n) === was.mode && Number(uid) === was.uid && Number(gid) === was.gid;
-  return new Set([...paths, ...(isSame && namesIn(etc.fd, 0).length === inEtc.length ? ["etc"] : inEtc)]);
+  return new Set([...paths, ...(isSame && listNames(etc.fd, 0).length === inEtc.length ? ["etc"] : inEtc)]);
 }
 
-function blanks(dir: DirFd, names: readonly string[]): readonly string[] {
+function emptyStubs(dir: DirFd, names: readonly string[]): readonly string[] {
   return names.filter((name) => {
-    using held = holdEntry(dir, name);
-    return held !== undefined && isBlank(held);
+    using held = openEntry(dir, name);
+    return held !== undefined && isEmptyStub(held);
   });
 }
 
-function isBlank({ fd, stat }: HeldEntry): boolean {
-  if (stat.isDirectory()) return namesIn(fd, 0).length === 0;
+function isEmptyStub({ fd, stat }: EntryHandle): boolean {
+  if (stat.isDirectory()) return listNames(fd, 0).length === 0;
   return stat.isFile() ? stat.size === 0n : readLink(fd, "") === "/proc/mounts";
 }

@@ -2,13 +2,13 @@
 // parent directories that contain nothing else. Blocks, so use it only in a Worker.
 
 import { lstatSync, readlinkSync } from "node:fs";
-import { holdEntry, namesIn } from "../archive/held-entry.ts";
+import { openEntry, listNames } from "../archive/held-entry.ts";
 import { type DirFd, OPAQUE_ATTRIBUTE, xattrsOf } from "../archive/layer-files.ts";
-import { lookUp, scaffolding } from "./layer-changes.ts";
+import { lookUpInLayers, runtimeStubs } from "./layer-changes.ts";
 import { toBytes } from "./root-paths.ts";
 
 const LINKS_MAX = 40;
-const MADE = { mode: 0o40755n, uid: 0n, gid: 0n };
+const NEW_DIRECTORY = { mode: 0o40755n, uid: 0n, gid: 0n };
 
 /** Includes the stubs that every container has. `layers` is ordered topmost first. */
 export function mountStubs(
@@ -16,19 +16,19 @@ export function mountStubs(
   layers: readonly string[],
   mountPoints: readonly string[],
 ): ReadonlySet<string> {
-  const stubs = new Set(scaffolding(upper, layers));
+  const stubs = new Set(runtimeStubs(upper, layers));
   const roots = layers.map(toBytes);
   const visit = (dir: DirFd, [name, ...rest]: readonly string[], below: readonly string[], prefix: string): void => {
-    using held = name === undefined ? undefined : holdEntry(dir, name);
+    using held = name === undefined ? undefined : openEntry(dir, name);
     if (name === undefined || held === undefined) return;
-    const [path, lower] = [prefix + name, lookUp(below, name)];
+    const [path, lower] = [prefix + name, lookUpInLayers(below, name)];
     if (held.stat.isFile() && held.stat.size === 0n && lower === undefined && rest.length === 0) stubs.add(path);
     if (!held.stat.isDirectory()) return;
     visit(held.fd, rest, lower ?? [], `${path}/`);
-    const was = lower?.[0] === undefined ? MADE : lstatSync(Buffer.from(lower[0], "latin1"), { bigint: true });
+    const was = lower?.[0] === undefined ? NEW_DIRECTORY : lstatSync(Buffer.from(lower[0], "latin1"), { bigint: true });
     const isSame = (["mode", "uid", "gid"] as const).every((field) => held.stat[field] === was[field]);
     const hides = lower !== undefined && xattrsOf(dir, name).has(OPAQUE_ATTRIBUTE);
-    if (isSame && !hides && namesIn(held.fd, 0).every((child) => stubs.has(`${path}/${child}`))) stubs.add(path);
+    if (isSame && !hides && listNames(held.fd, 0).every((child) => stubs.has(`${path}/${child}`))) stubs.add(path);
   };
   for (const point of mountPoints) visit(upper, resolved(roots, toBytes(point)), roots, "");
   return stubs;
@@ -43,7 +43,7 @@ function resolved(roots: readonly string[], path: string): readonly string[] {
     if (["", ".", ".."].includes(name)) continue;
     const directories = walked.at(-1)?.directories ?? roots;
     const target = links < LINKS_MAX ? linkIn(directories, name) : undefined;
-    if (target === undefined) walked.push({ name, directories: lookUp(directories, name) ?? [] });
+    if (target === undefined) walked.push({ name, directories: lookUpInLayers(directories, name) ?? [] });
     else {
       links++;
       if (target.startsWith("/")) walked.length = 0;

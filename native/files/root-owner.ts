@@ -3,9 +3,9 @@
 
 import { readFileSync } from "node:fs";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { holdEntry } from "../archive/held-entry.ts";
+import { openEntry } from "../archive/held-entry.ts";
 import type { DirFd } from "../archive/layer-files.ts";
-import { findFolder, resolved } from "./root-paths.ts";
+import { findDirectory, resolveSymlinks } from "./root-paths.ts";
 
 const FILE_BYTES_MAX = 16n * 1024n * 1024n;
 
@@ -28,9 +28,9 @@ export function ownerOf(root: DirFd, user: string): Owner {
 }
 
 function lineOf(root: DirFd, file: "passwd" | "group", key: string): readonly string[] | undefined {
-  const parts = resolved(root, ["etc", file]);
-  using dir = findFolder(root, parts.slice(0, -1));
-  using held = dir === undefined ? undefined : holdEntry(dir.fd, parts.at(-1) ?? ".");
+  const parts = resolveSymlinks(root, ["etc", file]);
+  using dir = findDirectory(root, parts.slice(0, -1));
+  using held = dir === undefined ? undefined : openEntry(dir.fd, parts.at(-1) ?? ".");
   if (held?.stat.isFile() !== true || held.stat.size === 0n || held.stat.size > FILE_BYTES_MAX) return undefined;
   const lines = readFileSync(held.path, "utf8").split("\n");
   return lines.find((line) => line.split(":", 3).some((field, index) => index !== 1 && field === key))?.split(":");

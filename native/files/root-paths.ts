@@ -2,19 +2,19 @@
 // Blocks, so use it only in a Worker.
 
 import { SwarmError } from "../../proto/base/errors.ts";
-import { holdEntry } from "../archive/held-entry.ts";
+import { openEntry } from "../archive/held-entry.ts";
 import { cleanPath } from "../archive/layer-applier.ts";
 import { close, type DirFd, openInRoot, openRoot, readLink } from "../archive/layer-files.ts";
-import { shownName } from "../archive/tar-entry.ts";
+import { quoteName } from "../archive/tar-entry.ts";
 
 /** The same limit as the kernel's. */
 const LINKS_MAX = 40;
 
-export interface Folder extends Disposable {
+export interface DirHandle extends Disposable {
   readonly fd: DirFd;
 }
 
-export interface PathFacts {
+export interface PathInfo {
   readonly name: string;
   readonly sizeBytes: number;
   /** st_mode, including the file type. */
@@ -32,34 +32,34 @@ export function toText(bytes: string): string {
   return Buffer.from(bytes, "latin1").toString();
 }
 
-function folder(fd: DirFd): Folder {
+function dirHandle(fd: DirFd): DirHandle {
   return { fd, [Symbol.dispose]: () => close(fd) };
 }
 
 /** `path` is a host path and an ordinary string, not a byte string. */
-export function rootAt(path: string): Folder {
-  return folder(openRoot(path));
+export function rootAt(path: string): DirHandle {
+  return dirHandle(openRoot(path));
 }
 
 /** Returns undefined if the path is missing or not a directory. */
-export function findFolder(root: DirFd, parts: readonly string[]): Folder | undefined {
+export function findDirectory(root: DirFd, parts: readonly string[]): DirHandle | undefined {
   const fd = openInRoot(root, parts.join("/"));
-  return typeof fd === "string" ? undefined : folder(fd);
+  return typeof fd === "string" ? undefined : dirHandle(fd);
 }
 
-export function needFolder(root: DirFd, parts: readonly string[]): Folder {
+export function requireDirectory(root: DirFd, parts: readonly string[]): DirHandle {
   const path = `/${parts.join("/")}`;
   const fd = openInRoot(root, path);
-  if (typeof fd !== "string") return folder(fd);
+  if (typeof fd !== "string") return dirHandle(fd);
   if (fd === "ENOENT") throw missing(path);
-  throw fd === "ELOOP" ? looping(path) : new SwarmError("InvalidArgument", `${shownName(path)} is not a directory`);
+  throw fd === "ELOOP" ? looping(path) : new SwarmError("InvalidArgument", `${quoteName(path)} is not a directory`);
 }
 
 /**
  * Splits a path into its parent directory, entry name and name in an archive. A symlink is followed only if it has a
  * trailing slash, and "dir/." means the directory's contents.
  */
-export function placeOf(path: string): {
+export function locatePath(path: string): {
   readonly above: readonly string[];
   readonly name: string;
   readonly called: string;
@@ -70,10 +70,10 @@ export function placeOf(path: string): {
   return isFolder ? { above: parts, name: ".", called } : { above: parts.slice(0, -1), name: called, called };
 }
 
-export function factsOf(root: DirFd, path: string): PathFacts {
-  const { above, called, name } = placeOf(path);
-  using dir = needFolder(root, above);
-  using held = holdEntry(dir.fd, name);
+export function statPath(root: DirFd, path: string): PathInfo {
+  const { above, called, name } = locatePath(path);
+  using dir = requireDirectory(root, above);
+  using held = openEntry(dir.fd, name);
   if (held === undefined) throw missing(path);
   const { stat } = held;
   return {
@@ -81,18 +81,18 @@ export function factsOf(root: DirFd, path: string): PathFacts {
     sizeBytes: Number(stat.size),
     mode: Number(stat.mode),
     modifiedAtMs: Number(stat.mtimeMs),
-    linkTarget: stat.isSymbolicLink() ? toText(`/${resolved(root, [...above, name]).join("/")}`) : "",
+    linkTarget: stat.isSymbolicLink() ? toText(`/${resolveSymlinks(root, [...above, name]).join("/")}`) : "",
   };
 }
 
 /** Resolves the symlinks in a path, as far as the path exists. */
-export function resolved(root: DirFd, parts: readonly string[]): readonly string[] {
+export function resolveSymlinks(root: DirFd, parts: readonly string[]): readonly string[] {
   const done: string[] = [];
   const left = parts.toReversed();
   for (let links = 0, part = left.pop(); part !== undefined; part = left.pop()) {
     if (part === "..") done.pop();
     if (part === ".." || part === "." || part === "") continue;
-    using dir = findFolder(root, done);
+    using dir = findDirectory(root, done);
     const target = dir === undefined ? undefined : readLink(dir.fd, part);
     if (target === undefined) {
       done.push(part);
@@ -106,9 +106,9 @@ export function resolved(root: DirFd, parts: readonly string[]): readonly string
 }
 
 function missing(path: string): SwarmError {
-  return new SwarmError("NotFound", `${shownName(path)} does not exist`);
+  return new SwarmError("NotFound", `${quoteName(path)} does not exist`);
 }
 
 function looping(path: string): SwarmError {
-  return new SwarmError("InvalidArgument", `too many links in ${shownName(path)}`);
+  return new SwarmError("InvalidArgument", `too many links in ${quoteName(path)}`);
 }

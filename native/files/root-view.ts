@@ -6,12 +6,12 @@ import { join } from "node:path";
 
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { overlayFolders, readyOverlay } from "../container/overlay-folders.ts";
+import { overlayDirs, prepareOverlay } from "../container/overlay-folders.ts";
 import { addMounts } from "../container/plan-mounts.ts";
 import { PlanWriter } from "../container/plan-records.ts";
 import type { SpecMount } from "../container/runtime-spec.ts";
 import { openShimBinary } from "../container/spawn.ts";
-import { readAll, reapIfEnded, startProgram } from "../launch.ts";
+import { readAll, reapIfExited, startProgram } from "../launch.ts";
 import { defaultShimPath } from "../programs.ts";
 
 /** The contents are untrusted. Access them only through the jobs in file-jobs.ts. */
@@ -40,32 +40,32 @@ const NEVER = new AbortController().signal;
 
 /** The view remains valid after process `pid` exits. */
 export function viewRunning(pid: number, clock: Clock, signal: AbortSignal): Promise<RootView> {
-  return show(["view-running", `/proc/${pid}/ns/mnt`], clock, signal);
+  return openView(["view-running", `/proc/${pid}/ns/mnt`], clock, signal);
 }
 
 /** Nothing else may mount the writable layer until the view is closed. */
 export async function viewStopped(root: StoppedRoot, clock: Clock, signal: AbortSignal): Promise<RootView> {
   const [target, planPath] = [join(root.dir, "rootfs"), join(root.dir, "plan")];
-  const folders = overlayFolders(root.dir);
+  const folders = overlayDirs(root.dir);
   const plan = new PlanWriter().add("OVERLAY", target, folders.upperDir, folders.workDir, ...root.layers);
   addMounts(plan, root.mounts, []);
   plan.add("DIRECTORY", root.workingDir, "if possible");
   if (root.isReadOnly) plan.add("ROOT_READ_ONLY");
-  readyOverlay(folders);
+  prepareOverlay(folders);
   await mkdir(target, { recursive: true });
   await writeFile(planPath, plan.finish(), { mode: 0o600 });
   try {
-    return await show(["view-stopped", planPath], clock, signal);
+    return await openView(["view-stopped", planPath], clock, signal);
   } finally {
     await rm(planPath, { force: true });
   }
 }
 
-async function show(args: readonly string[], clock: Clock, signal: AbortSignal): Promise<RootView> {
+async function openView(args: readonly string[], clock: Clock, signal: AbortSignal): Promise<RootView> {
   const { output, pid } = startShim(args);
   const close = async (): Promise<void> => {
     process.kill(pid, "SIGKILL");
-    for (let ms = 1; !reapIfEnded(pid); ms = Math.min(ms + 1, REAP_MS_MAX)) await clock.sleep(ms, NEVER);
+    for (let ms = 1; !reapIfExited(pid); ms = Math.min(ms + 1, REAP_MS_MAX)) await clock.sleep(ms, NEVER);
   };
   try {
     const reply = (await readAll(output, signal)).trim();

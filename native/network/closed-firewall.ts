@@ -2,7 +2,7 @@
 // doctor`.
 
 /** Describes the problem and its fix. `table` is the nftables table name. */
-export function closedFirewall(table: string): string {
+export function ownedFirewallMessage(table: string): string {
   const fix =
     table === "firewalld"
       ? "set NftablesTableOwner=no in /etc/firewalld/firewalld.conf, then: systemctl restart firewalld"

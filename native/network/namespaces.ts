@@ -4,7 +4,7 @@
 import { closeSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { check, libc } from "../ffi.ts";
-import type { NamespaceAct } from "./network.ts";
+import type { NamespaceAction } from "./network.ts";
 
 const CLONE_NEWNET = 0x40000000;
 const MS_BIND = 4096;
@@ -22,12 +22,12 @@ const statfs = libc<(path: string, into: Buffer) => number>("int statfs(const ch
 const home = openSync("/proc/thread-self/ns/net", "r");
 
 /** Selects a namespace by a process in it or by its pinned path. With neither, it is the daemon's own. */
-export interface Place {
+export interface NamespaceSelector {
   readonly pid?: number;
   readonly path?: string;
 }
 
-export function inNamespace<T>({ pid, path }: Place, act: () => T): T {
+export function inNamespace<T>({ pid, path }: NamespaceSelector, act: () => T): T {
   if (pid === undefined && path === undefined) return act();
   const namespace = openSync(path ?? `/proc/${pid ?? 0}/ns/net`, "r");
   try {
@@ -49,7 +49,7 @@ export function closeHome(): void {
 }
 
 /** Returns the paths or sysctl names that changed. */
-export function performAct(act: NamespaceAct): readonly string[] {
+export function performAction(act: NamespaceAction): readonly string[] {
   switch (act.kind) {
     case "pin":
       return pin(act.path) ? [act.path] : [];

@@ -18,7 +18,7 @@ const FLAG_DUMP_INTERRUPTED = 0x10;
 const ERROR_TEXT = 1;
 const NETLINK_HEADER_BYTES = 16;
 
-export class NetlinkAnswers {
+export class NetlinkReplies {
   readonly #protocol: number;
   readonly #waiting: Map<number, NetlinkMessage>;
   readonly #first: number;

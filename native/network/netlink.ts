@@ -3,7 +3,7 @@
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { check, errnoError, errnoName, lastErrno, libc } from "../ffi.ts";
-import { NetlinkAnswers } from "./netlink-answers.ts";
+import { NetlinkReplies } from "./netlink-answers.ts";
 import { FLAGS, type NetlinkMessage, type ReceivedMessage, decodeMessages, encodeMessage } from "./netlink-bytes.ts";
 
 export { NETLINK_GENERIC, NETLINK_NETFILTER, NETLINK_ROUTE, NETLINK_SOCK_DIAG } from "./netlink-answers.ts";
@@ -89,7 +89,7 @@ export class NetlinkSocket {
     throw new SwarmError("Unavailable", "netlink dump was interrupted by concurrent changes; try again");
   }
 
-  #exchange(messages: readonly NetlinkMessage[]): NetlinkAnswers {
+  #exchange(messages: readonly NetlinkMessage[]): NetlinkReplies {
     const waiting = new Map<number, NetlinkMessage>();
     const first = this.#sequence;
     const batch = Buffer.concat(
@@ -100,7 +100,7 @@ export class NetlinkSocket {
       }),
     );
     check(send(this.#fd, batch, batch.length, 0), "cannot send a netlink request");
-    const answers = new NetlinkAnswers({ protocol: this.#protocol, waiting, first });
+    const answers = new NetlinkReplies({ protocol: this.#protocol, waiting, first });
     while (!answers.isComplete) for (const message of decodeMessages(this.#receive())) answers.take(message);
     return answers;
   }

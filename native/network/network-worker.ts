@@ -5,12 +5,12 @@ import { closeSync, openSync } from "node:fs";
 import { parentPort } from "node:worker_threads";
 import { defined } from "../../proto/base/assert.ts";
 import { errorText, isSwarmError } from "../../proto/base/errors.ts";
-import { closeHome, inNamespace, performAct } from "./namespaces.ts";
+import { closeHome, inNamespace, performAction } from "./namespaces.ts";
 import type { NetlinkMessage, ReceivedMessage } from "./netlink-bytes.ts";
 import { NETLINK_GENERIC, NETLINK_NETFILTER, NETLINK_ROUTE, NETLINK_SOCK_DIAG, NetlinkSocket } from "./netlink.ts";
-import type { NetworkAnswer, NetworkJob, NetworkRequest } from "./network.ts";
+import type { NetworkReply, NetworkJob, NetworkRequest } from "./network.ts";
 import { listenMessages } from "./packet-queue.ts";
-import { holdPort, openCallSocket, openProbeSocket, openSockets } from "./sockets.ts";
+import { holdPort, openClientSocket, openProbeSocket, openSockets } from "./sockets.ts";
 
 const LINK_NAMESPACE_FD = 28;
 const PROTOCOLS: Readonly<Record<NetworkJob["protocol"], number>> = {
@@ -68,19 +68,19 @@ function openQueue({ pid, queue }: { readonly pid: number; readonly queue: numbe
   }
 }
 
-function answerOf(request: Exclude<NetworkRequest, { readonly kind: "stop" }>): NetworkAnswer {
+function answerOf(request: Exclude<NetworkRequest, { readonly kind: "stop" }>): NetworkReply {
   const { id } = request;
   switch (request.kind) {
     case "run":
       return { kind: "done", id, results: request.jobs.map(perform) };
     case "act":
-      return { kind: "acted", id, changed: performAct(request.act) };
+      return { kind: "acted", id, changed: performAction(request.act) };
     case "open":
       return { kind: "opened", id, sockets: inNamespace(request, () => openSockets(request.socket)) };
     case "openProbe":
       return { kind: "openedProbe", id, socket: inNamespace(request, () => openProbeSocket(request.socket)) };
     case "openCall":
-      return { kind: "held", id, fd: inNamespace(request, () => openCallSocket(request.socket)) };
+      return { kind: "held", id, fd: inNamespace(request, () => openClientSocket(request.socket)) };
     case "openQueue":
       return { kind: "held", id, fd: openQueue(request) };
     case "hold":
@@ -95,7 +95,7 @@ port.on("message", (request: NetworkRequest) => {
     port.close();
     return;
   }
-  let answer: NetworkAnswer;
+  let answer: NetworkReply;
   try {
     answer = answerOf(request);
   } catch (error) {

@@ -7,7 +7,7 @@ import { assert } from "../../proto/base/assert.ts";
 import { type ErrorCode, SwarmError } from "../../proto/base/errors.ts";
 import type { NetlinkMessage, ReceivedMessage } from "./netlink-bytes.ts";
 import type {
-  CallSocketRequest,
+  ClientSocketRequest,
   HeldPort,
   OpenedSockets,
   ProbeSocket,
@@ -27,7 +27,7 @@ export interface NetworkJob {
 }
 
 /** A namespace operation that does not use netlink. */
-export type NamespaceAct =
+export type NamespaceAction =
   /** Creates a network namespace pinned at `path`, unless one exists. */
   | { readonly kind: "pin"; readonly path: string }
   /** Unpins the namespace if it exists. It is destroyed once no process uses it. */
@@ -42,15 +42,15 @@ export type NamespaceAct =
 
 export type NetworkRequest =
   | { readonly kind: "run"; readonly id: number; readonly jobs: readonly NetworkJob[] }
-  | { readonly kind: "act"; readonly id: number; readonly act: NamespaceAct }
+  | { readonly kind: "act"; readonly id: number; readonly act: NamespaceAction }
   | { readonly kind: "open"; readonly id: number; readonly pid: number; readonly socket: SocketsRequest }
   | { readonly kind: "openProbe"; readonly id: number; readonly path?: string; readonly socket: ProbeSocketRequest }
-  | { readonly kind: "openCall"; readonly id: number; readonly pid: number; readonly socket: CallSocketRequest }
+  | { readonly kind: "openCall"; readonly id: number; readonly pid: number; readonly socket: ClientSocketRequest }
   | { readonly kind: "openQueue"; readonly id: number; readonly pid: number; readonly queue: number }
   | { readonly kind: "hold"; readonly id: number; readonly port: HeldPort }
   | { readonly kind: "stop" };
 
-export type NetworkAnswer =
+export type NetworkReply =
   | { readonly kind: "done"; readonly id: number; readonly results: readonly (readonly ReceivedMessage[])[] }
   | { readonly kind: "acted"; readonly id: number; readonly changed: readonly string[] }
   | { readonly kind: "opened"; readonly id: number; readonly sockets: OpenedSockets }
@@ -65,7 +65,7 @@ export type NetworkAnswer =
     };
 
 interface Waiting {
-  readonly resolve: (answer: Exclude<NetworkAnswer, { readonly kind: "failed" }>) => void;
+  readonly resolve: (answer: Exclude<NetworkReply, { readonly kind: "failed" }>) => void;
   readonly reject: (error: unknown) => void;
 }
 
@@ -84,7 +84,7 @@ export class NetworkWorker {
   }
 
   /** Returns the paths or sysctl names that changed. */
-  async act(act: NamespaceAct): Promise<readonly string[]> {
+  async act(act: NamespaceAction): Promise<readonly string[]> {
     const answer = await this.#ask((id) => ({ kind: "act", id, act }));
     return answer.kind === "acted" ? answer.changed : [];
   }
@@ -105,7 +105,7 @@ export class NetworkWorker {
   }
 
   /** Opens a client socket in a process's network namespace. The caller must close the file descriptor. */
-  async openCall({ pid, ...socket }: CallSocketRequest & { readonly pid: number }): Promise<number> {
+  async openCall({ pid, ...socket }: ClientSocketRequest & { readonly pid: number }): Promise<number> {
     const answer = await this.#ask((id) => ({ kind: "openCall", id, pid, socket }));
     assert(answer.kind === "held" && answer.fd !== undefined, "the Worker's reply matches the request");
     return answer.fd;
@@ -129,7 +129,7 @@ export class NetworkWorker {
     return answer.fd;
   }
 
-  async #ask(request: (id: number) => NetworkRequest): Promise<Exclude<NetworkAnswer, { readonly kind: "failed" }>> {
+  async #ask(request: (id: number) => NetworkRequest): Promise<Exclude<NetworkReply, { readonly kind: "failed" }>> {
     if (this.#waiting.size >= WAITING_MAX)
       throw new SwarmError("ResourceExhausted", `too many pending network operations (limit ${WAITING_MAX})`);
     // libuv's pool threads inherit the namespace of the pool's first user, which must be the main thread.
@@ -158,7 +158,7 @@ export class NetworkWorker {
   #start(): Worker {
     const name = import.meta.url.endsWith(".ts") ? "./network-worker.ts" : "./network-worker.js";
     const worker = new Worker(new URL(name, import.meta.url), { name: "tsswarm-network" });
-    worker.on("message", (answer: NetworkAnswer) => {
+    worker.on("message", (answer: NetworkReply) => {
       const waiting = this.#waiting.get(answer.id);
       this.#waiting.delete(answer.id);
       if (this.#waiting.size === 0 && this.#worker === worker) worker.unref();

@@ -30,12 +30,12 @@ const recv = libc<(fd: number, data: Buffer, length: number, flags: number) => n
 const close = libc<(fd: number) => number>("int close(int fd)");
 
 /** Resolves when the packet may continue. Never rejects. */
-export type HearPacket = (packet: QueuedPacket) => Promise<void> | undefined;
+export type PacketHandler = (packet: QueuedPacket) => Promise<void> | undefined;
 
 interface Queue {
   readonly fd: number;
   readonly number: number;
-  readonly hear: HearPacket;
+  readonly hear: PacketHandler;
 }
 
 export class PacketListener {
@@ -55,7 +55,7 @@ export class PacketListener {
    */
   async listen(
     { pid, queue: number }: { readonly pid: number; readonly queue: number },
-    hear: HearPacket,
+    hear: PacketHandler,
   ): Promise<() => void> {
     const fd = await this.#worker.openQueue({ pid, queue: number });
     // Without a handler, SIGIO would terminate the process.

@@ -21,7 +21,7 @@ function number(value: number): Buffer {
  * Assigns an ID to a process's namespace, valid in the namespace where the message is sent. Fails with EEXIST if it has
  * one.
  */
-export function numberNamespace(pid: number): NetlinkMessage {
+export function assignNamespaceId(pid: number): NetlinkMessage {
   const attributes = [
     [NETNSA.NSID, number(ANY)],
     [NETNSA.PID, pid],

@@ -28,7 +28,7 @@ export interface ProbeSocket {
 }
 
 /** Requests a client socket. */
-export interface CallSocketRequest {
+export interface ClientSocketRequest {
   readonly protocol: "udp" | "tcp";
   readonly family: "v4" | "v6";
 }
@@ -107,7 +107,7 @@ export function openProbeSocket({ address, device }: ProbeSocketRequest): ProbeS
 }
 
 /** Opens an unbound, unconnected socket in the calling thread's network namespace. The caller must close it. */
-export function openCallSocket({ protocol, family }: CallSocketRequest): number {
+export function openClientSocket({ protocol, family }: ClientSocketRequest): number {
   const type = protocol === "udp" ? DATAGRAM : STREAM;
   return check(socket(family === "v4" ? AF_INET : AF_INET6, type | FLAGS, 0), "cannot open a socket");
 }

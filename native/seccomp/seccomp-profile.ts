@@ -83,23 +83,23 @@ function action(from: Fields, key: string): SeccompAction {
 }
 
 function oneOf<Word extends string>(from: Fields, key: string, words: readonly Word[]): Word {
-  return words.find((word) => word === from[key]) ?? refuse(`${key} must be one of ${words.join(", ")}`);
+  return words.find((word) => word === from[key]) ?? failProfile(`${key} must be one of ${words.join(", ")}`);
 }
 
 function number(from: Fields, key: string, absent: number): number {
   const value = from[key] ?? absent;
   if (typeof value === "number" && Number.isSafeInteger(value) && value >= 0) return value;
-  return refuse(`${key} must be a whole number from 0 to ${Number.MAX_SAFE_INTEGER}`);
+  return failProfile(`${key} must be a whole number from 0 to ${Number.MAX_SAFE_INTEGER}`);
 }
 
 function list(from: Fields, key: string): readonly unknown[] {
   const value = from[key] ?? [];
-  return Array.isArray(value) ? value : refuse(`${key} must be a list`);
+  return Array.isArray(value) ? value : failProfile(`${key} must be a list`);
 }
 
 function texts(from: Fields, key: string): readonly string[] {
   return list(from, key).map((value) =>
-    typeof value === "string" ? value : refuse(`${key} must be a list of strings`),
+    typeof value === "string" ? value : failProfile(`${key} must be a list of strings`),
   );
 }
 
@@ -110,7 +110,7 @@ function objects(from: Fields, key: string): readonly Fields[] {
 function fields(value: unknown, what: string): Fields {
   return typeof value === "object" && value !== null && !Array.isArray(value)
     ? (value as Fields)
-    : refuse(`${what} must be an object`);
+    : failProfile(`${what} must be an object`);
 }
 
 function parse(json: string): unknown {
@@ -118,10 +118,10 @@ function parse(json: string): unknown {
     // trim() also removes a byte order mark.
     return JSON.parse(json.trim());
   } catch (error) {
-    return refuse(`not valid JSON: ${errorText(error)}`);
+    return failProfile(`not valid JSON: ${errorText(error)}`);
   }
 }
 
-function refuse(why: string): never {
+function failProfile(why: string): never {
   throw new SwarmError("InvalidArgument", `invalid seccomp profile: ${why}`);
 }

@@ -28,7 +28,7 @@ const FAIL_ENOSYS = 0x00050000 | 38;
 const X32_BIT = 0x40000000;
 
 /** The start of 32-bit ARM's private system calls. All others are numbered from 0. */
-const PRIVATE_OF_ARM = 0xf0000;
+const ARM_PRIVATE_BASE = 0xf0000;
 
 type Rule = SpecSeccomp["syscalls"][number];
 
@@ -78,7 +78,7 @@ function leaves(profile: SpecSeccomp, table: SyscallTable): readonly Leaf[] {
     found.push({ first, block, plain });
   };
   const byNumber = rulesByNumber(profile, table);
-  const newest = Math.max(...[...byNumber.keys()].filter((number) => number < PRIVATE_OF_ARM));
+  const newest = Math.max(...[...byNumber.keys()].filter((number) => number < ARM_PRIVATE_BASE));
   let next = 0;
   for (const number of [...new Set(table.numbers.values())].sort((a, b) => a - b)) {
     const rules = byNumber.get(number) ?? [];

@@ -11,7 +11,7 @@ export interface ChildAbort {
 }
 
 /** Creates a signal that aborts with its parent and can also be aborted directly. */
-export function childOf(parent: AbortSignal): ChildAbort {
+export function childSignal(parent: AbortSignal): ChildAbort {
   const controller = new AbortController();
   const forward = (): void => controller.abort(parent.reason);
   if (parent.aborted) forward();
@@ -50,7 +50,7 @@ export async function withDeadline<T>(
   options: { readonly clock: Clock; readonly ms: number; readonly what: string; readonly parent?: AbortSignal },
   action: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  const child = childOf(options.parent ?? new AbortController().signal);
+  const child = childSignal(options.parent ?? new AbortController().signal);
   const cancel = options.clock.after(options.ms, () =>
     child.abort(new SwarmError("DeadlineExceeded", `${options.what} took longer than ${options.ms / 1000} s`)),
   );

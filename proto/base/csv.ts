@@ -13,7 +13,7 @@ export interface CsvField {
 const FIELD = /(?:"((?:[^"]|"")*)"|([^",]*))(,|$)/y;
 
 /** Throws InvalidArgument for an unclosed quote or a quote in the middle of a field. */
-export function csvFields(text: string): readonly CsvField[] {
+export function parseCsvFields(text: string): readonly CsvField[] {
   const fields: string[] = [];
   FIELD.lastIndex = 0;
   for (let end: string | undefined = ","; end === ",";) {

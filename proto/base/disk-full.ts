@@ -9,7 +9,7 @@ export function isDiskFull(error: unknown): boolean {
 }
 
 /** Turns a "disk full" error into a message with the fix. Returns other errors unchanged. */
-export function diskError(error: unknown, dir: string): unknown {
+export function wrapDiskFullError(error: unknown, dir: string): unknown {
   if (!isDiskFull(error)) return error;
   return new SwarmError(
     "ResourceExhausted",

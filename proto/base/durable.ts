@@ -33,7 +33,7 @@ export async function writeAtomic(path: string, content: Content, options: Atomi
   const { temporary = `${path}.tmp` } = options;
   await writeTemporary(temporary, content, options);
   await rename(temporary, path);
-  if (options.sync === true) await syncFolder(dirname(path));
+  if (options.sync === true) await syncDirectory(dirname(path));
 }
 
 /** The blocking form of `writeAtomic` with `sync: false`. */
@@ -49,7 +49,7 @@ export function writeAtomicBlocking(path: string, content: string, temporary: st
 export async function writeAllDurably(files: readonly DurableFile[]): Promise<void> {
   await Promise.all(files.map(({ bytes, temporary }) => writeTemporary(temporary, bytes, { sync: true })));
   for (const { path, temporary } of files) await rename(temporary, path);
-  await Promise.all([...new Set(files.map(({ path }) => dirname(path)))].map(syncFolder));
+  await Promise.all([...new Set(files.map(({ path }) => dirname(path)))].map(syncDirectory));
 }
 
 async function writeTemporary(path: string, content: Content, options: AtomicOptions): Promise<void> {
@@ -66,7 +66,7 @@ async function writeTemporary(path: string, content: Content, options: AtomicOpt
 }
 
 /** Makes a directory's entries durable. */
-export async function syncFolder(path: string): Promise<void> {
+export async function syncDirectory(path: string): Promise<void> {
   const handle = await open(path, "r");
   try {
     await handle.sync();

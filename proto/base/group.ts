@@ -1,7 +1,7 @@
 // Structured concurrency: the first child that fails cancels the others, and join() waits for all of them.
 
 import { AssertionError } from "./assert.ts";
-import { type ChildAbort, childOf } from "./abort.ts";
+import { type ChildAbort, childSignal } from "./abort.ts";
 
 /** The abort reason when a group is stopped without a failure. */
 export class GroupStopped extends Error {
@@ -14,7 +14,7 @@ export class Group {
   #failure: { readonly error: unknown } | undefined;
 
   constructor(parent: AbortSignal) {
-    this.#abort = childOf(parent);
+    this.#abort = childSignal(parent);
   }
 
   /** Aborts with the parent, when a child fails, or on stop(). */

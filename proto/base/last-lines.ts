@@ -13,7 +13,7 @@ export interface LinePart {
   readonly data: Uint8Array;
 }
 
-export class LastLines {
+export class LogTail {
   #left: number;
   #distanceBytes = 0;
   /** Streams (true is stderr) whose earliest line so far is selected and may have earlier parts. */

@@ -2,7 +2,7 @@
 // Sources can be added during iteration.
 
 /** Can be iterated once. If a source throws, the iteration throws that error. */
-export class Merge<T> {
+export class MergedStream<T> {
   readonly #ready: { readonly source: AsyncIterator<T>; readonly item: T }[] = [];
   readonly #sources = new Set<AsyncIterator<T>>();
   #failure: { readonly error: unknown } | undefined;

@@ -8,12 +8,15 @@ const MINUTE_MS = 60_000;
 const DAY_MS = 86_400_000;
 
 /** For flag help. */
-export const MOMENT_EXAMPLES = '03:12, 2h, 3d, "yesterday 14:00", 2026-01-02T13:23:37Z';
+export const TIMESTAMP_EXAMPLES = '03:12, 2h, 3d, "yesterday 14:00", 2026-01-02T13:23:37Z';
 
 /** Returns Unix milliseconds. Throws InvalidArgument with `name` in the message. */
-export function parseMoment(text: string, { name, nowMs }: { readonly name: string; readonly nowMs: number }): number {
+export function parseTimestamp(
+  text: string,
+  { name, nowMs }: { readonly name: string; readonly nowMs: number },
+): number {
   const words = text.trim();
-  const atMs = absolute(words) ?? onNamedDay(words, nowMs) ?? lastOnClock(words, nowMs) ?? ago(words, nowMs);
+  const atMs = absolute(words) ?? onNamedDay(words, nowMs) ?? mostRecentTimeOfDay(words, nowMs) ?? ago(words, nowMs);
   if (atMs !== undefined && !Number.isNaN(new Date(atMs).getTime())) return atMs;
   throw new SwarmError(
     "InvalidArgument",
@@ -22,15 +25,15 @@ export function parseMoment(text: string, { name, nowMs }: { readonly name: stri
 }
 
 /** "2026-01-02T14:23:37+01:00", in local time. */
-export function printMoment(atMs: number): string {
+export function printTimestamp(atMs: number): string {
   const eastMs = -new Date(atMs).getTimezoneOffset() * MINUTE_MS;
   const offset = `${eastMs < 0 ? "-" : "+"}${new Date(Math.abs(eastMs)).toISOString().slice(11, 16)}`;
   return new Date(atMs + eastMs).toISOString().replace(/\.\d+Z$/, eastMs === 0 ? "Z" : offset);
 }
 
 /** Formats the earliest time that has data. Rounds up, so that a query for the printed time succeeds. */
-export function printReach(fromMs: number): string {
-  return printMoment(Math.ceil(fromMs / 1000) * 1000);
+export function printEarliestTimestamp(fromMs: number): string {
+  return printTimestamp(Math.ceil(fromMs / 1000) * 1000);
 }
 
 /** A time without a zone is local. A date without a time is midnight UTC. */
@@ -55,7 +58,7 @@ function onNamedDay(text: string, nowMs: number): number | undefined {
 }
 
 /** Searches backward by the minute, because daylight saving changes repeat or skip some times of day. */
-function lastOnClock(text: string, nowMs: number): number | undefined {
+function mostRecentTimeOfDay(text: string, nowMs: number): number | undefined {
   const time = timeOfDay(text);
   if (time === undefined) return undefined;
   const [hours, minutes, seconds] = time;

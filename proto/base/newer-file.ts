@@ -2,7 +2,7 @@
 
 import { SwarmError } from "./errors.ts";
 
-export function newerFile(path: string): SwarmError {
+export function newerFileError(path: string): SwarmError {
   return new SwarmError(
     "FailedPrecondition",
     `${path} was written by a newer version of tsswarm, in a format that this version does not support. Nothing was changed; start the newer version again`,

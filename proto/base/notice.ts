@@ -1,7 +1,7 @@
 // A coalescing wake-up signal for level-triggered loops: several notifications before a wait count as one.
 
 /** Supports one waiter at a time. */
-export class Notice {
+export class Notifier {
   #raised = false;
   #wake: (() => void) | undefined;
 

@@ -3,15 +3,15 @@
 /** C0 and C1 controls, DEL, and bidirectional text controls. */
 // eslint-disable-next-line no-control-regex -- those are what is looked for
 const CONTROLS = /[\u0000-\u001f\u007f-\u009f\u200e\u200f\u202a-\u202e\u2066-\u2069]/g;
-const BLANKS: ReadonlySet<string> = new Set(["\n", "\r", "\t"]);
+const WHITESPACE: ReadonlySet<string> = new Set(["\n", "\r", "\t"]);
 
 /** Replaces line breaks and tabs with spaces, and escapes other controls as in `\x1b`. */
-export function plainLine(text: string): string {
-  return text.replace(CONTROLS, (found) => (BLANKS.has(found) ? " " : escaped(found)));
+export function sanitizeLine(text: string): string {
+  return text.replace(CONTROLS, (found) => (WHITESPACE.has(found) ? " " : escaped(found)));
 }
 
-/** Like `plainLine`, but keeps newlines and tabs. */
-export function plainText(text: string): string {
+/** Like `sanitizeLine`, but keeps newlines and tabs. */
+export function sanitizeText(text: string): string {
   return text.replace(CONTROLS, (found) => (found === "\n" || found === "\t" ? found : escaped(found)));
 }
 

@@ -8,14 +8,14 @@ export function asUtf8(bytes: Buffer): Buffer {
   return encoding === undefined ? bytes : Buffer.from(new TextDecoder(encoding).decode(bytes));
 }
 
-export interface SavedText {
+export interface DecodedText {
   /** Without line endings. */
   readonly lines: readonly string[];
   /** Describes a line's encoding problem, as the predicate of a sentence. Callers may ignore it in comment lines. */
   readonly flawOf: (line: string) => string | undefined;
 }
 
-export function savedText(saved: Uint8Array): SavedText {
+export function decodeTextFile(saved: Uint8Array): DecodedText {
   const bytes = asUtf8(Buffer.from(saved.buffer, saved.byteOffset, saved.length));
   const text = bytes.toString("utf8").replace(/^\uFEFF/, "");
   const isValidUtf8 = isUtf8(bytes);

@@ -1,6 +1,6 @@
 // A FIFO semaphore that limits concurrency.
 
-export class Slots {
+export class Semaphore {
   #free: number;
   /** Invariant: empty while a slot is free. */
   readonly #waiting: (() => void)[] = [];

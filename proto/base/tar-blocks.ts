@@ -28,7 +28,7 @@ export const TAR_END: Uint8Array = Buffer.alloc(2 * BLOCK);
 /** Encodes one member's headers and data. */
 export function memberBlocks(member: TarMember): Buffer[] {
   const data = Buffer.from(member.data ?? []);
-  return [memberHeader({ ...member, size: data.length }), padded(data)];
+  return [memberHeader({ ...member, size: data.length }), padToBlock(data)];
 }
 
 /** Encodes a member's headers. The caller appends `size` bytes of data, padded to whole blocks. */
@@ -44,7 +44,7 @@ export function memberHeader(member: Omit<TarMember, "data"> & { readonly size: 
   }
   const body = Buffer.concat([...records].map(([key, value]) => paxRecord(key, value)));
   const extended =
-    body.length === 0 ? [] : [tarHeader({ path: "PaxHeader", type: "x", size: body.length }), padded(body)];
+    body.length === 0 ? [] : [tarHeader({ path: "PaxHeader", type: "x", size: body.length }), padToBlock(body)];
   const shown = Object.fromEntries(Object.entries(numbers).map(([key, value]) => [key, fits(key, value) ? value : 0]));
   const header = tarHeader({ ...member, size: 0, ...shown, mtimeS: shown["mtime"] ?? 0 });
   return Buffer.concat([...extended, header]);
@@ -70,11 +70,11 @@ export function tarHeader(fields: Omit<TarMember, "data" | "pax"> & { readonly s
   block.write("ustar\x0000", 257, "latin1");
   octal(block, { at: 329, length: 8, value: fields.deviceMajor ?? 0 });
   octal(block, { at: 337, length: 8, value: fields.deviceMinor ?? 0 });
-  return sealed(block);
+  return withChecksum(block);
 }
 
 /** Writes the checksum into a header. */
-export function sealed(block: Buffer): Buffer {
+export function withChecksum(block: Buffer): Buffer {
   block.fill(" ", 148, 156);
   const sum = block.reduce((total, byte) => total + byte, 0);
   block.write(`${sum.toString(8).padStart(6, "0")}\0 `, 148, "latin1");
@@ -94,6 +94,6 @@ function octal(block: Buffer, field: { readonly at: number; readonly length: num
 }
 
 /** Pads `data` to whole blocks. */
-export function padded(data: Buffer): Buffer {
+export function padToBlock(data: Buffer): Buffer {
   return Buffer.concat([data, Buffer.alloc((BLOCK - (data.length % BLOCK)) % BLOCK)]);
 }

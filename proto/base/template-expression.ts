@@ -25,23 +25,23 @@ export type Functions = Readonly<Record<string, Fn>>;
 
 const FUNCTIONS: Functions = {
   json: ([value]) => JSON.stringify(value ?? null),
-  upper: ([value]) => show(value).toUpperCase(),
-  lower: ([value]) => show(value).toLowerCase(),
-  title: ([value]) => show(value).replace(/\b\w/g, (letter) => letter.toUpperCase()),
+  upper: ([value]) => formatValue(value).toUpperCase(),
+  lower: ([value]) => formatValue(value).toLowerCase(),
+  title: ([value]) => formatValue(value).replace(/\b\w/g, (letter) => letter.toUpperCase()),
   len: ([value]) =>
     typeof value === "string" || Array.isArray(value) ? value.length : Object.keys(Object(value) as object).length,
   // Accepts the list as either argument, because both `.List | join ","` and `join .List ","` are in use.
   join: ([first, second]) =>
-    Array.isArray(first) ? joined(first, show(second)) : joined([second].flat(), show(first)),
-  split: ([text, separator]) => show(text).split(show(separator)),
-  truncate: ([text, length]) => show(text).slice(0, Number(length)),
-  pad: ([text, before, after]) => " ".repeat(widthOf(before)) + show(text) + " ".repeat(widthOf(after)),
+    Array.isArray(first) ? joined(first, formatValue(second)) : joined([second].flat(), formatValue(first)),
+  split: ([text, separator]) => formatValue(text).split(formatValue(separator)),
+  truncate: ([text, length]) => formatValue(text).slice(0, Number(length)),
+  pad: ([text, before, after]) => " ".repeat(widthOf(before)) + formatValue(text) + " ".repeat(widthOf(after)),
   println: (args) => `${joined(args, " ")}\n`,
   print: (args) => joined(args, ""),
-  printf: ([format, ...values]) => printf(show(format), values),
-  index: ([value, ...keys]) => keys.reduce((inner, key) => member(inner, show(key)), value),
+  printf: ([format, ...values]) => printf(formatValue(format), values),
+  index: ([value, ...keys]) => keys.reduce((inner, key) => member(inner, formatValue(key)), value),
   slice: ([value, from = 0, to]) =>
-    (Array.isArray(value) ? value : show(value)).slice(Number(from), to === undefined ? undefined : Number(to)),
+    (Array.isArray(value) ? value : formatValue(value)).slice(Number(from), to === undefined ? undefined : Number(to)),
   eq: ([first, ...others]) => others.some((other) => isSame(first, other)),
   ne: ([first, second]) => !isSame(first, second),
   lt: ([first, second]) => Number(first) < Number(second),
@@ -71,14 +71,14 @@ const WIDTH_MAX = 1_000;
 function widthOf(value: unknown): number {
   const width = Number(value);
   if (Math.abs(width) <= WIDTH_MAX) return width;
-  throw invalid(`invalid width ${show(value)}: the maximum is ${WIDTH_MAX}`);
+  throw invalid(`invalid width ${formatValue(value)}: the maximum is ${WIDTH_MAX}`);
 }
 
 /** Limits concatenation in characters, because a template could double a string repeatedly. */
 const TEXT_MAX = 1_048_576;
 
 function joined(list: readonly unknown[], separator: string): string {
-  const texts = list.map(show);
+  const texts = list.map(formatValue);
   const length = texts.reduce((sum, text) => sum + text.length + separator.length, 0);
   if (length > TEXT_MAX) throw invalid(`the result is longer than ${TEXT_MAX} characters`);
   return texts.join(separator);
@@ -152,7 +152,7 @@ function parseOperand(state: State): Expression {
 }
 
 /** Lists the field paths that an expression reads. Throws InvalidArgument for a variable that is not in `variables`. */
-export function fieldsOf(expression: Expression, variables: readonly string[]): readonly (readonly string[])[] {
+export function referencedFields(expression: Expression, variables: readonly string[]): readonly (readonly string[])[] {
   switch (expression.kind) {
     case "literal":
       return [];
@@ -164,11 +164,11 @@ export function fieldsOf(expression: Expression, variables: readonly string[]): 
       if (variables.includes(expression.name)) return [];
       throw invalid(`undefined variable "${expression.name}"`);
     case "group":
-      return fieldsOf(expression.inner, variables);
+      return referencedFields(expression.inner, variables);
     case "method":
-      return [expression.path, ...expression.args.flatMap((arg) => fieldsOf(arg, variables))];
+      return [expression.path, ...expression.args.flatMap((arg) => referencedFields(arg, variables))];
     case "call":
-      return expression.args.flatMap((arg) => fieldsOf(arg, variables));
+      return expression.args.flatMap((arg) => referencedFields(arg, variables));
   }
 }
 
@@ -189,7 +189,7 @@ export function evaluate(expression: Expression, scope: Scope): unknown {
       return Reflect.apply(
         method,
         undefined,
-        expression.args.map((arg) => show(evaluate(arg, scope))),
+        expression.args.map((arg) => formatValue(evaluate(arg, scope))),
       );
     }
     case "call":
@@ -216,14 +216,14 @@ function member(value: unknown, key: string): unknown {
 }
 
 /** Formats a value as Go does. A missing field prints as empty. */
-export function show(value: unknown): string {
+export function formatValue(value: unknown): string {
   if (value === undefined) return "";
   if (typeof value === "function") throw invalid(`.${METHOD} requires a label name`);
   if (value === null) return "<no value>";
-  if (Array.isArray(value)) return `[${value.map(show).join(" ")}]`;
+  if (Array.isArray(value)) return `[${value.map(formatValue).join(" ")}]`;
   if (typeof value === "object") {
     const entries = Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1));
-    return `map[${entries.map(([key, inner]) => `${key}:${show(inner)}`).join(" ")}]`;
+    return `map[${entries.map(([key, inner]) => `${key}:${formatValue(inner)}`).join(" ")}]`;
   }
   return typeof value === "string" ? value : JSON.stringify(value);
 }
@@ -236,7 +236,7 @@ function printf(format: string, values: readonly unknown[]): string {
     if (verb === "%") return "%";
     const value = values[next++];
     const digits = precision === "" ? undefined : widthOf(precision);
-    const text = verb === "f" ? Number(value).toFixed(Math.min(digits ?? 6, 20)) : show(value).slice(0, digits);
+    const text = verb === "f" ? Number(value).toFixed(Math.min(digits ?? 6, 20)) : formatValue(value).slice(0, digits);
     const shown = verb === "q" ? JSON.stringify(text) : text;
     const length = Math.abs(widthOf(width));
     return width.startsWith("-") ? shown.padEnd(length) : shown.padStart(length);

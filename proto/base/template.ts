@@ -7,10 +7,10 @@ import {
   type Functions,
   type Scope,
   evaluate,
-  fieldsOf,
+  referencedFields,
   isTrue,
   parseExpression,
-  show,
+  formatValue,
 } from "./template-expression.ts";
 
 export interface Template {
@@ -47,11 +47,11 @@ const CHARACTERS_PER_STEP = 1_000;
 
 /** Compiles a template, expanding \t and \n. Throws InvalidArgument for bad syntax. */
 export function compileTemplate(text: string): Template {
-  return compileText(text.replace(/\\t/g, "\t").replace(/\\n/g, "\n"), {});
+  return compileFileTemplateText(text.replace(/\\t/g, "\t").replace(/\\n/g, "\n"), {});
 }
 
 /** Compiles the content of a file, where backslashes are literal. `more` adds functions. */
-export function compileText(text: string, more: Functions): Template {
+export function compileFileTemplateText(text: string, more: Functions): Template {
   const tokens = text.split(/(\{\{-?[\s\S]*?-?\}\})/);
   trimAround(tokens);
   const parser = { tokens, more, position: 0 };
@@ -67,7 +67,7 @@ function fieldsOfNodes(nodes: readonly Node[], outside: readonly string[]): read
   const variables = [...outside];
   return nodes.flatMap((node) => {
     if (node.kind === "text") return [];
-    const own = fieldsOf(node.expression, variables);
+    const own = referencedFields(node.expression, variables);
     if (node.kind === "print") return own;
     if (node.kind === "set") {
       variables.push(node.name);
@@ -171,7 +171,7 @@ function render(nodes: readonly Node[], scope: Rendering): string {
       }
       const value = evaluate(node.expression, inner);
       if (node.kind === "print") {
-        const text = show(value);
+        const text = formatValue(value);
         inner.budget.steps -= Math.floor(text.length / CHARACTERS_PER_STEP);
         return text;
       }

@@ -3,7 +3,7 @@
 import { type ClientHttp2Session, type IncomingHttpHeaders, connect } from "node:http2";
 import type { Duplex } from "node:stream";
 import { errorText } from "../base/errors.ts";
-import { HTTP2_OPTIONS, type Messages, WINDOW_BYTES, decoded, messagesOn, only } from "./messages.ts";
+import { HTTP2_OPTIONS, type Messages, WINDOW_BYTES, decodeFrames, messageStream, singleMessage } from "./messages.ts";
 import { type Metadata, headersOf } from "./metadata.ts";
 import type { Method } from "./methods.ts";
 import { GrpcError, STATUS, failureOf } from "./status.ts";
@@ -39,7 +39,7 @@ export class GrpcClient {
   }
 
   unary<A, B>(method: Method<A, B>, request: NoInfer<A>, options: CallOptions): Promise<B> {
-    return only(this.stream(method, request, options));
+    return singleMessage(this.stream(method, request, options));
   }
 
   /** A server-streaming call. */
@@ -65,7 +65,7 @@ export class GrpcClient {
     for (const event of ["response", "trailers"]) stream.once(event, (last: IncomingHttpHeaders) => (trailers = last));
     async function* responses(): AsyncGenerator<B> {
       try {
-        yield* decoded(stream, method.response);
+        yield* decodeFrames(stream, method.response);
       } catch (error) {
         signal.throwIfAborted();
         if (error instanceof GrpcError) throw error;
@@ -74,7 +74,7 @@ export class GrpcClient {
       const failure = failureOf(trailers);
       if (failure !== undefined) throw failure;
     }
-    const messages = messagesOn(stream, responses(), method.request);
+    const messages = messageStream(stream, responses(), method.request);
     return {
       ...messages,
       async finish() {

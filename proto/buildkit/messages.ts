@@ -29,7 +29,7 @@ export interface Messages<In, Out> extends AsyncIterable<In> {
   send(message: Out): Promise<void>;
 }
 
-export function messagesOn<In, Out>(
+export function messageStream<In, Out>(
   stream: Http2Stream,
   incoming: AsyncIterator<In>,
   codec: Codec<Out>,
@@ -59,7 +59,7 @@ function framed(message: Uint8Array): Buffer {
   return bytes;
 }
 
-export async function* decoded<T>(pieces: AsyncIterable<Buffer>, codec: Codec<T>): AsyncGenerator<T> {
+export async function* decodeFrames<T>(pieces: AsyncIterable<Buffer>, codec: Codec<T>): AsyncGenerator<T> {
   let held: Buffer[] = [];
   let heldBytes = 0;
   let wantedBytes = PREFIX_BYTES;
@@ -87,7 +87,7 @@ function sizeOf(bytes: Buffer): number {
 }
 
 /** Reads to the end of a stream that should contain one message. */
-export async function only<T>(messages: AsyncIterable<T>): Promise<T> {
+export async function singleMessage<T>(messages: AsyncIterable<T>): Promise<T> {
   let last: T | undefined;
   for await (const message of messages) last = message;
   if (last === undefined) throw new GrpcError(STATUS.unknown, "the call ended without a message");

@@ -19,7 +19,7 @@ export function headersOf(metadata: Metadata): OutgoingHttpHeaders {
 }
 
 /** `raw` alternates names and values. */
-export function valuesIn(raw: readonly string[], key: string): string[] {
+export function metadataValues(raw: readonly string[], key: string): string[] {
   const of = (name: string): string[] => raw.filter((_, at) => at % 2 === 1 && raw[at - 1] === name);
   return of(`${key}-encoded`).length === 0 ? of(key) : of(key).map((value) => unescape(value.replaceAll("+", " ")));
 }

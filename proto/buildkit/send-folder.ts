@@ -11,7 +11,7 @@ export interface OfferedEntry {
 }
 
 /** `entries` must be sorted by name, with each directory immediately before its contents. */
-export async function sendFolder(
+export async function sendDirectory(
   call: Messages<Packet, Packet>,
   entries: AsyncIterable<OfferedEntry> | Iterable<OfferedEntry>,
 ): Promise<void> {

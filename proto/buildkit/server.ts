@@ -4,22 +4,22 @@ import { type OutgoingHttpHeaders, type ServerHttp2Stream, performServerHandshak
 import type { Duplex } from "node:stream";
 import { AssertionError } from "../base/assert.ts";
 import { SwarmError } from "../base/errors.ts";
-import { HTTP2_OPTIONS, type Messages, WINDOW_BYTES, decoded, messagesOn, only } from "./messages.ts";
-import { valuesIn } from "./metadata.ts";
+import { HTTP2_OPTIONS, type Messages, WINDOW_BYTES, decodeFrames, messageStream, singleMessage } from "./messages.ts";
+import { metadataValues } from "./metadata.ts";
 import type { Method } from "./methods.ts";
 import { GrpcError, STATUS, trailersOf } from "./status.ts";
 
-export interface Asked {
+export interface GrpcCallContext {
   /** Aborts when the client cancels or disconnects, and when the call ends. */
   readonly signal: AbortSignal;
   metadata(key: string): string[];
 }
 
-export interface ServerCall<Request, Response> extends Messages<Request, Response>, Asked {}
+export interface ServerCall<Request, Response> extends Messages<Request, Response>, GrpcCallContext {}
 
 export interface Handler {
   readonly path: string;
-  run(stream: ServerHttp2Stream, context: Asked): Promise<void>;
+  run(stream: ServerHttp2Stream, context: GrpcCallContext): Promise<void>;
 }
 
 /** The call ends when `run` settles. An error that it throws becomes the status. */
@@ -27,17 +27,17 @@ export function streaming<A, B>(method: Method<A, B>, run: (call: ServerCall<A, 
   return {
     path: method.path,
     run(stream, context) {
-      const requests = decoded(stream.iterator({ destroyOnReturn: false }), method.request);
-      return run({ ...context, ...messagesOn(stream, requests, method.response) });
+      const requests = decodeFrames(stream.iterator({ destroyOnReturn: false }), method.request);
+      return run({ ...context, ...messageStream(stream, requests, method.response) });
     },
   };
 }
 
 export function unary<A, B>(
   method: Method<A, B>,
-  handle: (request: A, context: Asked) => NoInfer<B> | Promise<NoInfer<B>>,
+  handle: (request: A, context: GrpcCallContext) => NoInfer<B> | Promise<NoInfer<B>>,
 ): Handler {
-  return streaming(method, async (call) => call.send(await handle(await only(call), call)));
+  return streaming(method, async (call) => call.send(await handle(await singleMessage(call), call)));
 }
 
 /** Resolves when the connection closes. */
@@ -62,10 +62,10 @@ async function serveCall(stream: ServerHttp2Stream, raw: string[], handlers: rea
   stream.once("wantTrailers", () => stream.sendTrailers(trailers));
   try {
     stream.respond({ "content-type": "application/grpc" }, { waitForTrailers: true });
-    const [path = ""] = valuesIn(raw, ":path");
+    const [path = ""] = metadataValues(raw, ":path");
     const handler = handlers.find((one) => one.path === path);
     if (handler === undefined) throw new GrpcError(STATUS.unimplemented, `tsswarm does not serve the call ${path}`);
-    await handler.run(stream, { signal: over.signal, metadata: (key) => valuesIn(raw, key) });
+    await handler.run(stream, { signal: over.signal, metadata: (key) => metadataValues(raw, key) });
   } catch (error) {
     if (error instanceof AssertionError) throw error;
     trailers = trailersOf(error);

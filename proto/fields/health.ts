@@ -1,7 +1,7 @@
 // The field table for a container's health check. table.ts explains the columns.
 
 import { HealthConfig } from "../gen/specs.ts";
-import type { WholeServiceSpec } from "../model/objects.ts";
+import type { NormalizedServiceSpec } from "../model/objects.ts";
 import { CONTAINER } from "./container.ts";
 import type { Section } from "./table.ts";
 
@@ -68,7 +68,7 @@ export const HEALTH: Section<HealthConfig, typeof HEALTH_ROWS> = {
 };
 
 /** Any change turns a disabled check back on. Zero selects the image's value, and a check with nothing set is the image's check. */
-function withHealth(spec: WholeServiceSpec, change: Partial<HealthConfig>): WholeServiceSpec {
+function withHealth(spec: NormalizedServiceSpec, change: Partial<HealthConfig>): NormalizedServiceSpec {
   const before = spec.task.container.healthcheck;
   const { test, ...numbers } = { ...before, test: before?.test[0] === "NONE" ? [] : (before?.test ?? []), ...change };
   const set = Object.entries(numbers).filter(([, value]) => Boolean(value));

@@ -2,7 +2,7 @@
 
 import { SwarmError } from "../base/errors.ts";
 import { CronSchedule, type GlobalJob, type GlobalService, ReplicatedJob, ReplicatedService } from "../gen/specs.ts";
-import type { WholeServiceSpec } from "../model/objects.ts";
+import type { NormalizedServiceSpec } from "../model/objects.ts";
 import { isJob, scheduleOf } from "../model/service-mode.ts";
 import type { Section } from "./table.ts";
 
@@ -97,8 +97,8 @@ export const SCHEDULE: Section<CronSchedule, typeof SCHEDULE_ROWS> = {
   },
 };
 
-function withSettings(spec: WholeServiceSpec, change: Partial<ModeSettings>): WholeServiceSpec {
-  return { ...spec, mode: { ...spec.mode, value: { ...spec.mode.value, ...change } } as WholeServiceSpec["mode"] };
+function withSettings(spec: NormalizedServiceSpec, change: Partial<ModeSettings>): NormalizedServiceSpec {
+  return { ...spec, mode: { ...spec.mode, value: { ...spec.mode.value, ...change } } as NormalizedServiceSpec["mode"] };
 }
 
 function wrongMode(name: string, modes: string): SwarmError {

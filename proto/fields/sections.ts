@@ -1,6 +1,6 @@
 // All sections of the field table, for the code that walks the whole spec: flags and the keys of x-tsswarm.
 
-import type { WholeServiceSpec } from "../model/objects.ts";
+import type { NormalizedServiceSpec } from "../model/objects.ts";
 import { CONTAINER } from "./container.ts";
 import { HEALTH } from "./health.ts";
 import { MODE, SCHEDULE } from "./mode.ts";
@@ -45,9 +45,9 @@ export const SECTIONS: Sections = {
 };
 
 export interface Setting extends PlainField {
-  readonly get: (spec: WholeServiceSpec) => unknown;
+  readonly get: (spec: NormalizedServiceSpec) => unknown;
   /** Throws FailedPrecondition, naming the flag or key `name`, if this service cannot have the setting. */
-  readonly set: (spec: WholeServiceSpec, value: unknown, name: string) => WholeServiceSpec;
+  readonly set: (spec: NormalizedServiceSpec, value: unknown, name: string) => NormalizedServiceSpec;
 }
 
 /** The plain fields of every section, in an order in which they can be set. */

@@ -1,7 +1,7 @@
 // The field table for the top level of a service spec, its task template and its endpoint. table.ts explains the columns.
 
 import { EndpointSpec, ServiceSpec, TaskSpec } from "../gen/specs.ts";
-import { wholeServiceSpec, wholeTaskSpec } from "../model/objects.ts";
+import { normalizeServiceSpec, normalizeTaskSpec } from "../model/objects.ts";
 import type { Section } from "./table.ts";
 
 const SERVICE_ROWS = {
@@ -87,14 +87,14 @@ export const SERVICE: Section<ServiceSpec, typeof SERVICE_ROWS> = {
   rows: SERVICE_ROWS,
   empty: ServiceSpec.create(),
   get: (spec) => spec,
-  set: (spec, change) => wholeServiceSpec({ ...spec, ...change }),
+  set: (spec, change) => normalizeServiceSpec({ ...spec, ...change }),
 };
 
 export const TASK: Section<TaskSpec, typeof TASK_ROWS> = {
   rows: TASK_ROWS,
   empty: TaskSpec.create(),
   get: (spec) => spec.task,
-  set: (spec, change) => ({ ...spec, task: wholeTaskSpec({ ...spec.task, ...change }) }),
+  set: (spec, change) => ({ ...spec, task: normalizeTaskSpec({ ...spec.task, ...change }) }),
 };
 
 export const ENDPOINT: Section<EndpointSpec, typeof ENDPOINT_ROWS> = {

@@ -4,7 +4,7 @@
 // Rows are plain literals (`as const`), because the front ends derive their types from them.
 
 import type { DEFAULTS } from "../model/defaults.ts";
-import type { WholeServiceSpec } from "../model/objects.ts";
+import type { NormalizedServiceSpec } from "../model/objects.ts";
 import type { TypeFor, TypeName, ValueOptions } from "./values.ts";
 
 /**
@@ -64,9 +64,9 @@ export interface Section<Message, R extends Rows<Message>> {
   readonly rows: R;
   /** The message with no field set. */
   readonly empty: Message;
-  readonly get: (spec: WholeServiceSpec) => Message | undefined;
+  readonly get: (spec: NormalizedServiceSpec) => Message | undefined;
   /** Throws FailedPrecondition, naming the flag or key `name`, if this service cannot have the setting. */
-  readonly set: (spec: WholeServiceSpec, change: Partial<Message>, name?: string) => WholeServiceSpec;
+  readonly set: (spec: NormalizedServiceSpec, change: Partial<Message>, name?: string) => NormalizedServiceSpec;
 }
 
 export type Column = "flag" | "docker" | "compose" | "pretty";

@@ -27,13 +27,14 @@ export function parseAffinity(written: string): Affinity {
       "it must have the form service==NAME, service!=NAME, service.labels.KEY==VALUE or service.labels.KEY!=VALUE",
     );
   const wanted = value.trim();
-  if (label === undefined && !NAME.test(wanted)) throw invalid(written, `${shown(wanted)} is not a valid service name`);
+  if (label === undefined && !NAME.test(wanted))
+    throw invalid(written, `${quoteTruncated(wanted)} is not a valid service name`);
   if (wanted.length > LABEL_VALUE_MAX) throw invalid(written, `the value is longer than ${LABEL_VALUE_MAX} characters`);
   return { text: `${subject}${operator}${wanted}`, label, together: operator === "==", value: wanted };
 }
 
 /** Whether the affinity selects this service. */
-export function concerns(
+export function affinityMatches(
   { label, value }: Affinity,
   service: { readonly serviceName: string; readonly serviceLabels: Readonly<Record<string, string>> },
 ): boolean {
@@ -42,9 +43,9 @@ export function concerns(
 }
 
 function invalid(text: string, why: string): SwarmError {
-  return new SwarmError("InvalidArgument", `invalid affinity ${shown(text)}: ${why}`);
+  return new SwarmError("InvalidArgument", `invalid affinity ${quoteTruncated(text)}: ${why}`);
 }
 
-function shown(text: string): string {
+function quoteTruncated(text: string): string {
   return JSON.stringify(text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}...` : text);
 }

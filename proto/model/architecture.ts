@@ -1,6 +1,6 @@
 // Maps the kernel's architecture names ("x86_64") to the names that images use ("amd64").
 
-const SAME: Readonly<Record<string, string>> = {
+const ALIASES: Readonly<Record<string, string>> = {
   x86_64: "amd64",
   "x86-64": "amd64",
   aarch64: "arm64",
@@ -12,7 +12,7 @@ const SAME: Readonly<Record<string, string>> = {
 };
 
 /** Unknown names are only lowercased. */
-export function architectureOf(name: string): string {
+export function normalizeArchitecture(name: string): string {
   const lower = name.toLowerCase();
-  return Object.hasOwn(SAME, lower) ? (SAME[lower] ?? lower) : lower;
+  return Object.hasOwn(ALIASES, lower) ? (ALIASES[lower] ?? lower) : lower;
 }

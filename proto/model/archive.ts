@@ -15,19 +15,19 @@ export interface Series {
   readonly part: string;
 }
 
-export interface ArchiveRecord {
+export interface RedisRecord {
   readonly atMs: UnixMs;
   /** Use text where possible, so that other programs can read the streams. The name "at" is reserved. */
   readonly fields: Readonly<Record<string, string | Uint8Array>>;
 }
 
-export interface FoundRecord {
+export interface StoredRedisRecord {
   readonly atMs: UnixMs;
   readonly fields: Readonly<Record<string, Uint8Array>>;
 }
 
 /** Both ends are inclusive. */
-export interface ArchiveRange {
+export interface RedisRange {
   readonly sinceMs: UnixMs;
   readonly untilMs: UnixMs;
   readonly newestFirst?: boolean;
@@ -40,7 +40,7 @@ export interface Loss {
   readonly untilMs: UnixMs;
 }
 
-export interface Archive {
+export interface RecordSink {
   /** A Redis is configured, though it may be unreachable. */
   readonly isSet: boolean;
   /** Calls `listener` when the Redis setting changes. Returns a function that unsubscribes. */
@@ -48,23 +48,23 @@ export interface Archive {
   /** Tests a setting before it is stored. Throws FailedPrecondition. */
   check(setting: RedisSetting, signal: AbortSignal): Promise<void>;
   /** Queues a record without waiting or throwing. If the queue is full, the record is counted as lost. */
-  offer(series: Series, record: ArchiveRecord): void;
+  offer(series: Series, record: RedisRecord): void;
   /**
    * For writers that can replay their records. Resolves once Redis has them all, or throws Unavailable within seconds.
    * A retry that starts with the same records creates no duplicates.
    */
-  write(series: Series, records: readonly ArchiveRecord[], signal: AbortSignal): Promise<void>;
+  write(series: Series, records: readonly RedisRecord[], signal: AbortSignal): Promise<void>;
   /** Counts records that such a writer can no longer replay. */
   lost(series: Series, loss: Loss): void;
   /** The number of records that nodes reported lost in periods overlapping the range. Throws like `read`. */
-  lostIn(series: Series, range: ArchiveRange, signal: AbortSignal): Promise<number>;
+  lostIn(series: Series, range: RedisRange, signal: AbortSignal): Promise<number>;
   /**
    * Yields pages ordered by minute, and by arrival within a minute. Throws Unavailable, with the cause, within seconds.
    */
-  read(series: Series, range: ArchiveRange, signal: AbortSignal): AsyncIterable<readonly FoundRecord[]>;
+  read(series: Series, range: RedisRange, signal: AbortSignal): AsyncIterable<readonly StoredRedisRecord[]>;
 }
 
-export const NO_ARCHIVE: Archive = {
+export const NO_REDIS: RecordSink = {
   isSet: false,
   onChange: () => () => undefined,
   check: () => Promise.resolve(),

@@ -2,16 +2,16 @@
 
 import type { UnixMs } from "../base/clock.ts";
 import type { ClusterEvent } from "../gen/events.ts";
-import { numberIn, textIn } from "./archive-use.ts";
-import type { ArchiveRecord, FoundRecord, Series } from "./archive.ts";
-import { outsideReason } from "./outside-reason.ts";
+import { recordNumber, recordText } from "./archive-use.ts";
+import type { RedisRecord, StoredRedisRecord, Series } from "./archive.ts";
+import { redactReason } from "./outside-reason.ts";
 
 export const CLUSTER_EVENTS: Series = { topic: "events", part: "cluster" };
 export const CONTAINER_EVENTS: Series = { topic: "events", part: "containers" };
 
 const ATTRIBUTE = "attr.";
 
-export function eventRecord(event: ClusterEvent, notBeforeMs: UnixMs = 0): ArchiveRecord {
+export function eventRecord(event: ClusterEvent, notBeforeMs: UnixMs = 0): RedisRecord {
   const { action, atUs, attributes, id, index, place, type } = event;
   const fields: Record<string, string> = {
     type,
@@ -22,20 +22,20 @@ export function eventRecord(event: ClusterEvent, notBeforeMs: UnixMs = 0): Archi
     place: String(place),
   };
   for (const [name, value] of Object.entries(attributes))
-    fields[ATTRIBUTE + name] = name === "reason" ? outsideReason(value) : value;
+    fields[ATTRIBUTE + name] = name === "reason" ? redactReason(value) : value;
   return { atMs: Math.max(notBeforeMs, Math.floor(atUs / 1_000)), fields };
 }
 
-export function archivedEvent(record: FoundRecord): ClusterEvent {
+export function eventFromRecord(record: StoredRedisRecord): ClusterEvent {
   const names = Object.keys(record.fields).filter((name) => name.startsWith(ATTRIBUTE));
   return {
-    type: textIn(record, "type"),
-    action: textIn(record, "action"),
-    id: textIn(record, "id"),
-    attributes: Object.fromEntries(names.map((name) => [name.slice(ATTRIBUTE.length), textIn(record, name)])),
-    atUs: numberIn(record, "us"),
-    index: numberIn(record, "index"),
-    place: numberIn(record, "place"),
+    type: recordText(record, "type"),
+    action: recordText(record, "action"),
+    id: recordText(record, "id"),
+    attributes: Object.fromEntries(names.map((name) => [name.slice(ATTRIBUTE.length), recordText(record, name)])),
+    atUs: recordNumber(record, "us"),
+    index: recordNumber(record, "index"),
+    place: recordNumber(record, "place"),
   };
 }
 

@@ -3,8 +3,8 @@
 
 import type { UnixMs } from "../base/clock.ts";
 import type { LogLine } from "../gen/streams.ts";
-import { numberIn, textIn } from "./archive-use.ts";
-import type { ArchiveRecord, FoundRecord, Series } from "./archive.ts";
+import { recordNumber, recordText } from "./archive-use.ts";
+import type { RedisRecord, StoredRedisRecord, Series } from "./archive.ts";
 
 /** The metadata that labels a task's lines after the task has been removed from the store. */
 export interface LoggedTask {
@@ -26,17 +26,17 @@ export function listingSeries(serviceName: string): Series {
   return { topic: "logs", part: `service:${serviceName}` };
 }
 
-export function listingRecord({ id, nodeId, nodeName, serviceName, slot }: LoggedTask, atMs: UnixMs): ArchiveRecord {
+export function listingRecord({ id, nodeId, nodeName, serviceName, slot }: LoggedTask, atMs: UnixMs): RedisRecord {
   return { atMs, fields: { task: id, service: serviceName, slot: String(slot), node: nodeId, hostname: nodeName } };
 }
 
-export function listedTask(record: FoundRecord): LoggedTask {
+export function taskFromListing(record: StoredRedisRecord): LoggedTask {
   return {
-    id: textIn(record, "task"),
-    serviceName: textIn(record, "service"),
-    slot: numberIn(record, "slot") >>> 0,
-    nodeId: textIn(record, "node"),
-    nodeName: textIn(record, "hostname"),
+    id: recordText(record, "task"),
+    serviceName: recordText(record, "service"),
+    slot: recordNumber(record, "slot") >>> 0,
+    nodeId: recordText(record, "node"),
+    nodeName: recordText(record, "hostname"),
   };
 }
 
@@ -44,16 +44,16 @@ export function lineSeries(taskId: string): Series {
   return { topic: "logs", part: `task:${taskId}` };
 }
 
-export function lineRecord({ atUs, data, number = 0, partial, stderr }: LogLine, atMs: UnixMs): ArchiveRecord {
+export function lineRecord({ atUs, data, number = 0, partial, stderr }: LogLine, atMs: UnixMs): RedisRecord {
   const fields = { n: String(number), us: String(atUs), stream: stderr ? "stderr" : "stdout", line: data };
   return { atMs, fields: partial ? { ...fields, partial: "1" } : fields };
 }
 
-export function archivedLine(record: FoundRecord): LogLine & { readonly number: number } {
+export function lineFromRecord(record: StoredRedisRecord): LogLine & { readonly number: number } {
   return {
-    number: numberIn(record, "n"),
-    atUs: numberIn(record, "us"),
-    stderr: textIn(record, "stream") === "stderr",
+    number: recordNumber(record, "n"),
+    atUs: recordNumber(record, "us"),
+    stderr: recordText(record, "stream") === "stderr",
     data: record.fields["line"] ?? new Uint8Array(0),
     partial: "partial" in record.fields,
   };

@@ -3,11 +3,11 @@
 
 import type { NodeCapsule } from "../gen/control.ts";
 import { Capsule, type CapsulesOpen } from "../gen/streams.ts";
-import { textIn } from "./archive-use.ts";
-import type { Archive, FoundRecord, Series } from "./archive.ts";
-import { outsideReason } from "./outside-reason.ts";
+import { recordText } from "./archive-use.ts";
+import type { RecordSink, StoredRedisRecord, Series } from "./archive.ts";
+import { redactReason } from "./outside-reason.ts";
 
-export type WholeCapsule = NodeCapsule & { readonly capsule: Capsule };
+export type NormalizedCapsule = NodeCapsule & { readonly capsule: Capsule };
 
 export const CAPSULE_LIST: Series = { topic: "capsules", part: "" };
 
@@ -15,27 +15,31 @@ export function capsuleSeries(taskId: string): Series {
   return { topic: "capsules", part: `task:${taskId}` };
 }
 
-export function isWantedCapsule(capsule: Capsule, { service, task }: CapsulesOpen): boolean {
+export function matchesCapsuleQuery(capsule: Capsule, { service, task }: CapsulesOpen): boolean {
   const isTask = task === "" || capsule.taskId.startsWith(task) || capsule.taskName === task;
   return isTask && (service === "" || capsule.serviceName === service || capsule.serviceId.startsWith(service));
 }
 
-export function offerCapsule(archive: Archive, { capsule, nodeId, nodeName }: WholeCapsule): void {
+export function offerCapsule(archive: RecordSink, { capsule, nodeId, nodeName }: NormalizedCapsule): void {
   const { endedAtMs: atMs, exitCode, taskId, taskName } = capsule;
   const fields = { task: taskId, name: taskName, node: nodeId, hostname: nodeName, exit: String(exitCode) };
   const offer = (series: Series, kept: Capsule): void =>
     archive.offer(series, { atMs, fields: { ...fields, capsule: Capsule.encode(kept).finish() } });
-  const error = outsideReason(capsule.error);
-  const checks = capsule.checks.map((check) => ({ ...check, output: outsideReason(check.output) }));
+  const error = redactReason(capsule.error);
+  const checks = capsule.checks.map((check) => ({ ...check, output: redactReason(check.output) }));
   offer(CAPSULE_LIST, { ...capsule, error, checks: [], log: [] });
   offer(capsuleSeries(taskId), { ...capsule, error, checks });
 }
 
-export function archivedCapsule(record: FoundRecord): WholeCapsule | undefined {
+export function capsuleFromRecord(record: StoredRedisRecord): NormalizedCapsule | undefined {
   const bytes = record.fields["capsule"];
   if (bytes === undefined) return undefined;
   try {
-    return { nodeId: textIn(record, "node"), nodeName: textIn(record, "hostname"), capsule: Capsule.decode(bytes) };
+    return {
+      nodeId: recordText(record, "node"),
+      nodeName: recordText(record, "hostname"),
+      capsule: Capsule.decode(bytes),
+    };
   } catch {
     // Another program wrote this record.
     return undefined;

@@ -5,20 +5,20 @@ import { never } from "../base/assert.ts";
 import { SwarmError } from "../base/errors.ts";
 import { type IpRange, isInRange, parseIpRange } from "../base/ip.ts";
 import { NodeRole } from "../gen/specs.ts";
-import { architectureOf } from "./architecture.ts";
-import type { WholeNode } from "./objects.ts";
+import { normalizeArchitecture } from "./architecture.ts";
+import type { NormalizedNode } from "./objects.ts";
 
 type Attribute = "node.id" | "node.hostname" | "node.role" | "node.platform.os" | "node.platform.arch";
 
 /** The node property that a constraint or preference reads. */
-export type Subject =
+export type NodeProperty =
   | { readonly kind: "attribute"; readonly name: Attribute }
   | { readonly kind: "nodeLabel" | "engineLabel"; readonly label: string };
 
 export interface Constraint {
   /** The original expression. */
   readonly text: string;
-  readonly subject: Subject | { readonly kind: "address"; readonly range: IpRange };
+  readonly subject: NodeProperty | { readonly kind: "address"; readonly range: IpRange };
   readonly equal: boolean;
   readonly value: string;
 }
@@ -53,14 +53,15 @@ export function parseConstraint(text: string): Constraint {
 }
 
 /** Values are compared case-insensitively, architecture aliases are equal, and a missing label is "". */
-export function meetsConstraints(node: WholeNode, constraints: readonly Constraint[]): boolean {
+export function meetsConstraints(node: NormalizedNode, constraints: readonly Constraint[]): boolean {
   return constraints.every((constraint) => meetsConstraint(node, constraint));
 }
 
-export function meetsConstraint(node: WholeNode, { subject, equal, value }: Constraint): boolean {
+export function meetsConstraint(node: NormalizedNode, { subject, equal, value }: Constraint): boolean {
   if (subject.kind === "address") return isInRange(node.status.addr, subject.range) === equal;
-  const sameName = subject.kind === "attribute" && subject.name === "node.platform.arch" ? architectureOf : inLowerCase;
-  return (sameName(valueOf(node, subject)) === sameName(value)) === equal;
+  const sameName =
+    subject.kind === "attribute" && subject.name === "node.platform.arch" ? normalizeArchitecture : inLowerCase;
+  return (sameName(nodePropertyValue(node, subject)) === sameName(value)) === equal;
 }
 
 function inLowerCase(text: string): string {
@@ -68,7 +69,7 @@ function inLowerCase(text: string): string {
 }
 
 /** Parses the key of a spread preference, such as "node.labels.zone". Throws InvalidArgument. */
-export function parseSpread(text: string): Subject {
+export function parseSpread(text: string): NodeProperty {
   const subject = KEY.test(text) ? subjectOf(text) : undefined;
   if (subject !== undefined) return subject;
   throw new SwarmError(
@@ -78,11 +79,11 @@ export function parseSpread(text: string): Subject {
 }
 
 /** The node's value for the constraint's key, for messages. */
-export function shownValue(node: WholeNode, { subject }: Pick<Constraint, "subject">): string {
-  return subject.kind === "address" ? node.status.addr : valueOf(node, subject);
+export function constraintValue(node: NormalizedNode, { subject }: Pick<Constraint, "subject">): string {
+  return subject.kind === "address" ? node.status.addr : nodePropertyValue(node, subject);
 }
 
-function subjectOf(key: string): Subject | undefined {
+function subjectOf(key: string): NodeProperty | undefined {
   const lower = key.toLowerCase();
   const name = ATTRIBUTES.find((attribute) => attribute === lower);
   if (name !== undefined) return { kind: "attribute", name };
@@ -111,7 +112,7 @@ function rangeOf(text: string, value: string): IpRange {
 }
 
 /** Returns "" for a missing label. */
-export function valueOf(node: WholeNode, subject: Subject): string {
+export function nodePropertyValue(node: NormalizedNode, subject: NodeProperty): string {
   switch (subject.kind) {
     case "attribute":
       return attributeOf(node, subject.name);
@@ -124,7 +125,7 @@ export function valueOf(node: WholeNode, subject: Subject): string {
   }
 }
 
-function attributeOf(node: WholeNode, name: Attribute): string {
+function attributeOf(node: NormalizedNode, name: Attribute): string {
   switch (name) {
     case "node.id":
       return node.id;

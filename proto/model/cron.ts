@@ -37,7 +37,7 @@ const FIELDS: readonly [Field, Field, Field, Field, Field] = [
   { name: "day of week", min: 0, max: 7, words: ["sun", "mon", "tue", "wed", "thu", "fri", "sat"] },
 ];
 
-const WORDS: ReadonlyMap<string, string> = new Map([
+const MACROS: ReadonlyMap<string, string> = new Map([
   ["@yearly", "0 0 1 1 *"],
   ["@annually", "0 0 1 1 *"],
   ["@monthly", "0 0 1 * *"],
@@ -52,13 +52,13 @@ const LENGTH_MAX = 256;
 /** Throws InvalidArgument, naming the invalid field. */
 export function parseCron(expression: string): Cron {
   if (expression.length > LENGTH_MAX)
-    throw refused(expression.slice(0, 40), `it is longer than ${LENGTH_MAX} characters`);
+    throw invalidSchedule(expression.slice(0, 40), `it is longer than ${LENGTH_MAX} characters`);
   const text = expression.trim().toLowerCase();
-  if (text.startsWith("@") && !WORDS.has(text))
-    throw refused(expression, `valid macros are ${[...WORDS.keys()].join(", ")}`);
-  const parts = (WORDS.get(text) ?? text).split(/\s+/);
+  if (text.startsWith("@") && !MACROS.has(text))
+    throw invalidSchedule(expression, `valid macros are ${[...MACROS.keys()].join(", ")}`);
+  const parts = (MACROS.get(text) ?? text).split(/\s+/);
   if (parts.length !== FIELDS.length)
-    throw refused(
+    throw invalidSchedule(
       expression,
       `it must have five fields (minute, hour, day of month, month, day of week), for example "*/5 * * * *"`,
     );
@@ -87,7 +87,7 @@ function numbersOf(field: Field, part: Part): Set<number> {
 /** Parses "*", "5" or "1-5", each with an optional step such as "/2". "5/2" runs from 5 to the maximum. */
 function rangeOf(field: Field, part: Part): { readonly from: number; readonly to: number; readonly step: number } {
   const match = /^(\*|[a-z\d]+)(?:-([a-z\d]+))?(?:\/(\d{1,4}))?$/.exec(part.text);
-  if (match === null || (match[1] === "*" && match[2] !== undefined)) throw refusedItem(field, part);
+  if (match === null || (match[1] === "*" && match[2] !== undefined)) throw invalidItem(field, part);
   const [, first = "", last, step] = match;
   // An open range ends at 6, so that Sunday is not counted twice.
   const end = field.words?.[0] === "sun" && last === undefined ? 6 : field.max;
@@ -96,7 +96,7 @@ function rangeOf(field: Field, part: Part): { readonly from: number; readonly to
   const named = last === undefined ? from : numberOf(field, { ...part, text: last });
   const to = isOpen ? end : last === "sun" ? 7 : named;
   const by = step === undefined ? 1 : Number(step);
-  if (from > to || by === 0) throw refusedItem(field, part);
+  if (from > to || by === 0) throw invalidItem(field, part);
   return { from, to, step: by };
 }
 
@@ -104,18 +104,18 @@ function numberOf(field: Field, part: Part): number {
   const word = field.words?.indexOf(part.text) ?? -1;
   if (word >= 0) return word + field.min;
   const number = /^\d{1,4}$/.test(part.text) ? Number(part.text) : NaN;
-  if (!(number >= field.min && number <= field.max)) throw refusedItem(field, part);
+  if (!(number >= field.min && number <= field.max)) throw invalidItem(field, part);
   return number;
 }
 
-function refusedItem({ name, min, max, words }: Field, { text, expression }: Part): SwarmError {
+function invalidItem({ name, min, max, words }: Field, { text, expression }: Part): SwarmError {
   const also = words === undefined ? "" : ` or a name from ${words[0]} to ${words.at(-1)}`;
-  return refused(
+  return invalidSchedule(
     expression,
     `"${text}" is not a valid ${name}: it must be *, a number from ${min} to ${max}${also}, a range, or a list of them, each with an optional /STEP`,
   );
 }
 
-function refused(expression: string, why: string): SwarmError {
+function invalidSchedule(expression: string, why: string): SwarmError {
   return new SwarmError("InvalidArgument", `invalid schedule "${expression}": ${why}`);
 }

@@ -4,15 +4,15 @@
 import type { UnixMs } from "../base/clock.ts";
 import { NodeStatus_State } from "../gen/objects.ts";
 import { DisconnectPolicy_Action } from "../gen/specs.ts";
-import type { WholeNode, WholeServiceSpec } from "./objects.ts";
+import type { NormalizedNode, NormalizedServiceSpec } from "./objects.ts";
 
 /**
  * The time at which to replace the service's tasks on this node. -Infinity means immediately. Infinity means never,
  * because the policy keeps them or the node is not down.
  */
-export function awaitedUntil(
-  { onDisconnect }: Pick<WholeServiceSpec, "onDisconnect">,
-  { status }: Pick<WholeNode, "status">,
+export function disconnectDeadline(
+  { onDisconnect }: Pick<NormalizedServiceSpec, "onDisconnect">,
+  { status }: Pick<NormalizedNode, "status">,
 ): UnixMs {
   if (status.state !== NodeStatus_State.DOWN || onDisconnect.action === DisconnectPolicy_Action.KEEP) return Infinity;
   if (onDisconnect.replaceAfterMs === 0) return -Infinity;

@@ -1,9 +1,9 @@
 // Parses .dockerignore files and matches build context paths. Used by both the daemon and the CLI.
 
 import { isSwarmError, invalid } from "../base/errors.ts";
-import { savedText } from "../base/saved-text.ts";
-import { patternPieces } from "./path-pattern.ts";
-import { type Piece, matchEnds } from "./wildcards.ts";
+import { decodeTextFile } from "../base/saved-text.ts";
+import { parseGlob } from "./path-pattern.ts";
+import { type PatternToken, matchEnds } from "./wildcards.ts";
 
 const FILE_BYTES_MAX = 1024 * 1024;
 const PATTERNS_MAX = 10_000;
@@ -11,7 +11,7 @@ const PATTERNS_MAX = 10_000;
 const WILDCARDS_MAX = 10_000;
 
 /** Paths are relative to the context, with no leading or trailing slash. */
-export interface Ignore {
+export interface IgnoreMatcher {
   /** The last pattern that matches the path or a parent directory decides. */
   readonly ignores: (path: string) => boolean;
   /** The directory is ignored and no exception can match anything in it. */
@@ -20,7 +20,7 @@ export interface Ignore {
 
 interface Rule {
   readonly isException: boolean;
-  readonly pieces: readonly Piece[];
+  readonly pieces: readonly PatternToken[];
   /** A substring of every matching path, used to reject most paths cheaply. */
   readonly needs: string;
   /** The maximum number of path components that the pattern can span. */
@@ -30,7 +30,7 @@ interface Rule {
 /** Returns normalized patterns, with "!" before exceptions. Throws InvalidArgument with the line number. */
 export function readIgnoreFile(bytes: Uint8Array, name = ".dockerignore"): string[] {
   if (bytes.length > FILE_BYTES_MAX) throw invalid(`${name} is larger than 1 MiB: use wildcards to shorten it`);
-  const { lines, flawOf } = savedText(bytes);
+  const { lines, flawOf } = decodeTextFile(bytes);
   return lines.flatMap((line, index) => {
     const text = line.trim();
     if (line.startsWith("#") || text === "") return [];
@@ -45,7 +45,7 @@ export function readIgnoreFile(bytes: Uint8Array, name = ".dockerignore"): strin
 }
 
 /** Throws InvalidArgument. */
-export function compileIgnore(patterns: readonly string[]): Ignore {
+export function compileIgnore(patterns: readonly string[]): IgnoreMatcher {
   if (patterns.length > PATTERNS_MAX)
     throw invalid(`more than ${PATTERNS_MAX} exclude patterns: use wildcards to combine them`);
   const rules = patterns.map(ruleOf);
@@ -68,7 +68,7 @@ function ruleOf(text: string): Rule {
   if (text === "!") throw invalid('illegal exclusion pattern: "!"');
   const isException = text.startsWith("!");
   const pattern = cleaned(isException ? text.slice(1) : text);
-  const pieces = [...patternPieces(pattern)];
+  const pieces = [...parseGlob(pattern)];
   // Docker matches "**.log" against every path with that suffix.
   if (/^\*\*[^/*?[\\][^*?[\\]*$/.test(pattern)) pieces[0] = { kind: "any" };
   const needs = pieces.findLast((piece) => piece.kind === "text")?.text ?? "";

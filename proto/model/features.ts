@@ -42,7 +42,7 @@ export const IMAGE_DIGEST: Feature = {
 };
 
 /** Older nodes are sent no credentials. */
-export const REGISTRY_LOGINS: Feature = {
+export const REGISTRY_CREDENTIALS: Feature = {
   level: 2,
   what: "storing registry credentials in the cluster",
   fields: ["RegistryCredential"],
@@ -50,7 +50,7 @@ export const REGISTRY_LOGINS: Feature = {
 };
 
 /** Older nodes are sent one set of credentials per registry. */
-export const SERVICE_LOGINS: Feature = {
+export const SERVICE_CREDENTIALS: Feature = {
   level: 3,
   what: "storing registry credentials per service",
   fields: ["RegistryCredential.serviceId", "RegistryCredential.deploymentId", "RegistryCredential.state"],
@@ -174,8 +174,8 @@ const WORKING_SPEC: Feature = {
 /** A feature that code refers to (`tx.allows`, `tx.require`) is exported above and must be listed here too. */
 export const FEATURES: readonly Feature[] = [
   IMAGE_DIGEST,
-  REGISTRY_LOGINS,
-  SERVICE_LOGINS,
+  REGISTRY_CREDENTIALS,
+  SERVICE_CREDENTIALS,
   REDIS,
   FILES,
   GATEWAY_HOSTS,
@@ -194,7 +194,7 @@ export const FEATURES: readonly Feature[] = [
 ];
 
 /** The paths at which specs occur in stored objects, each starting with the object's kind. */
-const PLACES: Readonly<Record<string, readonly (readonly string[])[]>> = {
+const SPEC_PATHS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   ServiceSpec: [
     ["service", "spec"],
     ["service", "previousSpec"],
@@ -212,19 +212,19 @@ const PLACES: Readonly<Record<string, readonly (readonly string[])[]>> = {
   ],
 };
 
-interface Place {
+interface FeaturePath {
   readonly feature: Feature;
   readonly steps: readonly string[];
 }
 
 export class FeatureFinder {
   /** By kind of object. */
-  readonly #places: ReadonlyMap<string, readonly Place[]>;
+  readonly #places: ReadonlyMap<string, readonly FeaturePath[]>;
 
   constructor(features: readonly Feature[]) {
     const places = features.flatMap((feature) =>
       (feature.word === undefined ? feature.fields : [feature.word.list])
-        .flatMap(placesOf)
+        .flatMap(pathsOf)
         .map(([kind = "", ...steps]) => ({ kind, feature, steps })),
     );
     this.#places = Map.groupBy(places, ({ kind }) => kind);
@@ -233,7 +233,7 @@ export class FeatureFinder {
   /** The distinct features that the object uses. Costs nothing for kinds that have no new features. */
   in(kind: string, object: object): readonly Feature[] {
     const found =
-      this.#places.get(kind)?.filter(({ feature, steps }) => isSaid(object, steps, feature.word?.pattern)) ?? [];
+      this.#places.get(kind)?.filter(({ feature, steps }) => isSet(object, steps, feature.word?.pattern)) ?? [];
     return found.length === 0 ? [] : [...new Set(found.map(({ feature }) => feature))];
   }
 
@@ -245,9 +245,9 @@ export class FeatureFinder {
 }
 
 /** Expands a listed field into its paths, each an object kind followed by field names. */
-export function placesOf(field: string): readonly (readonly string[])[] {
+export function pathsOf(field: string): readonly (readonly string[])[] {
   const [message = "", ...steps] = field.split(".");
-  const places = PLACES[message] ?? [[message.charAt(0).toLowerCase() + message.slice(1)]];
+  const places = SPEC_PATHS[message] ?? [[message.charAt(0).toLowerCase() + message.slice(1)]];
   return places.map((place) => [...place, ...steps]);
 }
 
@@ -260,17 +260,16 @@ export function levelForTask(spec: object, finder: FeatureFinder = features): nu
 }
 
 /** Whether the path is set. A path through a list checks each item, and a path through a oneof checks its case. */
-function isSaid(value: unknown, steps: readonly string[], word?: RegExp): boolean {
+function isSet(value: unknown, steps: readonly string[], word?: RegExp): boolean {
   const [step, ...rest] = steps;
   if (step === undefined) return true;
-  if (Array.isArray(value)) return value.some((item) => isSaid(item, steps, word));
+  if (Array.isArray(value)) return value.some((item) => isSet(item, steps, word));
   if (typeof value !== "object" || value === null) return false;
-  if ("$case" in value)
-    return value.$case === step && isSaid((value as { readonly value?: unknown }).value, rest, word);
+  if ("$case" in value) return value.$case === step && isSet((value as { readonly value?: unknown }).value, rest, word);
   const { form, name } = stepOf(step);
   const part = (value as Readonly<Record<string, unknown>>)[name];
   if (part === undefined) return false;
-  if (rest.length > 0) return isSaid(part, rest, word);
+  if (rest.length > 0) return isSet(part, rest, word);
   if (word !== undefined) return [part as string | readonly string[]].flat().some((text) => word.test(text));
   return form === "optional" || !isDefault(part);
 }
@@ -291,7 +290,7 @@ function omit(value: unknown, steps: readonly string[]): unknown {
   }
   const { form, name } = stepOf(step);
   const part = (value as Readonly<Record<string, unknown>>)[name];
-  return { ...value, [name]: rest.length > 0 ? omit(part, rest) : form === "plain" ? blank(part) : undefined };
+  return { ...value, [name]: rest.length > 0 ? omit(part, rest) : form === "plain" ? zeroValue(part) : undefined };
 }
 
 /** Parses "name" or "name?". */
@@ -300,7 +299,7 @@ function stepOf(step: string): { readonly name: string; readonly form: "plain" |
 }
 
 /** The value that an absent field decodes to: empty for lists and maps, undefined for messages. */
-function blank(part: unknown): unknown {
+function zeroValue(part: unknown): unknown {
   if (Array.isArray(part)) return [];
   if (ArrayBuffer.isView(part)) return new Uint8Array(0);
   if (typeof part === "object") return undefined;

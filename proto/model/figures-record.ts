@@ -2,12 +2,12 @@
 // in a shared series, so that removed nodes can still be found.
 
 import { type Figures, type FiguresOpen, Usage } from "../gen/figures.ts";
-import type { ArchiveRecord, FoundRecord, Series } from "./archive.ts";
-import { OTHERS } from "./figures.ts";
+import type { RedisRecord, StoredRedisRecord, Series } from "./archive.ts";
+import { OTHER_SERVICES } from "./figures.ts";
 
 /** Its records have the fields `id` and `name`. */
 export const NODE_LIST: Series = { topic: "figures", part: "nodes" };
-export const LISTED_EVERY_MS = 3_600_000;
+export const LISTING_INTERVAL_MS = 3_600_000;
 
 const SERVICE = "service:";
 /** The order of the numbers in a field. Append new ones at the end. */
@@ -27,30 +27,30 @@ const NUMBERS = [
 ] as const;
 const decoder = new TextDecoder();
 
-export function seriesOf(nodeId: string): Series {
+export function minuteSeries(nodeId: string): Series {
   return { topic: "figures", part: nodeId };
 }
 
 /** The series of hourly averages, for hours with no missing minute. */
-export function hoursOf(nodeId: string): Series {
+export function hourSeries(nodeId: string): Series {
   return { topic: "figures", part: `hours:${nodeId}` };
 }
 
-export function recordOf({ atMs, node = Usage.create(), services }: Figures): ArchiveRecord {
+export function statsRecord({ atMs, node = Usage.create(), services }: Figures): RedisRecord {
   const fields = Object.fromEntries(services.map((usage) => [SERVICE + usage.name, printUsage(usage)]));
   return { atMs, fields: { node: printUsage(node), ...fields } };
 }
 
-export function figuresOf({ atMs, fields }: FoundRecord, wanted: FiguresOpen): Figures {
+export function statsFromRecord({ atMs, fields }: StoredRedisRecord, wanted: FiguresOpen): Figures {
   const isWanted = (name: string): boolean =>
-    wanted.services.length === 0 || name === OTHERS || wanted.services.includes(name);
+    wanted.services.length === 0 || name === OTHER_SERVICES || wanted.services.includes(name);
   const services = Object.keys(fields)
     .filter((key) => wanted.withServices && key.startsWith(SERVICE) && isWanted(key.slice(SERVICE.length)))
     .map((key) => parseUsage(key.slice(SERVICE.length), fields[key]));
   return { atMs, count: 1, node: parseUsage("", fields["node"]), services, tasks: [] };
 }
 
-export function listedNode({ fields }: FoundRecord): { readonly id: string; readonly name: string } {
+export function nodeFromListing({ fields }: StoredRedisRecord): { readonly id: string; readonly name: string } {
   return { id: decoder.decode(fields["id"]), name: decoder.decode(fields["name"]) };
 }
 

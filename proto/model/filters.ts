@@ -52,7 +52,7 @@ export function requestFilters(given: Iterable<readonly [key: string, values: re
   );
 }
 
-export function valuesOf(filters: readonly Filter[], key: string): string[] {
+export function filterValues(filters: readonly Filter[], key: string): string[] {
   return filters.flatMap((filter) => (filter.key === key ? filter.values : []));
 }
 
@@ -111,7 +111,7 @@ export function takeBoolean(
   key: string,
 ): { readonly isOn: boolean | undefined; readonly others: readonly Filter[] } {
   const others = filters.filter((filter) => filter.key !== key);
-  return { isOn: others.length === filters.length ? undefined : parseBoolean(valuesOf(filters, key), key), others };
+  return { isOn: others.length === filters.length ? undefined : parseBoolean(filterValues(filters, key), key), others };
 }
 
 /** `filter` is a key, or `key=value`. */

@@ -38,7 +38,7 @@ export function parseNodeResources(texts: readonly string[]): readonly GenericRe
 }
 
 /** Parses a service's request, such as `gpu=2`. Throws InvalidArgument. */
-export function parseAskedResource(text: string): GenericResource {
+export function parseRequestedResource(text: string): GenericResource {
   const { kind, value } = pairOf(text, "KIND=NUMBER, for example gpu=2");
   if (!/^\d+$/.test(value))
     throw invalid(text, "a service must request a number; only nodes declare named generic resources");
@@ -50,7 +50,7 @@ export function printResource({ kind, count, names }: GenericResource): string {
   return `${kind}=${names.length > 0 ? names.join(",") : count}`;
 }
 
-export function amountOf({ count, names }: GenericResource): number {
+export function resourceCount({ count, names }: GenericResource): number {
   return names.length > 0 ? names.length : count;
 }
 

@@ -2,7 +2,7 @@
 
 import type { AttachContainerRequest, NetworkEntry } from "../gen/networks.ts";
 
-export interface GuestLink {
+export interface AttachmentClient {
   find(ref: string, signal: AbortSignal): Promise<NetworkEntry | undefined>;
   attach(request: Omit<AttachContainerRequest, "sessionId">, signal: AbortSignal): Promise<readonly string[]>;
   detach(id: string, signal: AbortSignal): Promise<void>;

@@ -3,7 +3,7 @@
 import { SwarmError } from "../base/errors.ts";
 import type { Filter } from "../gen/control.ts";
 import type { Image } from "../gen/local.ts";
-import { type FilterTable, allOf, byBoolean, byLabels, compileFilters, valuesOf } from "./filters.ts";
+import { type FilterTable, allOf, byBoolean, byLabels, compileFilters, filterValues } from "./filters.ts";
 import { familiarReference, familiarRepository, parseImageReference } from "./image-reference.ts";
 import { noSuchImage } from "./no-such-image.ts";
 import { parseUntil } from "./prune-filters.ts";
@@ -16,7 +16,7 @@ export function selectImages(
   images: readonly Image[],
   { filters, nowMs }: { readonly filters: readonly Filter[]; readonly nowMs: number },
 ): readonly Image[] {
-  const patterns = valuesOf(filters, "reference");
+  const patterns = filterValues(filters, "reference");
   const fits = compileFilters(filters, tableFor(images, nowMs));
   const named = patterns.length === 0 ? images : images.flatMap((image) => withNames(image, patterns.map(matcher)));
   return named.filter(fits);

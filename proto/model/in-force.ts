@@ -2,14 +2,14 @@
 
 import type { ClusterSpec, UpdateConfig } from "../gen/specs.ts";
 import { drainsStopFirst } from "./move-plan.ts";
-import type { WholeServiceSpec } from "./objects.ts";
+import type { NormalizedServiceSpec } from "./objects.ts";
 import { isJob, replicasOf } from "./service-mode.ts";
 import { type VolumePolicyName, volumePolicyOf } from "./storage.ts";
-import { orderWord, planOf } from "./update-plan.ts";
+import { orderWord, updatePlanOf } from "./update-plan.ts";
 import { setsVolumePolicy } from "./volume-policy.ts";
 
 /** Orders are "start-first" or "stop-first". Jobs have none, and only replicated services have a drain order. */
-export interface InForce {
+export interface EffectivePolicy {
   readonly updateOrder: string | undefined;
   readonly rollbackOrder: string | undefined;
   readonly drainOrder: string | undefined;
@@ -17,12 +17,12 @@ export interface InForce {
   readonly volumePolicy: VolumePolicyName | undefined;
 }
 
-export function inForce(spec: WholeServiceSpec, cluster: ClusterSpec | undefined): InForce {
+export function effectivePolicy(spec: NormalizedServiceSpec, cluster: ClusterSpec | undefined): EffectivePolicy {
   const replicas = replicasOf(spec);
   // Fixed addresses force stop-first, because two tasks cannot share an address.
   const hasAddresses = spec.task.networks.some(({ addresses }) => addresses.length >= Math.max(1, replicas ?? 0));
   const orderOf = (config: UpdateConfig): string | undefined =>
-    isJob(spec) ? undefined : orderWord({ startFirst: planOf(config).startFirst && !hasAddresses });
+    isJob(spec) ? undefined : orderWord({ startFirst: updatePlanOf(config).startFirst && !hasAddresses });
   return {
     updateOrder: orderOf(spec.update),
     rollbackOrder: orderOf(spec.rollback),

@@ -25,7 +25,8 @@ const HINT = "copy the complete token that `tsswarm swarm join-token worker` pri
 export function parseJoinToken(text: string): JoinToken {
   const token = text.trim();
   const [form, digest = "", secret = ""] = FORM.exec(token) ?? [];
-  if (form === undefined) throw new SwarmError("InvalidArgument", `invalid join token: ${fault(token)}; ${HINT}`);
+  if (form === undefined)
+    throw new SwarmError("InvalidArgument", `invalid join token: ${describeProblem(token)}; ${HINT}`);
   let value = 0n;
   for (const digit of digest) value = value * 36n + BigInt(Number.parseInt(digit, 36));
   if (value >= 1n << 256n)
@@ -47,7 +48,7 @@ export function newJoinToken(caDigest: string, random: Random): string {
   return formatJoinToken({ caDigest, secret: value.toString(36).padStart(SECRET_LENGTH, "0") });
 }
 
-function fault(token: string): string {
+function describeProblem(token: string): string {
   if (token === "") return "it is empty";
   if (token.length > JOIN_TOKEN_LENGTH_MAX) return "it is too long";
   const version = /^SWMTKN-(\d+)-/.exec(token)?.[1];

@@ -11,31 +11,31 @@ const FIRST_RELEASES = ["0.1.0", "0.2.0", "0.3.0"] as const;
 /** The level of this binary. */
 export const LEVEL: number = FIRST_RELEASES.length;
 
-export interface Program {
+export interface ReleaseInfo {
   readonly level: number;
   /** Empty if unknown. */
   readonly version: string;
 }
 
-export const THIS_PROGRAM: Program = { level: LEVEL, version: VERSION };
+export const THIS_RELEASE: ReleaseInfo = { level: LEVEL, version: VERSION };
 
 /** The first release that supports the level. */
-export function releaseOf(level: number): string {
+export function firstReleaseOfLevel(level: number): string {
   return FIRST_RELEASES[level - 1] ?? `with format level ${level}`;
 }
 
 /** The level of a version that a node reports. An unparsable version is level 1, and a newer one has our level. */
 export function levelOfVersion(version: string): number {
-  const parts = partsOf(version);
-  return Math.max(1, FIRST_RELEASES.findLastIndex((first) => !isBefore(parts, partsOf(first))) + 1);
+  const parts = versionParts(version);
+  return Math.max(1, FIRST_RELEASES.findLastIndex((first) => !isBefore(parts, versionParts(first))) + 1);
 }
 
 /** A peer that reports no level is the first release. */
-export function programOf(reported: Program | undefined): Program {
-  return reported === undefined || reported.level === 0 ? { level: 1, version: releaseOf(1) } : reported;
+export function releaseInfoOrFirst(reported: ReleaseInfo | undefined): ReleaseInfo {
+  return reported === undefined || reported.level === 0 ? { level: 1, version: firstReleaseOfLevel(1) } : reported;
 }
 
-function partsOf(version: string): readonly number[] {
+function versionParts(version: string): readonly number[] {
   const [, ...parts] = /^v?(\d{1,9})\.(\d{1,9})\.(\d{1,9})/.exec(version) ?? [];
   return parts.map(Number);
 }

@@ -18,7 +18,7 @@ const FILES = { default: 5, max: 1_000 } as const;
 type Spec = Pick<ContainerSpec, "logDriver" | "logOptions">;
 
 /** Log rotation limits. */
-export interface LogBounds {
+export interface LogLimits {
   /** The size at which a file is rotated. */
   readonly maxBytes: number;
   /** Includes the current file. */
@@ -26,7 +26,7 @@ export interface LogBounds {
 }
 
 /** Returns undefined if logs are discarded. Throws InvalidArgument for an unknown driver or a bad option. */
-export function logBounds({ logDriver, logOptions }: Spec): LogBounds | undefined {
+export function logLimits({ logDriver, logOptions }: Spec): LogLimits | undefined {
   const driver = logDriver === "" ? "json-file" : logDriver;
   if (!LOG_DRIVERS.includes(driver))
     throw invalid(`unknown log driver "${driver}": valid drivers are ${LOG_DRIVERS.join(", ")}`);
@@ -82,7 +82,7 @@ export function containerLogConfig({ logDriver, logOptions }: Spec): {
 } {
   const ignored = DOCKER_ONLY_OPTIONS.filter((option) => Object.hasOwn(logOptions, option));
   const config = { logDriver, logOptions: usableOptions(logOptions, [...ignored, ...DETAIL_OPTIONS]) };
-  logBounds(config);
+  logLimits(config);
   return { config, ignored };
 }
 

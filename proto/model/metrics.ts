@@ -31,7 +31,7 @@ export function counter(name: `${string}_total`, help: string, points: Points): 
 const BOUNDS_MS = [0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 5_000, 10_000, Infinity];
 
 /** A histogram of durations. */
-export class Durations {
+export class DurationHistogram {
   readonly #buckets = BOUNDS_MS.map((boundMs) => ({ boundMs, count: 0 }));
   #count = 0;
   #sumMs = 0;

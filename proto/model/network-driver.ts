@@ -26,7 +26,7 @@ export const PREDEFINED_NETWORKS: readonly string[] = ["bridge", "host", "none",
 export const ALIASES_MAX = 256;
 
 /** Whether the name is a valid alias for a standalone container. */
-export function isAlias(name: string): boolean {
+export function isValidAlias(name: string): boolean {
   return /^\P{Cc}{1,255}$/u.test(name);
 }
 

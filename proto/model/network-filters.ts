@@ -3,15 +3,15 @@
 import type { Filter } from "../gen/control.ts";
 import { type FilterTable, byBoolean, byLabels, byPattern, compileFilters, oneOf } from "./filters.ts";
 import { PREDEFINED_NETWORKS, networkScope } from "./network-driver.ts";
-import type { WholeNetwork } from "./objects.ts";
+import type { NormalizedNetwork } from "./objects.ts";
 import { byUntil, labelFilters } from "./prune-filters.ts";
 
-export function isPredefined({ spec }: WholeNetwork): boolean {
+export function isPredefined({ spec }: NormalizedNetwork): boolean {
   return PREDEFINED_NETWORKS.includes(spec.name);
 }
 
 /** Throws InvalidArgument for an unknown key or a bad value. `scope` defaults to the driver's. */
-export function selectNetworks<T extends WholeNetwork & { readonly scope?: string }>(
+export function selectNetworks<T extends NormalizedNetwork & { readonly scope?: string }>(
   networks: readonly T[],
   { filters, isUnused }: { readonly filters: readonly Filter[]; readonly isUnused: (network: T) => boolean },
 ): T[] {
@@ -28,6 +28,6 @@ export function selectNetworks<T extends WholeNetwork & { readonly scope?: strin
   );
 }
 
-export function networkPruneFilters(nowMs: number): FilterTable<WholeNetwork> {
+export function networkPruneFilters(nowMs: number): FilterTable<NormalizedNetwork> {
   return { ...labelFilters(({ spec }) => spec.labels), until: byUntil(({ meta }) => meta.createdAtMs, nowMs) };
 }

@@ -37,31 +37,34 @@ import {
 } from "../gen/specs.ts";
 import type { VolumeCopy } from "../gen/volumes.ts";
 
-type Whole<T, K extends keyof T> = Omit<T, K> & { readonly [P in K]: NonNullable<T[P]> };
+type Normalized<T, K extends keyof T> = Omit<T, K> & { readonly [P in K]: NonNullable<T[P]> };
 
-export type WholeTaskSpec = Whole<TaskSpec, "container" | "limits" | "reservations" | "restart" | "placement">;
-export type WholeServiceSpec = Omit<
-  Whole<ServiceSpec, "endpoint" | "mode" | "update" | "rollback" | "onDisconnect">,
+export type NormalizedTaskSpec = Normalized<
+  TaskSpec,
+  "container" | "limits" | "reservations" | "restart" | "placement"
+>;
+export type NormalizedServiceSpec = Omit<
+  Normalized<ServiceSpec, "endpoint" | "mode" | "update" | "rollback" | "onDisconnect">,
   "task"
-> & { readonly task: WholeTaskSpec };
-export type WholeService = Omit<Whole<Service, "meta">, "spec" | "previousSpec" | "workingSpec"> & {
-  readonly spec: WholeServiceSpec;
-  readonly previousSpec: WholeServiceSpec | undefined;
-  readonly workingSpec: WholeServiceSpec | undefined;
+> & { readonly task: NormalizedTaskSpec };
+export type NormalizedService = Omit<Normalized<Service, "meta">, "spec" | "previousSpec" | "workingSpec"> & {
+  readonly spec: NormalizedServiceSpec;
+  readonly previousSpec: NormalizedServiceSpec | undefined;
+  readonly workingSpec: NormalizedServiceSpec | undefined;
 };
-export type WholeTask = Omit<Whole<Task, "meta" | "status">, "spec"> & { readonly spec: WholeTaskSpec };
-export type WholeRevision = Omit<Whole<Revision, "meta">, "spec"> & { readonly spec: WholeServiceSpec };
-export type WholeNode = Whole<Node, "meta" | "spec" | "description" | "status">;
-export type WholeNetwork = Whole<Network, "meta" | "spec">;
-export type WholeRedisSetting = Whole<RedisSetting, "meta">;
-export type WholeRegistryCredential = Whole<RegistryCredential, "meta" | "spec">;
-export type WholeFile = Whole<StoredFile, "meta" | "spec">;
-export type WholeFileVersion = Whole<FileVersion, "meta">;
-export type WholeAttachment = Whole<Attachment, "meta">;
-export type WholeVolumeCopy = Whole<VolumeCopy, "meta">;
-export type WholeCluster = Whole<Cluster, "meta" | "spec" | "rootCa">;
+export type NormalizedTask = Omit<Normalized<Task, "meta" | "status">, "spec"> & { readonly spec: NormalizedTaskSpec };
+export type NormalizedRevision = Omit<Normalized<Revision, "meta">, "spec"> & { readonly spec: NormalizedServiceSpec };
+export type NormalizedNode = Normalized<Node, "meta" | "spec" | "description" | "status">;
+export type NormalizedNetwork = Normalized<Network, "meta" | "spec">;
+export type NormalizedRedisSetting = Normalized<RedisSetting, "meta">;
+export type NormalizedRegistryCredential = Normalized<RegistryCredential, "meta" | "spec">;
+export type NormalizedFile = Normalized<StoredFile, "meta" | "spec">;
+export type NormalizedFileVersion = Normalized<FileVersion, "meta">;
+export type NormalizedAttachment = Normalized<Attachment, "meta">;
+export type NormalizedVolumeCopy = Normalized<VolumeCopy, "meta">;
+export type NormalizedCluster = Normalized<Cluster, "meta" | "spec" | "rootCa">;
 
-export function wholeTaskSpec(spec: TaskSpec | undefined): WholeTaskSpec {
+export function normalizeTaskSpec(spec: TaskSpec | undefined): NormalizedTaskSpec {
   return {
     ...(spec ?? TaskSpec.create()),
     container: spec?.container ?? ContainerSpec.create(),
@@ -72,10 +75,10 @@ export function wholeTaskSpec(spec: TaskSpec | undefined): WholeTaskSpec {
   };
 }
 
-export function wholeServiceSpec(spec: ServiceSpec | undefined): WholeServiceSpec {
+export function normalizeServiceSpec(spec: ServiceSpec | undefined): NormalizedServiceSpec {
   return {
     ...(spec ?? ServiceSpec.create()),
-    task: wholeTaskSpec(spec?.task),
+    task: normalizeTaskSpec(spec?.task),
     mode: spec?.mode ?? { $case: "replicated", value: { replicas: 1 } },
     endpoint: spec?.endpoint ?? EndpointSpec.create(),
     update: spec?.update ?? UpdateConfig.create(),
@@ -84,30 +87,30 @@ export function wholeServiceSpec(spec: ServiceSpec | undefined): WholeServiceSpe
   };
 }
 
-export function wholeService(service: Service): WholeService {
+export function normalizeService(service: Service): NormalizedService {
   return {
     ...service,
     meta: service.meta ?? Meta.create(),
-    spec: wholeServiceSpec(service.spec),
-    previousSpec: service.previousSpec === undefined ? undefined : wholeServiceSpec(service.previousSpec),
-    workingSpec: service.workingSpec === undefined ? undefined : wholeServiceSpec(service.workingSpec),
+    spec: normalizeServiceSpec(service.spec),
+    previousSpec: service.previousSpec === undefined ? undefined : normalizeServiceSpec(service.previousSpec),
+    workingSpec: service.workingSpec === undefined ? undefined : normalizeServiceSpec(service.workingSpec),
   };
 }
 
-export function wholeRevision(revision: Revision): WholeRevision {
-  return { ...revision, meta: revision.meta ?? Meta.create(), spec: wholeServiceSpec(revision.spec) };
+export function normalizeRevision(revision: Revision): NormalizedRevision {
+  return { ...revision, meta: revision.meta ?? Meta.create(), spec: normalizeServiceSpec(revision.spec) };
 }
 
-export function wholeTask(task: Task): WholeTask {
+export function normalizeTask(task: Task): NormalizedTask {
   return {
     ...task,
     meta: task.meta ?? Meta.create(),
-    spec: wholeTaskSpec(task.spec),
+    spec: normalizeTaskSpec(task.spec),
     status: task.status ?? TaskStatus.create(),
   };
 }
 
-export function wholeNode(node: Node): WholeNode {
+export function normalizeNode(node: Node): NormalizedNode {
   return {
     ...node,
     meta: node.meta ?? Meta.create(),
@@ -117,32 +120,32 @@ export function wholeNode(node: Node): WholeNode {
   };
 }
 
-export function wholeAttachment(attachment: Attachment): WholeAttachment {
+export function normalizeAttachment(attachment: Attachment): NormalizedAttachment {
   return { ...attachment, meta: attachment.meta ?? Meta.create() };
 }
 
-export function wholeNetwork(network: Network): WholeNetwork {
+export function normalizeNetwork(network: Network): NormalizedNetwork {
   return { ...network, meta: network.meta ?? Meta.create(), spec: network.spec ?? NetworkSpec.create() };
 }
 
-export function wholeRedisSetting(setting: RedisSetting): WholeRedisSetting {
+export function normalizeRedisSetting(setting: RedisSetting): NormalizedRedisSetting {
   return { ...setting, meta: setting.meta ?? Meta.create() };
 }
 
-export function wholeRegistryCredential(credential: RegistryCredential): WholeRegistryCredential {
+export function normalizeRegistryCredential(credential: RegistryCredential): NormalizedRegistryCredential {
   return { ...credential, meta: credential.meta ?? Meta.create(), spec: credential.spec ?? RegistryLogin.create() };
 }
 
-export function wholeFile(file: StoredFile = StoredFile.create()): WholeFile {
+export function normalizeFile(file: StoredFile = StoredFile.create()): NormalizedFile {
   return { ...file, meta: file.meta ?? Meta.create(), spec: file.spec ?? FileSpec.create() };
 }
 
 /** Copies the bytes, because decoded ones are a view of the message and would keep a whole snapshot in memory. */
-export function wholeFileVersion(version: FileVersion): WholeFileVersion {
+export function normalizeFileVersion(version: FileVersion): NormalizedFileVersion {
   return { ...version, meta: version.meta ?? Meta.create(), data: new Uint8Array(version.data) };
 }
 
-export function wholeCluster(cluster: Cluster): WholeCluster {
+export function normalizeCluster(cluster: Cluster): NormalizedCluster {
   return {
     ...cluster,
     meta: cluster.meta ?? Meta.create(),

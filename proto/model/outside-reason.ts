@@ -3,8 +3,8 @@
 
 /** Matches to the end of the text, which may repeat the command line or be truncated inside it. */
 const COMMAND_LINE = /(exec: "(?:(?!": )[^\s=])*)[\s=].*/s;
-const LOGIN = /\/\/[^\s/]*@/g;
+const CREDENTIALS = /\/\/[^\s/]*@/g;
 
-export function outsideReason(reason: string): string {
-  return reason.replace(COMMAND_LINE, '$1 ...": cannot be run').replace(LOGIN, "//");
+export function redactReason(reason: string): string {
+  return reason.replace(COMMAND_LINE, '$1 ...": cannot be run').replace(CREDENTIALS, "//");
 }

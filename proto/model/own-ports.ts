@@ -4,7 +4,7 @@
 import { DEFAULTS } from "./defaults.ts";
 import type { ProtocolName } from "./port.ts";
 
-export interface OwnPort {
+export interface ReservedPort {
   readonly port: number;
   readonly protocol: ProtocolName;
   /** The port's purpose, as a clause for error messages. */
@@ -13,7 +13,7 @@ export interface OwnPort {
   readonly yields?: true;
 }
 
-export interface OwnPortsOptions {
+export interface ReservedPortsOptions {
   /** The host:port of the managers, or this node's listen addresses. */
   readonly listeners: readonly string[];
   /** 0 means the default. */
@@ -22,16 +22,16 @@ export interface OwnPortsOptions {
   readonly imagePort?: number;
 }
 
-export function ownPorts({
+export function reservedPorts({
   dataPathPort,
   imagePort = DEFAULTS.imagePort,
   listeners,
-}: OwnPortsOptions): readonly OwnPort[] {
+}: ReservedPortsOptions): readonly ReservedPort[] {
   const ports = [DEFAULTS.clusterPort, ...listeners.map((addr) => Number(/:(\d+)$/.exec(addr)?.[1] ?? 0))];
   return [
     ...[...new Set(ports)]
       .filter((port) => port > 0)
-      .map((port): OwnPort => ({ port, protocol: "tcp", use: "nodes use it to connect to managers" })),
+      .map((port): ReservedPort => ({ port, protocol: "tcp", use: "nodes use it to connect to managers" })),
     ...(imagePort === 0
       ? []
       : [{ port: imagePort, protocol: "tcp", use: "nodes use it to exchange images", yields: true } as const]),

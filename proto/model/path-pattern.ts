@@ -2,7 +2,7 @@
 // directories.
 
 import { SwarmError } from "../base/errors.ts";
-import { type Piece, matchEnds } from "./wildcards.ts";
+import { type PatternToken, matchEnds } from "./wildcards.ts";
 
 const PATTERN_LENGTH_MAX = 4096;
 const SLASH = 0x2f;
@@ -14,16 +14,16 @@ export function hasWildcards(text: string): boolean {
 }
 
 /** Returns a matcher for complete paths. Throws InvalidArgument. */
-export function compilePattern(pattern: string): (path: string) => boolean {
-  const pieces = patternPieces(pattern);
+export function compileGlob(pattern: string): (path: string) => boolean {
+  const pieces = parseGlob(pattern);
   return (path) => matchEnds(pieces, path).at(-1) === path.length;
 }
 
 /** Throws InvalidArgument. */
-export function patternPieces(pattern: string): readonly Piece[] {
+export function parseGlob(pattern: string): readonly PatternToken[] {
   if (pattern.length > PATTERN_LENGTH_MAX)
     throw malformed(pattern, `it is longer than ${PATTERN_LENGTH_MAX} characters`);
-  return Array.from(pattern.matchAll(PIECE), ({ 0: word, index }): Piece => {
+  return Array.from(pattern.matchAll(PIECE), ({ 0: word, index }): PatternToken => {
     if (word.startsWith("**")) return { kind: index + word.length === pattern.length ? "any" : "folders" };
     if (word === "*") return { kind: "name" };
     if (word === "?") return { kind: "one", takes: (point) => point !== SLASH };
@@ -36,7 +36,7 @@ export function patternPieces(pattern: string): readonly Piece[] {
   });
 }
 
-function oneOf(inside: string): Piece | undefined {
+function oneOf(inside: string): PatternToken | undefined {
   const isNegated = inside.startsWith("^");
   const ranges: (readonly [number, number])[] = [];
   for (const [, low, high] of inside.slice(isNegated ? 1 : 0).matchAll(RANGE)) {

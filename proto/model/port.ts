@@ -19,7 +19,7 @@ export function protocolName(protocol: PortConfig_Protocol): ProtocolName {
 }
 
 /** The service's allocated ports, or the requested ones until a manager has allocated them. */
-export function portsInForce({ endpoint, spec }: Service): readonly PortConfig[] {
+export function effectivePorts({ endpoint, spec }: Service): readonly PortConfig[] {
   const inForce = endpoint?.ports ?? [];
   return inForce.length > 0 ? inForce : (spec?.endpoint?.ports ?? []);
 }

@@ -1,7 +1,7 @@
 // The filters that Docker's prune commands share: label, label! and until.
 
 import { isSwarmError } from "../base/errors.ts";
-import { parseMoment } from "../base/moment.ts";
+import { parseTimestamp } from "../base/moment.ts";
 import type { Filter } from "../gen/control.ts";
 import { type FilterTable, type JointTest, type Labels, byLabels, compileFilters, invalidFilter } from "./filters.ts";
 
@@ -50,7 +50,7 @@ export function parseUntil(
   try {
     // Docker reads a date, or a date and an hour, as local time.
     const complete = text.replace(/^\d{4}-\d\d-\d\d$/, "$&T00").replace(/^\d{4}-\d\d-\d\dT\d\d$/, "$&:00");
-    return parseMoment(complete, { name: key, nowMs });
+    return parseTimestamp(complete, { name: key, nowMs });
   } catch (error) {
     if (!isSwarmError(error)) throw error;
     throw invalidFilter(

@@ -13,18 +13,18 @@ export function pullingMessage(bytes?: { readonly done: number; readonly total: 
   return `${PULLING}: ${printDecimalBytes(bytes.done)} of ${printDecimalBytes(Math.max(bytes.done, bytes.total))}`;
 }
 
-type Told = Pick<TaskStatus, "state" | "message">;
+type StateAndMessage = Pick<TaskStatus, "state" | "message">;
 
-export function isPulling({ state, message }: Told): boolean {
+export function isPulling({ state, message }: StateAndMessage): boolean {
   return state === TaskState.PREPARING && message.startsWith(PULLING);
 }
 
 /** The pull has received data and has not failed since. */
-export function isComing({ error, ...status }: Told & Pick<TaskStatus, "error">): boolean {
+export function isPullProgressing({ error, ...status }: StateAndMessage & Pick<TaskStatus, "error">): boolean {
   return isPulling(status) && error === "" && status.message !== PULLING;
 }
 
 /** The task was rejected during the pull, before it had a container. */
-export function endedForWantOfImage({ state, message }: Told): boolean {
+export function failedToPull({ state, message }: StateAndMessage): boolean {
   return state === TaskState.REJECTED && message.startsWith(PULLING);
 }

@@ -2,7 +2,7 @@
 // backup are stored as "kept" tasks and run until the operator applies the backup (docs/decisions/0046).
 
 import { NodeStatus_State, type RestoreHold } from "../gen/objects.ts";
-import type { WholeCluster, WholeNode, WholeTask } from "./objects.ts";
+import type { NormalizedCluster, NormalizedNode, NormalizedTask } from "./objects.ts";
 import { storageKindOf } from "./storage.ts";
 import { TaskState } from "./task-state.ts";
 
@@ -13,22 +13,22 @@ export const STATUS_COMMAND = "'tsswarm system restore --status'";
 export const GONE_MESSAGE = "the task ended after the restored backup was made";
 
 interface View {
-  readonly clusters: { all(): readonly WholeCluster[] };
-  readonly nodes: { get(id: string): WholeNode | undefined };
-  readonly tasks: { all(): readonly WholeTask[] };
+  readonly clusters: { all(): readonly NormalizedCluster[] };
+  readonly nodes: { get(id: string): NormalizedNode | undefined };
+  readonly tasks: { all(): readonly NormalizedTask[] };
 }
 
-export function holdOf(view: Pick<View, "clusters">): RestoreHold | undefined {
+export function restoreHoldOf(view: Pick<View, "clusters">): RestoreHold | undefined {
   return view.clusters.all()[0]?.restore;
 }
 
 /** Scans all tasks, but only during a hold. */
-export function keptTasks(view: View): readonly WholeTask[] {
-  return holdOf(view) === undefined ? [] : view.tasks.all().filter(({ kept }) => kept !== undefined);
+export function keptTasks(view: View): readonly NormalizedTask[] {
+  return restoreHoldOf(view) === undefined ? [] : view.tasks.all().filter(({ kept }) => kept !== undefined);
 }
 
 /** A kept task from a node before 0.3.0, whose service is unknown. */
-export function isUnidentified({ kept, serviceId }: WholeTask): boolean {
+export function isUnidentified({ kept, serviceId }: NormalizedTask): boolean {
   return kept !== undefined && serviceId === "";
 }
 
@@ -36,21 +36,21 @@ export function isUnidentified({ kept, serviceId }: WholeTask): boolean {
  * Whether the task writes to a named local volume. If so, its node shows where the data is, even after the task has
  * stopped.
  */
-export function writesLocalVolume({ spec }: WholeTask): boolean {
+export function writesLocalVolume({ spec }: NormalizedTask): boolean {
   return spec.container.mounts.some((mount) => !mount.readOnly && storageKindOf(mount) === "local");
 }
 
 /** A kept task that was reported as stopped or stopping, until its volumes have been compared with their homes. */
-export function mayMoveHome({ desiredState, kept }: WholeTask): boolean {
+export function mayMoveHome({ desiredState, kept }: NormalizedTask): boolean {
   return kept !== undefined && desiredState === TaskState.SHUTDOWN;
 }
 
 /** The nodes that have not reported their tasks. Those that are `awaited` have not been declared down yet. */
 export function unreportedNodes(view: View): {
-  readonly awaited: readonly WholeNode[];
-  readonly down: readonly WholeNode[];
+  readonly awaited: readonly NormalizedNode[];
+  readonly down: readonly NormalizedNode[];
 } {
-  const nodes = (holdOf(view)?.unreportedNodeIds ?? []).flatMap((id) => view.nodes.get(id) ?? []);
-  const isDown = ({ status }: WholeNode): boolean => status.state === NodeStatus_State.DOWN;
+  const nodes = (restoreHoldOf(view)?.unreportedNodeIds ?? []).flatMap((id) => view.nodes.get(id) ?? []);
+  const isDown = ({ status }: NormalizedNode): boolean => status.state === NodeStatus_State.DOWN;
   return { awaited: nodes.filter((node) => !isDown(node)), down: nodes.filter(isDown) };
 }

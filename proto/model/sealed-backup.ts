@@ -1,4 +1,4 @@
 // The header of an encrypted backup, which the daemon writes and the CLI verifies.
 
 /** Has the same length as the first line of an unencrypted backup. */
-export const SEALED_BACKUP = "tsswarm sealed\n";
+export const ENCRYPTED_BACKUP_HEADER = "tsswarm sealed\n";

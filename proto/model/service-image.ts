@@ -4,7 +4,7 @@
 import type { PinnedImage, ResolveImageResponse } from "../gen/local.ts";
 import type { ContainerSpec, ServiceSpec } from "../gen/specs.ts";
 import { tagOfImage } from "./image-reference.ts";
-import { type WholeService, type WholeServiceSpec, wholeServiceSpec } from "./objects.ts";
+import { type NormalizedService, type NormalizedServiceSpec, normalizeServiceSpec } from "./objects.ts";
 
 type ServiceImage = Pick<ContainerSpec, "image" | "imageDigest">;
 
@@ -15,13 +15,13 @@ export function imageDigestOf({ image, imageDigest = "" }: ServiceImage): string
 }
 
 /** The name with its digest: "web:1@sha256:...". */
-export function imageText(spec: ServiceImage): string {
+export function imageWithDigest(spec: ServiceImage): string {
   const digest = imageDigestOf(spec);
   return digest === undefined || spec.image.includes("@") ? tagged(spec.image) : `${tagged(spec.image)}@${digest}`;
 }
 
 /** The short form for tables: "web:1". The digest is shown only if there is no tag. */
-export function imageTitle({ image }: ServiceImage): string {
+export function shortImageName({ image }: ServiceImage): string {
   const name = image.slice(0, nameLength(image));
   return hasTag(name) ? name : tagged(image);
 }
@@ -31,7 +31,7 @@ export function isSameTag(a: string, b: string): boolean {
   return tagOfImage(a) !== undefined && tagOfImage(a) === tagOfImage(b);
 }
 
-export function pinnedImageOf({ id, spec: { task } }: Pick<WholeService, "id" | "spec">): PinnedImage {
+export function pinnedImageOf({ id, spec: { task } }: Pick<NormalizedService, "id" | "spec">): PinnedImage {
   const { container, placement } = task;
   const digest = imageDigestOf(container) ?? "";
   const { image, localImage: local } = container;
@@ -39,11 +39,11 @@ export function pinnedImageOf({ id, spec: { task } }: Pick<WholeService, "id" | 
 }
 
 /** Applies the result of resolving the image to the spec. */
-export function withPinned(
+export function withPinnedImage(
   spec: ServiceSpec,
   { digest, local, platforms }: Pick<ResolveImageResponse, "digest" | "platforms" | "local">,
-): WholeServiceSpec {
-  const normalized = wholeServiceSpec(spec);
+): NormalizedServiceSpec {
+  const normalized = normalizeServiceSpec(spec);
   const { container, placement } = normalized.task;
   const task = {
     ...normalized.task,
@@ -57,7 +57,7 @@ export function withPinned(
  * The warning for a service whose image name no longer resolves to a local image, or "" for any other change. `next`
  * must not be a local image.
  */
-export function leavesLocalImage(
+export function localImageWarning(
   current: PinnedImage | undefined,
   next: Pick<PinnedImage, "image" | "digest">,
 ): string {

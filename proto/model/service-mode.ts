@@ -2,9 +2,9 @@
 
 import { never } from "../base/assert.ts";
 import { type CronSchedule, type RestartPolicy, RestartPolicy_Condition } from "../gen/specs.ts";
-import type { WholeServiceSpec } from "./objects.ts";
+import type { NormalizedServiceSpec } from "./objects.ts";
 
-type Spec = Pick<WholeServiceSpec, "mode">;
+type Spec = Pick<NormalizedServiceSpec, "mode">;
 
 /** The values of `--mode`. */
 export const SERVICE_MODES = ["replicated", "global", "replicated-job", "global-job"] as const;
@@ -57,7 +57,7 @@ export function scheduleOf({ mode }: Spec): CronSchedule | undefined {
 /**
  * The effective restart policy. As in Docker, `any` means on-failure for a job, so that completed work is not repeated.
  */
-export function restartPolicyOf(spec: Pick<WholeServiceSpec, "mode" | "task">): RestartPolicy {
+export function restartPolicyOf(spec: Pick<NormalizedServiceSpec, "mode" | "task">): RestartPolicy {
   const { restart } = spec.task;
   if (!isJob(spec) || restart.condition !== RestartPolicy_Condition.ANY) return restart;
   return { ...restart, condition: RestartPolicy_Condition.ON_FAILURE };

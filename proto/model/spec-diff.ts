@@ -16,17 +16,17 @@ import {
   UpdateConfig_Order,
   VolumePolicy,
 } from "../gen/specs.ts";
-import { referenceTexts } from "./files.ts";
-import { imageText, imageTitle } from "./service-image.ts";
+import { describeFileReferences } from "./files.ts";
+import { imageWithDigest, shortImageName } from "./service-image.ts";
 import { modeOf } from "./service-mode.ts";
-import { wholeServiceSpec } from "./objects.ts";
+import { normalizeServiceSpec } from "./objects.ts";
 
 interface Pair {
   readonly before: unknown;
   readonly after: unknown;
 }
 
-interface Place {
+interface FieldPath {
   readonly path: string;
   /** The TypeScript name of the field that holds the value. */
   readonly key: string;
@@ -57,16 +57,19 @@ const ENV = "env";
  */
 export function specDifferences(before: ServiceSpec | undefined, after: ServiceSpec): readonly string[] {
   const place = { path: "", key: "" };
-  const [from, to] = [before, after].map((spec) => wholeServiceSpec(spec).task.container);
+  const [from, to] = [before, after].map((spec) => normalizeServiceSpec(spec).task.container);
   // Show digests only if the short names are identical.
-  const nameOf = from !== undefined && to !== undefined && imageTitle(from) === imageTitle(to) ? imageText : imageTitle;
-  if (before === undefined) return compare({ before: {}, after: said(plain(after, nameOf)) }, place);
-  return compare({ before: plain(before, nameOf), after: plain(after, nameOf) }, place);
+  const nameOf =
+    from !== undefined && to !== undefined && shortImageName(from) === shortImageName(to)
+      ? imageWithDigest
+      : shortImageName;
+  if (before === undefined) return compare({ before: {}, after: withoutDefaults(comparable(after, nameOf)) }, place);
+  return compare({ before: comparable(before, nameOf), after: comparable(after, nameOf) }, place);
 }
 
 /** Like `specDifferences`, for any other object. */
 export function fieldDifferences(before: object | undefined, after: object): readonly string[] {
-  const pair = before === undefined ? { before: {}, after: said({ ...after }) } : { before, after };
+  const pair = before === undefined ? { before: {}, after: withoutDefaults({ ...after }) } : { before, after };
   return compare(pair, { path: "", key: "" });
 }
 
@@ -74,18 +77,23 @@ export function fieldDifferences(before: object | undefined, after: object): rea
  * Prepares a spec for comparison: the mode becomes a name plus its fields, and the image, digest and platforms become
  * one string.
  */
-function plain(spec: ServiceSpec, nameOf: typeof imageText): Readonly<Record<string, unknown>> {
-  const normalized = wholeServiceSpec(spec);
+function comparable(spec: ServiceSpec, nameOf: typeof imageWithDigest): Readonly<Record<string, unknown>> {
+  const normalized = normalizeServiceSpec(spec);
   const { container, placement } = normalized.task;
-  const files = { secrets: referenceTexts(container, "secret"), configs: referenceTexts(container, "config") };
+  const files = {
+    secrets: describeFileReferences(container, "secret"),
+    configs: describeFileReferences(container, "config"),
+  };
   const image = { ...container, ...files, image: nameOf(container), imageDigest: "", localImage: undefined };
   const task = { ...normalized.task, container: image, placement: { ...placement, imagePlatforms: [] } };
   return { ...normalized, task, mode: modeOf(normalized), [normalized.mode.$case]: normalized.mode.value };
 }
 
 /** Drops fields that are empty, false or zero. */
-function said(fields: Readonly<Record<string, unknown>>): Readonly<Record<string, unknown>> {
-  const parts = Object.entries(fields).map(([name, value]) => [name, isFields(value) ? said(value) : value] as const);
+function withoutDefaults(fields: Readonly<Record<string, unknown>>): Readonly<Record<string, unknown>> {
+  const parts = Object.entries(fields).map(
+    ([name, value]) => [name, isFields(value) ? withoutDefaults(value) : value] as const,
+  );
   return Object.fromEntries(
     parts.filter(([, value]) => {
       if (value === undefined || value === "" || value === 0 || value === false) return false;
@@ -95,7 +103,7 @@ function said(fields: Readonly<Record<string, unknown>>): Readonly<Record<string
   );
 }
 
-function compare(pair: Pair, place: Place): readonly string[] {
+function compare(pair: Pair, place: FieldPath): readonly string[] {
   const { before, after } = pair;
   if (before === after) return [];
   if (Array.isArray(before) || Array.isArray(after)) return compareLists(pair, place);
@@ -103,7 +111,7 @@ function compare(pair: Pair, place: Place): readonly string[] {
   return [line(pair, place)];
 }
 
-function compareFields({ before, after }: Pair, place: Place): readonly string[] {
+function compareFields({ before, after }: Pair, place: FieldPath): readonly string[] {
   const left = isFields(before) ? before : {};
   const right = isFields(after) ? after : {};
   const names = new Set([...Object.keys(left), ...Object.keys(right)]);
@@ -116,7 +124,7 @@ function compareFields({ before, after }: Pair, place: Place): readonly string[]
   return lines;
 }
 
-function compareLists({ before, after }: Pair, place: Place): readonly string[] {
+function compareLists({ before, after }: Pair, place: FieldPath): readonly string[] {
   const left = textsOf(before, place.key);
   const right = textsOf(after, place.key);
   if (ORDERED.includes(place.key)) {
@@ -134,7 +142,7 @@ function compareLists({ before, after }: Pair, place: Place): readonly string[] 
 /** Compares variables by name. Duplicates and reordering are shown as for any other list. */
 function compareEnv(
   lists: { readonly left: readonly string[]; readonly right: readonly string[] },
-  place: Place,
+  place: FieldPath,
 ): readonly string[] {
   const [before, after] = [lists.left, lists.right].map((list) => new Map(list.map(splitVariable)));
   if (before?.size !== lists.left.length || after?.size !== lists.right.length)
@@ -162,7 +170,7 @@ function without(list: readonly string[], other: readonly string[]): readonly st
   });
 }
 
-function line({ before, after }: Pair, { path, key }: Place): string {
+function line({ before, after }: Pair, { path, key }: FieldPath): string {
   const isMap = path.endsWith("]");
   const hadNone = before === undefined || (before === "" && !isMap);
   const hasNone = after === undefined || (after === "" && !isMap);
@@ -171,12 +179,12 @@ function line({ before, after }: Pair, { path, key }: Place): string {
   return `~ ${path}: ${textOf(before, key)} -> ${textOf(after, key)}`;
 }
 
-function inner({ path, key }: Place, name: string): string {
+function inner({ path, key }: FieldPath, name: string): string {
   if (MAPS.includes(key)) return `${path}[${name}]`;
-  return path === "" ? snake(name) : `${path}.${snake(name)}`;
+  return path === "" ? toSnakeCase(name) : `${path}.${toSnakeCase(name)}`;
 }
 
-export function snake(name: string): string {
+export function toSnakeCase(name: string): string {
   return name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
 }
 
@@ -196,8 +204,8 @@ function textsOf(list: unknown, key: string): readonly string[] {
 function textOf(value: unknown, key: string): string {
   if (Array.isArray(value)) return textsOf(value, key).join(",");
   if (isFields(value))
-    return Object.entries(said(value))
-      .map(([name, each]) => `${snake(name)}=${textOf(each, name)}`)
+    return Object.entries(withoutDefaults(value))
+      .map(([name, each]) => `${toSnakeCase(name)}=${textOf(each, name)}`)
       .join(",");
   if (typeof value !== "number") return String(value);
   const word = Object.entries(ENUMS[key] ?? {}).find(([, number]) => number === value)?.[0];

@@ -14,8 +14,8 @@ export { Action, DeploymentState, StepKind, StepState };
 
 export const STACK_LABEL = "com.docker.stack.namespace";
 
-export type WholeDeployment = Deployment & { readonly meta: Meta };
-export type Step = DeploymentStep & { readonly meta: Meta };
+export type NormalizedDeployment = Deployment & { readonly meta: Meta };
+export type NormalizedStep = DeploymentStep & { readonly meta: Meta };
 
 export function withMeta<T extends { readonly meta?: Meta | undefined }>(object: T): T & { readonly meta: Meta } {
   return { ...object, meta: object.meta ?? Meta.create() };
@@ -42,6 +42,6 @@ export function isRemoval({ action }: Pick<DeploymentStep, "action">): boolean {
 }
 
 /** The step without the object that it writes. */
-export function withoutPayload(step: Step): Step {
+export function withoutPayload(step: NormalizedStep): NormalizedStep {
   return { ...step, network: undefined, file: undefined, service: undefined };
 }

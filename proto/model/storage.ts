@@ -3,9 +3,9 @@
 
 import { isSwarmError } from "../base/errors.ts";
 import { type Mount, Mount_Type, VolumePolicy } from "../gen/specs.ts";
-import type { WholeCluster, WholeServiceSpec } from "./objects.ts";
+import type { NormalizedCluster, NormalizedServiceSpec } from "./objects.ts";
 import { isGlobal, replicasOf } from "./service-mode.ts";
-import { type TemplateFacts, fillIn, isTemplate } from "./task-template.ts";
+import { type TemplateContext, renderTemplate, isTemplate } from "./task-template.ts";
 
 /**
  * - local: a named volume in a directory of the node.
@@ -48,7 +48,7 @@ export function isPerNode({ source }: Mount): boolean {
 }
 
 /** Includes a service scaled to 0, which is usually scaled back to 1. */
-export function isSingleReplica(spec: WholeServiceSpec): boolean {
+export function isSingleReplica(spec: NormalizedServiceSpec): boolean {
   return (replicasOf(spec) ?? Infinity) <= 1;
 }
 
@@ -58,7 +58,7 @@ export function isSingleReplica(spec: WholeServiceSpec): boolean {
  * service's.
  */
 export function exclusiveMounts(
-  spec: WholeServiceSpec,
+  spec: NormalizedServiceSpec,
   mounts: readonly Mount[] = spec.task.container.mounts,
 ): readonly Mount[] {
   if (mounts.length === 0 || (spec.mode.$case !== "replicated" && spec.mode.$case !== "global")) return [];
@@ -66,7 +66,7 @@ export function exclusiveMounts(
   return dataMountsOf(mounts).filter((mount) => isAlone || isPerSlot(mount));
 }
 
-export function hasExclusiveData(spec: WholeServiceSpec): boolean {
+export function hasExclusiveData(spec: NormalizedServiceSpec): boolean {
   return exclusiveMounts(spec).length > 0;
 }
 
@@ -74,7 +74,7 @@ export function hasExclusiveData(spec: WholeServiceSpec): boolean {
  * Whether rebalancing skips the service, because a move would interrupt its only writer or separate a reader from a
  * local volume.
  */
-export function staysWithData(spec: WholeServiceSpec): boolean {
+export function staysWithData(spec: NormalizedServiceSpec): boolean {
   const isBound = (mount: Mount): boolean =>
     storageKindOf(mount) === "local" && (isSingleReplica(spec) || isPerSlot(mount));
   return hasExclusiveData(spec) || spec.task.container.mounts.some(isBound);
@@ -91,16 +91,19 @@ export interface SlotOfService {
  * Renders the mount's source for a service and slot. It stays a template if it depends on the node or task, or fails to
  * render.
  */
-export function sourceIn(mount: Mount, { serviceId, serviceLabels, serviceName, slot }: SlotOfService): string {
+export function mountSourceForSlot(
+  mount: Mount,
+  { serviceId, serviceLabels, serviceName, slot }: SlotOfService,
+): string {
   const { source } = mount;
   if (!isTemplate(source) || isPerNode(mount) || PER_TASK.test(source)) return source;
-  const facts: TemplateFacts = {
+  const facts: TemplateContext = {
     Service: { ID: serviceId, Name: serviceName, Labels: serviceLabels },
     Node: { ID: "", Hostname: "", Platform: { OS: "", Architecture: "" } },
     Task: { ID: "", Name: "", Slot: String(slot) },
   };
   try {
-    return fillIn(source, facts);
+    return renderTemplate(source, facts);
   } catch (error) {
     // The node rejects such a task and reports the reason.
     if (isSwarmError(error, "InvalidArgument")) return source;
@@ -113,8 +116,8 @@ export type VolumePolicyName = "wait" | "empty";
 
 /** The service's setting if it has one, otherwise the cluster's. */
 export function volumePolicyOf(
-  cluster: Pick<WholeCluster, "spec"> | undefined,
-  spec?: Pick<WholeServiceSpec, "onVolumeUnavailable">,
+  cluster: Pick<NormalizedCluster, "spec"> | undefined,
+  spec?: Pick<NormalizedServiceSpec, "onVolumeUnavailable">,
 ): VolumePolicyName {
   const own = spec?.onVolumeUnavailable ?? VolumePolicy.DEFAULT;
   const policy = own === VolumePolicy.DEFAULT ? cluster?.spec.onVolumeUnavailable : own;

@@ -13,23 +13,23 @@ const MARK = 0x07;
 const FIXED_BYTES = 3;
 
 /** The prefix for data that needs this level. */
-export function stampOf(needsLevel: number): Uint8Array {
+export function levelStamp(needsLevel: number): Uint8Array {
   if (needsLevel <= 1) return new Uint8Array(0);
   return Buffer.concat([Buffer.from([MARK, needsLevel, VERSION.length]), Buffer.from(VERSION, "latin1")]);
 }
 
 export function encodeStored(changes: StoreChanges): Uint8Array {
   const bytes = StoreChanges.encode(changes).finish();
-  return changes.needsLevel <= 1 ? bytes : Buffer.concat([stampOf(changes.needsLevel), bytes]);
+  return changes.needsLevel <= 1 ? bytes : Buffer.concat([levelStamp(changes.needsLevel), bytes]);
 }
 
 /** Throws FailedPrecondition if the data needs a newer release. */
 export function decodeStored(bytes: Uint8Array): StoreChanges {
-  return StoreChanges.decode(unstamped(bytes));
+  return StoreChanges.decode(stripLevelStamp(bytes));
 }
 
 /** Returns the plain protobuf. Throws like `decodeStored`. */
-export function unstamped(bytes: Uint8Array): Uint8Array {
+export function stripLevelStamp(bytes: Uint8Array): Uint8Array {
   const level = levelOfStored(bytes);
   if (level === 1) return bytes;
   const end = FIXED_BYTES + (bytes[2] ?? 0);

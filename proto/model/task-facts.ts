@@ -4,16 +4,16 @@
 import { SwarmError } from "../base/errors.ts";
 import type { Platform } from "../gen/specs.ts";
 import { isHostName } from "./host-name.ts";
-import type { WholeTask } from "./objects.ts";
+import type { NormalizedTask } from "./objects.ts";
 import { taskName } from "./task-name.ts";
-import { type TemplateFacts, fillIn, isTemplate } from "./task-template.ts";
+import { type TemplateContext, renderTemplate, isTemplate } from "./task-template.ts";
 
-export interface NodeFacts {
+export interface TemplateNode {
   readonly hostname: string;
   readonly platform: Platform;
 }
 
-export function factsOf(task: WholeTask, node: NodeFacts): TemplateFacts {
+export function templateContextOf(task: NormalizedTask, node: TemplateNode): TemplateContext {
   const { architecture, os } = node.platform;
   return {
     Service: { ID: task.serviceId, Name: task.serviceName, Labels: task.serviceLabels },
@@ -27,10 +27,10 @@ export function factsOf(task: WholeTask, node: NodeFacts): TemplateFacts {
 }
 
 /** Returns "" if the service sets no hostname. Throws InvalidArgument if the template renders to an invalid one. */
-export function hostnameOf(task: WholeTask, node: NodeFacts): string {
+export function hostnameOf(task: NormalizedTask, node: TemplateNode): string {
   const text = task.spec.container.hostname;
   if (!isTemplate(text)) return text;
-  const hostname = fillIn(text, factsOf(task, node));
+  const hostname = renderTemplate(text, templateContextOf(task, node));
   if (isHostName(hostname)) return hostname;
   throw new SwarmError(
     "InvalidArgument",

@@ -2,7 +2,7 @@
 // sets (SwarmKit, design/task_model).
 
 import { TaskState } from "../gen/objects.ts";
-import type { WholeTask } from "./objects.ts";
+import type { NormalizedTask } from "./objects.ts";
 
 export { TaskState };
 
@@ -29,7 +29,7 @@ export function taskStateName(state: TaskState): string {
 }
 
 /** True once a task will never run again. */
-export function isEnded(state: TaskState): boolean {
+export function isTerminal(state: TaskState): boolean {
   return state > TaskState.RUNNING;
 }
 
@@ -44,6 +44,6 @@ export function wantsToRun(desired: TaskState): boolean {
 }
 
 /** The task is running and the manager wants it to be. */
-export function isServing(task: WholeTask): boolean {
+export function isServing(task: NormalizedTask): boolean {
   return task.status.state === TaskState.RUNNING && wantsToRun(task.desiredState);
 }

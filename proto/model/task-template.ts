@@ -5,7 +5,7 @@ import { SwarmError } from "../base/errors.ts";
 import { type Template, compileTemplate } from "../base/template.ts";
 
 /** The data available to a template. */
-export interface TemplateFacts {
+export interface TemplateContext {
   readonly Service: {
     readonly ID: string;
     readonly Name: string;
@@ -41,10 +41,10 @@ export function isTemplate(text: string): boolean {
 
 /** Throws InvalidArgument for bad syntax or an unknown field. */
 export function checkTemplate(text: string): void {
-  if (isTemplate(text)) checkFields(compileTemplate(text));
+  if (isTemplate(text)) checkTemplateFields(compileTemplate(text));
 }
 
-export function checkFields({ fields }: Template): void {
+export function checkTemplateFields({ fields }: Template): void {
   for (const path of fields) {
     const name = path.join(".");
     // An empty name is the bare dot inside a range.
@@ -57,7 +57,7 @@ export function checkFields({ fields }: Template): void {
 }
 
 /** Throws InvalidArgument if rendering fails or the result is too long. */
-export function fillIn(text: string, facts: TemplateFacts): string {
+export function renderTemplate(text: string, facts: TemplateContext): string {
   if (!isTemplate(text)) return text;
   const filled = compileTemplate(text)(facts, STEPS_MAX);
   if (Buffer.byteLength(filled) > TEXT_BYTES_MAX)

@@ -3,12 +3,12 @@
 
 import type { UnixMs } from "../base/clock.ts";
 import type { TaskStatus } from "../gen/objects.ts";
-import type { WholeTask } from "./objects.ts";
-import { TaskState, isEnded } from "./task-state.ts";
+import type { NormalizedTask } from "./objects.ts";
+import { TaskState, isTerminal } from "./task-state.ts";
 
-export function withStatus(task: WholeTask, status: TaskStatus, now: UnixMs): WholeTask {
+export function withStatus(task: NormalizedTask, status: TaskStatus, now: UnixMs): NormalizedTask {
   const runs = status.state === TaskState.RUNNING && task.runningAtMs === 0;
-  const ends = isEnded(status.state) && task.endedAtMs === 0;
+  const ends = isTerminal(status.state) && task.endedAtMs === 0;
   return {
     ...task,
     status,

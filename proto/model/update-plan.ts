@@ -4,7 +4,7 @@
 import { type UpdateStatus, UpdateStatus_State } from "../gen/objects.ts";
 import { type UpdateConfig, UpdateConfig_FailureAction, UpdateConfig_Order } from "../gen/specs.ts";
 import { DEFAULTS } from "./defaults.ts";
-import type { WholeService } from "./objects.ts";
+import type { NormalizedService } from "./objects.ts";
 
 /** Docker's names. */
 const STATES: Readonly<Record<UpdateStatus_State, string>> = {
@@ -28,7 +28,7 @@ export function updateStateName(state: UpdateStatus_State): string {
 }
 
 /** Whether an update or rollback is in progress. */
-export function isUnderWay(
+export function isUpdateInProgress(
   status: Status,
 ): status is In<UpdateStatus_State.UPDATING | UpdateStatus_State.ROLLBACK_STARTED> {
   return status?.state === UpdateStatus_State.UPDATING || status?.state === UpdateStatus_State.ROLLBACK_STARTED;
@@ -40,7 +40,7 @@ export function isPaused(status: Status): status is In<UpdateStatus_State.PAUSED
 }
 
 /** Whether slots stay on an earlier version because the update is paused or its canary is not promoted. */
-export function holdsBack(status: Status): boolean {
+export function isUpdateHeld(status: Status): boolean {
   return (status?.canary ?? 0) > 0 || isPaused(status);
 }
 
@@ -60,7 +60,7 @@ export function stoppedByFailures({ reason }: UpdateStatus): boolean {
 }
 
 /** Whether the update completed but skipped some slots, which its message names. */
-export function leftSlotsOut({ completedAtMs, message }: UpdateStatus): boolean {
+export function skippedSlots({ completedAtMs, message }: UpdateStatus): boolean {
   return completedAtMs > 0 && message.includes(EXCEPT_FOR);
 }
 
@@ -100,7 +100,7 @@ export interface UpdatePlan {
   readonly progressDeadlineMs: number;
 }
 
-export function planOf(config: UpdateConfig): UpdatePlan {
+export function updatePlanOf(config: UpdateConfig): UpdatePlan {
   const parallelism = config.parallelism ?? DEFAULTS.updateParallelism;
   const deadlineMs = config.progressDeadlineMs ?? DEFAULTS.progressDeadlineMs;
   return {
@@ -115,6 +115,6 @@ export function planOf(config: UpdateConfig): UpdatePlan {
 }
 
 /** The rollback settings during a rollback, otherwise the update settings. */
-export function currentPlan({ spec, updateStatus }: WholeService): UpdatePlan {
-  return planOf(isRollback(updateStatus) ? spec.rollback : spec.update);
+export function currentPlan({ spec, updateStatus }: NormalizedService): UpdatePlan {
+  return updatePlanOf(isRollback(updateStatus) ? spec.rollback : spec.update);
 }

@@ -2,7 +2,7 @@
 // gives the effective policy.
 
 import { VolumePolicy } from "../gen/specs.ts";
-import type { WholeServiceSpec } from "./objects.ts";
+import type { NormalizedServiceSpec } from "./objects.ts";
 
 /** "default" is for services only: it selects the cluster's policy. */
 export const VOLUME_POLICIES: Readonly<Record<"wait" | "empty" | "default", VolumePolicy>> = {
@@ -11,7 +11,7 @@ export const VOLUME_POLICIES: Readonly<Record<"wait" | "empty" | "default", Volu
   default: VolumePolicy.DEFAULT,
 };
 
-type WithPolicy = Pick<WholeServiceSpec, "onVolumeUnavailable">;
+type WithPolicy = Pick<NormalizedServiceSpec, "onVolumeUnavailable">;
 
 /** Whether the spec overrides the cluster's policy. */
 export function setsVolumePolicy(spec: WithPolicy | undefined): boolean {
@@ -22,7 +22,7 @@ export function setsVolumePolicy(spec: WithPolicy | undefined): boolean {
  * Returns the spec to store. Older clients omit the setting, which keeps the value in `before`. DEFAULT is stored as
  * absent.
  */
-export function withKeptVolumePolicy<T extends WithPolicy>(requested: T, before: WithPolicy | undefined): T {
+export function mergeVolumePolicy<T extends WithPolicy>(requested: T, before: WithPolicy | undefined): T {
   const policy = requested.onVolumeUnavailable ?? before?.onVolumeUnavailable;
   return { ...requested, onVolumeUnavailable: policy === VolumePolicy.DEFAULT ? undefined : policy };
 }

@@ -4,9 +4,9 @@ import { SwarmError } from "../base/errors.ts";
 import type { Alert, SetWebhookRequest, Webhook, WebhookMessage } from "../gen/alerts.ts";
 import type { Meta } from "../gen/objects.ts";
 
-export type WholeWebhook = Webhook & { readonly meta: Meta };
-export type WholeAlert = Alert & { readonly meta: Meta };
-export type WholeWebhookMessage = WebhookMessage & { readonly meta: Meta };
+export type NormalizedWebhook = Webhook & { readonly meta: Meta };
+export type NormalizedAlert = Alert & { readonly meta: Meta };
+export type NormalizedWebhookMessage = WebhookMessage & { readonly meta: Meta };
 
 export const ALERT_EVENTS = ["crash-loop", "node-down", "disk", "update-failed", "no-quorum"] as const;
 export type AlertEvent = (typeof ALERT_EVENTS)[number];
@@ -16,7 +16,7 @@ export const CA_BYTES_MAX = 16_384;
 export const URL_LOST = "its URL was not in the backup: add it again";
 const URL_LENGTH_MAX = 4_096;
 
-export function wants({ events, url }: Webhook, event: string): boolean {
+export function subscribesTo({ events, url }: Webhook, event: string): boolean {
   return url !== "" && (events.length === 0 || events.includes(event));
 }
 

@@ -2,14 +2,14 @@
 
 import { never } from "../base/assert.ts";
 
-export type Piece =
+export type PatternToken =
   | { readonly kind: "text"; readonly text: string }
   | { readonly kind: "one"; readonly takes: (codePoint: number) => boolean }
   /** Any text, text without a slash, and text that ends with a slash. Each also matches the empty string. */
   | { readonly kind: "any" | "name" | "folders" };
 
 /** All positions, ascending, at which a match that starts at `from` can end. */
-export function matchEnds(pieces: readonly Piece[], text: string, from = 0): readonly number[] {
+export function matchEnds(pieces: readonly PatternToken[], text: string, from = 0): readonly number[] {
   let positions: readonly number[] = [from];
   for (const piece of pieces) {
     positions = after(piece, text, positions);
@@ -23,7 +23,7 @@ export function widthAt(text: string, at: number): number {
   return (text.codePointAt(at) ?? 0) > 0xffff ? 2 : 1;
 }
 
-function after(piece: Piece, text: string, positions: readonly number[]): readonly number[] {
+function after(piece: PatternToken, text: string, positions: readonly number[]): readonly number[] {
   switch (piece.kind) {
     case "text":
       return positions.filter((at) => text.startsWith(piece.text, at)).map((at) => at + piece.text.length);

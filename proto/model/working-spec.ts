@@ -3,25 +3,25 @@
 // any task running.
 
 import { UpdateConfig_FailureAction } from "../gen/specs.ts";
-import type { WholeService, WholeServiceSpec } from "./objects.ts";
-import { holdsBack, isRollback, isUnderWay } from "./update-plan.ts";
+import type { NormalizedService, NormalizedServiceSpec } from "./objects.ts";
+import { isUpdateHeld, isRollback, isUpdateInProgress } from "./update-plan.ts";
 
 /** Appended to the name of a service that uses a network, secret or config only in an earlier version. */
 export const UNTIL_UPDATED = "(until its update is complete)";
 
-export function workingSpecOf({ previousSpec, workingSpec }: WholeService): WholeServiceSpec | undefined {
+export function workingSpecOf({ previousSpec, workingSpec }: NormalizedService): NormalizedServiceSpec | undefined {
   return workingSpec ?? previousSpec;
 }
 
 /** The current spec and every spec that a manual or automatic rollback could restore. */
-export function specsOf({ previousSpec, spec, workingSpec }: WholeService): readonly WholeServiceSpec[] {
+export function specsOf({ previousSpec, spec, workingSpec }: NormalizedService): readonly NormalizedServiceSpec[] {
   return [spec, previousSpec, workingSpec].filter((each) => each !== undefined);
 }
 
 /** The earlier spec, while an unfinished update may still roll back to it or start tasks from it during a canary. */
-export function specStillNeeded(service: WholeService): WholeServiceSpec | undefined {
+export function specStillNeeded(service: NormalizedService): NormalizedServiceSpec | undefined {
   const { spec, updateStatus: status } = service;
-  if (!(isUnderWay(status) || holdsBack(status)) || isRollback(status)) return undefined;
+  if (!(isUpdateInProgress(status) || isUpdateHeld(status)) || isRollback(status)) return undefined;
   const mayReturn = (status?.canary ?? 0) > 0 || spec.update.failureAction === UpdateConfig_FailureAction.ROLLBACK;
   return mayReturn ? workingSpecOf(service) : undefined;
 }

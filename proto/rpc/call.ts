@@ -4,8 +4,8 @@ import type { ClientDuplexStream, ClientReadableStream } from "@grpc/grpc-js";
 import { systemClock } from "../base/clock.ts";
 import { SwarmError } from "../base/errors.ts";
 import type { RpcChannel } from "./channel.ts";
-import { headersFor } from "./forwarded.ts";
-import { END_OF_INPUT, encoderOf } from "./input.ts";
+import { callerHeaders } from "./forwarded.ts";
+import { END_OF_INPUT, requestEncoder } from "./input.ts";
 import type { CallOptions, Client, Method, Service } from "./methods.ts";
 import { fromWire } from "./status.ts";
 
@@ -18,7 +18,7 @@ export function createClient<S extends Service>(service: S, channel: RpcChannel)
 }
 
 function clientMethod(method: Method, channel: RpcChannel): unknown {
-  const encode = encoderOf(method);
+  const encode = requestEncoder(method);
   const decode = method.responseDeserialize;
   if (method.requestStream) {
     return (requests: AsyncIterable<unknown>, options: CallOptions) => {
@@ -27,14 +27,14 @@ function clientMethod(method: Method, channel: RpcChannel): unknown {
           method.path,
           encode,
           decode,
-          headersFor(options.forwardedFor, options.user),
+          callerHeaders(options.forwardedFor, options.user),
         );
       return exchange(begin, requests, { channel, signal: options.signal });
     };
   }
   if (method.responseStream) {
     return (request: unknown, options: CallOptions) => {
-      const headers = headersFor(options.forwardedFor, options.user);
+      const headers = callerHeaders(options.forwardedFor, options.user);
       const begin = (): ClientReadableStream<unknown> =>
         channel.client.makeServerStreamRequest(method.path, encode, decode, request, headers);
       return receive(begin, { channel, signal: options.signal });
@@ -52,7 +52,7 @@ function clientMethod(method: Method, channel: RpcChannel): unknown {
         encode,
         decode,
         request,
-        headersFor(options.forwardedFor, options.user),
+        callerHeaders(options.forwardedFor, options.user),
         { deadline },
         (error, response) => {
           options.signal.removeEventListener("abort", cancel);

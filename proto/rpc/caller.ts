@@ -1,6 +1,6 @@
 // The identity of an RPC caller. The listener determines it once per call, never from the request.
 
-import { plainLine } from "../base/plain-text.ts";
+import { sanitizeLine } from "../base/plain-text.ts";
 
 const USER_LENGTH_MAX = 128;
 
@@ -23,8 +23,8 @@ export type Caller =
     };
 
 /** Sanitizes a user name for storage and display. */
-export function userText(name: string): string {
-  return plainLine(name).slice(0, USER_LENGTH_MAX).toWellFormed();
+export function sanitizeUserName(name: string): string {
+  return sanitizeLine(name).slice(0, USER_LENGTH_MAX).toWellFormed();
 }
 
 /** The caller kinds used in access tables. */

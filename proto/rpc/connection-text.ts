@@ -1,6 +1,6 @@
 // Extracts a readable cause from gRPC's verbose connection errors.
 
-const WORDS: Readonly<Record<string, string>> = {
+const ERRNO_MESSAGES: Readonly<Record<string, string>> = {
   ECONNREFUSED: "connection refused",
   EHOSTUNREACH: "no route to host",
   ENETUNREACH: "network is unreachable",
@@ -9,10 +9,10 @@ const WORDS: Readonly<Record<string, string>> = {
 };
 
 /** Takes the details of a gRPC status. Unrecognized text is returned unchanged. */
-export function connectionText(details: string): string {
+export function describeConnectionError(details: string): string {
   const last = /^No connection established\. Last error: (?:Error: )?(.*?)\.? Resolution note:.*$/s.exec(details)?.[1];
   const text = last ?? details;
-  const word = WORDS[/\b(E[A-Z]{4,})\b/.exec(text)?.[1] ?? ""];
+  const word = ERRNO_MESSAGES[/\b(E[A-Z]{4,})\b/.exec(text)?.[1] ?? ""];
   if (word !== undefined) return word;
   if (/^Name resolution failed|waiting for name resolution/.test(text)) return "name resolution failed";
   return text.replace(/^Deadline exceeded after ([0-9.]+)s.*$/s, "waited for $1 s");

@@ -4,7 +4,7 @@
 
 import { Metadata } from "@grpc/grpc-js";
 import { SwarmError } from "../base/errors.ts";
-import { type CallContext, type Caller, userText } from "./caller.ts";
+import { type CallContext, type Caller, sanitizeUserName } from "./caller.ts";
 
 const HEADER = "tsswarm-forwarded-from";
 const USER_HEADER = "tsswarm-user-bin";
@@ -12,10 +12,10 @@ const USER_HEADER = "tsswarm-user-bin";
 const LENGTH_MAX = 8_192;
 
 /** Builds a call's headers, on behalf of `caller` if given. */
-export function headersFor(caller: Caller | undefined, user?: string): Metadata {
+export function callerHeaders(caller: Caller | undefined, user?: string): Metadata {
   const headers = new Metadata();
   if (caller !== undefined) headers.set(HEADER, encodeURIComponent(JSON.stringify(caller)));
-  if (user !== undefined) headers.set(USER_HEADER, Buffer.from(userText(user)));
+  if (user !== undefined) headers.set(USER_HEADER, Buffer.from(sanitizeUserName(user)));
   return headers;
 }
 
@@ -24,7 +24,7 @@ export function originalCaller(caller: Caller, headers: Metadata): Pick<CallCont
   const [value] = headers.get(HEADER);
   if (value === undefined) {
     const [user] = caller.kind === "local" ? headers.get(USER_HEADER) : [];
-    return { caller: user === undefined ? caller : { kind: "local", user: userText(user.toString()) } };
+    return { caller: user === undefined ? caller : { kind: "local", user: sanitizeUserName(user.toString()) } };
   }
   if (caller.kind !== "node" || caller.role !== "manager")
     throw new SwarmError("PermissionDenied", "only a manager may forward a call on behalf of another caller");
@@ -38,7 +38,7 @@ export function originalCaller(caller: Caller, headers: Metadata): Pick<CallCont
 }
 
 /** Throws PermissionDenied for a forwarded call. For RPCs that a node may make only for itself. */
-export function mustBeOwn({ forwardedBy }: CallContext): void {
+export function rejectForwarded({ forwardedBy }: CallContext): void {
   if (forwardedBy !== undefined)
     throw new SwarmError("PermissionDenied", `node ${forwardedBy} may not make this call on behalf of another caller`);
 }
@@ -52,7 +52,7 @@ function readCaller(value: string): Caller | undefined {
     throw error;
   }
   const { kind, addr, certificate, nodeId, role, clusterId, user } = read;
-  if (kind === "local") return typeof user === "string" ? { kind, user: userText(user) } : { kind };
+  if (kind === "local") return typeof user === "string" ? { kind, user: sanitizeUserName(user) } : { kind };
   if (typeof addr !== "string") return undefined;
   if (kind === "anonymous") return { kind, addr };
   if (kind === "expired") return typeof certificate === "string" ? { kind, addr, certificate } : undefined;

@@ -9,7 +9,7 @@ import type {
 } from "../gen/local.ts";
 import type { ContainerSpec, ImageVolumes, RegistryLogin } from "../gen/specs.ts";
 import { declaredVolumes } from "../model/image-volumes.ts";
-import { imageText } from "../model/service-image.ts";
+import { imageWithDigest } from "../model/service-image.ts";
 
 /** The timeout that callers apply. */
 export const VOLUMES_LOOKUP_MS = 1_500;
@@ -33,7 +33,7 @@ export async function lookUpImageVolumes<Options>(
   options: NoInfer<Options>,
 ): Promise<ImageVolumes | undefined> {
   if (container === undefined) return undefined;
-  const reference = imageText(container);
+  const reference = imageWithDigest(container);
   const fromStore = async (): Promise<ImageVolumes> => {
     const { image } = await local.inspectImage({ ref: reference }, options);
     return declaredVolumes(JSON.parse(Buffer.from(image?.configJson ?? []).toString()));

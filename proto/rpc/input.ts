@@ -11,13 +11,13 @@ export const END_OF_INPUT: unknown = Object.freeze({ end: true });
 const NO_BYTES = Buffer.alloc(0);
 
 /** The client's encoder for requests and the end marker. */
-export function encoderOf(method: Method): (value: unknown) => Buffer {
+export function requestEncoder(method: Method): (value: unknown) => Buffer {
   const encode = method.requestSerialize as (value: unknown) => Buffer;
   return (value) => (value === END_OF_INPUT ? NO_BYTES : encode(value));
 }
 
 /** Wraps a service so that the server decodes end markers. */
-export function withEnds<S extends Service>(service: S): S {
+export function withEndMarkers<S extends Service>(service: S): S {
   const entries = Object.entries(service).map(([name, method]) => [
     name,
     method.requestStream ? reader(method) : method,
@@ -34,7 +34,7 @@ function reader(method: Method): Method {
 }
 
 /** Yields requests up to the end marker. If the stream ends without one, aborts the call and throws. */
-export async function* untilEnd(received: AsyncIterable<unknown>, call: AbortController): AsyncGenerator {
+export async function* untilEndMarker(received: AsyncIterable<unknown>, call: AbortController): AsyncGenerator {
   let cause: unknown;
   try {
     for await (const message of received) {
@@ -44,10 +44,10 @@ export async function* untilEnd(received: AsyncIterable<unknown>, call: AbortCon
   } catch (error) {
     cause = error;
   }
-  if (!call.signal.aborted) call.abort(callerGone(cause));
+  if (!call.signal.aborted) call.abort(clientDisconnected(cause));
   throw call.signal.reason;
 }
 
-export function callerGone(cause?: unknown): SwarmError {
+export function clientDisconnected(cause?: unknown): SwarmError {
   return new SwarmError("Cancelled", "the client disconnected", cause === undefined ? undefined : { cause });
 }

@@ -5,12 +5,12 @@ import { type Server, type Socket, createServer } from "node:net";
 import { systemClock } from "../base/clock.ts";
 
 /** Unauthenticated connections per source address. Many nodes may share one address. */
-export const UNPROVEN_OF_SOURCE_MAX = 128;
-const UNPROVEN_MAX = 1_024;
+export const UNAUTHENTICATED_PER_SOURCE_MAX = 128;
+const UNAUTHENTICATED_MAX = 1_024;
 /** Time to authenticate. A joining node makes three calls within it, and other nodes call immediately. */
-const UNPROVEN_MS = 60_000;
+const AUTHENTICATION_TIMEOUT_MS = 60_000;
 
-interface Unproven {
+interface PendingConnection {
   readonly socket: Socket;
   readonly source: string;
   readonly forget: () => void;
@@ -20,7 +20,7 @@ export class Listener {
   readonly #server: Server;
   readonly #open = new Set<Socket>();
   /** By the peer's "address:port", oldest first. */
-  readonly #unproven = new Map<string, Unproven>();
+  readonly #unproven = new Map<string, PendingConnection>();
 
   constructor(onConnection: (socket: Socket) => void) {
     this.#server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
@@ -73,7 +73,7 @@ export class Listener {
     // Only root can connect to the Unix socket.
     if (source === undefined) return;
     const peer = `${source}:${remotePort ?? 0}`;
-    const cancel = systemClock.after(UNPROVEN_MS, () => socket.destroy());
+    const cancel = systemClock.after(AUTHENTICATION_TIMEOUT_MS, () => socket.destroy());
     const forget = (): void => {
       cancel();
       socket.removeListener("close", forget);
@@ -83,7 +83,7 @@ export class Listener {
     this.#unproven.set(peer, { socket, source, forget });
     const all = [...this.#unproven.values()];
     const same = all.filter((each) => each.source === source);
-    if (same.length > UNPROVEN_OF_SOURCE_MAX) same[0]?.socket.destroy();
-    else if (all.length > UNPROVEN_MAX) all[0]?.socket.destroy();
+    if (same.length > UNAUTHENTICATED_PER_SOURCE_MAX) same[0]?.socket.destroy();
+    else if (all.length > UNAUTHENTICATED_MAX) all[0]?.socket.destroy();
   }
 }

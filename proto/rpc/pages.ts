@@ -4,7 +4,7 @@ import type { Clock } from "../base/clock.ts";
 import { SwarmError } from "../base/errors.ts";
 
 /** Concatenates all pages into one. Every field of a page must be a list. */
-export async function gather<Page extends object>(pages: AsyncIterable<Page>): Promise<Page> {
+export async function collectPages<Page extends object>(pages: AsyncIterable<Page>): Promise<Page> {
   const merged: Record<string, unknown[]> = {};
   let count = 0;
   for await (const page of pages) {
@@ -26,9 +26,9 @@ const PAGE_BYTES_MAX = 1_048_576;
 const PAGE_ITEMS_MAX = 200;
 
 /** Splits items into pages. Yields one empty page if there are none. */
-export function* pagesOf<T>(items: Iterable<T>, codec: Codec<T>): Generator<readonly T[], void, undefined> {
+export function* paginate<T>(items: Iterable<T>, codec: Codec<T>): Generator<readonly T[], void, undefined> {
   let isEmpty = true;
-  for (const page of portionsOf(items, codec)) {
+  for (const page of batchesOf(items, codec)) {
     isEmpty = false;
     yield page;
   }
@@ -36,7 +36,7 @@ export function* pagesOf<T>(items: Iterable<T>, codec: Codec<T>): Generator<read
 }
 
 /** Splits items into non-empty batches. */
-export function* portionsOf<T>(items: Iterable<T>, codec: Codec<T>): Generator<readonly T[], void, undefined> {
+export function* batchesOf<T>(items: Iterable<T>, codec: Codec<T>): Generator<readonly T[], void, undefined> {
   let page: T[] = [];
   let bytes = 0;
   for (const item of items) {
@@ -52,7 +52,7 @@ export function* portionsOf<T>(items: Iterable<T>, codec: Codec<T>): Generator<r
 }
 
 /** Yields the pages, letting the event loop run between them. */
-export async function* unhurried<Page>(
+export async function* yieldBetweenPages<Page>(
   pages: Iterable<Page>,
   { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal },
 ): AsyncGenerator<Page, void, undefined> {

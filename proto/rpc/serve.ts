@@ -23,7 +23,7 @@ import type { Logger } from "../base/log.ts";
 import { type CallContext, type Caller, type CallerKind, callerKind } from "./caller.ts";
 import { MESSAGE_BYTES_MAX } from "./channel.ts";
 import { originalCaller } from "./forwarded.ts";
-import { callerGone, untilEnd, withEnds } from "./input.ts";
+import { clientDisconnected, untilEndMarker, withEndMarkers } from "./input.ts";
 import { Listener } from "./listener.ts";
 import type { Handlers, Method, Service } from "./methods.ts";
 import { toWire } from "./status.ts";
@@ -87,7 +87,7 @@ export class RpcServer {
       this.#access.set(method.path, allowed);
       implementation[name] = this.#wrap(method, handler as AnyHandler);
     }
-    this.#server.addService(withEnds(service) as never, implementation as UntypedServiceImplementation);
+    this.#server.addService(withEndMarkers(service) as never, implementation as UntypedServiceImplementation);
   }
 
   /** The path must not exist. */
@@ -162,7 +162,7 @@ export class RpcServer {
         "Unauthenticated",
         "the node's certificate has expired; the node must renew it or join again",
       );
-    if (!isAllowed) throw new SwarmError("PermissionDenied", refusal(path, admitted.caller));
+    if (!isAllowed) throw new SwarmError("PermissionDenied", deniedMessage(path, admitted.caller));
     return admitted;
   }
 
@@ -197,7 +197,7 @@ export class RpcServer {
       void (async () => {
         const context = contextOf(call, live);
         const input =
-          "read" in call ? untilEnd(call.iterator({ destroyOnReturn: false }), live.controller) : call.request;
+          "read" in call ? untilEndMarker(call.iterator({ destroyOnReturn: false }), live.controller) : call.request;
         const output = handler(input, context) as AsyncIterable<unknown>;
         for await (const message of output) {
           if (call.cancelled) return;
@@ -214,7 +214,7 @@ export class RpcServer {
   #begin(call: AnyCall): LiveCall {
     const controller = new AbortController();
     const emitter: EventEmitter = call;
-    const cancel = (): void => controller.abort(callerGone());
+    const cancel = (): void => controller.abort(clientDisconnected());
     emitter.on("cancelled", cancel);
     this.#live.add(controller);
     if (this.#stopping !== undefined) controller.abort(this.#stopping);
@@ -252,7 +252,7 @@ function drainedOrAborted(
   });
 }
 
-function refusal(path: string, caller: Caller): string {
+function deniedMessage(path: string, caller: Caller): string {
   const who =
     caller.kind === "node"
       ? `node ${caller.nodeId} (a ${caller.role})`

@@ -3,7 +3,7 @@
 import { SwarmError } from "../base/errors.ts";
 import { NetworkSpec } from "../gen/specs.ts";
 import { DeployOptions, DeployStackRequest, StackFile, StackService, StackSpec } from "../gen/stacks.ts";
-import { portionsOf } from "./pages.ts";
+import { batchesOf } from "./pages.ts";
 
 /** Per stack, counting services, networks, secrets and configs. */
 const OBJECTS_MAX = 2_000;
@@ -19,10 +19,10 @@ export async function* stackMessages(
     part: { ...StackSpec.create(), ...part },
   });
   yield { options: DeployOptions.create({ ...options, stack: stack.name }), part: undefined };
-  for (const networks of portionsOf(stack.networks, NetworkSpec)) yield message({ networks });
-  for (const secrets of portionsOf(stack.secrets, StackFile)) yield message({ secrets });
-  for (const configs of portionsOf(stack.configs, StackFile)) yield message({ configs });
-  for (const services of portionsOf(stack.services, StackService)) yield message({ services });
+  for (const networks of batchesOf(stack.networks, NetworkSpec)) yield message({ networks });
+  for (const secrets of batchesOf(stack.secrets, StackFile)) yield message({ secrets });
+  for (const configs of batchesOf(stack.configs, StackFile)) yield message({ configs });
+  for (const services of batchesOf(stack.services, StackService)) yield message({ services });
 }
 
 /** Throws InvalidArgument if the stack exceeds the limits. */

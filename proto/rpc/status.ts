@@ -3,7 +3,7 @@
 
 import { Metadata, status } from "@grpc/grpc-js";
 import { type ErrorCode, SwarmError, errorText, isSwarmError } from "../base/errors.ts";
-import { connectionText } from "./connection-text.ts";
+import { describeConnectionError } from "./connection-text.ts";
 
 const TRAILER = "tsswarm-code";
 
@@ -44,7 +44,7 @@ export function toWire(error: unknown): WireError {
 }
 
 /** Whether the call failed because the server's release does not implement it. */
-export function isUnknownCall(error: unknown): boolean {
+export function isUnimplemented(error: unknown): boolean {
   return isSwarmError(error) && (error.cause as Partial<WireError> | undefined)?.code === status.UNIMPLEMENTED;
 }
 
@@ -57,11 +57,13 @@ export function fromWire(error: unknown, peer: string): SwarmError {
   if (typeof exact === "string" && exact in GRPC_STATUS) return new SwarmError(exact as ErrorCode, message);
   switch (wire.code) {
     case status.UNAVAILABLE:
-      return new SwarmError("Unavailable", `Cannot connect to ${peer}: ${connectionText(message)}`, { cause: error });
+      return new SwarmError("Unavailable", `Cannot connect to ${peer}: ${describeConnectionError(message)}`, {
+        cause: error,
+      });
     case status.CANCELLED:
       return new SwarmError("Cancelled", message, { cause: error });
     case status.DEADLINE_EXCEEDED:
-      return new SwarmError("DeadlineExceeded", `${peer} did not answer in time: ${connectionText(message)}`, {
+      return new SwarmError("DeadlineExceeded", `${peer} did not answer in time: ${describeConnectionError(message)}`, {
         cause: error,
       });
     case status.RESOURCE_EXHAUSTED:

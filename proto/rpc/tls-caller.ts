@@ -12,7 +12,7 @@ import { ROLE_UNITS } from "./tls.ts";
 type NodeCaller = Extract<Caller, { readonly kind: "node" }>;
 
 /** The result of the handshake, cached for the life of the connection. */
-type Proof =
+type PeerIdentity =
   | { readonly kind: "anonymous" }
   | {
       readonly kind: "node";
@@ -23,17 +23,17 @@ type Proof =
   | { readonly kind: "expired"; readonly certificate: string }
   | { readonly kind: "refused"; readonly reason: string };
 
-const proofs = new WeakMap<object, Proof>();
+const proofs = new WeakMap<object, PeerIdentity>();
 
 /**
  * For listeners with `serverCredentials`. Throws Unauthenticated if the certificate is from another cluster or has no
  * role. A certificate that has expired, even after connecting, can only be renewed.
  */
-export function callerOf(call: { getPeer(): string }, clock: Pick<Clock, "now"> = systemClock): Caller {
+export function tlsCallerOf(call: { getPeer(): string }, clock: Pick<Clock, "now"> = systemClock): Caller {
   const session = sessionOf(call);
   let proof = proofs.get(session);
   if (proof === undefined) {
-    proof = prove(session.socket);
+    proof = identifyPeer(session.socket);
     proofs.set(session, proof);
   }
   const addr = call.getPeer();
@@ -67,7 +67,7 @@ function at(value: unknown, key: string): unknown {
   return typeof value === "object" && value !== null ? (value as Readonly<Record<string, unknown>>)[key] : undefined;
 }
 
-function prove(socket: TLSSocket): Proof {
+function identifyPeer(socket: TLSSocket): PeerIdentity {
   // Despite its type, this is empty without a certificate and null after a disconnect.
   const certificate = socket.getPeerCertificate() as Partial<ReturnType<TLSSocket["getPeerCertificate"]>> | null;
   if (certificate?.raw === undefined) {
@@ -77,7 +77,7 @@ function prove(socket: TLSSocket): Proof {
   if (!socket.authorized) {
     const code = String(socket.authorizationError);
     if (code.includes("CERT_HAS_EXPIRED")) return { kind: "expired", certificate: shown };
-    return { kind: "refused", reason: refusal(code) };
+    return { kind: "refused", reason: foreignCertificateMessage(code) };
   }
   const { CN, OU, O } = (certificate.subject ?? {}) as Readonly<Record<string, unknown>>;
   const role = OU === ROLE_UNITS.manager ? "manager" : OU === ROLE_UNITS.worker ? "worker" : undefined;
@@ -100,7 +100,7 @@ function prove(socket: TLSSocket): Proof {
   };
 }
 
-function refusal(code: string): string {
+function foreignCertificateMessage(code: string): string {
   return `the node's certificate was not issued by this cluster (${code}); the node must leave its old cluster and join this one`;
 }
 

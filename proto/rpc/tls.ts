@@ -45,7 +45,7 @@ class NodeServerCredentials extends ServerCredentials {
   }
 }
 
-/** Calls `identity` immediately and on each `reload()`. Use it with `callerOf` (tls-caller.ts). */
+/** Calls `identity` immediately and on each `reload()`. Use it with `tlsCallerOf` (tls-caller.ts). */
 export function serverCredentials(identity: () => TlsIdentity): ServerCredentials & { reload(): void } {
   return new NodeServerCredentials(identity);
 }

@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DEMO_IMAGE } from "../../deploy/demo-image/shipped.ts";
 import { writeTar } from "../../deploy/demo-image/tar-writer.ts";
-import { placesOf } from "../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { containersTool } from "../build/support/podman.ts";
 import { ApiClient } from "../support/api-client.ts";
 import type { Bench, BenchRow } from "./main.ts";
@@ -37,7 +37,7 @@ export const bench: Bench = (signal) =>
   BenchLab.with(
     { name: "build", workers: 0 },
     async (lab) => {
-      const ours = new ApiClient(placesOf(lab.lab.name, "m1").socket);
+      const ours = new ApiClient(labNodePaths(lab.lab.name, "m1").socket);
       const rows = await Docker.with((docker) => steps(ours, docker, signal), signal, { runsContainers: true });
       const folder = mkdtempSync(join(tmpdir(), "tsswarm-bench-build-"));
       return [...rows, await manyFiles(ours, folder).finally(() => rmSync(folder, { recursive: true }))];

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { json } from "node:stream/consumers";
 import { DEMO_IMAGE } from "../../deploy/demo-image/shipped.ts";
-import { placesOf } from "../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { ApiClient } from "../support/api-client.ts";
 import type { Bench, BenchRow } from "./main.ts";
 import { BenchLab } from "./support/bench-lab.ts";
@@ -30,7 +30,7 @@ export const bench: Bench = (signal) =>
   BenchLab.with(
     { name: "docker", workers: 0 },
     (lab) => {
-      const ours = { api: new ApiClient(placesOf(lab.lab.name, "m1").socket), pid: lab.pidOf("m1") };
+      const ours = { api: new ApiClient(labNodePaths(lab.lab.name, "m1").socket), pid: lab.pidOf("m1") };
       return Docker.with(({ pid, socket }) => compare([ours, { api: new ApiClient(socket), pid }]), signal, {
         runsContainers: true,
       });

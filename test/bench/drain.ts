@@ -2,8 +2,8 @@
 // it, on a cluster of real daemons. Docker, whose figure was recorded on a machine of this kind, stops tasks first.
 
 import { systemClock } from "../../proto/base/clock.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
-import { TaskState, isEnded } from "../../proto/model/task-state.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
+import { TaskState, isTerminal } from "../../proto/model/task-state.ts";
 import { BenchLab } from "./support/bench-lab.ts";
 import { median, ratioOf, rounded } from "./support/figures.ts";
 import type { Bench } from "./main.ts";
@@ -54,7 +54,7 @@ async function once(
   await lab.until((view) => {
     const running = view.tasks("web").filter(isUp);
     fewest = Math.min(fewest, new Set(running.map(({ slot }) => slot)).size);
-    const left = view.tasks("web").filter((task) => task.nodeId === nodeId && !isEnded(task.status.state));
+    const left = view.tasks("web").filter((task) => task.nodeId === nodeId && !isTerminal(task.status.state));
     return left.length === 0 && running.length >= REPLICAS ? true : undefined;
   });
   const seconds = (systemClock.monotonicMs() - startedMs) / 1_000;
@@ -68,6 +68,6 @@ async function once(
   return { seconds, fewest };
 }
 
-function isUp(task: WholeTask): boolean {
+function isUp(task: NormalizedTask): boolean {
   return task.status.state === TaskState.RUNNING;
 }

@@ -1,7 +1,7 @@
 // How long history takes to answer after three days of the busy week (test/sim/week), and its size. Command and manager are one
 // process here. Days that are not asked about cost an answer nothing.
 
-import { eventsOf } from "../../manager/events/events-of.ts";
+import { commitEvents } from "../../manager/events/events-of.ts";
 import { withBusyWeek } from "../sim/week/on-disk.ts";
 import { DAY_MS, must } from "../sim/week/week.ts";
 import type { Bench, BenchRow } from "./main.ts";
@@ -13,7 +13,7 @@ export const bench: Bench = (signal) =>
   withBusyWeek(async ({ cluster, diskMib, heldMib }) => {
     const events = async (): Promise<void> => {
       const from = { sinceMs: cluster.clock.now() - DAY_MS };
-      for await (const commit of cluster.keeper.history.commits({ from, until: "now" }, signal)) eventsOf(commit);
+      for await (const commit of cluster.keeper.history.commits({ from, until: "now" }, signal)) commitEvents(commit);
     };
     const rows: BenchRow[] = [
       { what: "disk for a day", unit: "MiB", ours: Math.round(diskMib / DAYS), runs: 1 },

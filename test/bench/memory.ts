@@ -3,7 +3,7 @@
 // share of them is in a row of its own.
 
 import { systemClock } from "../../proto/base/clock.ts";
-import { placesOf } from "../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { BenchLab } from "./support/bench-lab.ts";
 import { median, ratioOf, rounded } from "./support/figures.ts";
 import { memoryOf, pidsOf } from "./support/memory-of.ts";
@@ -21,7 +21,7 @@ export const bench: Bench = (signal) =>
       await systemClock.sleep(IDLE_MS, signal);
       const before = rounded(memoryOf(daemon).residentMb);
       await lab.timeService({ name: "many", replicas: CONTAINERS, flags: ON_WORKER }, signal);
-      const shims = pidsOf("tsswarm-shim", placesOf(lab.lab.name, "w1").stateDir).map(memoryOf);
+      const shims = pidsOf("tsswarm-shim", labNodePaths(lab.lab.name, "w1").stateDir).map(memoryOf);
       if (shims.length !== CONTAINERS) throw new Error(`${CONTAINERS} shims are expected, ${shims.length} are there`);
       await lab.remove("many", signal);
       await systemClock.sleep(IDLE_MS, signal);

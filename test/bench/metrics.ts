@@ -4,8 +4,8 @@
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { placesOf } from "../../deploy/lab/lab.ts";
-import { childGroups, processesIn } from "../../native/cgroup/cgroup-files.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
+import { childCgroups, processesIn } from "../../native/cgroup/cgroup-files.ts";
 import { detectCgroups } from "../../native/cgroup/cgroup-layout.ts";
 import { runProgram } from "../cluster/support/program.ts";
 import type { Bench, BenchRow } from "./main.ts";
@@ -24,7 +24,7 @@ export const bench: Bench = (signal) =>
 
 async function measure(lab: BenchLab, signal: AbortSignal): Promise<readonly BenchRow[]> {
   await lab.timeService({ name: "web", replicas: CONTAINERS }, signal);
-  const { cgroupParent, netns } = placesOf(lab.lab.name, "m1");
+  const { cgroupParent, netns } = labNodePaths(lab.lab.name, "m1");
   const curl = ["nsenter", `--net=/run/netns/${netns}`, "curl", "-sf", "--noproxy", "*", "127.0.0.1:9323/metrics"];
   assert.equal((await runProgram(curl)).stdout.match(/^container_last_seen/gm)?.length, CONTAINERS);
   const scrape = (encoding: string): Promise<number> =>
@@ -52,7 +52,7 @@ async function printedMs(words: readonly string[]): Promise<number> {
 function filesOf(cgroupParent: string): readonly string[] {
   const { v1, v2 = "" } = detectCgroups();
   const parentOf = (file: string): string => join(v1.get(file.replace(/\..*/, "")) ?? v2, cgroupParent);
-  return childGroups(parentOf("pids"))
+  return childCgroups(parentOf("pids"))
     .flatMap((group) => [
       ...FILES.split(/\s+/).map((file) => join(parentOf(file), group, file)),
       `/proc/${processesIn(join(parentOf("pids"), group))[0]}/net/dev`,

@@ -3,9 +3,9 @@
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { placesOf } from "../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { systemClock } from "../../proto/base/clock.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
 import type { Bench } from "./main.ts";
 import { BenchLab } from "./support/bench-lab.ts";
@@ -22,7 +22,7 @@ export const bench: Bench = async (signal) => {
     { name: "chg", workers: NODES - 1 },
     async (lab) => {
       await lab.timeService({ name: "web", replicas: 1, flags: ["--publish", "8080:80"] }, signal);
-      const monitors = lab.lab.nodes.map(({ name }) => new Monitor(placesOf(lab.lab.name, name).netns));
+      const monitors = lab.lab.nodes.map(({ name }) => new Monitor(labNodePaths(lab.lab.name, name).netns));
       try {
         await systemClock.sleep(REST_MS, signal);
         for (let run = 0; run < RUNS; run += 1) {
@@ -45,7 +45,7 @@ export const bench: Bench = async (signal) => {
 };
 
 /** When the last of so many began to run, by the clock of its node, which is this machine's. */
-function newest(tasks: readonly WholeTask[], count: number): number | undefined {
+function newest(tasks: readonly NormalizedTask[], count: number): number | undefined {
   const running = tasks.filter(({ status }) => status.state === TaskState.RUNNING);
   return running.length < count ? undefined : Math.max(...running.map(({ status }) => status.atMs));
 }

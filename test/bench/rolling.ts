@@ -3,7 +3,7 @@
 
 import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { nodeOf, placesOf } from "../../deploy/lab/lab.ts";
+import { nodeOf, labNodePaths } from "../../deploy/lab/lab.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { UpdateStatus_State } from "../../proto/gen/objects.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
@@ -55,7 +55,7 @@ class Client {
 
   constructor(lab: BenchLab) {
     this.#lab = lab;
-    const network = `--net=/run/netns/${placesOf(lab.lab.name, "m1").netns}`;
+    const network = `--net=/run/netns/${labNodePaths(lab.lab.name, "m1").netns}`;
     this.#child = spawn("nsenter", [network, "--", process.execPath, CLIENT], { stdio: ["pipe", "pipe", "inherit"] });
     this.#child.stdout.on("data", (bytes: Buffer) => (this.#text += bytes.toString()));
   }

@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DEMO_IMAGE } from "../../deploy/demo-image/shipped.ts";
-import { placesOf } from "../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { BIN_DIR } from "../../deploy/lab/process.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { ApiClient } from "../support/api-client.ts";
@@ -72,7 +72,7 @@ async function deploys(
   await docker.run(["swarm", "init", "--advertise-addr", "127.0.0.1"], signal);
   const { Id: image } = await api.ok<{ Id: string }>(`GET /images/${IMAGE}/json`);
   const ours: Cluster = {
-    api: new ApiClient(placesOf(lab.lab.name, "m1").socket),
+    api: new ApiClient(labNodePaths(lab.lab.name, "m1").socket),
     file: writeStack({ path: join(folder, "ours.yml"), image: IMAGE }),
     command: (words) => lab.tsswarm([...words, "--detach"], signal),
   };

@@ -4,8 +4,8 @@
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { placesOf } from "../../deploy/lab/lab.ts";
-import { isEnded, TaskState } from "../../proto/model/task-state.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
+import { isTerminal, TaskState } from "../../proto/model/task-state.ts";
 import { eventually } from "./support/bound.ts";
 import { isAlive } from "./support/processes.ts";
 import { savedTableLeadsTo } from "./support/saved-table.ts";
@@ -19,7 +19,7 @@ const COUNT = `i=0; while [ $i -lt ${LINES} ]; do echo line $i; i=$((i+1)); usle
 
 /** The log as the node keeps it, read while no daemon is there to ask. */
 function logOnDisk(containerId: string): string {
-  const path = `${placesOf(lab.lab.name, "w1").stateDir}/containers/${containerId}/output.log`;
+  const path = `${labNodePaths(lab.lab.name, "w1").stateDir}/containers/${containerId}/output.log`;
   return existsSync(path) ? readFileSync(path, "latin1") : "";
 }
 
@@ -79,7 +79,7 @@ test("a container that ends while its daemon is dead is reported with its exit c
   await lab.start("w1");
   const ended = await lab.until((view) => {
     const found = view.task(task?.id ?? "");
-    return found !== undefined && isEnded(found.status.state) ? found : undefined;
+    return found !== undefined && isTerminal(found.status.state) ? found : undefined;
   });
   assert.equal(ended.status.state, TaskState.FAILED);
   assert.equal(ended.status.container?.exitCode, 7);

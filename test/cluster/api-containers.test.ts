@@ -7,7 +7,7 @@ import { renameSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { json, text } from "node:stream/consumers";
 import { test } from "node:test";
-import { placesOf } from "../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { BIN_DIR } from "../../deploy/lab/process.ts";
 import { ApiClient, demultiplex, filtersQuery } from "../support/api-client.ts";
 import { RawConnection } from "../support/raw-connection.ts";
@@ -171,7 +171,7 @@ test("a socket that was handed over still answers in a container after the daemo
 
 /** A shell in systemd's place: it holds the socket, and starts the daemon again when it ends. */
 async function startTwiceWithSocket(): Promise<void> {
-  const { cgroupParent, netns, pidFile, runDir, stateDir } = placesOf(lab.lab.name, "m1");
+  const { cgroupParent, netns, pidFile, runDir, stateDir } = labNodePaths(lab.lab.name, "m1");
   rmSync(api.socketPath);
   const server = createServer().listen(api.socketPath);
   await once(server, "listening");

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { globSync, readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { placesOf } from "../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { eventually } from "./support/bound.ts";
 import type { Ran } from "./support/program.ts";
 import { openTestLab } from "./support/test-lab.ts";
@@ -47,7 +47,7 @@ RUN --network=host grep tsswarm0 /proc/net/dev`;
 });
 
 test("a daemon that was killed in a step clears it away", async () => {
-  const { runDir, stateDir } = placesOf(lab.lab.name, "m1");
+  const { runDir, stateDir } = labNodePaths(lab.lab.name, "m1");
   const building = build(
     "m1",
     "COPY . /c\nRUN --mount=type=secret,id=a touch /begun; sleep 600",

@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isEnded } from "../../proto/model/task-state.ts";
+import { isTerminal } from "../../proto/model/task-state.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
 const lab = await openTestLab({ name: "cap", workers: 1 });
@@ -26,7 +26,7 @@ test("how a task ended can be read when the task is gone: exit code, signal, mem
   await lab.create("sick", ...health, "--health-start-period", "1ms", ...ONCE, DEMO);
   await lab.until((view) => {
     const tasks = ["bad", "hog", "sick"].flatMap((name) => view.tasks(name));
-    return tasks.length === 4 && tasks.every((task) => isEnded(task.status.state)) ? true : undefined;
+    return tasks.length === 4 && tasks.every((task) => isTerminal(task.status.state)) ? true : undefined;
   });
   await lab.remove("bad", "hog", "sick");
   const listed = await lab.run("capsule", "ls", "--format", "{{.Name}} {{.End}}");

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { systemClock } from "../../proto/base/clock.ts";
 import { seededRandom } from "../../proto/base/random.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
-import { gather } from "../../proto/rpc/pages.ts";
+import { collectPages } from "../../proto/rpc/pages.ts";
 import { bound, eventually } from "./support/bound.ts";
 import { leftovers } from "./support/leftovers.ts";
 import { openTestLab } from "./support/test-lab.ts";
@@ -51,7 +51,7 @@ test("daemons killed in the midst of work lose nothing and leave nothing", async
   for (const node of NODES) {
     const { id } = await lab.until((view) => view.node(node));
     await eventually(async () => {
-      const { tasks } = await gather(lab.control.listTasks({ filters: [] }, { signal: bound() }));
+      const { tasks } = await collectPages(lab.control.listTasks({ filters: [] }, { signal: bound() }));
       const running = tasks.filter((task) => task.nodeId === id && task.status?.state === TaskState.RUNNING).length;
       const { containersRunning } = await lab.local(node).info({}, { signal: bound() });
       return containersRunning === running ? true : undefined;

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { before, describe, test } from "node:test";
-import { placesOf } from "../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { startNodes } from "../../deploy/lab/up-down.ts";
 import { testEachFile } from "../raft/support/conformance.ts";
 import { ApiClient } from "../support/api-client.ts";
@@ -32,7 +32,7 @@ const lab = await openTestLab({ name: "replay", workers: 1, up: (plan) => startN
 testEachFile("docker-api", replay, { ending: "recordings.jsonl" });
 
 describe("raw answers of POST /build", () => {
-  const api = new ApiClient(placesOf(lab.lab.name, "m1").socket);
+  const api = new ApiClient(labNodePaths(lab.lab.name, "m1").socket);
   before(() => api.call("POST /images/create?fromSrc=-&repo=base/busybox:1", busyboxFiles()));
   testEachFile("build/api", (file) => checkRawBuild(api, file));
 });
@@ -47,7 +47,8 @@ test("each wanted difference has its reason in the API reference", () => {
 
 async function replay(file: string): Promise<void> {
   const exchanges = readExchanges(file);
-  const playerOn = (node: string): Player => new Player(new ApiClient(placesOf(lab.lab.name, node).socket), exchanges);
+  const playerOn = (node: string): Player =>
+    new Player(new ApiClient(labNodePaths(lab.lab.name, node).socket), exchanges);
   const [manager, worker] = [playerOn("m1"), playerOn("w1")];
   const ends = await Promise.allSettled([playManager(manager), playMachine(worker)]);
   ends.push(...(await Promise.allSettled([playSecondNode({ manager, worker }, lab)])));

@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { placesOf } from "../../deploy/lab/lab.ts";
-import { gather } from "../../proto/rpc/pages.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
+import { collectPages } from "../../proto/rpc/pages.ts";
 import { ApiClient, filtersQuery } from "../support/api-client.ts";
 import { bound } from "./support/bound.ts";
 import { DEMO } from "./support/eyes.ts";
@@ -18,7 +18,7 @@ interface Service {
 }
 
 const lab = await openTestLab({ name: "dswarm", workers: 0 });
-const api = new ApiClient(placesOf(lab.lab.name, "m1").socket);
+const api = new ApiClient(labNodePaths(lab.lab.name, "m1").socket);
 const service = (name: string): Promise<Service> => api.ok(`GET /services/${name}`);
 
 async function update(name: string, change: object): Promise<void> {
@@ -115,7 +115,7 @@ test("a login goes to its own registry, and with a service to the managers; what
   const signal = bound();
   let credentials: readonly unknown[] = [];
   while (credentials.length === 0)
-    ({ credentials } = await gather(lab.control.listRegistryLogins({ filters: [] }, { signal })));
+    ({ credentials } = await collectPages(lab.control.listRegistryLogins({ filters: [] }, { signal })));
   assert.partialDeepStrictEqual(credentials, [{ spec: { registry: registry.host, username: "ann" } }]);
 });
 

@@ -2,15 +2,15 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { WholeTask } from "../../proto/model/objects.ts";
-import { TaskState, isEnded } from "../../proto/model/task-state.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
+import { TaskState, isTerminal } from "../../proto/model/task-state.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
 const lab = await openTestLab({ name: "drain", workers: 2 });
 const DEMO = "tsswarm/demo:1";
 const GRACE = ["--stop-grace-period", "1s"];
 
-function isUp(task: WholeTask): boolean {
+function isUp(task: NormalizedTask): boolean {
   return task.status.state === TaskState.RUNNING;
 }
 
@@ -42,7 +42,7 @@ test("a drained node is empty and every replica ran on meanwhile; back in servic
           .map(({ slot }) => slot),
       ).size,
     );
-    const left = view.tasks("web").filter((task) => task.nodeId === id && !isEnded(task.status.state));
+    const left = view.tasks("web").filter((task) => task.nodeId === id && !isTerminal(task.status.state));
     return left.length === 0 && view.wanted("web").filter(isUp).length === 6 ? true : undefined;
   });
   const shown = await lab.run("node", "drain", "--wait", "w1");

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { placesOf } from "../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { apiSocketOf } from "../../proto/base/socket-links.ts";
 import { ApiClient, filtersQuery } from "../support/api-client.ts";
 import { eventually } from "./support/bound.ts";
@@ -47,7 +47,7 @@ test("a service's events hold its tasks and their containers, in order, with who
 });
 
 test("a listener hears the cluster once its node is promoted, and a forwarded call has its author", async () => {
-  const api = new ApiClient(apiSocketOf(placesOf(lab.lab.name, "w1").socket) ?? "");
+  const api = new ApiClient(apiSocketOf(labNodePaths(lab.lab.name, "w1").socket) ?? "");
   const listener = await api.open(`GET /events?${filtersQuery({ type: ["service", "secret"] })}`);
   let heard = "";
   listener.on("data", (piece) => (heard += String(piece)));

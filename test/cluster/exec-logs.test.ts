@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { test } from "node:test";
-import { placesOf } from "../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { BIN_DIR } from "../../deploy/lab/process.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { bound } from "./support/bound.ts";
@@ -152,7 +152,7 @@ async function followLogs(
   service: string,
   isEnough: (lines: readonly string[]) => boolean,
 ): Promise<readonly string[]> {
-  const { socket } = placesOf(lab.lab.name, "m1");
+  const { socket } = labNodePaths(lab.lab.name, "m1");
   const child = spawn(`${BIN_DIR}/tsswarm`, ["service", "logs", "-f", service], {
     env: { ...process.env, TSSWARM_HOST: `unix://${socket}` },
     stdio: ["ignore", "pipe", "ignore"],

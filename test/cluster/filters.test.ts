@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { placesOf } from "../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { ApiClient, filtersQuery } from "../support/api-client.ts";
 import { DEMO } from "./support/eyes.ts";
 import {
@@ -16,7 +16,7 @@ import {
 import { openTestLab } from "./support/test-lab.ts";
 
 const lab = await openTestLab({ name: "filter", workers: 0 });
-const api = new ApiClient(placesOf(lab.lab.name, "m1").socket);
+const api = new ApiClient(labNodePaths(lab.lab.name, "m1").socket);
 
 const ALL = "a ab b none";
 type Cases = readonly (readonly [filters: string, names: string])[];

@@ -6,7 +6,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { appendFileSync, mkdirSync, renameSync, rmSync, statSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { placesOf } from "../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { isDiskFull } from "../../proto/base/disk-full.ts";
 import { eventually } from "./support/bound.ts";
 import { Scripts } from "./support/scripts.ts";
@@ -15,7 +15,7 @@ import { openTestLab } from "./support/test-lab.ts";
 const IMAGE = "tsswarm/demo:1";
 const lab = await openTestLab({ name: "full", workers: 0 });
 const { api } = new Scripts(lab);
-const { stateDir } = placesOf(lab.lab.name, "m1");
+const { stateDir } = labNodePaths(lab.lab.name, "m1");
 const filler = join(stateDir, "filler");
 let fillers = 0;
 

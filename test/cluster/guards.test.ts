@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { test } from "node:test";
-import { placesOf } from "../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { eventually } from "./support/bound.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
@@ -48,7 +48,7 @@ test("rules that were flushed are back within seconds", async () => {
 
 test("who publishes a port that a program of a node has is told where that is", async () => {
   const program = spawn("nsenter", [
-    ...[`--net=/run/netns/${placesOf(lab.lab.name, "w1").netns}`, "--", process.execPath, "-e"],
+    ...[`--net=/run/netns/${labNodePaths(lab.lab.name, "w1").netns}`, "--", process.execPath, "-e"],
     "require('node:net').createServer((socket) => socket.end('mine')).listen(8081)",
   ]);
   try {

@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { TaskState, isEnded } from "../../proto/model/task-state.ts";
+import { TaskState, isTerminal } from "../../proto/model/task-state.ts";
 import { eventually } from "./support/bound.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
@@ -27,7 +27,7 @@ test("a task is starting until its check says that it serves, and one that no lo
   await lab.run("exec", "web.1", "rm", "/tmp/well");
   const ended = await lab.until((view) => {
     const task = view.task(running.id);
-    return task !== undefined && isEnded(task.status.state) ? task : undefined;
+    return task !== undefined && isTerminal(task.status.state) ? task : undefined;
   });
   assert.equal(ended.status.state, TaskState.FAILED);
   assert.match(ended.status.error, /^task: unhealthy container: health check failed 2 times in a row/);
@@ -39,7 +39,7 @@ test("a task is starting until its check says that it serves, and one that no lo
 test("a task that is never healthy fails when its start period and its retries are over, and never ran", async () => {
   const flags = [...CHECK, "--health-start-period", "500ms", "--restart-condition", "none"];
   await lab.create("ill", ...flags, ...SOON, ...ON_W1, DEMO, "sleep", "1000");
-  const ended = await lab.until((view) => view.tasks("ill").find((task) => isEnded(task.status.state)));
+  const ended = await lab.until((view) => view.tasks("ill").find((task) => isTerminal(task.status.state)));
   assert.equal(ended.status.state, TaskState.FAILED);
   assert.equal(ended.runningAtMs, 0);
   await lab.remove("ill");
@@ -58,7 +58,7 @@ test("a restarted daemon goes on checking a container that an earlier one starte
   });
   const ended = await lab.until((view) => {
     const task = view.task(before?.id ?? "");
-    return task !== undefined && isEnded(task.status.state) ? task : undefined;
+    return task !== undefined && isTerminal(task.status.state) ? task : undefined;
   });
   assert.match(ended.status.error, /unhealthy container/);
   await lab.remove("kept");

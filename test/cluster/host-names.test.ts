@@ -3,22 +3,22 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { containerIdOf } from "../../proto/base/container-id.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { DEMO } from "./support/eyes.ts";
 import { openTestLab } from "./support/test-lab.ts";
 import { hostnameIn, until } from "./support/wired.ts";
 
 const lab = await openTestLab({ name: "hosts", workers: 1 });
 
-async function sh(task: WholeTask, script: string): Promise<string> {
+async function sh(task: NormalizedTask, script: string): Promise<string> {
   return (await lab.run("exec", `${task.serviceName}.${task.slot}`, "sh", "-c", script)).trim();
 }
 
-async function addressesOf(asker: WholeTask, name: string): Promise<string> {
+async function addressesOf(asker: NormalizedTask, name: string): Promise<string> {
   return sh(asker, `nslookup -type=a ${name} | sed -n 's/^Address: //p' | sort | xargs`);
 }
 
-function addressOf({ networks }: WholeTask): string {
+function addressOf({ networks }: NormalizedTask): string {
   const address = networks.flatMap(({ addresses }) => addresses).find((each) => each.startsWith("10.61.0."));
   return address?.split("/")[0] ?? assert.fail("the task has no address on the network");
 }

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { after, test } from "node:test";
-import { placesOf } from "../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { ApiClient } from "../support/api-client.ts";
 import { bound } from "./support/bound.ts";
 import { runningImage, startLabRegistry } from "./support/lab-registry.ts";
@@ -46,7 +46,7 @@ async function build(node: string, name: string, version: string): Promise<strin
 }
 
 function apiOf(node: string): ApiClient {
-  return new ApiClient(placesOf(lab.lab.name, node).socket);
+  return new ApiClient(labNodePaths(lab.lab.name, node).socket);
 }
 
 /** As Docker's command does: with an image it asks /distribution first, and without one it forces. Answers the response's body. */

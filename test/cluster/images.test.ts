@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { mkdir, writeFile } from "node:fs/promises";
 import { after, test } from "node:test";
-import type { WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
 import { addMachine } from "./support/add-machine.ts";
 import { runningImage, startLabRegistry } from "./support/lab-registry.ts";
@@ -26,7 +26,7 @@ async function logIn(password: string): Promise<void> {
 }
 
 /** What /version says in each task, in the order of their slots. */
-async function versions(tasks: readonly WholeTask[]): Promise<readonly string[]> {
+async function versions(tasks: readonly NormalizedTask[]): Promise<readonly string[]> {
   const names = tasks.map(({ serviceName, slot }) => `${serviceName}.${slot}`);
   return Promise.all(names.map((name) => lab.run("exec", name, "/bin/busybox", "cat", "/version")));
 }

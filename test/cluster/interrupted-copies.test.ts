@@ -6,7 +6,7 @@ import { request } from "node:http";
 import { join } from "node:path";
 import { test } from "node:test";
 import { writeTar } from "../../deploy/demo-image/tar-writer.ts";
-import { placesOf } from "../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { daemonPid } from "../../deploy/lab/process.ts";
 import { eventually } from "./support/bound.ts";
 import { Scripts } from "./support/scripts.ts";
@@ -15,7 +15,7 @@ import { openTestLab } from "./support/test-lab.ts";
 const lab = await openTestLab({ name: "cut", workers: 0 });
 const scripts = new Scripts(lab);
 const { api } = scripts;
-const { stateDir } = placesOf(lab.lab.name, "m1");
+const { stateDir } = labNodePaths(lab.lab.name, "m1");
 
 const until = (is: () => boolean | Promise<boolean>): Promise<true> =>
   eventually(async () => ((await is()) ? true : undefined), undefined, { stepMs: 2 });

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { existsSync, globSync, readdirSync } from "node:fs";
 import { after, test } from "node:test";
-import { cgroupRoot, labDir, placesOf, runDir } from "../../deploy/lab/lab.ts";
+import { cgroupRoot, labDir, labNodePaths, runDir } from "../../deploy/lab/lab.ts";
 import { BIN_DIR } from "../../deploy/lab/process.ts";
 import { eventually } from "./support/bound.ts";
 import { cgroupsBelow, mountsNaming } from "./support/leftovers.ts";
@@ -118,7 +118,7 @@ test("lab down leaves nothing of running containers, dead daemons and cut cables
 test("a lab up that is killed half way is taken down without a trace", async () => {
   const child = spawn(`${BIN_DIR}/tsswarm`, ["lab", "up", "--name", HALF], { stdio: "ignore" });
   const ended = new Promise((resolve) => child.once("close", resolve));
-  await eventually(() => (existsSync(placesOf(HALF, "m1").pidFile) ? true : undefined));
+  await eventually(() => (existsSync(labNodePaths(HALF, "m1").pidFile) ? true : undefined));
   child.kill("SIGKILL");
   await ended;
   assert.notDeepEqual(tracesOf(HALF), []);

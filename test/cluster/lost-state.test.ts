@@ -4,13 +4,13 @@
 import assert from "node:assert/strict";
 import { rm, writeFile } from "node:fs/promises";
 import { test } from "node:test";
-import { placesOf } from "../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { openCgroups } from "../../native/index.ts";
 import { eventually } from "./support/bound.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
 const lab = await openTestLab({ name: "lost", workers: 1 });
-const { cgroupParent, stateDir } = placesOf(lab.lab.name, "w1");
+const { cgroupParent, stateDir } = labNodePaths(lab.lab.name, "w1");
 
 function running(): number {
   return openCgroups().find(cgroupParent)?.procs().length ?? 0;

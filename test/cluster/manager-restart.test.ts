@@ -3,13 +3,13 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { placesOf } from "../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { ControlService } from "../../proto/gen/control.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { ContainerSpec, Placement, ServiceSpec, TaskSpec } from "../../proto/gen/specs.ts";
 import { createClient } from "../../proto/rpc/call.ts";
 import { unixChannel } from "../../proto/rpc/channel.ts";
-import { gather } from "../../proto/rpc/pages.ts";
+import { collectPages } from "../../proto/rpc/pages.ts";
 import { bound } from "./support/bound.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
@@ -26,7 +26,7 @@ function parked(name: string): ServiceSpec {
 
 /** Creates services as fast as the manager acknowledges them until it is killed; answers the acknowledged ones. */
 async function createUntilKilled(round: number): Promise<readonly string[]> {
-  const channel = unixChannel(placesOf(lab.lab.name, "m1").socket);
+  const channel = unixChannel(labNodePaths(lab.lab.name, "m1").socket);
   const control = createClient(ControlService, channel);
   const acknowledged: string[] = [];
   let killing: Promise<void> | undefined;
@@ -59,7 +59,7 @@ test("every acknowledged service is there after the manager was killed, round af
       assert.match((await lab.http(node, `http://${lab.address(node)}:8080/`)) ?? "", /^hostname: /);
     }
     await lab.start("m1");
-    const { services } = await gather(lab.control.listServices({ filters: [] }, { signal: bound() }));
+    const { services } = await collectPages(lab.control.listServices({ filters: [] }, { signal: bound() }));
     const names = new Set(services.map(({ service }) => service?.spec?.name ?? ""));
     assert.deepEqual(
       acknowledged.filter((name) => !names.has(name)),

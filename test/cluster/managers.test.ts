@@ -4,13 +4,13 @@
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { placesOf } from "../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { InfoResponse_LocalNodeState } from "../../proto/gen/local.ts";
 import { type Node, ManagerStatus_Reachability, NodeStatus_State } from "../../proto/gen/objects.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
-import { gather } from "../../proto/rpc/pages.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
+import { collectPages } from "../../proto/rpc/pages.ts";
 import { bound, eventually } from "./support/bound.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
@@ -24,7 +24,7 @@ const FAILOVER_MS_MAX = 10_000;
 async function managers(): Promise<ReadonlyMap<string, "leader" | "reachable" | "unreachable"> | undefined> {
   let nodes: readonly Node[];
   try {
-    ({ nodes } = await gather(lab.control.listNodes({ filters: [] }, { signal: bound() })));
+    ({ nodes } = await collectPages(lab.control.listNodes({ filters: [] }, { signal: bound() })));
   } catch (error) {
     if (isSwarmError(error, "Unavailable", "FailedPrecondition")) return undefined;
     throw error;
@@ -52,7 +52,7 @@ function untilManagers(...names: readonly string[]): Promise<string> {
   );
 }
 
-const idsOf = (tasks: readonly WholeTask[]): readonly (readonly unknown[])[] =>
+const idsOf = (tasks: readonly NormalizedTask[]): readonly (readonly unknown[])[] =>
   tasks.map((task) => [task.id, task.status.container?.containerId]);
 
 function untilReady(count: number): Promise<true> {
@@ -112,8 +112,8 @@ test("a worker is promoted and the leader demoted; their containers run on", asy
   await untilManagers(...["m1", "m2", "m3", "w1"].filter((name) => name !== leader));
   await eventually(async () => !(await lab.local(leader).info({}, { signal: bound() })).isManager || undefined);
   assert.match(await refused(leader, "node", "ls"), /This node is not a swarm manager/);
-  await eventually(() => !existsSync(`${placesOf(lab.lab.name, leader).stateDir}/manager`) || undefined);
-  assert.match(readFileSync(placesOf(lab.lab.name, leader).log, "utf8"), /no longer a manager/);
+  await eventually(() => !existsSync(`${labNodePaths(lab.lab.name, leader).stateDir}/manager`) || undefined);
+  assert.match(readFileSync(labNodePaths(lab.lab.name, leader).log, "utf8"), /no longer a manager/);
   await untilReady(4);
   assert.deepEqual(idsOf(await lab.untilRunning("web", 4)), idsOf(before));
   // Back to what the next tests know: w1 is a worker.

@@ -4,11 +4,11 @@
 import assert from "node:assert/strict";
 import { existsSync, statSync } from "node:fs";
 import { test } from "node:test";
-import { placesOf } from "../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { BIN_DIR } from "../../deploy/lab/process.ts";
 import { InfoResponse_LocalNodeState } from "../../proto/gen/local.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
-import { gather } from "../../proto/rpc/pages.ts";
+import { collectPages } from "../../proto/rpc/pages.ts";
 import { addMachine } from "./support/add-machine.ts";
 import { bound, eventually } from "./support/bound.ts";
 import { leftovers } from "./support/leftovers.ts";
@@ -23,7 +23,7 @@ const MANAGER = `${lab.address("m1")}:2377`;
 async function assertOutside(node: string): Promise<void> {
   const info = await lab.local(node).info({}, { signal: bound() });
   assert.equal(info.state, InfoResponse_LocalNodeState.INACTIVE);
-  const { stateDir } = placesOf(lab.lab.name, node);
+  const { stateDir } = labNodePaths(lab.lab.name, node);
   for (const folder of ["node", "manager", "agent"]) assert.ok(!existsSync(`${stateDir}/${folder}`), folder);
 }
 
@@ -56,7 +56,7 @@ test("a join with a token that is not the cluster's is refused and leaves nothin
     assert.doesNotMatch(ran.stderr, /^\s+at /m);
     await assertOutside("x1");
   }
-  assert.equal((await gather(lab.control.listNodes({ filters: [] }, { signal: bound() }))).nodes.length, 2);
+  assert.equal((await collectPages(lab.control.listNodes({ filters: [] }, { signal: bound() }))).nodes.length, 2);
 });
 
 test("a manager that the others cannot reach at its address is refused, and nothing is left of it", async () => {
@@ -65,7 +65,7 @@ test("a manager that the others cannot reach at its address is refused, and noth
   assert.equal(ran.code, 1);
   assert.match(ran.stderr, /could not become a manager: the leader cannot reach this node at 10\.77\.0\.99:2377/);
   await assertOutside("x1");
-  const { nodes } = await gather(lab.control.listNodes({ filters: [] }, { signal: bound() }));
+  const { nodes } = await collectPages(lab.control.listNodes({ filters: [] }, { signal: bound() }));
   assert.deepEqual(nodes.map((node) => node.description?.hostname).sort(), ["m1", "w1"]);
   assert.doesNotMatch(await lab.run("info"), /Managers: +2/);
 });
@@ -88,7 +88,7 @@ test("a join with the right token makes a worker, and a second join is refused",
   const init = await lab.tsswarm("x1", ["swarm", "init"]);
   assert.equal(init.code, 1);
   assert.match(init.stderr, /This node is already part of a swarm/);
-  assert.equal((await gather(lab.control.listNodes({ filters: [] }, { signal: bound() }))).nodes.length, 3);
+  assert.equal((await collectPages(lab.control.listNodes({ filters: [] }, { signal: bound() }))).nodes.length, 3);
 });
 
 test("a rotated token takes the place of the one before", async () => {
@@ -156,7 +156,7 @@ test("the last manager does not leave without --force", async () => {
 });
 
 test("a second daemon is refused the state folder and the socket of the first", async () => {
-  const { stateDir, socket } = placesOf(lab.lab.name, "w1");
+  const { stateDir, socket } = labNodePaths(lab.lab.name, "w1");
   const other = `${lab.scratch}/other`;
   const sameState = ["--state-dir", stateDir, "--run-dir", other, "--socket", `${other}/s.sock`];
   const state = await lab.on("w1", [`${BIN_DIR}/tsswarmd`, ...sameState]);
@@ -170,7 +170,7 @@ test("a second daemon is refused the state folder and the socket of the first", 
 });
 
 test("the socket that a killed daemon left behind is replaced", async () => {
-  const { socket } = placesOf(lab.lab.name, "w1");
+  const { socket } = labNodePaths(lab.lab.name, "w1");
   await lab.kill("w1");
   assert.ok(statSync(socket).isSocket());
   const dead = await lab.tsswarm("w1", ["info"]);
@@ -185,7 +185,7 @@ test("the socket that a killed daemon left behind is replaced", async () => {
 
 test("swarm init on a machine with several addresses asks for one and names them", async () => {
   const node = await addMachine(lab, "x2", { advertised: false });
-  const { netns } = placesOf(lab.lab.name, "x2");
+  const { netns } = labNodePaths(lab.lab.name, "x2");
   const added = await lab.on("x2", ["ip", "-n", netns, "addr", "add", "10.99.0.1/24", "dev", "eth0"]);
   assert.equal(added.code, 0, added.stderr);
   const ran = await lab.tsswarm("x2", ["swarm", "init"]);

@@ -6,7 +6,7 @@ import { existsSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
-import { placesOf } from "../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { daemonPid } from "../../deploy/lab/process.ts";
 import { DOCUMENTED, METRICS_PAGE, valuesOf } from "../support/metrics.ts";
 import { cachePath } from "../support/setup-cache.ts";
@@ -22,7 +22,7 @@ const SERVE = "mkdir /www; echo app_orders 7 >/www/metrics; exec busybox httpd -
 
 assert.ok(existsSync(PROGRAMS), 'no Prometheus here: run "node deploy/setup.mjs cluster"');
 const lab = await openTestLab({ name: "metr", managers: 2, workers: 1, metrics: true });
-const socket = join(placesOf(lab.lab.name, "m1").runDir, "docker.sock");
+const socket = join(labNodePaths(lab.lab.name, "m1").runDir, "docker.sock");
 const bind = (source: string, target = source): string => `--mount=type=bind,src=${source},dst=${target},ro`;
 await lab.run("network", "create", "-d", "overlay", "monitoring");
 await lab.create(

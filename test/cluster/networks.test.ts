@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
 const lab = await openTestLab({ name: "nets", managers: 3, workers: 1, heartbeatPeriodMs: 2_000 });
@@ -16,7 +16,7 @@ async function refused(...words: readonly string[]): Promise<string> {
 }
 
 /** Addresses on the networks of the task, slot by slot. */
-function addressesOf(tasks: readonly WholeTask[]): readonly string[] {
+function addressesOf(tasks: readonly NormalizedTask[]): readonly string[] {
   return [...tasks]
     .sort((a, b) => a.slot - b.slot)
     .map(({ networks }) => networks.flatMap((each) => each.addresses).join());

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { daemonPid } from "../../deploy/lab/process.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
-import type { WholeNode, WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedNode, NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
 import { bound, eventually } from "./support/bound.ts";
 import { isAlive } from "./support/processes.ts";
@@ -20,17 +20,17 @@ const STALL_MS = 3_000;
 /** Longer than a dead host is waited for, and shorter than three heartbeats. */
 const WATCHED_MS = 7_000;
 
-function untilState(node: string, state: NodeStatus_State): Promise<WholeNode> {
+function untilState(node: string, state: NodeStatus_State): Promise<NormalizedNode> {
   return lab.until((view) => {
     const found = view.node(node);
     return found?.status.state === state ? found : undefined;
   });
 }
 
-const nodeNow = (node: string): Promise<WholeNode> => lab.until((view) => view.node(node));
+const nodeNow = (node: string): Promise<NormalizedNode> => lab.until((view) => view.node(node));
 
 /** So many run, none of them on that node. */
-function untilElsewhere(service: string, count: number, nodeId: string): Promise<readonly WholeTask[]> {
+function untilElsewhere(service: string, count: number, nodeId: string): Promise<readonly NormalizedTask[]> {
   return lab.until((view) => {
     const running = view
       .wanted(service)
@@ -39,10 +39,10 @@ function untilElsewhere(service: string, count: number, nodeId: string): Promise
   });
 }
 
-const pidOf = (task: WholeTask | undefined): number => task?.status.container?.pid ?? 0;
+const pidOf = (task: NormalizedTask | undefined): number => task?.status.container?.pid ?? 0;
 
 /** Of the service's tasks on the node, that run and are to. */
-async function tasksOn(service: string, nodeId: string): Promise<readonly WholeTask[]> {
+async function tasksOn(service: string, nodeId: string): Promise<readonly NormalizedTask[]> {
   const found = await lab.until((view) => {
     const on = view.wanted(service).filter((task) => task.nodeId === nodeId && task.status.state === TaskState.RUNNING);
     return on.length > 0 ? on : undefined;

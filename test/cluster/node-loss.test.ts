@@ -5,8 +5,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NodeStatus_State, UpdateStatus_State } from "../../proto/gen/objects.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
-import { gather } from "../../proto/rpc/pages.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
+import { collectPages } from "../../proto/rpc/pages.ts";
 import { bound, eventually } from "./support/bound.ts";
 import { isAlive } from "./support/processes.ts";
 import { openTestLab } from "./support/test-lab.ts";
@@ -22,7 +22,7 @@ function untilState(node: string, state: NodeStatus_State): Promise<string> {
 }
 
 /** Three running replicas, none of them on that node. */
-function untilElsewhere(service: string, nodeId: string): Promise<readonly WholeTask[]> {
+function untilElsewhere(service: string, nodeId: string): Promise<readonly NormalizedTask[]> {
   return lab.until((view) => {
     const running = view
       .tasks(service)
@@ -38,7 +38,7 @@ function untilElsewhere(service: string, nodeId: string): Promise<readonly Whole
 async function untilNoGhosts(node: string): Promise<void> {
   const { id } = await lab.until((view) => view.node(node));
   await eventually(async () => {
-    const { tasks } = await gather(lab.control.listTasks({ filters: [] }, { signal: bound() }));
+    const { tasks } = await collectPages(lab.control.listTasks({ filters: [] }, { signal: bound() }));
     const own = tasks.filter((task) => task.nodeId === id);
     const running = own.filter((task) => task.status?.state === TaskState.RUNNING);
     const unwanted = running.filter((task) => task.desiredState !== TaskState.RUNNING);

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { existsSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { placesOf } from "../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { ApiClient, demultiplex, filtersQuery } from "../support/api-client.ts";
 import { eventually } from "./support/bound.ts";
 import { DEMO } from "./support/eyes.ts";
@@ -12,7 +12,7 @@ import { leftovers } from "./support/leftovers.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
 const lab = await openTestLab({ name: "own", workers: 0 });
-const { socket, stateDir } = placesOf(lab.lab.name, "m1");
+const { socket, stateDir } = labNodePaths(lab.lab.name, "m1");
 const api = new ApiClient(socket);
 const IDLE = "exec sleep 600";
 

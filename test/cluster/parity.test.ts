@@ -2,13 +2,13 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { placesOf } from "../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { ApiClient, filtersQuery } from "../support/api-client.ts";
 import { DEMO } from "./support/eyes.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
 const lab = await openTestLab({ name: "parity", workers: 0 });
-const api = new ApiClient(placesOf(lab.lab.name, "m1").socket);
+const api = new ApiClient(labNodePaths(lab.lab.name, "m1").socket);
 
 type Fields = Record<string, unknown>;
 type Operation = readonly [command: string, target: string, body?: object];

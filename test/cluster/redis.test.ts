@@ -4,13 +4,13 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { type TestContext, describe, test } from "node:test";
-import { RedisArchive } from "../../agent/index.ts";
+import { RedisSink } from "../../agent/index.ts";
 import { labDir } from "../../deploy/lab/lab.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { silentLogger } from "../../proto/base/log.ts";
 import { seededRandom, systemRandom } from "../../proto/base/random.ts";
 import { RedisSetting } from "../../proto/gen/redis.ts";
-import { type ArchiveRange, type ArchiveRecord, DAY_MS, type Series } from "../../proto/model/archive.ts";
+import { type RedisRange, type RedisRecord, DAY_MS, type Series } from "../../proto/model/archive.ts";
 import { makeCertificates } from "../support/registry/certificates.ts";
 import { folderOf } from "../unit/engine-api/served.ts";
 import { bound, eventually } from "./support/bound.ts";
@@ -28,25 +28,25 @@ const ALWAYS = { sinceMs: 0, untilMs: Infinity };
 const LOGS: Series = { topic: "logs", part: "web" };
 const EVENTS: Series = { topic: "events", part: "" };
 
-const record = (text: string, atMs = NOW_MS): ArchiveRecord => ({ atMs, fields: { text } });
+const record = (text: string, atMs = NOW_MS): RedisRecord => ({ atMs, fields: { text } });
 const settingOf = (url: string): RedisSetting =>
   RedisSetting.create({ clusterId: "c1", url, caPem, retentionMs: 3 * DAY_MS });
 
-function open(t: TestContext, url: string, path = `${folderOf(t)}/redis.json`): RedisArchive & { warnings: string[] } {
+function open(t: TestContext, url: string, path = `${folderOf(t)}/redis.json`): RedisSink & { warnings: string[] } {
   const warnings: string[] = [];
   const logger = { ...silentLogger, warn: (message: string) => void warnings.push(message) };
-  const archive = RedisArchive.open({ path, clock: systemClock, random: systemRandom, logger });
+  const archive = RedisSink.open({ path, clock: systemClock, random: systemRandom, logger });
   archive.use(settingOf(url));
   t.after(() => archive.use(undefined));
   return Object.assign(archive, { warnings });
 }
 
-async function texts(archive: RedisArchive, series: Series, range: ArchiveRange = ALWAYS): Promise<string[]> {
+async function texts(archive: RedisSink, series: Series, range: RedisRange = ALWAYS): Promise<string[]> {
   const pages = await Array.fromAsync(archive.read(series, range, bound()));
   return pages.flat().map(({ fields }) => String(fields["text"]));
 }
 
-function drained(archive: RedisArchive): Promise<true> {
+function drained(archive: RedisSink): Promise<true> {
   const isEmpty = (): boolean => archive.status()?.topics.every(({ waiting }) => waiting === 0) === true;
   return eventually(
     () => (archive.status()?.state === "ready" && isEmpty()) || undefined,
@@ -54,7 +54,7 @@ function drained(archive: RedisArchive): Promise<true> {
   );
 }
 
-function failing(archive: RedisArchive): Promise<string> {
+function failing(archive: RedisSink): Promise<string> {
   return eventually(() => (archive.status()?.state === "failing" ? archive.status()?.error : undefined));
 }
 
@@ -117,7 +117,7 @@ describe("with a real Redis", { concurrency: true }, () => {
     const [one, other] = [open(t, redis.url), open(t, redis.url)];
     const random = seededRandom(19);
     const midnightMs = NOW_MS - (NOW_MS % DAY_MS);
-    const all: ArchiveRecord[] = [];
+    const all: RedisRecord[] = [];
     for (let step = 0; step < 600; step += 1) {
       const skewMs = [0, 0, -3_600_000, 90_000][random.int(0, 4)] ?? 0;
       const atMs = midnightMs + (step - 200) * 10_000 + skewMs;

@@ -5,9 +5,9 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { labDir, placesOf } from "../../deploy/lab/lab.ts";
-import { mountMemory } from "../../native/index.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
+import { labDir, labNodePaths } from "../../deploy/lab/lab.ts";
+import { mountPrivateTmpfs } from "../../native/index.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
 import { ApiClient } from "../support/api-client.ts";
 import { eventually } from "./support/bound.ts";
@@ -28,8 +28,8 @@ const QUICK = [
   "100ms",
 ];
 const ON_W1 = ["--constraint", "node.hostname==w1", ...QUICK];
-const seen = (task: WholeTask, path: string): string => `/proc/${task.status.container?.pid}/root${path}`;
-const password = (task: WholeTask): string => readFileSync(seen(task, "/run/secrets/db"), "utf8");
+const seen = (task: NormalizedTask, path: string): string => `/proc/${task.status.container?.pid}/root${path}`;
+const password = (task: NormalizedTask): string => readFileSync(seen(task, "/run/secrets/db"), "utf8");
 
 function file(name: string, content: string | Buffer): string {
   writeFileSync(`${lab.scratch}/${name}`, content);
@@ -37,7 +37,7 @@ function file(name: string, content: string | Buffer): string {
 }
 
 /** The task that runs, once that is another than `before`. */
-function running(service: string, before?: WholeTask): Promise<WholeTask> {
+function running(service: string, before?: NormalizedTask): Promise<NormalizedTask> {
   return lab.until((view) =>
     view.wanted(service).find(({ id, status }) => id !== before?.id && status.state === TaskState.RUNNING),
   );
@@ -89,7 +89,7 @@ test("set rolls the service, and a rollback brings back the version before", asy
 });
 
 test("Docker's API makes, shows and removes them, and a service that it hands back keeps its version", async () => {
-  const api = new ApiClient(placesOf(lab.lab.name, "m1").socket);
+  const api = new ApiClient(labNodePaths(lab.lab.name, "m1").socket);
   interface Shown {
     readonly Version: { readonly Index: number };
     readonly Spec: object;
@@ -191,11 +191,11 @@ test("a deploy that was under way in the backup is neither carried on nor rolled
 });
 
 test("what a daemon left mounted that was killed while it made a container goes with the next one, or with the power", async () => {
-  const left = `${placesOf(lab.lab.name, "w1").runDir}/s/files-left`;
+  const left = `${labNodePaths(lab.lab.name, "w1").runDir}/s/files-left`;
   for (const next of [() => lab.start("w1"), () => lab.powerOff("w1")]) {
     await lab.kill("w1");
     mkdirSync(left, { recursive: true });
-    mountMemory(left);
+    mountPrivateTmpfs(left);
     await next();
     await eventually(() => (readFileSync("/proc/self/mountinfo", "utf8").includes(left) ? undefined : true));
   }

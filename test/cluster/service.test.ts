@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
 import { eventually } from "./support/bound.ts";
 import { leftovers } from "./support/leftovers.ts";
@@ -92,7 +92,7 @@ test("an update goes one slot at a time, each task stopped before its successor 
   const old = await lab.untilRunning("web", 3);
   // The watch is open before the update begins, so that no step is missed.
   let fewest = 3;
-  const seen = new Map<string, WholeTask>();
+  const seen = new Map<string, NormalizedTask>();
   const watching = lab.until((view) => {
     const tasks = view.tasks("web");
     const up = tasks.filter((task) => task.status.state === TaskState.RUNNING);

@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import { MinuteFile } from "../../agent/index.ts";
-import { placesOf } from "../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { Usage } from "../../proto/gen/figures.ts";
-import { MINUTE_MS, startOf } from "../../proto/model/figures.ts";
+import { MINUTE_MS, stepStart } from "../../proto/model/figures.ts";
 import { eventually } from "./support/bound.ts";
 import { DEMO } from "./support/eyes.ts";
 import { openTestLab } from "./support/test-lab.ts";
@@ -94,8 +94,8 @@ test("top and stats show what runs now, and what a node has recorded", async () 
     await lab.run("service", "stats", "--no-stream", "--format", "{{.Name}}:{{.Node}}", "web"),
     "web:\nweb.1:w1\n",
   );
-  const atMs = startOf(Date.now()) - 90 * MINUTE_MS;
-  const file = new MinuteFile(`${placesOf(lab.lab.name, "w1").stateDir}/agent`);
+  const atMs = stepStart(Date.now()) - 90 * MINUTE_MS;
+  const file = new MinuteFile(`${labNodePaths(lab.lab.name, "w1").stateDir}/agent`);
   await file.write({ atMs, count: 1, node: Usage.create({ cpus: 1, cpusTotal: 4 }), services: [], tasks: [] });
   assert.equal(
     await lab.run("node", "stats", "--at", String(atMs / 1_000), "--format", "{{.Name}} {{.CPUPerc}}"),

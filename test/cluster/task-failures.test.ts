@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { test } from "node:test";
-import { placesOf } from "../../deploy/lab/lab.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
-import { TaskState, isEnded, taskStateName } from "../../proto/model/task-state.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
+import { TaskState, isTerminal, taskStateName } from "../../proto/model/task-state.ts";
 import { defined } from "../../proto/base/assert.ts";
 import { eventually } from "./support/bound.ts";
 import { openTestLab } from "./support/test-lab.ts";
@@ -15,10 +15,10 @@ const DEMO = "tsswarm/demo:1";
 const ON_W1 = ["--constraint", "node.hostname==w1"];
 
 /** The first task of the service, once it has ended. */
-function firstEnd(service: string): Promise<WholeTask> {
+function firstEnd(service: string): Promise<NormalizedTask> {
   return lab.until((view) => {
     const [first] = view.tasks(service);
-    return first !== undefined && isEnded(first.status.state) ? first : undefined;
+    return first !== undefined && isTerminal(first.status.state) ? first : undefined;
   });
 }
 
@@ -92,7 +92,7 @@ test("a container killed from outside names the signal", async () => {
 });
 
 test("a port that another program has taken is the reason on the task", async () => {
-  const { netns } = placesOf(lab.lab.name, "w1");
+  const { netns } = labNodePaths(lab.lab.name, "w1");
   const script = "require('net').createServer().listen(8090, '0.0.0.0', () => console.log('listening'))";
   const other = spawn("nsenter", [`--net=/run/netns/${netns}`, "--", process.execPath, "-e", script], {
     stdio: ["ignore", "pipe", "inherit"],

@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import type { WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { UpdateStatus_State } from "../../proto/gen/objects.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
 import type { ClusterView } from "./support/cluster-view.ts";
@@ -18,11 +18,11 @@ const DEMO = "tsswarm/demo:1";
 const NEW = "tsswarm/demo:2";
 const QUICK = ["--update-monitor", "0", "--rollback-monitor", "0", "--stop-grace-period", "1s"];
 
-function imageOf(task: WholeTask): string {
+function imageOf(task: NormalizedTask): string {
   return task.spec.container.image;
 }
 
-function images(tasks: readonly WholeTask[]): readonly string[] {
+function images(tasks: readonly NormalizedTask[]): readonly string[] {
   return tasks.map(imageOf).sort();
 }
 

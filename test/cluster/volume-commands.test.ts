@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { test } from "node:test";
-import { placesOf } from "../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
 import { eventually } from "./support/bound.ts";
 import { openTestLab } from "./support/test-lab.ts";
@@ -14,7 +14,8 @@ const QUICK = ["--restart-delay", "100ms", "--stop-grace-period", "100ms"];
 /** Adds one byte to its data at each start. */
 const DB = ["tsswarm/demo:1", "sh", "-c", "printf x >> /db/rows; exec sleep 1000"];
 
-const folder = (node: string, volume = "data"): string => `${placesOf(lab.lab.name, node).stateDir}/volumes/${volume}`;
+const folder = (node: string, volume = "data"): string =>
+  `${labNodePaths(lab.lab.name, node).stateDir}/volumes/${volume}`;
 const rowsFile = (node: string): string => `${folder(node)}/_data/rows`;
 
 async function untilRows(node: string, rows: string): Promise<void> {
@@ -80,7 +81,7 @@ test("prune on a worker keeps the volume of a service that is scaled to 0, throu
   await on("w2", "volume", "create", "unused");
   assert.match(await on("w2", "volume", "prune", "-af"), /^Deleted Volumes:\nunused\n\n/);
   await on("w2", "volume", "create", "unused");
-  const socket = `${dirname(placesOf(lab.lab.name, "w2").socket)}/docker.sock`;
+  const socket = `${dirname(labNodePaths(lab.lab.name, "w2").socket)}/docker.sock`;
   const api = await lab.on("w2", ["curl", "-sfXPOST", "--unix-socket", socket, "http://localhost/v1.41/volumes/prune"]);
   assert.deepEqual(JSON.parse(api.stdout), { VolumesDeleted: ["unused"], SpaceReclaimed: 0 });
   await untilRows("w2", "olderx");

@@ -4,10 +4,10 @@
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync } from "node:fs";
 import { afterEach, test } from "node:test";
-import { placesOf } from "../../deploy/lab/lab.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
-import { volumeObstacleOf } from "../../proto/model/volume-wait.ts";
+import { volumeErrorOf } from "../../proto/model/volume-wait.ts";
 import { ApiClient } from "../support/api-client.ts";
 import { eventually } from "./support/bound.ts";
 import { openTestLab } from "./support/test-lab.ts";
@@ -24,7 +24,7 @@ const WRITER = [
 ];
 
 interface Running {
-  readonly task: WholeTask;
+  readonly task: NormalizedTask;
   readonly host: string;
 }
 
@@ -49,7 +49,7 @@ function linesOf(file: string): readonly string[] {
 }
 
 async function assertStarts(host: string, count: number): Promise<void> {
-  const file = `${placesOf(lab.lab.name, host).stateDir}/volumes/data/_data/starts`;
+  const file = `${labNodePaths(lab.lab.name, host).stateDir}/volumes/data/_data/starts`;
   await eventually(
     () => linesOf(file).length >= count || undefined,
     () => `${count} starts on ${host}`,
@@ -58,7 +58,7 @@ async function assertStarts(host: string, count: number): Promise<void> {
 }
 
 function obstacleOf(service: string): Promise<string> {
-  return lab.until((view) => view.wanted(service).map(volumeObstacleOf).find(Boolean));
+  return lab.until((view) => view.wanted(service).map(volumeErrorOf).find(Boolean));
 }
 
 /** A folder that all nodes of a lab see stands in for a file server. */
@@ -179,7 +179,7 @@ test("start-first with a volume, and a VOLUME without a mount, warn through the 
   await lab.run("commit", "--change", "VOLUME /var/lib/db", "base", "plain:1");
   const anonymous = /image plain:1 stores data in \/var\/lib\/db/;
   assert.match((await lab.tsswarm("m1", ["service", "update", "-d", "--image", "plain:1", "risky"])).stderr, anonymous);
-  const api = new ApiClient(placesOf(lab.lab.name, "m1").socket);
+  const api = new ApiClient(labNodePaths(lab.lab.name, "m1").socket);
   const { Warnings } = await api.ok<{ readonly Warnings: readonly string[] }>("POST /services/create", {
     Name: "api",
     Mode: { Replicated: { Replicas: 0 } },

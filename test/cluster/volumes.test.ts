@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { test } from "node:test";
-import { placesOf } from "../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { eventually } from "./support/bound.ts";
 import { leftovers, mountsNaming } from "./support/leftovers.ts";
 import { openTestLab } from "./support/test-lab.ts";
@@ -13,7 +13,7 @@ const lab = await openTestLab({ name: "volume", workers: 1 });
 const DEMO = "tsswarm/demo:1";
 const ON_W1 = ["--constraint", "node.hostname==w1", "--restart-delay", "100ms", "--stop-grace-period", "100ms"];
 const START = "echo start >> /var/lib/db/starts; exec sleep 1000";
-const volumes = `${placesOf(lab.lab.name, "w1").stateDir}/volumes`;
+const volumes = `${labNodePaths(lab.lab.name, "w1").stateDir}/volumes`;
 
 /** How often the database has begun, by its own books, once that is `count` or more. */
 async function starts(count: number): Promise<number> {

@@ -15,7 +15,7 @@ import { silentLogger } from "../../proto/base/log.ts";
 import { systemRandom } from "../../proto/base/random.ts";
 import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { newId } from "../../proto/model/ids.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { makeTask } from "../support/tasks.ts";
 import { makeExecutor } from "./support/executor.ts";
 import { bound } from "./support/harness.ts";
@@ -51,13 +51,13 @@ function isMounted(): boolean {
   }
 }
 
-function taskOf(script: string, mount: Mount = DATA): WholeTask {
+function taskOf(script: string, mount: Mount = DATA): NormalizedTask {
   const made = makeTask("t", { image: "db" });
   const container = { ...made.spec.container, command: ["/bin/sh", "-c", script], stopGraceMs: 100, mounts: [mount] };
   return { ...made, id: newId(systemRandom), spec: { ...made.spec, container } };
 }
 
-async function prepared(task: WholeTask, by = executor): Promise<Controller> {
+async function prepared(task: NormalizedTask, by = executor): Promise<Controller> {
   const controller = await by.controller(task, bound());
   await controller.prepare(bound());
   return controller;

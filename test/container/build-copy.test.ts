@@ -9,7 +9,7 @@ import { test } from "node:test";
 import { gzipSync, zstdCompressSync } from "node:zlib";
 import { readChmod } from "../../agent/build/copy/access.ts";
 import { Draft } from "../../agent/build/tree/draft.ts";
-import { needRoom } from "../../agent/build/tree/spool.ts";
+import { requireFreeSpace } from "../../agent/build/tree/spool.ts";
 import type { ContextSource } from "../../agent/build/types.ts";
 import { TarReader, blocking } from "../../native/index.ts";
 import { type Files, access, copied, copy, scratch, tarContext, tarOf } from "../build/support/copying.ts";
@@ -165,7 +165,7 @@ test("hostile contexts are refused, and leave nothing", async () => {
   ];
   for (const [files, message] of refused) await assert.rejects(copy("COPY . /", { files }), message);
   assert.equal(existsSync(join(scratch, "build")), false);
-  assert.throws(() => needRoom(scratch, 2 ** 60), /no space left/);
+  assert.throws(() => requireFreeSpace(scratch, 2 ** 60), /no space left/);
   const draft = new Draft([], 2_000);
   assert.throws(() => draft.directoryAt(["a", "b", "c", "d", "e"], draft.root), /too many files/);
 });

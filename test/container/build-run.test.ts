@@ -9,7 +9,7 @@ import { afterEach, test } from "node:test";
 import { BuildError, type BuildRequest } from "../../agent/index.ts";
 import { entriesOf } from "../build/support/image-files.ts";
 import { BASE, contextOf, openBuildNode } from "../build/support/node.ts";
-import { eventually } from "../support/eventually.ts";
+import { spinUntil } from "../support/eventually.ts";
 
 const { build, dir, engine, images } = await openBuildNode("run");
 const FROM = `FROM ${BASE}\n`;
@@ -151,7 +151,7 @@ test("a daemon that stops ends its steps", async () => {
   assert.ok(existsSync(process));
   await node.close();
   await failed;
-  await eventually(() => !existsSync(process));
+  await spinUntil(() => !existsSync(process));
   assert.deepEqual(globSync(`${node.dir}/run/*`), []);
 });
 

@@ -17,7 +17,7 @@ import { ContainerStatus_Health } from "../../proto/gen/objects.ts";
 import type { ContainerSpec } from "../../proto/gen/specs.ts";
 import type { ExecOpen, LogsOpen, StreamFrame } from "../../proto/gen/streams.ts";
 import { newId } from "../../proto/model/ids.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { eventually } from "../cluster/support/bound.ts";
 import { makeTask } from "../support/tasks.ts";
 import { makeExecutor } from "./support/executor.ts";
@@ -51,7 +51,7 @@ after(async () => {
   bed.remove();
 });
 
-function task(script: string, container: Partial<ContainerSpec> = {}, memoryBytes = 0): WholeTask {
+function task(script: string, container: Partial<ContainerSpec> = {}, memoryBytes = 0): NormalizedTask {
   const made = makeTask("t", { image: "tiny" });
   const spec = {
     ...made.spec,
@@ -61,16 +61,16 @@ function task(script: string, container: Partial<ContainerSpec> = {}, memoryByte
   return { ...made, id: newId(systemRandom), spec };
 }
 
-async function up(of: WholeTask): Promise<Controller> {
+async function up(of: NormalizedTask): Promise<Controller> {
   const controller = await executor.controller(of, live);
   await controller.prepare(live);
   await controller.start(live);
   return controller;
 }
 
-const folder = (of: WholeTask): string => join(bed.base, "containers", containerIdOf(of.id));
+const folder = (of: NormalizedTask): string => join(bed.base, "containers", containerIdOf(of.id));
 
-async function logs(controller: Controller, of: WholeTask, open: Partial<LogsOpen> = {}): Promise<string[]> {
+async function logs(controller: Controller, of: NormalizedTask, open: Partial<LogsOpen> = {}): Promise<string[]> {
   const value = { follow: false, sinceMs: 0, stdout: true, stderr: true, ...open };
   const lines: string[] = [];
   for await (const { frame } of controller.stream({ taskId: of.id, kind: { $case: "logs", value } }, silence(), live)) {
@@ -88,7 +88,7 @@ async function* silence(): AsyncGenerator<StreamFrame, void, undefined> {
 
 async function exec(
   controller: Controller,
-  of: WholeTask,
+  of: NormalizedTask,
   open: Partial<ExecOpen>,
   input: AsyncIterable<StreamFrame> = silence(),
 ): Promise<{ readonly out: string; readonly err: string; readonly code: number | undefined }> {
@@ -246,7 +246,7 @@ test("a sweep ends what belongs to no task", async () => {
 });
 
 /** As a machine's crash does, but for one container: its shim goes without a word, and takes the container with it. */
-function killShim(of: WholeTask): void {
+function killShim(of: NormalizedTask): void {
   const plan = join(folder(of), "plan");
   const shim = readdirSync("/proc").find((pid) => /^\d+$/.test(pid) && commandLine(pid).includes(plan));
   assert.ok(shim !== undefined, "the container has a shim");

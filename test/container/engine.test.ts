@@ -8,7 +8,7 @@ import { after, test } from "node:test";
 import { openCgroups } from "../../native/index.ts";
 import { RestartRule_Condition as Condition } from "../../proto/gen/containers.ts";
 import { HealthConfig, Mount, Mount_Type } from "../../proto/gen/specs.ts";
-import { eventually } from "../support/eventually.ts";
+import { spinUntil } from "../support/eventually.ts";
 import { NEVER, exec, execOf, logOf, openEngine } from "./support/engine.ts";
 import { makeTestBed } from "./support/tiny-root.ts";
 
@@ -108,7 +108,7 @@ test("a restart does not remove a container that removes itself", async () => {
 test("on-failure gives up after its retries, and a stop ends the restarts of always", async () => {
   const failing = await run("echo ran; exit 1", { restart: { condition: Condition.ON_FAILURE, maxRetries: 2 } });
   const always = await run("true", { restart: { condition: Condition.ALWAYS, maxRetries: 0 } });
-  await eventually(() => failing.view().state.status === "exited" && always.view().state.restarts > 1);
+  await spinUntil(() => failing.view().state.status === "exited" && always.view().state.restarts > 1);
   assert.deepEqual(await logOf(failing), ["ran", "ran", "ran"]);
   assert.equal(await always.stop({}), true);
   assert.equal(always.view().state.status, "exited");
@@ -121,9 +121,9 @@ test("an unhealthy container runs on and recovers", async () => {
     retries: 2,
   });
   const container = await run(IDLE, { container: { healthcheck } });
-  await eventually(() => container.view().state.health?.status === "unhealthy");
+  await spinUntil(() => container.view().state.health?.status === "unhealthy");
   await exec(container, "touch", "/well");
-  await eventually(() => container.view().state.health?.status === "healthy");
+  await spinUntil(() => container.view().state.health?.status === "healthy");
   assert.match(actionsOf(container), /health_status: unhealthy .* health_status: healthy/);
   await container.remove(FORCE);
 });
@@ -154,7 +154,7 @@ test("a removal waits for who holds the files", async () => {
   await container.wait("not-running", NEVER);
   const held = await container.hold(NEVER);
   const removing = container.remove(FORCE);
-  await eventually(() => container.view().state.status === "removing");
+  await spinUntil(() => container.view().state.status === "removing");
   assert.equal(readFileSync(join(held.dir, "upper/file"), "utf8"), "here\n");
   await held.release();
   await removing;

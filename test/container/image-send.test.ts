@@ -6,14 +6,14 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
-import type { ImageStore, Outgoing } from "../../agent/index.ts";
+import type { ImageStore, OutgoingImage } from "../../agent/index.ts";
 import { parseImageReference } from "../../proto/model/image-reference.ts";
 import { digestOf, FakeOrigin, OCI } from "../support/fake-origin.ts";
 import { bytesOf, load, openStore, pull, refused, scratch, signal } from "./support/image-archives.ts";
 import { base, dockerArchive, upper, webOne, webTwo } from "./support/image-recipes.ts";
 
 /** As a registry takes it: everything is there before what refers to it, and has the digest and length that it is said to have. */
-async function taken(image: Outgoing): Promise<FakeOrigin> {
+async function taken(image: OutgoingImage): Promise<FakeOrigin> {
   const registry = new FakeOrigin();
   for (const blob of image.blobs) {
     const { descriptor } = blob;

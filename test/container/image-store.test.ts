@@ -6,7 +6,7 @@ import { readFileSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { gzipSync, zstdCompressSync } from "node:zlib";
-import { RegistryClient, ImageLookup, Transfers, createImageDoor, withChanges } from "../../agent/index.ts";
+import { RegistryClient, ImageLookup, Transfers, createImageHandlers, withChanges } from "../../agent/index.ts";
 import { buildDemoImage } from "../../deploy/demo-image/build.ts";
 import { writeTar } from "../../deploy/demo-image/tar-writer.ts";
 import { systemClock } from "../../proto/base/clock.ts";
@@ -202,7 +202,7 @@ test("the door takes uploads as the Local service brings them", async () => {
     loginsFor: () => Promise.resolve([]),
   };
   const lookup = new ImageLookup({ ...alone, images: store, registries, clock: systemClock });
-  const door = createImageDoor({ images: store, lookup, transfers, registries }, withChanges);
+  const door = createImageHandlers({ images: store, lookup, transfers, registries }, withChanges);
   const context = { signal, caller: { kind: "local" } } as const;
   const changes = ['CMD ["hello"]', 'ENTRYPOINT ["echo"]', "ENV A=/opt", "ENV B=$A/bin"];
   const header = { reference: "door:1", changes, message: "" };

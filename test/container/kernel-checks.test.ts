@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { openCgroups } from "../../native/cgroup/cgroup.ts";
 import { checkKernel } from "../../native/kernel-checks.ts";
-import { inFreshNetwork, probeLink } from "../../native/kernel-probe-net.ts";
+import { inTempNetworkNamespace, probeLink } from "../../native/kernel-probe-net.ts";
 
 test("every feature is found here and nothing stays of looking", { timeout: 30_000 }, async (t) => {
   const dir = mkdtempSync(join(tmpdir(), "tsswarm-checks-"));
@@ -45,7 +45,7 @@ test("every feature is found here and nothing stays of looking", { timeout: 30_0
 
 test("a kind of device that no kernel has is told by its errno", { timeout: 30_000 }, () => {
   assert.equal(
-    inFreshNetwork(() => probeLink("nonesuch")),
+    inTempNetworkNamespace(() => probeLink("nonesuch")),
     95,
   );
 });

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { type TestContext, after, before, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 
-import { eventually } from "../support/eventually.ts";
+import { spinUntil } from "../support/eventually.ts";
 import { type LabNode, type LabTask, MeshLab, inside } from "./support/mesh-lab.ts";
 import { LOST_MS, MeshPeer } from "./support/mesh-peer.ts";
 import { inOwnNetwork } from "./support/own-network.ts";
@@ -245,7 +245,7 @@ function tests(): void {
     for (const target of targets) assert.equal(nameOf(await lab.client.call(target)), task.name);
     // A connection that is cut before it has closed stays tracked, and the next one from its port is reset.
     const closing = `ss -Htn exclude time-wait '( ${targets.map(({ localPort }) => `sport = :${localPort}`).join(" or ")} )'`;
-    await eventually(() => inside(lab.client, closing) === "");
+    await spinUntil(() => inside(lab.client, closing) === "");
     await lab.cutTask(task);
     const next = await lab.addTask("web", lab.node(3));
     await lab.apply();

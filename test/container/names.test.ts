@@ -8,8 +8,8 @@ import { once } from "node:events";
 import { after, before, test } from "node:test";
 import { decode, encode } from "dns-packet";
 import { response } from "../../agent/network/names/dns-answer.ts";
-import { NamesPart } from "../../agent/network/names/names.ts";
-import type { NetworkTable, Wiring } from "../../agent/network/part.ts";
+import { ClusterDns } from "../../agent/network/names/names.ts";
+import type { NetworkTable, NetworkSandbox } from "../../agent/network/part.ts";
 import { NetworkWorker } from "../../native/index.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { silentLogger } from "../../proto/base/log.ts";
@@ -44,7 +44,7 @@ function tableOf(...taskIds: readonly string[]): NetworkTable {
   };
 }
 
-const names = new NamesPart({
+const names = new ClusterDns({
   nodeId: "here",
   worker,
   clock: systemClock,
@@ -80,7 +80,7 @@ function unheard(): number {
   return Number(counts.split(" ")[names.split(" ").indexOf("NoPorts")]);
 }
 
-function wiring(change: Partial<Wiring> = {}): Wiring {
+function wiring(change: Partial<NetworkSandbox> = {}): NetworkSandbox {
   const attachments = [{ network: front, addresses: ["10.1.0.11/24"] }];
   return { containerId: "c1", taskId: "t1", pid: container.pid ?? 0, attachments, dnsServers: [], ...change };
 }

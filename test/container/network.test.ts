@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 
 import { checkKernel } from "../../native/index.ts";
-import { eventually } from "../support/eventually.ts";
+import { spinUntil } from "../support/eventually.ts";
 import { BridgeLab, FAMILIES, NODE, OUTSIDE, OUTSIDE_V6, bound, inside, ports, sh } from "./support/bridge-lab.ts";
 import { LOST_MS, Peer, call } from "./support/network-peer.ts";
 import { inOwnNetwork } from "./support/own-network.ts";
@@ -222,7 +222,7 @@ function tests(): void {
     });
     owner.stdin.write("add table inet firewalld { flags owner; }\n");
     owner.stdin.write("add chain inet firewalld forward { type filter hook forward priority 10; policy drop; }\n");
-    await eventually(() => sh("nft list ruleset").includes("hook forward priority filter + 10; policy drop"));
+    await spinUntil(() => sh("nft list ruleset").includes("hook forward priority filter + 10; policy drop"));
     await lab.network.stop({ remove: false }, bound());
     lab.renew();
     await lab.network.start(bound());
@@ -277,7 +277,7 @@ function tests(): void {
   test("a container that ends before it is detached is no drift", async (t) => {
     const { peer } = await lab.container(t, "8092:80");
     await peer.stop();
-    await eventually(() => !sh("ip -br link show").includes("ts0"));
+    await spinUntil(() => !sh("ip -br link show").includes("ts0"));
     lab.logged.length = 0;
     await lab.check();
     await lab.check();

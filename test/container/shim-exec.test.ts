@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { after, before, test } from "node:test";
 
-import { probe } from "../../agent/container/health-probe.ts";
+import { runHealthCheck } from "../../agent/container/health-probe.ts";
 import { STDIN_ANNOTATION } from "../../native/index.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { Harness, type Made, bound, collect, execIn, logOf, textOf } from "./support/harness.ts";
@@ -102,7 +102,7 @@ test("a child that keeps the output open, silent or not, does not keep the sessi
 
 test("a health check passes within its timeout although it leaves a child running", async () => {
   const check = { args: ["sh", "-c", "sleep 1000 & echo well"], timeoutMs: 2_000 };
-  const { exitCode, output } = await probe({ container: long.container, check, clock: systemClock }, bound());
+  const { exitCode, output } = await runHealthCheck({ container: long.container, check, clock: systemClock }, bound());
   assert.deepEqual({ exitCode, output }, { exitCode: 0, output: "well" });
 });
 

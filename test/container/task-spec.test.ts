@@ -5,7 +5,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
 
-import { createCompose } from "../../agent/container/compose.ts";
+import { createPreparer } from "../../agent/container/compose.ts";
 import { requestOf } from "../../agent/task/request.ts";
 import type { ImageConfig } from "../../agent/container/spec-process.ts";
 import { openCgroups } from "../../native/cgroup/cgroup.ts";
@@ -13,13 +13,13 @@ import { type Container, openContainerRuntime } from "../../native/index.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { Task } from "../../proto/gen/objects.ts";
 import { ContainerSpec, Mount, Mount_Type, Resources } from "../../proto/gen/specs.ts";
-import { wholeTask } from "../../proto/model/objects.ts";
+import { normalizeTask } from "../../proto/model/objects.ts";
 import { bound, logOf, textOf } from "./support/harness.ts";
 import { makeTestBed, newId } from "./support/tiny-root.ts";
 
 const bed = makeTestBed();
 const runtime = openContainerRuntime({ clock: systemClock });
-const compose = createCompose({});
+const compose = createPreparer({});
 const made = new Set<Container>();
 
 after(async () => {
@@ -46,7 +46,7 @@ async function run(script: string, given: Given = {}): Promise<Ran> {
   const containerId = newId();
   const dir = bed.dirOf(containerId);
   const task = Task.create({ id: "t1", serviceName: "web", slot: 1 });
-  const asked = wholeTask({
+  const asked = normalizeTask({
     ...task,
     spec: {
       container: { ...ContainerSpec.create(), image: "tiny:1", args: ["sh", "-c", script], ...given.container },

@@ -15,7 +15,7 @@ import { systemRandom as random } from "../../proto/base/random.ts";
 import { containerIdOf } from "../../proto/base/container-id.ts";
 import { PortConfig, PortConfig_PublishMode } from "../../proto/gen/specs.ts";
 import { newId } from "../../proto/model/ids.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState, taskStateName } from "../../proto/model/task-state.ts";
 import { eventually } from "../cluster/support/bound.ts";
 import { makeTask } from "../support/tasks.ts";
@@ -45,7 +45,7 @@ after(async () => {
   bed.remove();
 });
 
-function standby(): WholeTask {
+function standby(): NormalizedTask {
   const task = makeTask("t", { desired: TaskState.READY });
   const container = { ...task.spec.container, command: ["/bin/sleep", "1000"], stopGraceMs: 0 };
   return { ...task, id: newId(random), replaces: "old", ports: [PORT], spec: { ...task.spec, container } };
@@ -60,7 +60,7 @@ class Daemon {
   readonly #stopping = new AbortController();
 
   /** `hooks` run when the trial container is complete ("attach"), and when its processes have ended ("detach"). */
-  constructor(task: WholeTask, hooks: Partial<Record<"attach" | "detach", (daemon: Daemon) => void>> = {}) {
+  constructor(task: NormalizedTask, hooks: Partial<Record<"attach" | "detach", (daemon: Daemon) => void>> = {}) {
     const pending = new Map(Object.entries(hooks));
     const reach = (point: string): Promise<void> => {
       const hook = pending.get(point);
@@ -134,7 +134,7 @@ test("after a trial, the task starts in a container that clients can wait for", 
 });
 
 /** Each leaves a task whose daemon stopped during the trial. */
-const INTERRUPTIONS: Readonly<Record<string, () => Promise<WholeTask>>> = {
+const INTERRUPTIONS: Readonly<Record<string, () => Promise<NormalizedTask>>> = {
   "while the trial container exists": () => interrupted({ attach: (daemon) => daemon.stop() }),
   "while the trial container is being removed": () =>
     interrupted({
@@ -152,7 +152,7 @@ const INTERRUPTIONS: Readonly<Record<string, () => Promise<WholeTask>>> = {
   },
 };
 
-async function interrupted(hooks: ConstructorParameters<typeof Daemon>[1]): Promise<WholeTask> {
+async function interrupted(hooks: ConstructorParameters<typeof Daemon>[1]): Promise<NormalizedTask> {
   const daemon = new Daemon(standby(), hooks);
   await daemon.ended;
   const { task } = daemon.manager;

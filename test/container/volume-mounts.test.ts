@@ -14,7 +14,7 @@ import { silentLogger } from "../../proto/base/log.ts";
 import { systemRandom } from "../../proto/base/random.ts";
 import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { newId } from "../../proto/model/ids.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { makeTask } from "../support/tasks.ts";
 import { makeExecutor } from "./support/executor.ts";
 import { bound } from "./support/harness.ts";
@@ -57,7 +57,7 @@ function mount(source: string, target: string, change: Partial<Mount> = {}): Mou
   return { ...Mount.create(), type: Mount_Type.VOLUME, source, target, ...change };
 }
 
-function taskOf(script: string, mounts: readonly Mount[] = []): WholeTask {
+function taskOf(script: string, mounts: readonly Mount[] = []): NormalizedTask {
   const made = makeTask("t", { image: "db" });
   const container = {
     ...made.spec.container,
@@ -69,7 +69,7 @@ function taskOf(script: string, mounts: readonly Mount[] = []): WholeTask {
   return { ...made, id: newId(systemRandom), spec: { ...made.spec, container } };
 }
 
-async function up(task: WholeTask): Promise<Controller> {
+async function up(task: NormalizedTask): Promise<Controller> {
   const controller = await node.executor.controller(task, bound());
   await controller.prepare(bound());
   await controller.start(bound());
@@ -77,7 +77,7 @@ async function up(task: WholeTask): Promise<Controller> {
 }
 
 /** Runs it to its end; the exit code. */
-async function run(task: WholeTask): Promise<number | undefined> {
+async function run(task: NormalizedTask): Promise<number | undefined> {
   const controller = await up(task);
   await controller.wait(bound());
   const code = controller.status().container?.exitCode;

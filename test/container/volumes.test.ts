@@ -27,7 +27,7 @@ import { VolumeTool } from "../../native/index.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { silentLogger } from "../../proto/base/log.ts";
 import { systemRandom } from "../../proto/base/random.ts";
-import { eventually } from "../support/eventually.ts";
+import { spinUntil } from "../support/eventually.ts";
 import { bound } from "./support/harness.ts";
 import { makeTestBed } from "./support/tiny-root.ts";
 import { setXattrOf, xattrsOf } from "./support/xattr.ts";
@@ -336,7 +336,7 @@ test("on a disk without a free block or inode, a removal is remembered and frees
   assert.throws(() => writeFileSync(join(mountpoint, "large"), Buffer.alloc(2_000_000)), { code: "ENOSPC" });
   for (let at = 0; statfsSync(disk).ffree > 0; at += 1) writeFileSync(join(mountpoint, `${at}`), "");
   await volumes.remove("data", bound());
-  await eventually(() => readdirSync(join(disk, ".tmp")).length === 0);
+  await spinUntil(() => readdirSync(join(disk, ".tmp")).length === 0);
   assert.equal(statfsSync(disk).bfree, statfsSync(disk).blocks);
   assert.deepEqual((await open("full")).removals(), [{ name: "data" }]);
 });

@@ -6,7 +6,7 @@ import { openSync, closeSync, readdirSync, readFileSync, rmSync, statSync, write
 import { cp, mkdir, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
-import { placesOf } from "../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { ControlService } from "../../proto/gen/control.ts";
 import { ContainerSpec, ServiceSpec, TaskSpec } from "../../proto/gen/specs.ts";
 import { createClient } from "../../proto/rpc/call.ts";
@@ -113,7 +113,7 @@ test("a manager whose disk is full holds up nobody, and goes on when there is ro
       const file = await writeFile(filler, Buffer.alloc(DISK_MB * 1_048_576)).catch((error: unknown) => error);
       assert.ok(file instanceof Error, "the small disk took more than it has");
       await writeMuch(await cluster.follower());
-      assert.match(readFileSync(placesOf(cluster.lab.lab.name, name).log, "utf8"), /no room/);
+      assert.match(readFileSync(labNodePaths(cluster.lab.lab.name, name).log, "utf8"), /no room/);
       await pause(3_000);
       rmSync(filler);
     });

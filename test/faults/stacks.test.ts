@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { test } from "node:test";
-import { gather } from "../../proto/rpc/pages.ts";
+import { collectPages } from "../../proto/rpc/pages.ts";
 import { bound, eventually } from "../cluster/support/bound.ts";
 import type { Ran } from "../cluster/support/program.ts";
 import { SHOP } from "../support/shop.ts";
@@ -48,7 +48,7 @@ async function deploy(broken: string, meanwhile?: () => Promise<void>): Promise<
 /** By service. */
 async function releasesNow(): Promise<ReadonlyMap<string | undefined, string>> {
   const filters = [{ key: "name", values: ["shop_"] }];
-  const { services } = await gather(lab.control.listServices({ filters }, { signal: bound() }));
+  const { services } = await collectPages(lab.control.listServices({ filters }, { signal: bound() }));
   return new Map(services.map(({ service }) => [service?.spec?.name, String(service?.spec?.task?.container?.env)]));
 }
 

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { type ImageHandlers, ImageLookup, Transfers, createImageDoor, withChanges } from "../../agent/index.ts";
+import { type ImageHandlers, ImageLookup, Transfers, createImageHandlers, withChanges } from "../../agent/index.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { openStore, scratch, signal } from "../container/support/image-archives.ts";
 import { dockerArchive, webOne } from "../container/support/image-recipes.ts";
@@ -31,7 +31,10 @@ async function person(): Promise<{
     loginsFor: () => Promise.resolve([]),
   };
   const lookup = new ImageLookup({ ...alone, images: store, registries: client, clock: systemClock });
-  const door: ImageHandlers = createImageDoor({ images: store, lookup, registries: client, transfers }, withChanges);
+  const door: ImageHandlers = createImageHandlers(
+    { images: store, lookup, registries: client, transfers },
+    withChanges,
+  );
   const context = { signal, caller: { kind: "local" } };
   const calls = Object.entries(door).map(([name, handler]) => [
     name,

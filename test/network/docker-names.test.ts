@@ -6,7 +6,7 @@ import { execFileSync } from "node:child_process";
 import { hostname } from "node:os";
 import { test } from "node:test";
 import { DEMO_IMAGE } from "../../deploy/demo-image/shipped.ts";
-import { placesOf } from "../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { Docker } from "../bench/support/docker.ts";
 import { bound } from "../cluster/support/bound.ts";
 import { DEMO } from "../cluster/support/eyes.ts";
@@ -127,7 +127,7 @@ test("dockerd answers as the table says", () =>
   ));
 
 test("tsswarm answers as the table says", async () => {
-  const api = new ApiClient(placesOf(lab.lab.name, "m1").socket);
+  const api = new ApiClient(labNodePaths(lab.lab.name, "m1").socket);
   const command = (words: readonly string[]): Promise<string> =>
     lab.run(...words, ...(words[0] === "stack" ? ["--detach"] : []));
   const scene = await NameScene.deploy({ api, command, image: DEMO, server: "", file: `${lab.scratch}/tsswarm.yml` });

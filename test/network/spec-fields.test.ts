@@ -7,7 +7,7 @@ import { after, test } from "node:test";
 import { isSwarmError } from "../../proto/base/errors.ts";
 import { CreateServiceRequest, UpdateServiceRequest } from "../../proto/gen/control.ts";
 import type { Platform } from "../../proto/gen/specs.ts";
-import type { WholeServiceSpec } from "../../proto/model/objects.ts";
+import type { NormalizedServiceSpec } from "../../proto/model/objects.ts";
 import { bound } from "../cluster/support/bound.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
 import { Traffic, startClient, untilUpdated } from "../cluster/support/traffic.ts";
@@ -64,7 +64,7 @@ async function createFiles(noun: string): Promise<string> {
   return (await lab.run(noun, "inspect", "-f", "{{.ID}}", "second")).trim();
 }
 
-async function update(to: WholeServiceSpec, attempt = 1): Promise<void> {
+async function update(to: NormalizedServiceSpec, attempt = 1): Promise<void> {
   const { id, meta } = await lab.until((view) => view.service("web"));
   const request = UpdateServiceRequest.create({ id, version: meta.version, imageResolved: true, knowsFiles: true });
   try {

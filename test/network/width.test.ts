@@ -3,11 +3,11 @@
 import assert from "node:assert/strict";
 import { existsSync, readdirSync } from "node:fs";
 import { test } from "node:test";
-import { placesOf } from "../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
 import { seededRandom } from "../../proto/base/random.ts";
 import { systemClock } from "../../proto/base/clock.ts";
-import { gather } from "../../proto/rpc/pages.ts";
+import { collectPages } from "../../proto/rpc/pages.ts";
 import { bound, eventually } from "../cluster/support/bound.ts";
 import { leftovers } from "../cluster/support/leftovers.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
@@ -33,7 +33,7 @@ function numbered(word: string, count: number): readonly string[] {
 
 async function untilAllRun(names: readonly string[]): Promise<void> {
   await eventually(async () => {
-    const { tasks } = await gather(lab.control.listTasks({ filters: [] }, { signal: bound() }));
+    const { tasks } = await collectPages(lab.control.listTasks({ filters: [] }, { signal: bound() }));
     const running = new Set(
       tasks.filter(({ status }) => status?.state === TaskState.RUNNING).map(({ serviceName }) => serviceName),
     );
@@ -44,7 +44,7 @@ async function untilAllRun(names: readonly string[]): Promise<void> {
 /** The namespaces of overlay networks that are pinned on the nodes. */
 function pins(): readonly string[] {
   return lab.lab.nodes.flatMap(({ name }) => {
-    const dir = `${placesOf(lab.lab.name, name).runDir}/netns`;
+    const dir = `${labNodePaths(lab.lab.name, name).runDir}/netns`;
     return existsSync(dir) ? readdirSync(dir).filter((each) => each.startsWith("overlay-")) : [];
   });
 }

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { SECTIONS, type Sections } from "../../proto/fields/sections.ts";
 import type { TypedRow } from "../../proto/fields/table.ts";
 import { typeOf } from "../../proto/fields/values.ts";
-import type { WholeServiceSpec } from "../../proto/model/objects.ts";
+import type { NormalizedServiceSpec } from "../../proto/model/objects.ts";
 import { FRONT_ENDS, Rejected, ServiceCluster, combined, created } from "./support/service-front-ends.ts";
 import { SAMPLES } from "./support/service-samples.ts";
 
@@ -16,7 +16,7 @@ const SHARED = (Object.entries(SECTIONS) as [string, Sections[keyof Sections]][]
       if (row === "nested") return [];
       const has = { cli: row.flag, api: row.outputOnly === true ? null : row.docker, stack: row.compose };
       const frontEnds = FRONT_ENDS.filter((frontEnd) => has[frontEnd] !== null);
-      const valueOf = (spec: WholeServiceSpec): unknown => Reflect.get(section.get(spec) ?? section.empty, key);
+      const valueOf = (spec: NormalizedServiceSpec): unknown => Reflect.get(section.get(spec) ?? section.empty, key);
       const hasLimits = "type" in row && (/integer|duration|ratio/.test(row.type) || "words" in typeOf(row));
       return [{ id: `${name}.${key}`, frontEnds, valueOf, hasLimits }];
     }),
@@ -30,7 +30,7 @@ test("every sample belongs to a row that several front ends have", () => {
   );
 });
 
-let bare: Promise<WholeServiceSpec> | undefined;
+let bare: Promise<NormalizedServiceSpec> | undefined;
 
 for (const { id, frontEnds, valueOf, hasLimits } of SHARED)
   test(`${id} is the same through ${frontEnds.join(", ")}`, async () => {
@@ -41,7 +41,7 @@ for (const { id, frontEnds, valueOf, hasLimits } of SHARED)
     );
     assert.ok(bad !== undefined || !hasLimits, "the sample needs a bad value");
     const unchanged = needs === undefined ? await (bare ??= created("cli", {})) : await created("cli", needs);
-    let expected: WholeServiceSpec | undefined;
+    let expected: NormalizedServiceSpec | undefined;
     for (const frontEnd of frontEnds) {
       const cluster = await ServiceCluster.start();
       if (bad !== undefined)

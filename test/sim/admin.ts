@@ -6,8 +6,8 @@ import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { Node } from "../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec, NodeSpec_Availability } from "../../proto/gen/specs.ts";
-import { THIS_PROGRAM } from "../../proto/model/levels.ts";
-import { wholeNode } from "../../proto/model/objects.ts";
+import { THIS_RELEASE } from "../../proto/model/levels.ts";
+import { normalizeNode } from "../../proto/model/objects.ts";
 import type { Store } from "../../manager/store/store.ts";
 import type { Machine, Running } from "./machine.ts";
 
@@ -30,7 +30,7 @@ export async function createMachines(store: Store, machines: readonly Machine[])
     for (const [place, { name }] of machines.entries()) {
       const role = place === 0 ? NodeRole.MANAGER : NodeRole.WORKER;
       const spec = { ...NodeSpec.create(), availability: NodeSpec_Availability.DRAIN, role };
-      tx.nodes.create(wholeNode(Node.create({ id: name, spec, role })));
+      tx.nodes.create(normalizeNode(Node.create({ id: name, spec, role })));
     }
   });
 }
@@ -136,7 +136,7 @@ export class Admin {
     machine.wipe();
     const caller = { kind: "node", nodeId: name, role: "manager", clusterId, addr } as const;
     const joined = await leader.leading?.membership.join(
-      { addr, raftId: 0, program: THIS_PROGRAM },
+      { addr, raftId: 0, program: THIS_RELEASE },
       { caller, signal },
     );
     if (joined === undefined || machine.isUp) return;

@@ -12,7 +12,7 @@ import {
 import { NodeDescription, type Task, TaskStatus } from "../../proto/gen/objects.ts";
 import { Resources } from "../../proto/gen/specs.ts";
 import { VERSION } from "../../proto/model/levels.ts";
-import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { Running } from "./machine.ts";
 
@@ -202,7 +202,7 @@ export class SimAgent {
   #next({ id, desiredState, status, spec }: Task): TaskState | undefined {
     const { hosts, random, mayFail, slowness } = this.#options;
     const state = Math.max(this.#states.get(id) ?? TaskState.NEW, status?.state ?? TaskState.NEW) as TaskState;
-    if (isEnded(state) || state < TaskState.ASSIGNED) return undefined;
+    if (isTerminal(state) || state < TaskState.ASSIGNED) return undefined;
     const real = hosts?.stateOf(id) ?? state;
     if (real > state) return real;
     if (mayFail() && random.float() < slowness) return undefined;

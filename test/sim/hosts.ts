@@ -2,7 +2,7 @@
 // each volume. It judges every start by its own reading of the task, and shares no rule with the managers.
 
 import type { Task } from "../../proto/gen/objects.ts";
-import { TaskState, isEnded } from "../../proto/model/task-state.ts";
+import { TaskState, isTerminal } from "../../proto/model/task-state.ts";
 import type { HostRecord } from "./agent.ts";
 
 interface Container {
@@ -38,7 +38,7 @@ export class Hosts implements HostRecord {
   step(nodeId: string, task: Task, state: TaskState): void {
     if (state <= this.stateOf(task.id)) return;
     this.#states.set(task.id, state);
-    if (isEnded(state)) this.#running.delete(task.id);
+    if (isTerminal(state)) this.#running.delete(task.id);
     else if (state === TaskState.STARTING) this.#start({ nodeId, task, isExempt: false });
   }
 

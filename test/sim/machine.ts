@@ -2,12 +2,12 @@
 // real storage, the real store, and the leader's real passes; what joins them is what the daemon does, without sockets and certificates.
 
 import { EMPTY_HARD_STATE, type RaftId } from "raft-ts";
-import { draftStore, foundGroup } from "../../manager/found.ts";
+import { draftStore, createGroup } from "../../manager/found.ts";
 import type { HostProbe } from "../../manager/dispatcher/host-watch.ts";
 import type { Source } from "../../manager/history/fetcher.ts";
-import { HistoryKeeper } from "../../manager/history/keeper.ts";
+import { HistoryStore } from "../../manager/history/keeper.ts";
 import type { History } from "../../manager/history/types.ts";
-import { Leading } from "../../manager/leading.ts";
+import { LeaderServices } from "../../manager/leading.ts";
 import { RaftStorage } from "../../manager/replication/raft-storage.ts";
 import { ReplicatedLog } from "../../manager/replication/replicated-log.ts";
 import type { Proposer, ReplayTarget } from "../../manager/store/proposer.ts";
@@ -16,7 +16,7 @@ import { defined } from "../../proto/base/assert.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import { Group } from "../../proto/base/group.ts";
 import type { Logger } from "../../proto/base/log.ts";
-import { Notice } from "../../proto/base/notice.ts";
+import { Notifier } from "../../proto/base/notice.ts";
 import { type Random, seededRandom } from "../../proto/base/random.ts";
 import { type Loss, SimDisk } from "../support/sim-disk.ts";
 import type { Checks, Watched } from "./checks.ts";
@@ -53,10 +53,10 @@ export interface Running extends Watched {
   readonly log: ReplicatedLog;
   readonly store: Store;
   readonly storage: RaftStorage;
-  readonly keeper: HistoryKeeper;
+  readonly keeper: HistoryStore;
   readonly history: History;
   /** What it does as the leader; undefined while it is not. */
-  leading: Leading | undefined;
+  leading: LeaderServices | undefined;
 }
 
 export class Machine {
@@ -157,7 +157,7 @@ export class Machine {
     const { raftId } = storage.meta;
     this.raftId = raftId;
     const store = new Store({ now: () => process.clock.now() });
-    const keeper = await HistoryKeeper.open({
+    const keeper = await HistoryStore.open({
       disk,
       dir: DIR,
       clock: process.clock,
@@ -247,7 +247,7 @@ export class Machine {
     if (this.isFirst) {
       const draft = draftStore(process.clock, undefined);
       if (found === undefined) await fill(draft);
-      const storage = found ?? (await foundGroup(options, { draft, self, clusterId }, signal));
+      const storage = found ?? (await createGroup(options, { draft, self, clusterId }, signal));
       const snapshot = await storage.loadSnapshot();
       if (snapshot !== undefined) checks.began({ ...snapshot.meta, bytes: snapshot.bytes });
       return storage;
@@ -305,7 +305,7 @@ export class Machine {
     const { process, store, log, history } = running;
     const { random, logger, stop } = options;
     const { clock } = process;
-    const changed = new Notice();
+    const changed = new Notifier();
     log.subscribe(() => changed.raise());
     while (!stop.aborted) {
       const { role, term } = log.status();
@@ -313,7 +313,7 @@ export class Machine {
         this.#trace(`leads in term ${term}`);
         const probe = (): Promise<void> => Promise.resolve();
         const probeHost = this.#world.probeHost(process);
-        const leading = new Leading({
+        const leading = new LeaderServices({
           term,
           store,
           log,

@@ -3,11 +3,11 @@
 
 import type { Message, RaftId } from "raft-ts";
 import type { Source } from "../../manager/history/fetcher.ts";
-import type { HistoryKeeper } from "../../manager/history/keeper.ts";
+import type { HistoryStore } from "../../manager/history/keeper.ts";
 import type { Member } from "../../manager/replication/membership.ts";
 import type { OutgoingSnapshot, Transport, TransportReceiver } from "../../manager/replication/transport.ts";
 import { messageFromWire, messageToWire } from "../../manager/replication/grpc/raft-wire.ts";
-import { THIS_PROGRAM } from "../../proto/model/levels.ts";
+import { THIS_RELEASE } from "../../proto/model/levels.ts";
 import { aborted } from "../../proto/base/abort.ts";
 import { defined } from "../../proto/base/assert.ts";
 import type { IndexRange } from "../../proto/gen/history-segments.ts";
@@ -34,7 +34,7 @@ export interface Endpoint {
   readonly raftId: RaftId;
   readonly process: SimProcess;
   readonly receiver: TransportReceiver;
-  readonly keeper: HistoryKeeper;
+  readonly keeper: HistoryStore;
   /** When each peer was last heard. */
   readonly heard: Map<RaftId, number>;
 }
@@ -99,7 +99,7 @@ export class Network {
         const member = peers.get(id);
         return member === undefined || !this.#isJoined(endpoint, member) ? undefined : endpoint.heard.get(id);
       },
-      programOf: () => THIS_PROGRAM,
+      programOf: () => THIS_RELEASE,
     };
   }
 

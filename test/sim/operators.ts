@@ -18,7 +18,7 @@ import {
   UpdateConfig_Order,
   VolumePolicy,
 } from "../../proto/gen/specs.ts";
-import { type WholeService, type WholeServiceSpec, wholeCluster } from "../../proto/model/objects.ts";
+import { type NormalizedService, type NormalizedServiceSpec, normalizeCluster } from "../../proto/model/objects.ts";
 import { LOCAL } from "../support/network-control.ts";
 import { NFS, type SpecOptions, local, specOf } from "../support/volume-cluster.ts";
 import type { SimAgent } from "./agent.ts";
@@ -59,7 +59,7 @@ export class Operators {
 
   /** As `swarm init` makes it. */
   static async createCluster(store: Store, id: string): Promise<void> {
-    const cluster = wholeCluster(Cluster.create({ id, spec: { onVolumeUnavailable: VolumePolicy.WAIT } }));
+    const cluster = normalizeCluster(Cluster.create({ id, spec: { onVolumeUnavailable: VolumePolicy.WAIT } }));
     await store.update((tx) => tx.clusters.create(cluster));
   }
 
@@ -139,11 +139,11 @@ export class Operators {
     }
   }
 
-  #scaled({ spec }: WholeService, { replicas = 1 }: SpecOptions): WholeServiceSpec {
+  #scaled({ spec }: NormalizedService, { replicas = 1 }: SpecOptions): NormalizedServiceSpec {
     return { ...spec, mode: { $case: "replicated", value: { replicas: this.#random.int(0, replicas + 1) } } };
   }
 
-  #withImage(spec: WholeServiceSpec, kind: string): WholeServiceSpec {
+  #withImage(spec: NormalizedServiceSpec, kind: string): NormalizedServiceSpec {
     const container = { ...spec.task.container, image: `${kind}:${this.#random.int(1, 1_000)}` };
     return {
       ...spec,

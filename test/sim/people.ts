@@ -24,7 +24,7 @@ import {
   UpdateConfig_FailureAction,
   UpdateConfig_Order,
 } from "../../proto/gen/specs.ts";
-import { type WholeService, type WholeServiceSpec, wholeServiceSpec } from "../../proto/model/objects.ts";
+import { type NormalizedService, type NormalizedServiceSpec, normalizeServiceSpec } from "../../proto/model/objects.ts";
 import { isIngressPort } from "../../proto/model/port.ts";
 import { isJob } from "../../proto/model/service-mode.ts";
 import { wantsToRun } from "../../proto/model/task-state.ts";
@@ -128,8 +128,12 @@ export class People {
 
   async #change(
     store: Store,
-    { id }: WholeService,
-    change: { readonly spec?: WholeServiceSpec; readonly rollbackTo?: number; readonly canary?: number | undefined },
+    { id }: NormalizedService,
+    change: {
+      readonly spec?: NormalizedServiceSpec;
+      readonly rollbackTo?: number;
+      readonly canary?: number | undefined;
+    },
   ): Promise<void> {
     const { version } = findService(store.view(), id).meta;
     await updateService(
@@ -149,8 +153,8 @@ export class People {
     });
   }
 
-  #spec(name: Name, networks: readonly string[]): WholeServiceSpec {
-    const base = wholeServiceSpec(ServiceSpec.create({ name }));
+  #spec(name: Name, networks: readonly string[]): NormalizedServiceSpec {
+    const base = normalizeServiceSpec(ServiceSpec.create({ name }));
     const task = { ...base.task, container: { ...base.task.container, image: "image:1" } };
     const spec = { ...base, task, update: this.#config(), rollback: this.#config() };
     const totalCompletions = this.#random.int(1, REPLICAS_MAX);
@@ -178,14 +182,14 @@ export class People {
     }
   }
 
-  #scaled(spec: WholeServiceSpec): WholeServiceSpec {
+  #scaled(spec: NormalizedServiceSpec): NormalizedServiceSpec {
     const most = spec.endpoint.ports.some((port) => !isIngressPort(port)) ? WORKERS.length : REPLICAS_MAX;
     const replicas = this.#random.int(0, most + 1);
     return spec.mode.$case === "replicated" ? { ...spec, mode: { $case: "replicated", value: { replicas } } } : spec;
   }
 
   /** On other networks, with another port. */
-  #placed(spec: WholeServiceSpec, present: readonly string[]): WholeServiceSpec {
+  #placed(spec: NormalizedServiceSpec, present: readonly string[]): NormalizedServiceSpec {
     const random = this.#random;
     const targets = present.filter(() => random.float() < 0.75);
     const networks = targets.map((target) => NetworkAttachmentConfig.create({ target }));
@@ -196,7 +200,7 @@ export class People {
   }
 
   /** With another image and other rules, and perhaps on other networks; of a job another run. */
-  #renewed(old: WholeServiceSpec, networks: readonly string[]): WholeServiceSpec {
+  #renewed(old: NormalizedServiceSpec, networks: readonly string[]): NormalizedServiceSpec {
     const isPlaced = PLACED.some((name) => name === old.name);
     const spec = isPlaced && this.#random.float() < 0.5 ? this.#placed(old, networks) : old;
     const { task } = spec;
@@ -206,7 +210,7 @@ export class People {
     return isJob(spec) ? renewed : { ...renewed, update: this.#config(), rollback: this.#config() };
   }
 
-  #config(): WholeServiceSpec["update"] {
+  #config(): NormalizedServiceSpec["update"] {
     const random = this.#random;
     return {
       ...UpdateConfig.create(),
@@ -232,7 +236,7 @@ function networksOf(store: Store): readonly string[] {
 }
 
 /** Also where an update went on without a slot: beside its old task there was no room, and there will be none. */
-function needsMending(store: Store, { id, spec, specVersion, updateStatus }: WholeService): boolean {
+function needsMending(store: Store, { id, spec, specVersion, updateStatus }: NormalizedService): boolean {
   const wanted = store
     .view()
     .tasks.byService(id)

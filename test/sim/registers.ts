@@ -7,7 +7,7 @@ import { SwarmError } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { Node } from "../../proto/gen/objects.ts";
 import { NodeSpec, NodeSpec_Availability } from "../../proto/gen/specs.ts";
-import { wholeNode } from "../../proto/model/objects.ts";
+import { normalizeNode } from "../../proto/model/objects.ts";
 import type { Model, Operation } from "../support/linearizability.ts";
 
 /** A swap writes a value of its own and hears the one before it. */
@@ -76,7 +76,7 @@ export class Registers {
       for (const register of this.#histories.keys()) {
         if (tx.nodes.get(registerId(register)) !== undefined) continue;
         const spec = { ...NodeSpec.create(), availability: NodeSpec_Availability.DRAIN };
-        tx.nodes.create(wholeNode(Node.create({ id: registerId(register), spec })));
+        tx.nodes.create(normalizeNode(Node.create({ id: registerId(register), spec })));
       }
     });
   }

@@ -7,7 +7,7 @@ import type { ReadTx } from "../../manager/store/tx.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { DeploymentState, hasEnded } from "../../proto/model/stack.ts";
-import { gather } from "../../proto/rpc/pages.ts";
+import { collectPages } from "../../proto/rpc/pages.ts";
 import { stackMessages } from "../../proto/rpc/stack-messages.ts";
 import { LOCAL } from "../support/network-control.ts";
 import { SHOP, assertRelease, shop } from "../support/shop.ts";
@@ -43,7 +43,7 @@ export class Releases {
     const images = broken === undefined ? {} : { [broken]: random.float() < 0.8 ? "bad" : "stuck" };
     const messages = stackMessages(shop(release, images), { requestId: String(release), timeoutMs: 90_000 });
     try {
-      await gather(leading.control.deployStack(messages, LOCAL));
+      await collectPages(leading.control.deployStack(messages, LOCAL));
     } catch (error) {
       if (!(error instanceof SwarmError) || error.code === "InvalidArgument") throw error;
     }

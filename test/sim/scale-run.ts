@@ -4,7 +4,7 @@
 
 import { performance } from "node:perf_hooks";
 import { type Placement, Placement_Strategy } from "../../proto/gen/specs.ts";
-import type { WholeServiceSpec } from "../../proto/model/objects.ts";
+import type { NormalizedServiceSpec } from "../../proto/model/objects.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
 import { ScaleCluster } from "./scale.ts";
 
@@ -53,12 +53,15 @@ function placed(cluster: ScaleCluster): number {
   return cluster.view.tasks.all().filter(({ status }) => status.state >= TaskState.ASSIGNED).length;
 }
 
-function placing(change: Partial<Placement>): (spec: WholeServiceSpec) => WholeServiceSpec {
+function placing(change: Partial<Placement>): (spec: NormalizedServiceSpec) => NormalizedServiceSpec {
   return ({ task, ...spec }) => ({ ...spec, task: { ...task, placement: { ...task.placement, ...change } } });
 }
 
 /** Besides reservations, which all services have. */
-const WIDER: readonly { readonly name: string; readonly change: (spec: WholeServiceSpec) => WholeServiceSpec }[] = [
+const WIDER: readonly {
+  readonly name: string;
+  readonly change: (spec: NormalizedServiceSpec) => NormalizedServiceSpec;
+}[] = [
   { name: "constrained", change: placing({ constraints: ["node.labels.zone!=z0", "node.platform.os==linux"] }) },
   { name: "one per node", change: placing({ maxReplicasPerNode: 1 }) },
   { name: "by zones", change: placing({ preferences: [{ spread: "node.labels.zone" }] }) },
@@ -70,7 +73,7 @@ function services(nodes: number): readonly number[] {
 }
 
 /** Tasks that wait for nodes, and then the nodes come: what follows is placing alone, with its commits. */
-async function backlog(nodes: number, change?: (spec: WholeServiceSpec) => WholeServiceSpec): Promise<Part> {
+async function backlog(nodes: number, change?: (spec: NormalizedServiceSpec) => NormalizedServiceSpec): Promise<Part> {
   const cluster = new ScaleCluster();
   await cluster.addServices({ services: services(nodes), ...(change === undefined ? {} : { change }) });
   await cluster.rest();

@@ -12,18 +12,18 @@ import { StoreChanges } from "../../proto/gen/control.ts";
 import { Node, NodeDescription, NodeStatus, NodeStatus_State, Service } from "../../proto/gen/objects.ts";
 import { NodeSpec, NodeSpec_Availability, Resources, ServiceSpec } from "../../proto/gen/specs.ts";
 import {
-  type WholeServiceSpec,
-  type WholeTask,
-  wholeNode,
-  wholeService,
-  wholeServiceSpec,
+  type NormalizedServiceSpec,
+  type NormalizedTask,
+  normalizeNode,
+  normalizeService,
+  normalizeServiceSpec,
 } from "../../proto/model/objects.ts";
-import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
 
 export interface ScaleShape {
   /** Replicas of each service. */
   readonly services: readonly number[];
-  readonly change?: (spec: WholeServiceSpec) => WholeServiceSpec;
+  readonly change?: (spec: NormalizedServiceSpec) => NormalizedServiceSpec;
 }
 
 const BATCH = 100;
@@ -70,7 +70,7 @@ export class ScaleCluster {
       Array.from({ length: count }, (_, index) => index),
       (tx, index) =>
         tx.nodes.create(
-          wholeNode(
+          normalizeNode(
             Node.create({
               id: `node${String(index).padStart(21, "0")}`,
               spec: { ...NodeSpec.create(), labels: { zone: `z${index % zones}` } },
@@ -90,7 +90,7 @@ export class ScaleCluster {
   addServices({ services, change = (spec) => spec }: ScaleShape): Promise<void> {
     return this.#inBatches(services, (tx, replicas) => {
       const id = `service${String((this.#ids += 1)).padStart(18, "0")}`;
-      const base = wholeServiceSpec(ServiceSpec.create({ name: id }));
+      const base = normalizeServiceSpec(ServiceSpec.create({ name: id }));
       const reservations = { ...Resources.create(), nanoCpus: 1e8, memoryBytes: 2 ** 26 };
       const container = { ...base.task.container, image: "registry.example/team/web:1", env: ["A=1", "B=2"] };
       const spec = change({
@@ -98,7 +98,7 @@ export class ScaleCluster {
         mode: { $case: "replicated", value: { replicas } },
         task: { ...base.task, container, reservations },
       });
-      tx.services.create(wholeService(Service.create({ id, spec, specVersion: 1 })));
+      tx.services.create(normalizeService(Service.create({ id, spec, specVersion: 1 })));
     });
   }
 
@@ -113,7 +113,7 @@ export class ScaleCluster {
   /** What agents report when all goes well: wanted tasks run, others stop. */
   async report(): Promise<number> {
     const due = this.view.tasks.all().filter(({ status, desiredState }) => {
-      if (status.state < TaskState.ASSIGNED || isEnded(status.state)) return false;
+      if (status.state < TaskState.ASSIGNED || isTerminal(status.state)) return false;
       return wantsToRun(desiredState) ? status.state < TaskState.RUNNING : true;
     });
     for (let from = 0; from < due.length; from += REPORTS) {
@@ -154,7 +154,7 @@ export class ScaleCluster {
     });
   }
 
-  changeServices(change: (spec: WholeServiceSpec) => WholeServiceSpec): Promise<void> {
+  changeServices(change: (spec: NormalizedServiceSpec) => NormalizedServiceSpec): Promise<void> {
     return this.#inBatches(this.view.services.all(), (tx, { id }) => {
       const service = tx.services.get(id);
       if (service !== undefined) tx.services.update({ ...service, spec: change(service.spec) });
@@ -173,7 +173,7 @@ export class ScaleCluster {
     return new PassRunner({ passes, logger: silentLogger, strict: true });
   }
 
-  #reported(task: WholeTask): WholeTask {
+  #reported(task: NormalizedTask): NormalizedTask {
     const state = wantsToRun(task.desiredState) ? TaskState.RUNNING : TaskState.SHUTDOWN;
     return { ...task, status: { ...task.status, state, atMs: this.#nowMs, message: "started" } };
   }

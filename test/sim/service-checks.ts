@@ -4,10 +4,10 @@
 import type { ReadTx } from "../../manager/store/tx.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
-import type { WholeNode, WholeService, WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { completionsOf, maxConcurrentOf, replicasOf } from "../../proto/model/service-mode.ts";
-import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
-import { UPDATE_CAUSE, currentPlan, isUnderWay } from "../../proto/model/update-plan.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
+import { UPDATE_CAUSE, currentPlan, isUpdateInProgress } from "../../proto/model/update-plan.ts";
 import { slotKey } from "../../manager/store/slot-name.ts";
 import { WORKERS } from "./work.ts";
 
@@ -41,8 +41,8 @@ export class ServiceChecks {
     return undefined;
   }
 
-  #tooManyInUpdate(view: ReadTx, service: WholeService): string | undefined {
-    if (!isUnderWay(service.updateStatus)) return undefined;
+  #tooManyInUpdate(view: ReadTx, service: NormalizedService): string | undefined {
+    if (!isUpdateInProgress(service.updateStatus)) return undefined;
     const { parallelism } = currentPlan(service);
     // What failed, does not run in time, or belongs to a node that is down, is waited for no longer.
     const failed = new Set([...service.updateStatus.failedSlots, ...service.updateStatus.forgivenSlots]);
@@ -65,13 +65,13 @@ export class ServiceChecks {
 }
 
 /** The other slots do not wait for a successor that has no node while its predecessor's node takes no tasks. */
-function cannotRunAnyway(view: ReadTx, { replaces, status }: WholeTask): boolean {
+function cannotRunAnyway(view: ReadTx, { replaces, status }: NormalizedTask): boolean {
   const node = view.nodes.get(view.tasks.get(replaces)?.nodeId ?? "");
   if (node === undefined || status.state >= TaskState.ASSIGNED) return false;
   return node.spec.availability !== NodeSpec_Availability.ACTIVE || node.status.state === NodeStatus_State.DOWN;
 }
 
-function tooManyOfJob(view: ReadTx, service: WholeService): string | undefined {
+function tooManyOfJob(view: ReadTx, service: NormalizedService): string | undefined {
   const tasks = view.tasks.byService(service.id);
   const atOnce = maxConcurrentOf(service.spec);
   const active = tasks.filter((task) => isOfNewestRun(task, service) && isComingOrUp(task)).length;
@@ -80,8 +80,8 @@ function tooManyOfJob(view: ReadTx, service: WholeService): string | undefined {
 }
 
 /** Of each slot. */
-function newestWanted(tasks: readonly WholeTask[]): ReadonlyMap<string, WholeTask> {
-  const newest = new Map<string, WholeTask>();
+function newestWanted(tasks: readonly NormalizedTask[]): ReadonlyMap<string, NormalizedTask> {
+  const newest = new Map<string, NormalizedTask>();
   for (const task of tasks) {
     if (!wantsToRun(task.desiredState)) continue;
     const other = newest.get(slotKey(task));
@@ -90,30 +90,30 @@ function newestWanted(tasks: readonly WholeTask[]): ReadonlyMap<string, WholeTas
   return newest;
 }
 
-function isWell(view: ReadTx, task: WholeTask): boolean {
+function isWell(view: ReadTx, task: NormalizedTask): boolean {
   const node = view.nodes.get(task.nodeId);
   const isUp = wantsToRun(task.desiredState) && task.status.state === TaskState.RUNNING;
   return isUp && node !== undefined && isWhole(node);
 }
 
-function isWhole({ status, spec }: WholeNode): boolean {
+function isWhole({ status, spec }: NormalizedNode): boolean {
   return status.state === NodeStatus_State.READY && spec.availability !== NodeSpec_Availability.DRAIN;
 }
 
-function isComingOrUp({ desiredState, status }: WholeTask): boolean {
-  return wantsToRun(desiredState) && !isEnded(status.state);
+function isComingOrUp({ desiredState, status }: NormalizedTask): boolean {
+  return wantsToRun(desiredState) && !isTerminal(status.state);
 }
 
-function isOfNewestRun(task: WholeTask, { jobStatus }: WholeService): boolean {
+function isOfNewestRun(task: NormalizedTask, { jobStatus }: NormalizedService): boolean {
   return task.jobIteration === (jobStatus?.iteration ?? 0);
 }
 
 /** What is not as it should be of a service in a cluster that is whole and rests; undefined: all is. */
-export function restProblem(view: ReadTx, service: WholeService): string | undefined {
+export function restProblem(view: ReadTx, service: NormalizedService): string | undefined {
   const { spec, pendingDelete, updateStatus } = service;
   const { name } = spec;
   if (pendingDelete) return `service ${name} is not removed`;
-  if (isUnderWay(updateStatus)) return `the update of ${name} has not ended: ${updateStatus.message}`;
+  if (isUpdateInProgress(updateStatus)) return `the update of ${name} has not ended: ${updateStatus.message}`;
   if (service.jobStatus?.halted === true) return undefined;
   const tasks = view.tasks.byService(service.id);
   const completed = tasks.filter((task) => isOfNewestRun(task, service) && isDone(task));
@@ -137,6 +137,6 @@ export function restProblem(view: ReadTx, service: WholeService): string | undef
   }
 }
 
-function isDone({ status, desiredState }: WholeTask): boolean {
+function isDone({ status, desiredState }: NormalizedTask): boolean {
   return status.state === TaskState.COMPLETE && desiredState < TaskState.REMOVE;
 }

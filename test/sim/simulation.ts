@@ -5,8 +5,8 @@ import { crc32 } from "node:zlib";
 import { type Logger, createLogger, silentLogger } from "../../proto/base/log.ts";
 import { type Random, seededRandom } from "../../proto/base/random.ts";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
-import type { WholeService } from "../../proto/model/objects.ts";
-import { isUnderWay } from "../../proto/model/update-plan.ts";
+import type { NormalizedService } from "../../proto/model/objects.ts";
+import { isUpdateInProgress } from "../../proto/model/update-plan.ts";
 import type { HostProbe } from "../../manager/dispatcher/host-watch.ts";
 import type { Store } from "../../manager/store/store.ts";
 import { checkAlways } from "../support/cluster-invariants.ts";
@@ -241,12 +241,12 @@ class Simulation {
 
   /** Without faults every update ends by itself, whatever its image. Then people do away with what would never rest. */
   async #mend(): Promise<void> {
-    const underWay = (): readonly WholeService[] | undefined =>
+    const underWay = (): readonly NormalizedService[] | undefined =>
       this.#admin
         .leader()
         ?.store.view()
         .services.all()
-        .filter(({ updateStatus, pendingDelete }) => !pendingDelete && isUnderWay(updateStatus));
+        .filter(({ updateStatus, pendingDelete }) => !pendingDelete && isUpdateInProgress(updateStatus));
     const isOver = await this.#until(UPDATES_MS, () => underWay()?.length === 0);
     this.#checks.check(
       isOver,

@@ -4,14 +4,14 @@ import assert from "node:assert/strict";
 import type { Command } from "commander";
 import { readCommandLine } from "../../deploy/cli/command-line.ts";
 import type { Context } from "../../deploy/cli/context.ts";
-import { NOUNS, createProgram } from "../../deploy/cli/program.ts";
+import { TOP_LEVEL_COMMANDS, createProgram } from "../../deploy/cli/program.ts";
 import { visibleCommands } from "../../deploy/cli/usage.ts";
 
 /** Loads every subcommand. */
 export async function loadProgram(): Promise<Command> {
   const program = createProgram();
   const context = { signal: new AbortController().signal } as Context;
-  for (const noun of NOUNS) {
+  for (const noun of TOP_LEVEL_COMMANDS) {
     const command = program.commands.find((each) => each.name() === noun.name);
     assert.ok(command !== undefined, noun.name);
     (await noun.load())(command, context);

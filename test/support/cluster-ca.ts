@@ -7,9 +7,9 @@ import { seededRandom } from "../../proto/base/random.ts";
 import { NodeCaService } from "../../proto/gen/ca.ts";
 import { Cluster } from "../../proto/gen/objects.ts";
 import { newId } from "../../proto/model/ids.ts";
-import { wholeCluster } from "../../proto/model/objects.ts";
+import { normalizeCluster } from "../../proto/model/objects.ts";
 import { RpcServer } from "../../proto/rpc/serve.ts";
-import { callerOf } from "../../proto/rpc/tls-caller.ts";
+import { tlsCallerOf } from "../../proto/rpc/tls-caller.ts";
 import { type NodeRoleName, type TlsIdentity, serverCredentials } from "../../proto/rpc/tls.ts";
 import { newKeyAndRequest } from "../../agent/identity-request.ts";
 import { Authority, type Root, createRoot } from "../../manager/ca/authority.ts";
@@ -40,7 +40,7 @@ export async function makeClusterCa(options: { readonly seed: number; readonly c
   store.attach(immediate());
   const clusterId = newId(sources.random);
   const rootCa = rootCaObject(root, sources.random);
-  await store.update((tx) => tx.clusters.create(wholeCluster(Cluster.create({ id: clusterId, rootCa }))));
+  await store.update((tx) => tx.clusters.create(normalizeCluster(Cluster.create({ id: clusterId, rootCa }))));
   return {
     root,
     clusterId,
@@ -66,7 +66,7 @@ export interface CaServer {
 export async function serveCa(ca: ClusterCa, clock: Clock = systemClock): Promise<CaServer> {
   let identity = await ca.certify({ role: "manager" });
   const credentials = serverCredentials(() => identity);
-  const server = new RpcServer({ logger: silentLogger, callerOf: (call) => callerOf(call, clock) });
+  const server = new RpcServer({ logger: silentLogger, callerOf: (call) => tlsCallerOf(call, clock) });
   const anyone = ["anonymous", "worker", "manager"] as const;
   server.add(NodeCaService, nodeCaHandlers({ store: ca.store, clock, random: seededRandom(7), logger: silentLogger }), {
     getRootCaCertificate: anyone,

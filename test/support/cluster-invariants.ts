@@ -5,9 +5,9 @@ import { slotKey } from "../../manager/store/slot-name.ts";
 import { offsetOf, spanOf } from "../../manager/addresses/span.ts";
 import type { ReadTx } from "../../manager/store/tx.ts";
 import { PortConfig_PublishMode } from "../../proto/gen/specs.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { isIngressPort, printPort } from "../../proto/model/port.ts";
-import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
 
 export function checkAlways(view: ReadTx): void {
   const tasks = view.tasks.all();
@@ -47,7 +47,7 @@ function checkAddresses(view: ReadTx): void {
   for (const { endpoint, id } of view.services.all())
     for (const at of endpoint?.virtualAddresses ?? []) claim(`service ${id}`, at);
   for (const task of view.tasks.all()) {
-    if (isEnded(task.status.state) || (neverAssigned(task) && !wantsToRun(task.desiredState))) continue;
+    if (isTerminal(task.status.state) || (neverAssigned(task) && !wantsToRun(task.desiredState))) continue;
     for (const { addresses, networkId } of task.networks)
       for (const address of addresses) claim(`task ${task.id}`, { networkId, address });
     // What is told to stop on a lost node may have lost its address to its successor.
@@ -69,7 +69,7 @@ function checkPublished(view: ReadTx): void {
   assert.equal(new Set(ports).size, ports.length, `no port is published by two services: ${ports.join(" ")}`);
 }
 
-function checkGeneric(view: ReadTx, nodeId: string, tasks: readonly WholeTask[]): void {
+function checkGeneric(view: ReadTx, nodeId: string, tasks: readonly NormalizedTask[]): void {
   const held = tasks.filter((task) => !neverAssigned(task)).flatMap((task) => task.generic);
   for (const { kind, count, names } of view.nodes.get(nodeId)?.description.resources?.generic ?? []) {
     const given = held.filter((each) => each.kind === kind);
@@ -81,17 +81,17 @@ function checkGeneric(view: ReadTx, nodeId: string, tasks: readonly WholeTask[])
 }
 
 /** It may not start yet, and may have been given what the task before it has. */
-function isStandby(task: WholeTask): boolean {
+function isStandby(task: NormalizedTask): boolean {
   return task.replaces !== "" && task.desiredState === TaskState.READY;
 }
 
-function neverAssigned(task: WholeTask): boolean {
+function neverAssigned(task: NormalizedTask): boolean {
   return task.status.state < TaskState.ASSIGNED;
 }
 
 /** A node has room for its tasks both before and after its standbys take the places of their predecessors. */
 function checkNode(view: ReadTx, nodeId: string): void {
-  const tasks = view.tasks.byNode(nodeId).filter((task) => !neverAssigned(task) && !isEnded(task.status.state));
+  const tasks = view.tasks.byNode(nodeId).filter((task) => !neverAssigned(task) && !isTerminal(task.status.state));
   // One that was withdrawn has not run either.
   const pairs = tasks.filter(
     (task) =>
@@ -110,9 +110,9 @@ function checkNode(view: ReadTx, nodeId: string): void {
   if (waiting.length > 0) checkRoom(view, nodeId, after);
 }
 
-function checkRoom(view: ReadTx, nodeId: string, tasks: readonly WholeTask[]): void {
+function checkRoom(view: ReadTx, nodeId: string, tasks: readonly NormalizedTask[]): void {
   const { nanoCpus = 0, memoryBytes = 0 } = view.nodes.get(nodeId)?.description.resources ?? {};
-  const sum = (of: (task: WholeTask) => number): number => tasks.reduce((total, task) => total + of(task), 0);
+  const sum = (of: (task: NormalizedTask) => number): number => tasks.reduce((total, task) => total + of(task), 0);
   assert.ok(sum((task) => task.spec.reservations.nanoCpus) <= nanoCpus, `the CPUs of node ${nodeId} are not oversold`);
   assert.ok(
     sum((task) => task.spec.reservations.memoryBytes) <= memoryBytes,

@@ -14,12 +14,12 @@ import {
 } from "../../proto/gen/objects.ts";
 import { ClusterSpec, ContainerSpec, NodeSpec, ServiceSpec, TaskSpec } from "../../proto/gen/specs.ts";
 import {
-  wholeCluster,
-  wholeNode,
-  wholeService,
-  wholeServiceSpec,
-  wholeTask,
-  type WholeServiceSpec,
+  normalizeCluster,
+  normalizeNode,
+  normalizeService,
+  normalizeServiceSpec,
+  normalizeTask,
+  type NormalizedServiceSpec,
 } from "../../proto/model/objects.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
 import type { LevelGate } from "../../manager/store/level-gate.ts";
@@ -52,7 +52,7 @@ export async function addCluster(store: Store, spec: Partial<ClusterSpec> = {}):
     joinTokenWorker: "worker-token",
     joinTokenManager: "manager-token",
   };
-  const object = wholeCluster({
+  const object = normalizeCluster({
     ...Cluster.create(),
     id: "c1",
     spec: { ...ClusterSpec.create(), name: "default", ...spec },
@@ -62,7 +62,7 @@ export async function addCluster(store: Store, spec: Partial<ClusterSpec> = {}):
 }
 
 export async function addNode(store: Store, id: string, change: Partial<Node> = {}): Promise<void> {
-  const object = wholeNode({
+  const object = normalizeNode({
     ...Node.create(),
     id,
     spec: NodeSpec.create(),
@@ -73,8 +73,8 @@ export async function addNode(store: Store, id: string, change: Partial<Node> = 
   await store.update((tx) => tx.nodes.create(object));
 }
 
-export function webSpec(change: Partial<ContainerSpec> = {}): WholeServiceSpec {
-  return wholeServiceSpec({
+export function webSpec(change: Partial<ContainerSpec> = {}): NormalizedServiceSpec {
+  return normalizeServiceSpec({
     ...ServiceSpec.create(),
     name: "web",
     task: { ...TaskSpec.create(), container: { ...ContainerSpec.create(), image: "web:1", ...change } },
@@ -83,7 +83,7 @@ export function webSpec(change: Partial<ContainerSpec> = {}): WholeServiceSpec {
 }
 
 export async function addService(store: Store, id: string, change: Partial<Service> = {}): Promise<void> {
-  const object = wholeService({ ...Service.create(), id, spec: webSpec(), specVersion: 1, ...change });
+  const object = normalizeService({ ...Service.create(), id, spec: webSpec(), specVersion: 1, ...change });
   await store.update((tx) => tx.services.create(object));
 }
 
@@ -94,7 +94,7 @@ export async function addTask(
   change: Partial<Task> & { readonly state?: TaskState } = {},
 ): Promise<void> {
   const { state = TaskState.RUNNING, ...rest } = change;
-  const object = wholeTask({
+  const object = normalizeTask({
     ...Task.create(),
     id,
     spec: webSpec().task,

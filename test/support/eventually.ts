@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 const BOUND_MS = 10_000;
 
 /** Settles when `condition` holds; fails with `describe()` when it does not within ten seconds. */
-export async function eventually(condition: () => boolean, describe: () => string = () => ""): Promise<void> {
+export async function spinUntil(condition: () => boolean, describe: () => string = () => ""): Promise<void> {
   const endMs = performance.now() + BOUND_MS;
   while (!condition()) {
     assert.ok(performance.now() < endMs, `not reached: ${String(condition)} ${describe()}`);

@@ -3,9 +3,9 @@
 
 import assert from "node:assert/strict";
 import { PassRunner } from "../../manager/pass-runner.ts";
-import { everything } from "../../manager/showing.ts";
+import { allCreateEvents } from "../../manager/showing.ts";
 import { leaderPasses } from "../../manager/leader.ts";
-import { allot, poolsOf } from "../../manager/addresses/subnets.ts";
+import { allocateSubnets, poolsOf } from "../../manager/addresses/subnets.ts";
 import { Store } from "../../manager/store/store.ts";
 import type { ReadTx, WriteTx } from "../../manager/store/tx.ts";
 import { silentLogger } from "../../proto/base/log.ts";
@@ -21,16 +21,16 @@ import {
 } from "../../proto/gen/objects.ts";
 import { NetworkSpec, NodeSpec, type NodeSpec_Availability, Resources } from "../../proto/gen/specs.ts";
 import {
-  type WholeNode,
-  type WholeService,
-  type WholeServiceSpec,
-  type WholeTask,
-  wholeNetwork,
-  wholeNode,
-  wholeService,
+  type NormalizedNode,
+  type NormalizedService,
+  type NormalizedServiceSpec,
+  type NormalizedTask,
+  normalizeNetwork,
+  normalizeNode,
+  normalizeService,
 } from "../../proto/model/objects.ts";
 import { replicasOf } from "../../proto/model/service-mode.ts";
-import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
 import { withStatus } from "../../proto/model/task-times.ts";
 import { checkAlways } from "./cluster-invariants.ts";
 import { FakeProposer } from "./fake-proposer.ts";
@@ -52,9 +52,9 @@ export class FakeCluster {
   /** Tasks of these services stop only when `settle` is told so: "stuck". */
   readonly stubborn: Set<string> = new Set();
   /** What becomes of a task instead of its next step; undefined: nothing else. The state it is in: it stays in it. */
-  fate: (task: WholeTask) => State | undefined = () => undefined;
+  fate: (task: NormalizedTask) => State | undefined = () => undefined;
   /** How a job's task ends; undefined: it runs on. */
-  jobEnd: (task: WholeTask) => State | undefined = () => TaskState.COMPLETE;
+  jobEnd: (task: NormalizedTask) => State | undefined = () => TaskState.COMPLETE;
   /** Called after each committed run of the passes. */
   afterRun: (view: ReadTx) => void = () => undefined;
   #runner: PassRunner;
@@ -75,7 +75,7 @@ export class FakeCluster {
   /** A leader that saw nothing of what was before. */
   newLeader(): void {
     this.#runner = this.#makeRunner();
-    this.#runner.observe(everything(this.view));
+    this.#runner.observe(allCreateEvents(this.view));
   }
 
   commit<T>(fn: (tx: WriteTx) => T): T {
@@ -100,7 +100,7 @@ export class FakeCluster {
     const resources = Resources.create({ nanoCpus: 8e9, memoryBytes: 8e9, ...size });
     this.commit((tx) =>
       tx.nodes.create(
-        wholeNode(
+        normalizeNode(
           Node.create({
             id,
             spec: NodeSpec.create(),
@@ -112,7 +112,7 @@ export class FakeCluster {
     );
   }
 
-  changeNode(id: string, change: (node: WholeNode) => WholeNode): void {
+  changeNode(id: string, change: (node: NormalizedNode) => NormalizedNode): void {
     this.commit((tx) => {
       const node = tx.nodes.get(id);
       if (node !== undefined) tx.nodes.update(change(node));
@@ -144,17 +144,17 @@ export class FakeCluster {
     const whole = NetworkSpec.create({ name: id, driver: "overlay" });
     const asked = { ...whole, ...spec };
     this.commit((tx) => {
-      const allotment = allot(tx, asked, poolsOf(tx));
-      tx.networks.create(wholeNetwork({ ...Network.create({ id, spec: whole }), spec: asked, ...allotment }));
+      const allotment = allocateSubnets(tx, asked, poolsOf(tx));
+      tx.networks.create(normalizeNetwork({ ...Network.create({ id, spec: whole }), spec: asked, ...allotment }));
     });
   }
 
-  createService(id: string, spec: WholeServiceSpec): void {
-    this.commit((tx) => tx.services.create(wholeService(Service.create({ id, spec, specVersion: 1 }))));
+  createService(id: string, spec: NormalizedServiceSpec): void {
+    this.commit((tx) => tx.services.create(normalizeService(Service.create({ id, spec, specVersion: 1 }))));
   }
 
   /** As `service update` does it. */
-  updateService(id: string, change: (spec: WholeServiceSpec) => WholeServiceSpec, canary = 0): void {
+  updateService(id: string, change: (spec: NormalizedServiceSpec) => NormalizedServiceSpec, canary = 0): void {
     this.commit((tx) => {
       const service = tx.services.get(id);
       if (service === undefined) return;
@@ -187,7 +187,7 @@ export class FakeCluster {
   }
 
   /** What an agent says of a task; nothing when the task is past it. */
-  report(task: WholeTask, state: State, error = ""): void {
+  report(task: NormalizedTask, state: State, error = ""): void {
     this.commit((tx) => {
       const found = tx.tasks.get(task.id);
       if (found === undefined || found.status.state >= state) return;
@@ -195,28 +195,28 @@ export class FakeCluster {
     });
   }
 
-  service(id: string): WholeService {
+  service(id: string): NormalizedService {
     const service = this.view.services.get(id);
     assert.ok(service, `service ${id} is there`);
     return service;
   }
 
-  tasksOf(serviceId: string): readonly WholeTask[] {
+  tasksOf(serviceId: string): readonly NormalizedTask[] {
     return [...this.view.tasks.byService(serviceId)].sort((a, b) => a.slot - b.slot || a.generation - b.generation);
   }
 
-  running(serviceId: string): readonly WholeTask[] {
+  running(serviceId: string): readonly NormalizedTask[] {
     return this.tasksOf(serviceId).filter(
       (task) => task.status.state === TaskState.RUNNING && task.desiredState === TaskState.RUNNING,
     );
   }
 
   /** The wanted task that takes the place of this one once it runs. */
-  follower(task: WholeTask): WholeTask | undefined {
+  follower(task: NormalizedTask): NormalizedTask | undefined {
     return this.wanted(task.serviceId).find(({ replaces }) => replaces === task.id);
   }
 
-  wanted(serviceId: string): readonly WholeTask[] {
+  wanted(serviceId: string): readonly NormalizedTask[] {
     return this.tasksOf(serviceId).filter((task) => wantsToRun(task.desiredState));
   }
 
@@ -258,9 +258,9 @@ export class FakeCluster {
     return new PassRunner({ passes, logger: silentLogger, strict: true });
   }
 
-  #nextState(task: WholeTask): State | undefined {
+  #nextState(task: NormalizedTask): State | undefined {
     const { state } = task.status;
-    if (isEnded(state) || state < TaskState.ASSIGNED) return undefined;
+    if (isTerminal(state) || state < TaskState.ASSIGNED) return undefined;
     if (!wantsToRun(task.desiredState)) return this.stubborn.has(task.serviceId) ? undefined : TaskState.SHUTDOWN;
     if (state === TaskState.RUNNING) return task.jobIteration > 0 ? this.jobEnd(task) : undefined;
     if (state === TaskState.READY && task.desiredState === TaskState.READY) return undefined;

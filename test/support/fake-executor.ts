@@ -6,7 +6,7 @@ import { SwarmError } from "../../proto/base/errors.ts";
 import { type ContainerStatus, ContainerStatus_Health, type NodeDescription } from "../../proto/gen/objects.ts";
 import { NodeDescription as Description } from "../../proto/gen/objects.ts";
 import type { StreamFrame, StreamOpen } from "../../proto/gen/streams.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import type { Controller, Executor } from "../../agent/exec/executor.ts";
 
 export type StepName = "controller" | "prepare" | "start" | "shutdown" | "remove";
@@ -97,7 +97,7 @@ export class FakeExecutor implements Executor {
     return Promise.resolve(this.description);
   }
 
-  async controller(task: WholeTask, signal: AbortSignal): Promise<Controller> {
+  async controller(task: NormalizedTask, signal: AbortSignal): Promise<Controller> {
     await this.machine.play("controller", task.id, signal);
     return new FakeController(this.machine, task.id);
   }

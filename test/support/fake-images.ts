@@ -1,7 +1,7 @@
 // An image store and registries in memory, for lookups, pulls and pushes.
 
 import assert from "node:assert/strict";
-import type { Descriptor, Origin, Outgoing, Registries } from "../../agent/image/content.ts";
+import type { Descriptor, Origin, OutgoingImage, Registries } from "../../agent/image/content.ts";
 import { sha256 } from "../../agent/image/image-config.ts";
 import type { ImageLookupOptions } from "../../agent/image/lookup.ts";
 import type { FoundImage } from "../../agent/image/store-calls.ts";
@@ -85,8 +85,8 @@ export function storeOf(
   };
 }
 
-function outgoing(digest: string): Outgoing {
-  const blobOf = (name: string, mediaType: string): Outgoing["blobs"][number] => ({
+function outgoing(digest: string): OutgoingImage {
+  const blobOf = (name: string, mediaType: string): OutgoingImage["blobs"][number] => ({
     descriptor: { digest: sha256(name), mediaType, sizeBytes: 9 },
     repositories: [],
     read: () => assert.fail("nobody reads it"),

@@ -13,7 +13,7 @@ import {
 } from "../../proto/gen/dispatcher.ts";
 import type { StreamFrame } from "../../proto/gen/streams.ts";
 import { Task } from "../../proto/gen/objects.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import type { Client } from "../../proto/rpc/methods.ts";
 
 export class FakeManager {
@@ -45,12 +45,12 @@ export class FakeManager {
     void this.#messages.put(SessionMessage.create({ sessionId: "s1", ...message }), new AbortController().signal);
   }
 
-  assignAll(...tasks: readonly WholeTask[]): void {
+  assignAll(...tasks: readonly NormalizedTask[]): void {
     this.#assign(AssignmentsMessage_Type.COMPLETE, { updated: tasks });
   }
 
   assign(change: {
-    readonly updated?: readonly WholeTask[];
+    readonly updated?: readonly NormalizedTask[];
     readonly removed?: readonly string[];
     readonly skip?: boolean;
   }): void {
@@ -138,7 +138,7 @@ export class FakeManager {
 
   #assign(
     type: AssignmentsMessage_Type,
-    change: { readonly updated?: readonly WholeTask[]; readonly removed?: readonly string[] },
+    change: { readonly updated?: readonly NormalizedTask[]; readonly removed?: readonly string[] },
   ): void {
     const appliesTo = String(this.#sequence);
     this.#sequence += 1;

@@ -6,7 +6,7 @@ import { PassThrough } from "node:stream";
 import { PortConfig_PublishMode } from "../../proto/gen/specs.ts";
 import type { ImageHealthcheck } from "../../agent/container/health-config.ts";
 import type { Reservation } from "../../agent/network/request.ts";
-import type { TaskParts } from "../../agent/task/parts.ts";
+import type { TaskDeps } from "../../agent/task/parts.ts";
 import type {
   Adopted,
   Container,
@@ -68,7 +68,7 @@ export class FakeGround {
     this.#clock = clock;
   }
 
-  parts(dir: string): TaskParts {
+  parts(dir: string): TaskDeps {
     return {
       dir,
       runDir: "/run/fake",

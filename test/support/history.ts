@@ -1,15 +1,15 @@
 // The real history over any store, on a disk in memory and without a log. Nothing needs to run: readers see what is not written yet.
 
-import { HistoryKeeper, type KeeperOptions } from "../../manager/history/keeper.ts";
+import { HistoryStore, type HistoryStoreOptions } from "../../manager/history/keeper.ts";
 import { silentLogger } from "../../proto/base/log.ts";
 import { seededRandom } from "../../proto/base/random.ts";
 import { SimDisk } from "./sim-disk.ts";
 
 /** Records from now on. `.history` answers; `.flush()` writes and expires, as `.run()` does by the clock. */
 export function keepHistory(
-  options: Pick<KeeperOptions, "store" | "clock"> & Partial<KeeperOptions>,
-): Promise<HistoryKeeper> {
-  return HistoryKeeper.open({
+  options: Pick<HistoryStoreOptions, "store" | "clock"> & Partial<HistoryStoreOptions>,
+): Promise<HistoryStore> {
+  return HistoryStore.open({
     disk: new SimDisk(),
     dir: "/state/manager",
     random: seededRandom(1),

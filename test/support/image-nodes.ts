@@ -3,7 +3,7 @@
 
 import { createHash } from "node:crypto";
 import type { Descriptor, ManifestBytes, Origin } from "../../agent/image/content.ts";
-import type { HeldParts } from "../../agent/image/peers/blob-door.ts";
+import type { ContentSource } from "../../agent/image/peers/blob-door.ts";
 import { ImagePeers } from "../../agent/image/peers/peers.ts";
 import { ImageProvider } from "../../agent/image/provide.ts";
 import { ImageSources } from "../../manager/dispatcher/image-sources.ts";
@@ -20,11 +20,11 @@ import { createClient } from "../../proto/rpc/call.ts";
 import { tlsChannel } from "../../proto/rpc/channel.ts";
 import type { Client } from "../../proto/rpc/methods.ts";
 import { RpcServer } from "../../proto/rpc/serve.ts";
-import { callerOf } from "../../proto/rpc/tls-caller.ts";
+import { tlsCallerOf } from "../../proto/rpc/tls-caller.ts";
 import { type TlsIdentity, peerCredentials, serverCredentials } from "../../proto/rpc/tls.ts";
 import { type ClusterCa, makeClusterCa } from "./cluster-ca.ts";
 import { addNode, addTask, memoryStore, webSpec } from "./cluster-state.ts";
-import { eventually } from "./eventually.ts";
+import { spinUntil } from "./eventually.ts";
 
 const MANIFEST = "application/vnd.oci.image.manifest.v1+json";
 const PIECE_BYTES = 65_536;
@@ -56,7 +56,7 @@ export function testImage(name: string, layerBytes: readonly number[]): TestImag
 }
 
 /** Parts that are here, or still growing. */
-export class Shelf implements HeldParts {
+export class Shelf implements ContentSource {
   readonly #parts = new Map<string, { readonly pieces: Uint8Array[]; state: "coming" | "whole" | "broken" }>();
   #grown = Promise.withResolvers<undefined>();
 
@@ -178,7 +178,7 @@ export class ImageNode {
       const channel = tlsChannel(addr, peerCredentials(identity, nodeId));
       return { client: createClient(BlobsService, channel), close: () => channel.close() };
     });
-    this.#server = new RpcServer({ logger: silentLogger, callerOf });
+    this.#server = new RpcServer({ logger: silentLogger, callerOf: tlsCallerOf });
     this.#server.add(BULK_BLOBS, this.peers.handlers, { read: ["worker", "manager"] });
   }
 
@@ -324,7 +324,7 @@ export async function imageCluster(count: number, image: TestImage): Promise<Ima
     ca,
     store,
     nodes,
-    untilKnown: (...nodeIds) => eventually(() => nodeIds.every((id) => known.has(id))),
+    untilKnown: (...nodeIds) => spinUntil(() => nodeIds.every((id) => known.has(id))),
     close: async () => {
       await Promise.all(nodes.map((node) => node.close()));
     },

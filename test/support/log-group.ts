@@ -8,11 +8,11 @@ import type { Logger } from "../../proto/base/log.ts";
 import { silentLogger } from "../../proto/base/log.ts";
 import { seededRandom } from "../../proto/base/random.ts";
 import { Service } from "../../proto/gen/objects.ts";
-import { wholeService } from "../../proto/model/objects.ts";
+import { normalizeService } from "../../proto/model/objects.ts";
 import { FeatureFinder, type Feature } from "../../proto/model/features.ts";
-import { type Program, THIS_PROGRAM } from "../../proto/model/levels.ts";
+import { type ReleaseInfo, THIS_RELEASE } from "../../proto/model/levels.ts";
 import { levelOfStored } from "../../proto/model/stored-changes.ts";
-import { Levels } from "../../manager/levels.ts";
+import { FormatLevelGate } from "../../manager/levels.ts";
 import type { Member } from "../../manager/replication/membership.ts";
 import { bootstrapLog } from "../../manager/replication/replicated-log-offline.ts";
 import type { TransportReceiver } from "../../manager/replication/transport.ts";
@@ -134,11 +134,11 @@ export class LogGroup {
       readonly storage: MemoryRaftStorage;
       readonly seeds?: readonly Member[];
       /** What it says that it runs. */
-      readonly program?: Program;
+      readonly program?: ReleaseInfo;
     },
   ): Promise<GroupMember> {
     this.#starts += 1;
-    const { program = THIS_PROGRAM, storage, seeds = [] } = options;
+    const { program = THIS_RELEASE, storage, seeds = [] } = options;
     const store = new Store({ now: () => this.clock.now(), features: this.#features });
     const trace: TraceEvent[] = [];
     const log = await ReplicatedLog.open(
@@ -156,7 +156,7 @@ export class LogGroup {
       },
       this.never,
     );
-    store.attach(log, new Levels({ log, store }));
+    store.attach(log, new FormatLevelGate({ log, store }));
     const stop = new AbortController();
     const ended = log.run(stop.signal).then(
       () => undefined,
@@ -176,7 +176,7 @@ export class LogGroup {
     return { ...member, storage: member.storage.crash() };
   }
 
-  restart(killed: GroupMember, program: Program = THIS_PROGRAM): Promise<GroupMember> {
+  restart(killed: GroupMember, program: ReleaseInfo = THIS_RELEASE): Promise<GroupMember> {
     return this.start(killed.self, { storage: killed.storage, program });
   }
 
@@ -189,7 +189,7 @@ export class LogGroup {
   begin(member: GroupMember): { readonly id: string; readonly outcome: Promise<Fate> } {
     this.#writes += 1;
     const id = `service-${this.#writes}`;
-    const done = member.store.update((tx) => tx.services.create(wholeService(Service.create({ id }))));
+    const done = member.store.update((tx) => tx.services.create(normalizeService(Service.create({ id }))));
     const outcome = done.then(
       (): Fate => "committed",
       (error: unknown): Fate => {
@@ -232,7 +232,7 @@ export function memberOf(number: number): Member {
 }
 
 /** The receiver of a program that must never be sent what it cannot read. */
-function readable(receiver: TransportReceiver, { level }: Program): TransportReceiver {
+function readable(receiver: TransportReceiver, { level }: ReleaseInfo): TransportReceiver {
   return {
     ...receiver,
     receive: (messages) => {

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { newKeyAndRequest } from "../../agent/identity-request.ts";
 import { Manager } from "../../manager/manager.ts";
 import type { GroupManagerOptions } from "../../manager/api.ts";
-import type { Bootstrapped } from "../../manager/bootstrap.ts";
+import type { BootstrapResult } from "../../manager/bootstrap.ts";
 import type { ManagerNetwork } from "../../manager/network.ts";
 import type { ManagerLink } from "../../manager/peers.ts";
 import { abortable } from "../../proto/base/abort.ts";
@@ -50,7 +50,7 @@ export class ManagerGroup {
   readonly clock: ManualClock = new ManualClock(Date.parse("2026-01-01"));
   readonly machines: Machine[] = [];
   clusterId = "";
-  made: Bootstrapped | undefined;
+  made: BootstrapResult | undefined;
   /** For managers that start from now on. */
   postWebhook: GroupManagerOptions["postWebhook"];
   /** Pairs "from to" of names between which nothing arrives. */

@@ -1,12 +1,12 @@
 // A node's real recorder between a machine that is made up and a disk in memory.
 
 import type { TestContext } from "node:test";
-import { NodeFigures } from "../../agent/figures/node-figures.ts";
+import { NodeStats } from "../../agent/figures/node-figures.ts";
 import type { ContainerSample, NodeSample } from "../../agent/measure/types.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { silentLogger } from "../../proto/base/log.ts";
 import type { Figures } from "../../proto/gen/figures.ts";
-import type { Archive } from "../../proto/model/archive.ts";
+import type { RecordSink } from "../../proto/model/archive.ts";
 
 export const START_MS: number = Date.UTC(2026, 0, 2, 3);
 
@@ -26,7 +26,7 @@ export function nodeSample(atMs: number, containers: readonly ContainerSample[])
 
 /** Runs a task of "web" that keeps one of four CPUs busy. */
 export class MeasuredNode {
-  readonly figures: NodeFigures;
+  readonly figures: NodeStats;
   readonly written: Figures[] = [];
   readonly warnings: string[] = [];
   isDiskFull = false;
@@ -34,14 +34,14 @@ export class MeasuredNode {
 
   constructor(
     t: TestContext,
-    { archive, clock, id }: { readonly id: string; readonly clock: Clock; readonly archive: Archive },
+    { archive, clock, id }: { readonly id: string; readonly clock: Clock; readonly archive: RecordSink },
   ) {
     const { written } = this;
     const sample = (): Promise<NodeSample> => {
       const web = containerSample("web", (clock.monotonicMs() - START_MS) / 1_000);
       return Promise.resolve({ ...nodeSample(clock.monotonicMs(), [web]), atMs: clock.now() });
     };
-    this.figures = new NodeFigures({
+    this.figures = new NodeStats({
       ...{ archive, clock, node: { id, name: `host-${id}` }, sampler: { sample }, hasAdopted: () => true },
       endedRuns: { within: () => [] },
       logger: { ...silentLogger, warn: (text) => this.warnings.push(text) },

@@ -1,16 +1,23 @@
 // An Archive in memory, for tests of those who write and read through one.
 
 import { SwarmError } from "../../proto/base/errors.ts";
-import type { Archive, ArchiveRange, ArchiveRecord, FoundRecord, Loss, Series } from "../../proto/model/archive.ts";
+import type {
+  RecordSink,
+  RedisRange,
+  RedisRecord,
+  StoredRedisRecord,
+  Loss,
+  Series,
+} from "../../proto/model/archive.ts";
 
 /** Few, so that readers meet the ends of pages. */
 const PAGE_RECORDS = 3;
 
-export class MemoryArchive implements Archive {
+export class MemoryArchive implements RecordSink {
   isSet = true;
   /** Writes and reads throw; what is offered is there afterwards. */
   isAway = false;
-  readonly records: (Series & FoundRecord)[] = [];
+  readonly records: (Series & StoredRedisRecord)[] = [];
   readonly losses: (Series & Loss)[] = [];
   readonly #listeners = new Set<() => void>();
 
@@ -28,12 +35,12 @@ export class MemoryArchive implements Archive {
     return this.#reach();
   }
 
-  offer(series: Series, { atMs, fields }: ArchiveRecord): void {
+  offer(series: Series, { atMs, fields }: RedisRecord): void {
     const bytes = Object.entries(fields).map(([name, value]) => [name, Buffer.from(value)] as const);
     if (this.isSet) this.records.push({ ...series, atMs, fields: Object.fromEntries(bytes) });
   }
 
-  async write(series: Series, records: readonly ArchiveRecord[]): Promise<void> {
+  async write(series: Series, records: readonly RedisRecord[]): Promise<void> {
     await this.#reach();
     for (const record of records) this.offer(series, record);
   }
@@ -42,14 +49,14 @@ export class MemoryArchive implements Archive {
     this.losses.push({ ...series, ...loss });
   }
 
-  async lostIn(series: Series, range: ArchiveRange): Promise<number> {
+  async lostIn(series: Series, range: RedisRange): Promise<number> {
     await this.#reach();
     return this.#of(series, this.losses)
       .filter((loss) => loss.sinceMs <= range.untilMs && loss.untilMs >= range.sinceMs)
       .reduce((sum, loss) => sum + loss.records, 0);
   }
 
-  async *read(series: Series, range: ArchiveRange): AsyncGenerator<readonly FoundRecord[]> {
+  async *read(series: Series, range: RedisRange): AsyncGenerator<readonly StoredRedisRecord[]> {
     await this.#reach();
     const found = this.#of(series, this.records)
       .filter(({ atMs }) => atMs >= range.sinceMs && atMs <= range.untilMs)

@@ -4,7 +4,7 @@ import type { Message, RaftId } from "raft-ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { errorText } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
-import { type Program, THIS_PROGRAM } from "../../proto/model/levels.ts";
+import { type ReleaseInfo, THIS_RELEASE } from "../../proto/model/levels.ts";
 import type { Member } from "../../manager/replication/membership.ts";
 import type {
   IncomingSnapshot,
@@ -25,7 +25,7 @@ export interface MemoryNetworkOptions {
 interface End {
   readonly self: Member;
   readonly receiver: TransportReceiver;
-  readonly program: Program;
+  readonly program: ReleaseInfo;
 }
 
 export class MemoryNetwork {
@@ -60,9 +60,9 @@ export class MemoryNetwork {
   }
 
   /** The member's end; a later one of the same member takes its place. */
-  join(self: Member, receiver: TransportReceiver, program: Program = THIS_PROGRAM): Transport {
+  join(self: Member, receiver: TransportReceiver, program: ReleaseInfo = THIS_RELEASE): Transport {
     const end = { self, receiver, program };
-    const said = new Map<RaftId, Program>();
+    const said = new Map<RaftId, ReleaseInfo>();
     this.#ends.set(self.raftId, end);
     let peers: ReadonlySet<RaftId> = new Set();
     const isHere = (): boolean => this.#ends.get(self.raftId) === end;

@@ -17,7 +17,7 @@ import {
   NetworkSpec,
   PortConfig,
 } from "../../proto/gen/specs.ts";
-import type { WholeServiceSpec } from "../../proto/model/objects.ts";
+import type { NormalizedServiceSpec } from "../../proto/model/objects.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { CallOptions, Client } from "../../proto/rpc/methods.ts";
 import { addCluster, addNode, memoryStore, webSpec } from "./cluster-state.ts";
@@ -97,7 +97,7 @@ export interface Asked {
 export function web(
   name: string,
   { mode = EndpointSpec_Mode.VIP, places = [], ports = [], sysctls = {} }: Asked,
-): WholeServiceSpec {
+): NormalizedServiceSpec {
   const whole = webSpec();
   const networks = places.map((place) => ({ ...NetworkAttachmentConfig.create(), ...place }));
   const endpoint = {

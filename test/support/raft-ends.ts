@@ -7,19 +7,19 @@ import { systemClock } from "../../proto/base/clock.ts";
 import { silentLogger } from "../../proto/base/log.ts";
 import { seededRandom } from "../../proto/base/random.ts";
 import { RaftService } from "../../proto/gen/raft.ts";
-import { type Program, programOf } from "../../proto/model/levels.ts";
+import { type ReleaseInfo, releaseInfoOrFirst } from "../../proto/model/levels.ts";
 import { type RpcChannel, tlsChannel } from "../../proto/rpc/channel.ts";
 import type { Caller } from "../../proto/rpc/caller.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
 import { RpcServer } from "../../proto/rpc/serve.ts";
-import { callerOf } from "../../proto/rpc/tls-caller.ts";
+import { tlsCallerOf } from "../../proto/rpc/tls-caller.ts";
 import { type NodeRoleName, clientCredentials, serverCredentials } from "../../proto/rpc/tls.ts";
 import { GrpcTransport } from "../../manager/replication/grpc/grpc-transport.ts";
 import { raftHandlers } from "../../manager/replication/grpc/raft-handlers.ts";
 import { type Member } from "../../manager/replication/membership.ts";
 import type { IncomingSnapshot, TransportReceiver } from "../../manager/replication/transport.ts";
 import { type ClusterCa, makeClusterCa } from "./cluster-ca.ts";
-import { eventually } from "./eventually.ts";
+import { spinUntil } from "./eventually.ts";
 
 const ACCESS = { messages: ["manager"], snapshot: ["manager"] } as const;
 
@@ -60,7 +60,7 @@ export class End implements TransportReceiver {
   ): Promise<void> {
     const nodeId = `node-${raftId}`;
     const tls = await this.#ca.certify({ role: options.role ?? "manager", nodeId });
-    const server = new RpcServer({ logger: silentLogger, callerOf });
+    const server = new RpcServer({ logger: silentLogger, callerOf: tlsCallerOf });
     const port = Number(this.member.addr.split(":")[1] ?? 0);
     const late = {
       transport: {
@@ -131,8 +131,8 @@ export class End implements TransportReceiver {
   isRemoved(id: number): boolean {
     return this.removedIds.has(id);
   }
-  refusal(said: Program | undefined): string | undefined {
-    return programOf(said).level < this.needsLevel ? "the cluster needs more" : undefined;
+  refusal(said: ReleaseInfo | undefined): string | undefined {
+    return releaseInfoOrFirst(said).level < this.needsLevel ? "the cluster needs more" : undefined;
   }
   introduced(member: Member): void {
     this.introductions.push(member);
@@ -179,7 +179,7 @@ export function heartbeat(index: number): Message {
 
 /** Sends until one arrives: before the stream is open, messages are dropped and told of. */
 export async function untilConnected(a: End, b: End): Promise<void> {
-  await eventually(() => {
+  await spinUntil(() => {
     a.transport?.send([heartbeat(0)]);
     return b.got.length > 0;
   });

@@ -1,12 +1,12 @@
 // A store with its history, fed from a log that several may share, and the test's own record to hold the history against.
 
 import assert from "node:assert/strict";
-import type { HistoryKeeper, KeeperOptions } from "../../manager/history/keeper.ts";
+import type { HistoryStore, HistoryStoreOptions } from "../../manager/history/keeper.ts";
 import type { CommitRange, History } from "../../manager/history/types.ts";
 import { Store, type StoreCommit } from "../../manager/store/store.ts";
 import { defined } from "../../proto/base/assert.ts";
 import { Service } from "../../proto/gen/objects.ts";
-import { type WholeService, wholeService } from "../../proto/model/objects.ts";
+import { type NormalizedService, normalizeService } from "../../proto/model/objects.ts";
 import { FakeProposer } from "./fake-proposer.ts";
 import { keepHistory } from "./history.ts";
 import { ManualClock } from "./manual-clock.ts";
@@ -17,7 +17,7 @@ const never = new AbortController().signal;
 export interface Replica {
   readonly store: Store;
   readonly disk: SimDisk;
-  readonly keeper: HistoryKeeper;
+  readonly keeper: HistoryStore;
   readonly history: History;
 }
 
@@ -26,7 +26,7 @@ export class RecordedStore {
   /** Of the leader's clock. */
   wrongByMs = 0;
   readonly store: Store = new Store({ now: () => this.clock.now() + this.wrongByMs });
-  readonly record: { readonly commit: StoreCommit; readonly services: readonly WholeService[] }[] = [];
+  readonly record: { readonly commit: StoreCommit; readonly services: readonly NormalizedService[] }[] = [];
   readonly #proposer = new FakeProposer();
 
   constructor() {
@@ -35,7 +35,7 @@ export class RecordedStore {
   }
 
   /** A manager whose store is empty, unless it is given one. */
-  async open(options: Partial<KeeperOptions> & { readonly disk?: SimDisk } = {}): Promise<Replica> {
+  async open(options: Partial<HistoryStoreOptions> & { readonly disk?: SimDisk } = {}): Promise<Replica> {
     const { disk = new SimDisk(), store = new Store({ now: () => this.clock.now() }) } = options;
     const keeper = await keepHistory({ clock: this.clock, ...options, disk, store });
     return { store, disk, keeper, history: keeper.history };
@@ -49,7 +49,7 @@ export class RecordedStore {
     for (let done = 0; done < count; done++) {
       if (minutes > 0) await this.clock.advance(minutes * 60_000);
       const number = this.store.version;
-      const service = wholeService(
+      const service = normalizeService(
         Service.create({ id: `s${number % 3}`, spec: { name: `name-${number}`, labels: { text } } }),
       );
       await this.store.update(
@@ -77,7 +77,7 @@ export class RecordedStore {
 
   /** Every commit, and the state at it and just before the next, are as recorded here. */
   async assertWhole({ history }: Replica): Promise<void> {
-    const byId = (services: readonly WholeService[]): unknown => new Map(services.map((each) => [each.id, each]));
+    const byId = (services: readonly NormalizedService[]): unknown => new Map(services.map((each) => [each.id, each]));
     let count = 0;
     for await (const { view, ...commit } of history.commits({ from: { sinceMs: 0 }, until: "now" }, never)) {
       const wanted = defined(this.record[count++], "the commit");

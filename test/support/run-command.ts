@@ -4,8 +4,8 @@ import { PassThrough, Readable } from "node:stream";
 import { createDaemonClient } from "../../deploy/cli/client/client.ts";
 import { readCommandLine } from "../../deploy/cli/command-line.ts";
 import { type Context, failureText } from "../../deploy/cli/context.ts";
-import { EngineClient } from "../../deploy/cli/engine/client.ts";
-import { NOUNS, createProgram } from "../../deploy/cli/program.ts";
+import { HttpTransport } from "../../deploy/cli/engine/client.ts";
+import { TOP_LEVEL_COMMANDS, createProgram } from "../../deploy/cli/program.ts";
 import type { ControlService } from "../../proto/gen/control.ts";
 import type { LocalService } from "../../proto/gen/local.ts";
 import type { Client } from "../../proto/rpc/methods.ts";
@@ -45,7 +45,7 @@ export async function runCommand(words: readonly string[], stage: Stage = {}): P
       stage.control === undefined
         ? Promise.reject(new Error("nothing is asked of a manager"))
         : Promise.resolve(stage.control as Client<typeof ControlService>),
-    http: () => Promise.resolve(new EngineClient(api?.path ?? "/dev/null", signal)),
+    http: () => Promise.resolve(new HttpTransport(api?.path ?? "/dev/null", signal)),
     signal,
   });
   const context: Context = {
@@ -60,7 +60,7 @@ export async function runCommand(words: readonly string[], stage: Stage = {}): P
     exit: (status) => (code = status),
   };
   const program = createProgram();
-  const noun = NOUNS.find(({ name }) => name === words[0]);
+  const noun = TOP_LEVEL_COMMANDS.find(({ name }) => name === words[0]);
   const command = program.commands.find((each) => each.name() === words[0]);
   if (noun !== undefined && command !== undefined) (await noun.load())(command, context);
   try {

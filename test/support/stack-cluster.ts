@@ -11,18 +11,18 @@ import { seededRandom } from "../../proto/base/random.ts";
 import type { ControlService } from "../../proto/gen/control.ts";
 import type { DeployOptions, DeployStackResponse, Deployment, StackSpec } from "../../proto/gen/stacks.ts";
 import { VERSION } from "../../proto/model/levels.ts";
-import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { hasEnded } from "../../proto/model/stack.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
 import type { Client } from "../../proto/rpc/methods.ts";
-import { gather } from "../../proto/rpc/pages.ts";
+import { collectPages } from "../../proto/rpc/pages.ts";
 import { stackMessages } from "../../proto/rpc/stack-messages.ts";
 import { FakeCluster } from "./fake-cluster.ts";
 import { LOCAL, clientOf } from "./network-control.ts";
 
 const ROUNDS_MAX = 5_000;
 
-function fate({ desiredState, spec, status: { state } }: WholeTask): TaskState | undefined {
+function fate({ desiredState, spec, status: { state } }: NormalizedTask): TaskState | undefined {
   const [kind] = wantsToRun(desiredState) ? spec.container.image.split(":") : [];
   if (state === TaskState.STARTING) return kind === "sick" ? TaskState.FAILED : kind === "stuck" ? state : undefined;
   if (state !== TaskState.RUNNING) return undefined;
@@ -57,7 +57,7 @@ export class StackCluster {
     return findDeployment(this.fake.view, { stack: "shop", requestId: "" });
   }
 
-  service(name: string): WholeService {
+  service(name: string): NormalizedService {
     return findService(this.fake.view, name);
   }
 
@@ -70,7 +70,7 @@ export class StackCluster {
   }
 
   send(stack: StackSpec, options: Partial<DeployOptions> = {}): Promise<DeployStackResponse> {
-    return gather(this.control.deployStack(stackMessages(stack, options), LOCAL));
+    return collectPages(this.control.deployStack(stackMessages(stack, options), LOCAL));
   }
 
   /** Passes and nodes work, and time goes by when they have nothing to do. */

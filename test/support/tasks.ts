@@ -1,7 +1,7 @@
 // Tasks for tests, whole and with what a test cares for set.
 
 import { Task, type TaskState, TaskStatus } from "../../proto/gen/objects.ts";
-import { type WholeTask, wholeTask } from "../../proto/model/objects.ts";
+import { type NormalizedTask, normalizeTask } from "../../proto/model/objects.ts";
 import { TaskState as States } from "../../proto/model/task-state.ts";
 
 /** "t1" -> an id of the right form that ends with it. */
@@ -17,8 +17,8 @@ export function makeTask(
     readonly image?: string;
     readonly notBeforeMs?: number;
   } = {},
-): WholeTask {
-  const task = wholeTask(
+): NormalizedTask {
+  const task = normalizeTask(
     Task.create({
       id: taskId(name),
       serviceId: taskId("web"),

@@ -2,14 +2,14 @@
 // is in `missing` is rejected while it is prepared.
 
 import { ServiceSpec, UpdateConfig } from "../../proto/gen/specs.ts";
-import { type WholeService, type WholeServiceSpec, wholeServiceSpec } from "../../proto/model/objects.ts";
+import { type NormalizedService, type NormalizedServiceSpec, normalizeServiceSpec } from "../../proto/model/objects.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
 import { LOCAL } from "./network-control.ts";
 import { StackCluster } from "./stack-cluster.ts";
 
-export type Change = (spec: WholeServiceSpec) => WholeServiceSpec;
+export type Change = (spec: NormalizedServiceSpec) => NormalizedServiceSpec;
 
-export function withTask(fields: Partial<WholeServiceSpec["task"]>): Change {
+export function withTask(fields: Partial<NormalizedServiceSpec["task"]>): Change {
   return (spec) => ({ ...spec, task: { ...spec.task, ...fields } });
 }
 
@@ -17,7 +17,7 @@ export function image(name: string): Change {
   return (spec) => withTask({ container: { ...spec.task.container, image: name } })(spec);
 }
 
-export function placed(fields: Partial<WholeServiceSpec["task"]["placement"]>): Change {
+export function placed(fields: Partial<NormalizedServiceSpec["task"]["placement"]>): Change {
   return (spec) => withTask({ placement: { ...spec.task.placement, ...fields } })(spec);
 }
 
@@ -47,13 +47,13 @@ export class UpdateCluster extends StackCluster {
     };
   }
 
-  get web(): WholeService {
+  get web(): NormalizedService {
     return this.service("web");
   }
 
   /** Three replicas of good:1 that have run for a minute, unless the changes say otherwise. */
   async create(...changes: readonly Change[]): Promise<void> {
-    const base = wholeServiceSpec(ServiceSpec.create({ name: "web", update: UpdateConfig.create() }));
+    const base = normalizeServiceSpec(ServiceSpec.create({ name: "web", update: UpdateConfig.create() }));
     const spec = [replicas(3), image("good:1"), ...changes].reduce((before, change) => change(before), base);
     await this.client.createService({ spec }, LOCAL);
     this.pass(60);

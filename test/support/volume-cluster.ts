@@ -4,10 +4,15 @@ import assert from "node:assert/strict";
 import { Cluster, NodeStatus_State } from "../../proto/gen/objects.ts";
 import { ClusterSpec, Mount, Mount_Type, ServiceSpec, VolumePolicy } from "../../proto/gen/specs.ts";
 import { VolumeCopy } from "../../proto/gen/volumes.ts";
-import { type WholeServiceSpec, type WholeTask, wholeCluster, wholeServiceSpec } from "../../proto/model/objects.ts";
+import {
+  type NormalizedServiceSpec,
+  type NormalizedTask,
+  normalizeCluster,
+  normalizeServiceSpec,
+} from "../../proto/model/objects.ts";
 import { withMeta } from "../../proto/model/stack.ts";
 import { storageKindOf } from "../../proto/model/storage.ts";
-import { TaskState, isEnded } from "../../proto/model/task-state.ts";
+import { TaskState, isTerminal } from "../../proto/model/task-state.ts";
 import { FakeCluster } from "./fake-cluster.ts";
 
 export const local = (source: string, more: Partial<Mount> = {}): Mount => ({
@@ -16,14 +21,14 @@ export const local = (source: string, more: Partial<Mount> = {}): Mount => ({
 });
 export const NFS: Mount = local("share", { volumeOptions: { type: "nfs", device: ":/export" } });
 
-export interface SpecOptions extends Partial<WholeServiceSpec> {
+export interface SpecOptions extends Partial<NormalizedServiceSpec> {
   readonly replicas?: number;
   readonly constraints?: readonly string[];
 }
 
-export function specOf(name: string, mounts: readonly Mount[], options: SpecOptions = {}): WholeServiceSpec {
+export function specOf(name: string, mounts: readonly Mount[], options: SpecOptions = {}): NormalizedServiceSpec {
   const { replicas = 1, constraints = [], ...rest } = options;
-  const base = wholeServiceSpec(ServiceSpec.create({ name, mode: { $case: "replicated", value: { replicas } } }));
+  const base = normalizeServiceSpec(ServiceSpec.create({ name, mode: { $case: "replicated", value: { replicas } } }));
   const container = { ...base.task.container, image: "db:1", mounts };
   return { ...base, task: { ...base.task, container, placement: { ...base.task.placement, constraints } }, ...rest };
 }
@@ -37,19 +42,19 @@ export class VolumeCluster extends FakeCluster {
   constructor(policy: VolumePolicy | "upgraded" = VolumePolicy.WAIT) {
     super();
     const spec = ClusterSpec.create(policy === "upgraded" ? {} : { onVolumeUnavailable: policy });
-    this.commit((tx) => tx.clusters.create(wholeCluster(Cluster.create({ id: "cluster", spec }))));
+    this.commit((tx) => tx.clusters.create(normalizeCluster(Cluster.create({ id: "cluster", spec }))));
     for (const id of ["a", "b", "c"]) this.addNode(id);
     this.afterRun = () => this.#checkWriters();
   }
 
   /** Creates the service, lets the cluster settle, and answers the running task of its first slot. */
-  start(name: string, mounts: readonly Mount[], options: SpecOptions = {}): WholeTask {
+  start(name: string, mounts: readonly Mount[], options: SpecOptions = {}): NormalizedTask {
     this.createService(name, specOf(name, mounts, options));
     this.settle();
     return this.first(name);
   }
 
-  first(serviceId: string): WholeTask {
+  first(serviceId: string): NormalizedTask {
     const [task] = this.running(serviceId);
     assert.ok(task, `a task of ${serviceId} runs: ${this.reasonOf(serviceId)}`);
     return task;
@@ -94,7 +99,7 @@ export class VolumeCluster extends FakeCluster {
     for (const task of this.view.tasks.all()) {
       const status = this.view.nodes.get(task.nodeId)?.status;
       const isOff = status?.state === NodeStatus_State.DOWN && status.hostAnswers !== true;
-      if (isOff || task.status.state < TaskState.STARTING || isEnded(task.status.state)) continue;
+      if (isOff || task.status.state < TaskState.STARTING || isTerminal(task.status.state)) continue;
       if (this.exempt.has(task.serviceName) || task.spec.container.mounts.every(({ readOnly }) => readOnly)) continue;
       const isPerSlot = task.spec.container.mounts.some(({ source }) => source.includes("Slot"));
       // A task that an operator has left behind on a lost node writes to another copy of a local volume.

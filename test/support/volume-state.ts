@@ -6,7 +6,7 @@ import type { Store } from "../../manager/store/store.ts";
 import { NodeDescription } from "../../proto/gen/objects.ts";
 import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { VERSION } from "../../proto/model/levels.ts";
-import type { WholeServiceSpec, WholeVolumeCopy } from "../../proto/model/objects.ts";
+import type { NormalizedServiceSpec, NormalizedVolumeCopy } from "../../proto/model/objects.ts";
 import { addCluster, addNode, memoryStore, webSpec } from "./cluster-state.ts";
 import { ManualClock } from "./manual-clock.ts";
 
@@ -23,13 +23,13 @@ export function mounting(
   name: string,
   source: string,
   { readOnly = false, replicas = 1 }: { readonly readOnly?: boolean; readonly replicas?: number } = {},
-): WholeServiceSpec {
+): NormalizedServiceSpec {
   const mounts = [{ ...Mount.create(), type: Mount_Type.VOLUME, source, target: "/data", readOnly }];
   return { ...webSpec({ mounts }), name, mode: { $case: "replicated", value: { replicas } } };
 }
 
 /** `id` is "<node>.<volume>". The copy is reported and has data unless `change` says otherwise. */
-export async function putCopy(store: Store, id: string, change: Partial<WholeVolumeCopy> = {}): Promise<void> {
+export async function putCopy(store: Store, id: string, change: Partial<NormalizedVolumeCopy> = {}): Promise<void> {
   const [nodeId = "", name = ""] = id.split(".");
   await store.update((tx) =>
     putCopies(tx, [{ ...copyOn(tx, findNode(tx, nodeId), name), reported: true, hasData: true, ...change }]),
@@ -39,7 +39,8 @@ export async function putCopy(store: Store, id: string, change: Partial<WholeVol
 /** By id: the services whose home the copy is, then its flags. */
 export function copiesOf(store: Store): Record<string, string> {
   const flags = ["hasData", "stale", "shared", "missing"] as const;
-  const words = (copy: WholeVolumeCopy): string => [...copy.homeOf, ...flags.filter((flag) => copy[flag])].join(" ");
+  const words = (copy: NormalizedVolumeCopy): string =>
+    [...copy.homeOf, ...flags.filter((flag) => copy[flag])].join(" ");
   return Object.fromEntries(
     store
       .view()

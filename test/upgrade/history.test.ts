@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { test } from "node:test";
-import { placesOf } from "../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { eventually } from "../cluster/support/bound.ts";
 import { DEMO } from "../cluster/support/eyes.ts";
 import { MixedLab } from "./support/mixed-lab.ts";
@@ -27,7 +27,7 @@ test("what happened under the earlier release is recorded from the log, also aft
 });
 
 test("a promoted node fetches the history from the manager that has one, and loses it when it is demoted", async () => {
-  const folder = `${placesOf(mixed.lab.lab.name, "w1").stateDir}/manager/history`;
+  const folder = `${labNodePaths(mixed.lab.lab.name, "w1").stateDir}/manager/history`;
   await mixed.upgrade("w1");
   await mixed.current("m1", "node", "promote", "w1");
   await eventually(

@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import type { WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { eventually } from "../cluster/support/bound.ts";
 import { DEMO } from "../cluster/support/eyes.ts";
 import { savedTableLeadsTo } from "../cluster/support/saved-table.ts";
@@ -55,7 +55,7 @@ async function makeServices(): Promise<void> {
 
 /** What must not change: which containers run, by task. */
 async function running(): Promise<readonly string[]> {
-  const facts = ({ id, serviceName, status }: WholeTask): string =>
+  const facts = ({ id, serviceName, status }: NormalizedTask): string =>
     `${serviceName} ${id} ${status.container?.containerId ?? ""} ${status.container?.pid ?? 0}`;
   const all: string[] = [];
   for (const name of NAMES) all.push(...(await lab.untilRunning(name, SERVICES[name])).map(facts));

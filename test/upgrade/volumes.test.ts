@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { VolumeCopy } from "../../proto/gen/volumes.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
 import { bound, eventually } from "../cluster/support/bound.ts";
 import { DEMO } from "../cluster/support/eyes.ts";
@@ -23,14 +23,14 @@ async function create(by: Command, name: string, ...flags: readonly string[]): P
   await lab.untilRunning(name, 1);
 }
 
-async function taskOf(service: string): Promise<WholeTask> {
+async function taskOf(service: string): Promise<NormalizedTask> {
   const [task] = await lab.untilRunning(service, 1);
   assert.ok(task !== undefined);
   return task;
 }
 
 /** Does something to the service, and waits until another task runs. Returns its node, and how many starts its volume has seen. */
-async function replaced(service: string, cause: (task: WholeTask) => unknown): Promise<readonly [string, number]> {
+async function replaced(service: string, cause: (task: NormalizedTask) => unknown): Promise<readonly [string, number]> {
   const before = await taskOf(service);
   await cause(before);
   const [id, node] = await lab.until((view) => {
@@ -102,7 +102,7 @@ test("once all managers are upgraded, the homes are derived from the tasks on th
 });
 
 test("a crash and an update by the older command put the task back on its data", async () => {
-  const crash = ({ status }: WholeTask): void => {
+  const crash = ({ status }: NormalizedTask): void => {
     const pid = status.container?.pid ?? 0;
     assert.ok(pid > 1);
     process.kill(pid, "SIGKILL");

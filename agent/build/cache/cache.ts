@@ -5,16 +5,16 @@ import { statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { removeTree } from "../../../native/index.ts";
 import { errorText } from "../../../proto/base/errors.ts";
-import { Slots } from "../../../proto/base/slots.ts";
+import { Semaphore } from "../../../proto/base/slots.ts";
 import type { BuildStore } from "../../image/build-store.ts";
-import { folderBytes } from "../../volume/size.ts";
-import type { CachePruning, CacheRecord } from "../types.ts";
+import { directoryBytes } from "../../volume/size.ts";
+import type { CachePruneOptions, CacheRecord } from "../types.ts";
 import type { CacheRecords, RecordsOptions, StoredRecord } from "./records.ts";
 
 const RECORDS_MAX = 10_000;
 const DESCRIPTION_MAX = 200;
 /** Default size limit, as a fraction of the disk. */
-const USUAL_SHARE = 0.1;
+const DEFAULT_DISK_FRACTION = 0.1;
 
 export interface CacheOptions extends RecordsOptions {
   readonly records: CacheRecords;
@@ -33,7 +33,7 @@ export class BuildCache {
   readonly records: CacheRecords;
   readonly #options: CacheOptions;
   readonly #uses = new Set<Set<string>>();
-  readonly #turns = new Map<string, { readonly slot: Slots; users: number }>();
+  readonly #turns = new Map<string, { readonly slot: Semaphore; users: number }>();
   readonly #removals = new Map<string, Promise<void>>();
   readonly #unmeasured = new Set<string>();
   #measuring: Promise<void> = Promise.resolve();
@@ -67,7 +67,7 @@ export class BuildCache {
 
   /** Runs one action at a time per key. Unlike with KeyedLock, a waiting caller can cancel. */
   async inTurn<T>(key: string, action: () => Promise<T>, signal: AbortSignal): Promise<T> {
-    const turn = this.#turns.get(key) ?? { slot: new Slots(1), users: 0 };
+    const turn = this.#turns.get(key) ?? { slot: new Semaphore(1), users: 0 };
     this.#turns.set(key, turn);
     turn.users++;
     try {
@@ -103,7 +103,12 @@ export class BuildCache {
       .sort((one, other) => other.lastUsedAtMs - one.lastUsedAtMs || one.createdAtMs - other.createdAtMs);
   }
 
-  prune({ all, keepBytes = 0, matches = () => true, unusedForMs = 0 }: CachePruning): Promise<readonly CacheRecord[]> {
+  prune({
+    all,
+    keepBytes = 0,
+    matches = () => true,
+    unusedForMs = 0,
+  }: CachePruneOptions): Promise<readonly CacheRecord[]> {
     const untilMs = unusedForMs === 0 ? Infinity : this.#options.clock.now() - unusedForMs;
     let bytes = 0;
     return this.#remove((record) => {
@@ -119,7 +124,7 @@ export class BuildCache {
     this.#unmeasured.add(id);
     const measure = async (): Promise<void> => {
       this.#unmeasured.delete(id);
-      const sizeBytes = await folderBytes(await this.folder(id), new AbortController().signal);
+      const sizeBytes = await directoryBytes(await this.folder(id), new AbortController().signal);
       const record = this.records.get(id);
       if (record === undefined || record.sizeBytes === sizeBytes) return;
       this.records.put({ ...record, sizeBytes });
@@ -134,7 +139,7 @@ export class BuildCache {
 
   async #trim(): Promise<void> {
     const { blocks, bsize } = await statfs(join(this.#options.dir, ".."));
-    let leftBytes = this.#options.cacheBytes ?? USUAL_SHARE * blocks * bsize;
+    let leftBytes = this.#options.cacheBytes ?? DEFAULT_DISK_FRACTION * blocks * bsize;
     await this.#remove(
       ({ isShared, sizeBytes }, index) => index >= RECORDS_MAX || (!isShared && (leftBytes -= sizeBytes) < 0),
     );

@@ -13,7 +13,7 @@ export function mountKey({ access, id, input }: MountOf<"cache">): string {
 }
 
 /** The result of a step. */
-export interface Outcome {
+export interface StepOutcome {
   readonly id: string;
   readonly quickKey: string;
   /** Empty if the step produced no layer. */
@@ -21,6 +21,6 @@ export interface Outcome {
   readonly createdAtMs: number;
 }
 
-export function stateAfter(before: string, { diffId, id }: Outcome): string {
+export function stateAfter(before: string, { diffId, id }: StepOutcome): string {
   return keyOf(before, id, diffId);
 }

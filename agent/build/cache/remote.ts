@@ -5,33 +5,41 @@
 import { defined } from "../../../proto/base/assert.ts";
 import { isSwarmError, invalid } from "../../../proto/base/errors.ts";
 import { parseImageReference } from "../../../proto/model/image-reference.ts";
-import { made } from "../../image/archive-images.ts";
+import { synthesizeManifest } from "../../image/archive-images.ts";
 import type { Layers } from "../../image/build-store.ts";
 import { chooseImage } from "../../image/choose-image.ts";
 import type { Descriptor, Origin, OutgoingBlob } from "../../image/content.ts";
-import { PLAIN } from "../../image/derive.ts";
-import { DOCUMENT_BYTES_MAX, bad, isSha256, parseJson, record, sha256, strings } from "../../image/image-config.ts";
+import { TAR_LAYER_TYPE } from "../../image/derive.ts";
+import {
+  DOCUMENT_BYTES_MAX,
+  invalidImage,
+  isSha256,
+  parseJson,
+  record,
+  sha256,
+  strings,
+} from "../../image/image-config.ts";
 import { localOrigin } from "../../image/local-origin.ts";
 import type { Job } from "../job.ts";
-import { loginsFor, registryOf } from "../solve/bases.ts";
+import { buildCredentials, registryOf } from "../solve/bases.ts";
 import type { CacheExport } from "../types.ts";
-import type { Outcome } from "./keys.ts";
+import type { StepOutcome } from "./keys.ts";
 
 export const CACHE_FIELD = "tsswarm.build.cache.v1";
 const WHAT = "the cache metadata in its config";
 const KEY = /^[0-9a-f]{64}$/;
 const TIME_MS_MAX = Date.UTC(9999, 0);
 
-export interface Offer {
-  readonly outcome: Outcome;
+export interface CacheCandidate {
+  readonly outcome: StepOutcome;
   /** Undefined if the step has no layer or the layer was not exported. */
   readonly blob: Descriptor | undefined;
   readonly origins: readonly Origin[];
 }
 
 /** Returns the imported entries, indexed by both of their keys. An unavailable cache only causes a warning. */
-export async function importCaches(job: Job): Promise<ReadonlyMap<string, Offer>> {
-  const offers = new Map<string, Offer>();
+export async function importCaches(job: Job): Promise<ReadonlyMap<string, CacheCandidate>> {
+  const offers = new Map<string, CacheCandidate>();
   for (const ref of job.request.cacheFrom ?? []) {
     const found = await job.progress.internal(`importing cache manifest from ${ref}`, (shown) =>
       offersOf(job, ref).catch((error: unknown) => {
@@ -47,7 +55,7 @@ export async function importCaches(job: Job): Promise<ReadonlyMap<string, Offer>
   return offers;
 }
 
-async function offersOf(job: Job, ref: string): Promise<readonly Offer[]> {
+async function offersOf(job: Job, ref: string): Promise<readonly CacheCandidate[]> {
   const { lease, machine, signal } = job;
   const here = lease.image(ref);
   if (here !== undefined)
@@ -66,20 +74,24 @@ async function offersOf(job: Job, ref: string): Promise<readonly Offer[]> {
   const pieces: Uint8Array[] = [];
   let length = 0;
   for await (const piece of origin.blob(chosen.config, { from: 0 }, signal)) {
-    if ((length += piece.length) > DOCUMENT_BYTES_MAX) throw bad("its config is too large");
+    if ((length += piece.length) > DOCUMENT_BYTES_MAX) throw invalidImage("its config is too large");
     pieces.push(piece);
   }
   const bytes = Buffer.concat(pieces);
-  if (sha256(bytes) !== chosen.config.digest) throw bad("its config does not match its digest");
+  if (sha256(bytes) !== chosen.config.digest) throw invalidImage("its config does not match its digest");
   const blobs = chosen.layers.map(({ digest, mediaType, sizeBytes }) => ({
     digest,
     sizeBytes,
-    mediaType: mediaType.endsWith("gzip") ? `${PLAIN}.gzip` : PLAIN,
+    mediaType: mediaType.endsWith("gzip") ? `${TAR_LAYER_TYPE}.gzip` : TAR_LAYER_TYPE,
   }));
   return readOffers(bytes, blobs, [origin]);
 }
 
-function readOffers(config: Uint8Array, blobs: readonly Descriptor[], origins: readonly Origin[]): readonly Offer[] {
+function readOffers(
+  config: Uint8Array,
+  blobs: readonly Descriptor[],
+  origins: readonly Origin[],
+): readonly CacheCandidate[] {
   const { [CACHE_FIELD]: outcomes, rootfs } = record(parseJson(config, WHAT), WHAT);
   if (!Array.isArray(outcomes)) throw invalid("it was not built by tsswarm with --cache-to");
   const byDiffId = new Map(
@@ -91,7 +103,7 @@ function readOffers(config: Uint8Array, blobs: readonly Descriptor[], origins: r
     const { createdAtMs } = fields;
     const isTime = typeof createdAtMs === "number" && createdAtMs >= 0 && createdAtMs <= TIME_MS_MAX;
     if (!isTime || !KEY.test(id) || !KEY.test(quickKey) || (diffId !== "" && !isSha256(diffId)))
-      throw bad(`${WHAT} is corrupt`);
+      throw invalidImage(`${WHAT} is corrupt`);
     return {
       outcome: { id, quickKey, diffId, createdAtMs },
       blob: diffId === "" ? undefined : byDiffId.get(diffId),
@@ -103,7 +115,7 @@ function readOffers(config: Uint8Array, blobs: readonly Descriptor[], origins: r
 export async function exportCache(
   job: Job,
   to: CacheExport & { readonly kind: "registry" },
-  content: { readonly outcomes: readonly Outcome[]; readonly layers: Layers },
+  content: { readonly outcomes: readonly StepOutcome[]; readonly layers: Layers },
 ): Promise<void> {
   await job.progress.internal("exporting cache to registry", async (shown) => {
     try {
@@ -128,7 +140,7 @@ async function push(
   const bytes = Buffer.from(
     JSON.stringify({ architecture: machine.architecture, os: machine.os, rootfs, [CACHE_FIELD]: outcomes }),
   );
-  const { config, documents } = made(
+  const { config, documents } = synthesizeManifest(
     { digest: sha256(bytes), sizeBytes: bytes.length },
     [...blobs.values()].map(({ descriptor }) => descriptor),
   );
@@ -143,6 +155,6 @@ async function push(
     blobs: [...blobs.values(), own],
   };
   const reference = parseImageReference(ref);
-  const [login] = await loginsFor(job, reference.domain);
+  const [login] = await buildCredentials(job, reference.domain);
   return registries.push({ reference, login }, image, () => undefined, signal);
 }

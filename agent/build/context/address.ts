@@ -5,7 +5,7 @@ import { unescape } from "node:querystring";
 
 const SCP_FORM = /^[\w][\w-]*@\w[\w.-]*:/;
 
-export interface Repository {
+export interface GitRepository {
   readonly remote: string;
   /** A branch, tag, ref or full commit ID. Empty for the default branch. */
   readonly ref: string;
@@ -17,23 +17,23 @@ export function isUrl(source: string): boolean {
 }
 
 /** Parses REMOTE#REF:SUBDIR. Returns undefined for a URL that is a plain download. */
-export function repositoryOf(url: string): Repository | undefined {
+export function parseGitUrl(url: string): GitRepository | undefined {
   const [, remote = "", ref = "", subdir = ""] = /^([^#]*)#?([^:]*):?(.*)$/s.exec(url) ?? [];
   if (/^https?:/.test(remote) && !remote.endsWith(".git")) return undefined;
   if (/^[-+]|[\s*\0]/.test(ref))
     throw invalid(`invalid git ref ${JSON.stringify(ref)}: expected a branch, tag or commit`);
   if (remote.startsWith("github.com/")) return { remote: `https://${remote}`, ref, subdir };
   if (isUrl(remote) && !remote.includes("\0")) return { remote, ref, subdir };
-  throw invalid(`invalid URL "${withoutLogins(url)}": expected an archive or a git repository`);
+  throw invalid(`invalid URL "${redactUrlCredentials(url)}": expected an archive or a git repository`);
 }
 
 /** Masks the credentials of any URLs in a text that is shown to users. */
-export function withoutLogins(text: string): string {
+export function redactUrlCredentials(text: string): string {
   return text.replaceAll(/(https?:\/\/)[^/\s]*@/g, "$1xxxxx@");
 }
 
 /** Returns the URL's credentials as the value of an Authorization header. */
-export function loginOf({ password, username }: URL): string | undefined {
+export function basicAuthOf({ password, username }: URL): string | undefined {
   if (username === "" && password === "") return undefined;
   return `Basic ${Buffer.from(unescape(`${username}:${password}`)).toString("base64")}`;
 }

@@ -3,12 +3,12 @@
 import { createHash } from "node:crypto";
 import { unescape } from "node:querystring";
 import { SwarmError, invalid } from "../../../proto/base/errors.ts";
-import type { Answer } from "../../image/registry/answer.ts";
+import type { HttpResponse } from "../../image/registry/answer.ts";
 import { Certificates } from "../../image/registry/certificates.ts";
-import { RegistryFault } from "../../image/registry/fault.ts";
+import { RegistryError } from "../../image/registry/fault.ts";
 import { Transport } from "../../image/registry/transport.ts";
-import { loginOf, withoutLogins } from "./address.ts";
-import { type Fetching, transfer } from "./transfer.ts";
+import { basicAuthOf, redactUrlCredentials } from "./address.ts";
+import { type FetchDeps, transfer } from "./transfer.ts";
 
 const REDIRECTS_MAX = 10;
 const REDIRECTS = new Set([301, 302, 303, 307, 308]);
@@ -25,9 +25,9 @@ export interface Download {
 /** `checksum` may be empty. */
 export async function download(
   request: { readonly url: string; readonly checksum: string },
-  fetching: Fetching,
+  fetching: FetchDeps,
 ): Promise<Download> {
-  const shown = withoutLogins(request.url);
+  const shown = redactUrlCredentials(request.url);
   const checksum = request.checksum.toLowerCase();
   const url = URL.parse(request.url);
   if (url === null) throw invalid(`invalid URL "${shown}"`);
@@ -52,13 +52,13 @@ export async function download(
 }
 
 /** Streams the content of a URL. */
-export async function* bytesAt(
+export async function* streamUrl(
   text: string,
-  { clock, signal }: Pick<Fetching, "clock" | "signal">,
+  { clock, signal }: Pick<FetchDeps, "clock" | "signal">,
 ): AsyncGenerator<Uint8Array> {
   const url = URL.parse(text);
   if (url === null || !/^https?:$/.test(url.protocol))
-    throw invalid(`invalid URL "${withoutLogins(text)}": the scheme must be http or https`);
+    throw invalid(`invalid URL "${redactUrlCredentials(text)}": the scheme must be http or https`);
   const transport = new Transport({ clock, environment: process.env });
   try {
     yield* (await follow(transport, url, signal)).body();
@@ -70,17 +70,21 @@ export async function* bytesAt(
 }
 
 function failure(url: string, error: unknown): unknown {
-  if (!(error instanceof RegistryFault || error instanceof SwarmError)) return error;
+  if (!(error instanceof RegistryError || error instanceof SwarmError)) return error;
   const code = error instanceof SwarmError ? error.code : "Unavailable";
-  return new SwarmError(code, `failed to download ${withoutLogins(url)}: ${withoutLogins(error.message)}`, {
-    cause: error,
-  });
+  return new SwarmError(
+    code,
+    `failed to download ${redactUrlCredentials(url)}: ${redactUrlCredentials(error.message)}`,
+    {
+      cause: error,
+    },
+  );
 }
 
 /** Follows redirects. Credentials in the URL are sent only to its own origin. */
-async function follow(transport: Transport, first: URL, signal: AbortSignal): Promise<Answer> {
+async function follow(transport: Transport, first: URL, signal: AbortSignal): Promise<HttpResponse> {
   const tls = await certificates.verified();
-  const authorization = loginOf(first);
+  const authorization = basicAuthOf(first);
   const own = authorization === undefined ? {} : { authorization };
   for (let url = new URL(first), redirects = 0; redirects <= REDIRECTS_MAX; redirects++) {
     [url.username, url.password] = ["", ""];

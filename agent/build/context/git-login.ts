@@ -4,14 +4,14 @@
 import { open } from "node:fs/promises";
 import { invalid } from "../../../proto/base/errors.ts";
 import { serveAgent } from "../ssh-socket.ts";
-import { loginOf } from "./address.ts";
-import type { Fetching } from "./transfer.ts";
+import { basicAuthOf } from "./address.ts";
+import type { FetchDeps } from "./transfer.ts";
 
 /** Returns the environment variables for git. The build's directory must exist. */
-export async function gitLogin(
+export async function gitAuthEnv(
   remote: string,
   held: AsyncDisposableStack,
-  fetching: Fetching,
+  fetching: FetchDeps,
 ): Promise<Record<string, string>> {
   if (/^(?:https?|git):/.test(remote)) return tokenFor(remote, fetching);
   const { signal, ssh, thread } = fetching;
@@ -23,7 +23,7 @@ export async function gitLogin(
   return { SSH_AUTH_SOCK: path };
 }
 
-async function tokenFor(remote: string, { secret, signal }: Fetching): Promise<Record<string, string>> {
+async function tokenFor(remote: string, { secret, signal }: FetchDeps): Promise<Record<string, string>> {
   const url = /^https?:/.test(remote) ? URL.parse(remote) : null;
   if (url === null) return {};
   const header = (value: string): Record<string, string> => ({
@@ -31,7 +31,7 @@ async function tokenFor(remote: string, { secret, signal }: Fetching): Promise<R
     GIT_CONFIG_KEY_0: `http.${url.origin}/.extraheader`,
     GIT_CONFIG_VALUE_0: `Authorization: ${value}`,
   });
-  const login = loginOf(url);
+  const login = basicAuthOf(url);
   if (login !== undefined) return header(login);
   for (const id of [`.${url.host}`, ""].flatMap((host) => [`GIT_AUTH_HEADER${host}`, `GIT_AUTH_TOKEN${host}`])) {
     const value = Buffer.from((await secret?.(id, signal)) ?? [])

@@ -4,9 +4,9 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { SwarmError, invalid } from "../../../proto/base/errors.ts";
-import { withoutLogins } from "./address.ts";
+import { redactUrlCredentials } from "./address.ts";
 
-const COMPLAINT_LENGTH_MAX = 2_000;
+const STDERR_LENGTH_MAX = 2_000;
 const NOT_INSTALLED = 127;
 /** Makes file modes independent of the daemon's umask, and limits git to 4 GiB of memory. */
 const LAUNCH = 'umask 022; ulimit -d 4194304; exec git "$@"';
@@ -23,14 +23,14 @@ const SETTINGS = {
     "ssh -F /dev/null -o BatchMode=yes -o ConnectTimeout=15 -o IdentityFile=none -o LogLevel=ERROR -o UserKnownHostsFile=/dev/null -o StrictHostKeyChecking=accept-new",
 };
 
-export interface GitPlace {
+export interface GitOptions {
   readonly dir: string;
   readonly env: Readonly<Record<string, string>>;
   readonly signal: AbortSignal;
 }
 
 /** Streams git's output. The process has exited by the time the generator finishes. */
-export async function* gitOutput(args: readonly string[], { dir, env, signal }: GitPlace): AsyncGenerator<string> {
+export async function* gitOutput(args: readonly string[], { dir, env, signal }: GitOptions): AsyncGenerator<string> {
   signal.throwIfAborted();
   const inherited = Object.fromEntries(Object.entries(process.env).filter(([name]) => INHERITED.test(name)));
   const child = spawn("/bin/sh", ["-c", LAUNCH, "git", "-c", "maintenance.auto=false", ...args], {
@@ -48,7 +48,7 @@ export async function* gitOutput(args: readonly string[], { dir, env, signal }: 
   let stderrText = "";
   child.stderr
     .setEncoding("utf8")
-    .on("data", (text: string) => (stderrText = (stderrText + text).slice(0, COMPLAINT_LENGTH_MAX)));
+    .on("data", (text: string) => (stderrText = (stderrText + text).slice(0, STDERR_LENGTH_MAX)));
   signal.addEventListener("abort", kill);
   try {
     signal.throwIfAborted();
@@ -62,11 +62,11 @@ export async function* gitOutput(args: readonly string[], { dir, env, signal }: 
   signal.throwIfAborted();
   if (child.exitCode === NOT_INSTALLED)
     throw new SwarmError("FailedPrecondition", "git is not installed on this node: install the git package");
-  if (child.exitCode !== 0) throw invalid(withoutLogins(stderrText.trim()) || `git ${args[0]} failed`);
+  if (child.exitCode !== 0) throw invalid(redactUrlCredentials(stderrText.trim()) || `git ${args[0]} failed`);
 }
 
 /** For commands with short output. */
-export async function git(args: readonly string[], options: GitPlace): Promise<string> {
+export async function git(args: readonly string[], options: GitOptions): Promise<string> {
   let output = "";
   for await (const piece of gitOutput(args, options)) output += piece;
   return output.trim();

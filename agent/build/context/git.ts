@@ -5,31 +5,31 @@ import { mkdir, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { withDeadline } from "../../../proto/base/abort.ts";
 import { SwarmError, isSwarmError, invalid } from "../../../proto/base/errors.ts";
-import { type Repository, withoutLogins } from "./address.ts";
-import { gitLogin } from "./git-login.ts";
-import { type GitPlace, git, gitOutput } from "./git-program.ts";
-import type { Fetching } from "./transfer.ts";
+import { type GitRepository, redactUrlCredentials } from "./address.ts";
+import { gitAuthEnv } from "./git-login.ts";
+import { type GitOptions, git, gitOutput } from "./git-program.ts";
+import type { FetchDeps } from "./transfer.ts";
 
 const CHECKOUT_MS = 30 * 60_000;
 const FILES_MAX = 1_000_000;
 
 /** `checksum` is a prefix of the commit ID and may be empty. */
-type Wanted = Repository & { readonly checksum: string; readonly keepGitDir: boolean };
+type CheckoutRequest = GitRepository & { readonly checksum: string; readonly keepGitDir: boolean };
 
 export async function checkOut(
-  request: Wanted,
-  fetching: Fetching,
+  request: CheckoutRequest,
+  fetching: FetchDeps,
 ): Promise<{ readonly tree: number; readonly commit: string }> {
   const { clock, signal: parent, tell, thread } = fetching;
   if (!/^[\da-f]*$/i.test(request.checksum))
     throw invalid(`invalid --checksum=${request.checksum}: for a git repository, it must be a commit ID`);
   const tree = thread.newId();
   const dir = join(thread.dir, `git-${tree}`);
-  const text = `fetching ${withoutLogins(request.remote)}`;
+  const text = `fetching ${redactUrlCredentials(request.remote)}`;
   tell({ text, isDone: false });
   await mkdir(thread.dir, { recursive: true, mode: 0o700 });
   await using held = new AsyncDisposableStack();
-  const env = await gitLogin(request.remote, held, fetching);
+  const env = await gitAuthEnv(request.remote, held, fetching);
   const commit = await withDeadline({ clock, parent, ms: CHECKOUT_MS, what: "it" }, async (signal) => {
     await git(["init", "-q", "--template=", dir], { dir: thread.dir, env, signal });
     return fill(request, { dir, env, signal });
@@ -44,7 +44,7 @@ export async function checkOut(
   return { tree, commit };
 }
 
-async function fill({ checksum, ref, remote }: Wanted, options: GitPlace): Promise<string> {
+async function fill({ checksum, ref, remote }: CheckoutRequest, options: GitOptions): Promise<string> {
   await git(["remote", "add", "--", "origin", remote.replace(/^(https?:\/\/)[^/]*@/, "$1")], options);
   const commit = await git(["rev-parse", "--verify", `${await fetchRef(ref, options)}^{commit}`], options);
   if (!commit.startsWith(checksum.toLowerCase()))
@@ -57,7 +57,7 @@ async function fill({ checksum, ref, remote }: Wanted, options: GitPlace): Promi
 }
 
 /** Returns the local name of the fetched ref. Not every server supports fetching by commit ID or shallow fetches. */
-async function fetchRef(ref: string, options: GitPlace): Promise<string> {
+async function fetchRef(ref: string, options: GitOptions): Promise<string> {
   const one = ["--refmap=refs/tags/*:refs/tags/*", "origin", ref || "HEAD"];
   try {
     await git(["fetch", "-q", "--depth=1", ...one], options);
@@ -71,7 +71,7 @@ async function fetchRef(ref: string, options: GitPlace): Promise<string> {
 }
 
 /** Guards against git bombs: a few objects that reference each other repeatedly can expand to billions of files. */
-async function checkSize(commit: string, options: GitPlace): Promise<void> {
+async function checkSize(commit: string, options: GitOptions): Promise<void> {
   const { bavail, bsize } = await statfs(options.dir);
   let [files, bytes, rest] = [0, 0, ""];
   for await (const piece of gitOutput(["ls-tree", "-r", "-t", "-l", commit], options)) {

@@ -11,12 +11,12 @@ import type { Spool } from "../tree/spool.ts";
 import type { RemoteEntry } from "../types.ts";
 
 /** A chunk of the entry at `index`. */
-export interface Piece {
+export interface FileChunk {
   readonly index: number;
   readonly length: number;
 }
 
-export class Received {
+export class ReceivedSource {
   readonly draft: Draft = new Draft([]);
   readonly spool: Spool;
   readonly #contents: Content[] = [];
@@ -42,7 +42,7 @@ export class Received {
   }
 
   /** For a directory, `pieces` says which files the bytes belong to. A file's size is the number of bytes received. */
-  append(bytes: Uint8Array, pieces: readonly Piece[]): void {
+  append(bytes: Uint8Array, pieces: readonly FileChunk[]): void {
     let offset = this.spool.append(bytes);
     for (const { index, length } of pieces) {
       const content = this.#contents[index];

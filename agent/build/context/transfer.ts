@@ -1,41 +1,41 @@
 // Passes incoming data to the build's Worker one batch at a time, so a sender that is faster than the disk has to wait.
 
-import { freePieces } from "../../../native/index.ts";
+import { collectChunks } from "../../../native/index.ts";
 import { abortable } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { CopyThread } from "../copy/thread.ts";
-import type { BuildRequest, FolderTransfer, Tell } from "../types.ts";
-import type { Piece } from "./received.ts";
+import type { BuildRequest, DirectoryTransfer, ReportStatus } from "../types.ts";
+import type { FileChunk } from "./received.ts";
 
 const BATCH_BYTES = 1024 * 1024;
 const BATCH_ENTRIES = 1_000;
-const TELL_MS = 100;
+const REPORT_INTERVAL_MS = 100;
 export const TRANSFERRING = "transferring context:";
 
 /** The dependencies for fetching a build's sources. */
-export interface Fetching extends Pick<BuildRequest, "secret" | "ssh"> {
+export interface FetchDeps extends Pick<BuildRequest, "secret" | "ssh"> {
   readonly thread: CopyThread;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly tell: Tell;
+  readonly tell: ReportStatus;
   readonly signal: AbortSignal;
 }
 
-type Arriving = AsyncIterable<Uint8Array | { readonly index: number; readonly data: Uint8Array }>;
+type IncomingData = AsyncIterable<Uint8Array | { readonly index: number; readonly data: Uint8Array }>;
 
 /** `text` labels the transfer's progress line. */
 export async function transfer(
-  { id, stream, text }: { readonly id: number; readonly stream: Arriving; readonly text: string },
-  { clock, signal, tell, thread }: Fetching,
+  { id, stream, text }: { readonly id: number; readonly stream: IncomingData; readonly text: string },
+  { clock, signal, tell, thread }: FetchDeps,
 ): Promise<void> {
   let [doneBytes, reportedMs] = [0, clock.monotonicMs()];
   const pass = async (): Promise<void> => {
     for await (const { bytes, pieces } of batches(stream)) {
       await thread.call("append", [id, bytes, pieces], signal);
       doneBytes += bytes.length;
-      freePieces(bytes.length);
-      if (clock.monotonicMs() - reportedMs < TELL_MS) continue;
+      collectChunks(bytes.length);
+      if (clock.monotonicMs() - reportedMs < REPORT_INTERVAL_MS) continue;
       reportedMs = clock.monotonicMs();
       tell({ text, doneBytes, isDone: false });
     }
@@ -45,9 +45,11 @@ export async function transfer(
   tell({ text, doneBytes, isDone: true });
 }
 
-async function* batches(stream: Arriving): AsyncGenerator<{ readonly bytes: Uint8Array; readonly pieces: Piece[] }> {
+async function* batches(
+  stream: IncomingData,
+): AsyncGenerator<{ readonly bytes: Uint8Array; readonly pieces: FileChunk[] }> {
   const held: Uint8Array[] = [];
-  const pieces: Piece[] = [];
+  const pieces: FileChunk[] = [];
   let size = 0;
   for await (const piece of stream) {
     const data = "data" in piece ? piece.data : piece;
@@ -62,7 +64,7 @@ async function* batches(stream: Arriving): AsyncGenerator<{ readonly bytes: Uint
 }
 
 /** Returns the ID of the resulting tree. */
-export async function transferFolder(folder: FolderTransfer, fetching: Fetching): Promise<number> {
+export async function transferDirectory(folder: DirectoryTransfer, fetching: FetchDeps): Promise<number> {
   const { signal, thread } = fetching;
   const id = thread.newId();
   const wanted: number[] = [];

@@ -2,7 +2,7 @@
 
 import { invalid } from "../../../proto/base/errors.ts";
 import { headOf } from "../tree/content.ts";
-import { type Folder, type Owner, resolve } from "../tree/node.ts";
+import { type Directory, type Owner, resolve } from "../tree/node.ts";
 
 const TABLE_BYTES_MAX = 16 * 1024 * 1024;
 const ID_MAX = 0xffff_fffe;
@@ -15,7 +15,7 @@ const SHIFTS: Readonly<Record<string, number>> = { u: 6, g: 3, o: 0 };
  * Resolves user[:group], or returns an error message. Without a group, a user name gets its primary group and a numeric
  * user gets the same number.
  */
-export function ownerIn(root: Folder, text: string): Owner | string {
+export function resolveOwner(root: Directory, text: string): Owner | string {
   const [user = "", group = "", ...rest] = text.split(":");
   if (rest.length > 0) return "expected user or user:group";
   const [uid, ownGid] = idsOf(root, "passwd", user || "0");
@@ -24,7 +24,7 @@ export function ownerIn(root: Folder, text: string): Owner | string {
   return gid === undefined ? `no such group in the image's /etc/group: ${group}` : { uid, gid };
 }
 
-function idsOf(root: Folder, table: "passwd" | "group", name: string): readonly (number | undefined)[] {
+function idsOf(root: Directory, table: "passwd" | "group", name: string): readonly (number | undefined)[] {
   const id = name === "root" ? 0 : idOf(name);
   if (id !== undefined) return [id, id];
   const { node } = resolve(root, ["etc", table]);

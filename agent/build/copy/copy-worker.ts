@@ -2,25 +2,25 @@
 
 import { parentPort } from "node:worker_threads";
 import { defined } from "../../../proto/base/assert.ts";
-import { diskError } from "../../../proto/base/disk-full.ts";
+import { wrapDiskFullError } from "../../../proto/base/disk-full.ts";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
-import { stopBy } from "../tree/stop.ts";
-import type { Answer, Call } from "./thread.ts";
+import { setStopFlag } from "../tree/stop.ts";
+import type { WorkerReply, WorkerCall } from "./thread.ts";
 import { Workspace } from "./workspace.ts";
 
 const port = defined(parentPort, "the port of a Worker");
 let workspace: Workspace | undefined;
 
-port.on("message", (call: Call) => void answer(call).then((reply) => port.postMessage(reply)));
+port.on("message", (call: WorkerCall) => void answer(call).then((reply) => port.postMessage(reply)));
 
-async function answer({ args, dir, id, name, stop }: Call): Promise<Answer> {
+async function answer({ args, dir, id, name, stop }: WorkerCall): Promise<WorkerReply> {
   try {
-    stopBy(stop);
+    setStopFlag(stop);
     const current = workspace ?? new Workspace(dir);
     workspace = name === "close" ? undefined : current;
     return { id, kind: "done", value: await (current[name] as (...given: readonly unknown[]) => unknown)(...args) };
   } catch (thrown) {
-    const error = diskError(thrown, dir);
+    const error = wrapDiskFullError(thrown, dir);
     const { code, message } = isSwarmError(error)
       ? error
       : new SwarmError("Internal", `failed to copy files: ${errorText(error)}`);

@@ -5,22 +5,22 @@ import { defined } from "../../../proto/base/assert.ts";
 import type { Draft } from "../tree/draft.ts";
 import type { Target } from "../tree/entries.ts";
 import {
-  type Facts,
-  type Folder,
+  type FileMetadata,
+  type Directory,
   type Node,
   type Owner,
   ROOT_OWNER,
   checkDepth,
   childOf,
   childrenOf,
-  partsOf,
+  splitPath,
   resolve,
-  shown,
+  displayPath,
 } from "../tree/node.ts";
 import type { Chmod } from "./access.ts";
-import type { Found } from "./sources.ts";
+import type { SourceMatch } from "./sources.ts";
 
-export interface Placing {
+export interface DestinationOptions {
   /** A trailing slash means a directory. */
   readonly path: string;
   readonly owner: Owner | undefined;
@@ -34,12 +34,12 @@ export interface Placing {
 
 export class Destination {
   readonly #draft: Draft;
-  readonly #placing: Placing;
-  readonly #made: Facts;
+  readonly #placing: DestinationOptions;
+  readonly #made: FileMetadata;
   /** Hard links are preserved only within one source. */
   readonly #inodes = new Map<unknown, symbol>();
 
-  constructor(draft: Draft, placing: Placing) {
+  constructor(draft: Draft, placing: DestinationOptions) {
     this.#draft = draft;
     this.#placing = placing;
     this.#made = { ...(placing.owner ?? ROOT_OWNER), mode: 0o755, mtimeS: placing.nowS };
@@ -47,15 +47,15 @@ export class Destination {
 
   forArchive(): Target {
     const { owner, path } = this.#placing;
-    const into = this.#draft.directoryAt(partsOf(path), this.#made);
+    const into = this.#draft.directoryAt(splitPath(path), this.#made);
     return { draft: this.#draft, into, owner, implied: this.#made, isStrict: false };
   }
 
   /** Copies a file, or the contents of a directory. */
-  take({ name, node }: Found): void {
+  take({ name, node }: SourceMatch): void {
     const draft = this.#draft;
     const { chmod, hasSeveral, path } = this.#placing;
-    const { node: old, parts } = resolve(draft.root, partsOf(path));
+    const { node: old, parts } = resolve(draft.root, splitPath(path));
     const above = draft.directoryAt(parts.slice(0, -1), this.#made);
     this.#inodes.clear();
     if (node.kind === "directory")
@@ -69,20 +69,20 @@ export class Destination {
     else this.#put(node, above, parts);
   }
 
-  #merge(from: Folder, into: Folder, path: readonly string[]): void {
+  #merge(from: Directory, into: Directory, path: readonly string[]): void {
     checkDepth(path.length);
     for (const [name, node] of childrenOf(from)) this.#put(node, into, [...path, name]);
   }
 
-  #put(node: Node, into: Folder, path: readonly string[]): void {
+  #put(node: Node, into: Directory, path: readonly string[]): void {
     const name = defined(path.at(-1), "a name below the root");
     const old = childOf(into, name);
     const isDirectory = node.kind === "directory";
     if (old !== undefined && isDirectory !== (old.kind === "directory"))
       throw invalid(
         isDirectory
-          ? `cannot copy to non-directory: ${shown(path)}`
-          : `cannot replace directory ${shown(path)} with a file`,
+          ? `cannot copy to non-directory: ${displayPath(path)}`
+          : `cannot replace directory ${displayPath(path)} with a file`,
       );
     const { gid, uid } = this.#placing.owner ?? node;
     const copy = {

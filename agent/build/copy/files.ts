@@ -2,18 +2,18 @@
 // Worker.
 
 import { invalid } from "../../../proto/base/errors.ts";
-import { freePieces, removeTree } from "../../../native/index.ts";
+import { collectChunks, removeTree } from "../../../native/index.ts";
 import { assert } from "../../../proto/base/assert.ts";
-import { isUrl, repositoryOf } from "../context/address.ts";
+import { isUrl, parseGitUrl } from "../context/address.ts";
 import { Context } from "../context/context.ts";
 import { download } from "../context/download.ts";
 import { checkOut } from "../context/git.ts";
-import type { Fetching } from "../context/transfer.ts";
-import type { BuildFiles, Copy, LayerTar, Onto, Tree } from "../types.ts";
+import type { FetchDeps } from "../context/transfer.ts";
+import type { BuildFiles, Copy, LayerTar, LayerBase, Tree } from "../types.ts";
 import { CopyThread, type CopyWorkers } from "./thread.ts";
 import type { Source, TreeRef } from "./workspace.ts";
 
-export interface FilesOptions extends Pick<Fetching, "clock" | "logger" | "secret" | "ssh"> {
+export interface FilesOptions extends Pick<FetchDeps, "clock" | "logger" | "secret" | "ssh"> {
   /** Private to the build, and created on demand. */
   readonly dir: string;
   readonly workers: CopyWorkers;
@@ -22,7 +22,7 @@ export interface FilesOptions extends Pick<Fetching, "clock" | "logger" | "secre
 export function openBuildFiles(options: FilesOptions): BuildFiles {
   const thread = new CopyThread(options.workers, options.dir);
   const parts = { ...options, thread };
-  const base = ({ epochS, layers }: Onto): Onto & { readonly nowS: number } => ({
+  const base = ({ epochS, layers }: LayerBase): LayerBase & { readonly nowS: number } => ({
     epochS,
     layers,
     nowS: epochS ?? Math.floor(options.clock.now() / 1000),
@@ -66,7 +66,7 @@ export function openBuildFiles(options: FilesOptions): BuildFiles {
   };
 }
 
-async function sourcesOf(copy: Copy, fetching: Fetching): Promise<Source[]> {
+async function sourcesOf(copy: Copy, fetching: FetchDeps): Promise<Source[]> {
   if (copy.checksum !== "" && (copy.sources.length !== 1 || !copy.sources.every(isUrl)))
     throw invalid("--checksum requires exactly one source, which must be a URL or a git repository");
   const sources: Source[] = [];
@@ -79,11 +79,11 @@ async function sourcesOf(copy: Copy, fetching: Fetching): Promise<Source[]> {
   return sources;
 }
 
-async function sourceOf(path: string, copy: Copy, fetching: Fetching): Promise<Source> {
+async function sourceOf(path: string, copy: Copy, fetching: FetchDeps): Promise<Source> {
   const { checksum, excludes, isAdd, keepGitDir, parents, unpack } = copy;
   if (!isUrl(path)) return { kind: "path", tree: refOf(copy.from), path, excludes, parents, unpacks: unpack ?? isAdd };
   if (!isAdd) throw invalid("source can't be a URL for COPY: use ADD");
-  const repository = repositoryOf(path);
+  const repository = parseGitUrl(path);
   if (repository === undefined)
     return {
       kind: "file",
@@ -107,6 +107,6 @@ async function* piecesOf(thread: CopyThread, id: number, signal: AbortSignal): L
     const piece = await thread.call("nextPiece", [id], signal);
     if (piece === undefined) return;
     yield piece;
-    freePieces(piece.length);
+    collectChunks(piece.length);
   }
 }

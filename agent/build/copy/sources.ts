@@ -4,18 +4,18 @@
 import { invalid } from "../../../proto/base/errors.ts";
 import { blocking } from "../../../native/index.ts";
 import { compileIgnore } from "../../../proto/model/dockerignore.ts";
-import { compilePattern, hasWildcards } from "../../../proto/model/path-pattern.ts";
+import { compileGlob, hasWildcards } from "../../../proto/model/path-pattern.ts";
 import type { Draft } from "../tree/draft.ts";
-import { type Folder, type Node, childrenOf, partsOf, resolve, shown } from "../tree/node.ts";
+import { type Directory, type Node, childrenOf, splitPath, resolve, displayPath } from "../tree/node.ts";
 import { filtered } from "../tree/select.ts";
 
-export interface Found {
+export interface SourceMatch {
   /** The name that a file gets when it is copied into a directory. */
   readonly name: string;
   readonly node: Node;
 }
 
-export interface Search {
+export interface SourceQuery {
   readonly path: string;
   readonly excludes: readonly string[];
   readonly parents: boolean;
@@ -25,15 +25,15 @@ export interface Search {
  * Follows symlinks in the source path, but not those inside a copied directory. A wildcard may match nothing. `draft`
  * limits memory use.
  */
-export function* findSources(root: Folder, search: Search, draft: Draft): Generator<Found> {
+export function* findSources(root: Directory, search: SourceQuery, draft: Draft): Generator<SourceMatch> {
   if (search.parents) {
     yield* withParents(root, search, draft);
     return;
   }
   const excluded = compileIgnore(search.excludes);
-  const parts = partsOf(search.path);
+  const parts = splitPath(search.path);
   for (const path of hasWildcards(search.path) ? matches(root, parts) : [parts]) {
-    const node = need(root, path);
+    const node = requireNode(root, path);
     const name = path.at(-1) ?? "";
     if (node.kind === "directory")
       yield { name: "", node: search.excludes.length === 0 ? node : filtered(node, [excluded], draft) };
@@ -41,17 +41,17 @@ export function* findSources(root: Folder, search: Search, draft: Draft): Genera
   }
 }
 
-export function need(root: Folder, path: readonly string[]): Node {
+export function requireNode(root: Directory, path: readonly string[]): Node {
   const { node } = resolve(root, path);
-  if (node === undefined) throw invalid(`failed to compute cache key: ${shown(path)}: not found`);
+  if (node === undefined) throw invalid(`failed to compute cache key: ${displayPath(path)}: not found`);
   return node;
 }
 
 /** Expands wildcards. From the first wildcard on, symlinks in intermediate components are not followed. */
-function matches(root: Folder, parts: readonly string[]): Iterable<readonly string[]> {
+function matches(root: Directory, parts: readonly string[]): Iterable<readonly string[]> {
   const first = parts.findIndex(hasWildcards);
   if (first < 0) return [parts];
-  const patterns = parts.slice(first).map((part) => compilePattern(blocking.toText(part).replaceAll(/\*+/g, "*")));
+  const patterns = parts.slice(first).map((part) => compileGlob(blocking.toText(part).replaceAll(/\*+/g, "*")));
   const walk = function* (node: Node | undefined, path: readonly string[]): Generator<readonly string[]> {
     const fits = patterns[path.length - first];
     if (fits === undefined) yield path;
@@ -64,17 +64,19 @@ function matches(root: Folder, parts: readonly string[]): Iterable<readonly stri
 }
 
 /** Preserves the parent directories after "/./", or all of them if the path has no such marker. */
-function* withParents(root: Folder, { excludes, path }: Search, draft: Draft): Generator<Found> {
+function* withParents(root: Directory, { excludes, path }: SourceQuery, draft: Draft): Generator<SourceMatch> {
   const pivot = Math.max(0, path.indexOf("/./"));
-  const pattern = blocking.toText(partsOf(path.slice(pivot)).join("/"));
+  const pattern = blocking.toText(splitPath(path.slice(pivot)).join("/"));
   const filters = [compileIgnore(pattern === "" ? [] : ["**", `!${pattern}`]), compileIgnore(excludes)];
-  if (!hasWildcards(path)) need(root, partsOf(path));
-  for (const base of matches(root, partsOf(path.slice(0, pivot)))) {
+  if (!hasWildcards(path)) requireNode(root, splitPath(path));
+  for (const base of matches(root, splitPath(path.slice(0, pivot)))) {
     const { node } = resolve(root, base);
     if (node?.kind !== "directory") continue;
     const kept = filtered(node, filters, draft);
     if (kept.children.size === 0 && pattern !== "" && excludes.length === 0 && !hasWildcards(path))
-      throw invalid(`${shown(partsOf(path))} is behind a symlink, which --parents does not follow: use its real path`);
+      throw invalid(
+        `${displayPath(splitPath(path))} is behind a symlink, which --parents does not follow: use its real path`,
+      );
     yield { name: "", node: kept };
   }
 }

@@ -13,7 +13,7 @@ const HEAP_MB_MAX = 3_072;
 type Name = keyof Workspace;
 type Result<Method extends Name> = Promise<Awaited<ReturnType<Workspace[Method]>>>;
 
-export interface Call {
+export interface WorkerCall {
   readonly id: number;
   readonly dir: string;
   readonly stop: Int32Array;
@@ -21,7 +21,7 @@ export interface Call {
   readonly args: readonly unknown[];
 }
 
-export type Answer = { readonly id: number } & (
+export type WorkerReply = { readonly id: number } & (
   | { readonly kind: "done"; readonly value: unknown }
   | { readonly kind: "failed"; readonly code: ErrorCode; readonly message: string }
 );
@@ -98,12 +98,12 @@ export class CopyThread implements AsyncDisposable {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     const id = this.newId();
     const answer = Promise.withResolvers<unknown>();
-    this.#worker.postMessage({ id, name, args, dir: this.dir, stop: this.#stop } satisfies Call);
+    this.#worker.postMessage({ id, name, args, dir: this.dir, stop: this.#stop } satisfies WorkerCall);
     this.#waiting.set(id, answer);
     return answer.promise;
   }
 
-  readonly #onReply = (answer: Answer): void => {
+  readonly #onReply = (answer: WorkerReply): void => {
     const waiting = this.#waiting.get(answer.id);
     this.#waiting.delete(answer.id);
     if (answer.kind === "done") waiting?.resolve(answer.value);

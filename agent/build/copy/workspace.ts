@@ -8,19 +8,19 @@ import { invalid } from "../../../proto/base/errors.ts";
 import { TarReader, blocking } from "../../../native/index.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { compileIgnore } from "../../../proto/model/dockerignore.ts";
-import { type Piece, Received } from "../context/received.ts";
+import { type FileChunk, ReceivedSource } from "../context/received.ts";
 import { isArchive, readArchive } from "../tree/archive.ts";
 import { ContentReader, headOf } from "../tree/content.ts";
 import { Draft } from "../tree/draft.ts";
 import { contextTarget } from "../tree/entries.ts";
-import { type Folder, ROOT_OWNER, partsOf, resolve, rootOf } from "../tree/node.ts";
-import { dataBytes, packed } from "../tree/pack.ts";
+import { type Directory, ROOT_OWNER, splitPath, resolve, rootOf } from "../tree/node.ts";
+import { dataBytes, packLayer } from "../tree/pack.ts";
 import { filtered, hashTree } from "../tree/select.ts";
-import { Spool, needRoom } from "../tree/spool.ts";
-import type { Copy, Onto, RemoteEntry } from "../types.ts";
-import { ownerIn, readChmod } from "./access.ts";
+import { Spool, requireFreeSpace } from "../tree/spool.ts";
+import type { Copy, LayerBase, RemoteEntry } from "../types.ts";
+import { resolveOwner, readChmod } from "./access.ts";
 import { Destination } from "./destination.ts";
-import { type Found, type Search, findSources, need } from "./sources.ts";
+import { type SourceMatch, type SourceQuery, findSources, requireNode } from "./sources.ts";
 
 const SMALL_FILE_BYTES_MAX = 16 * 1024 * 1024;
 
@@ -30,7 +30,7 @@ export type TreeRef = number | readonly string[];
 export type Source = { readonly unpacks: boolean } &
   /** `key` replaces the content hash for files that differ from one fetch to the next. */
   (
-    | (Search & { readonly kind: "path"; readonly tree: TreeRef; readonly key?: string | undefined })
+    | (SourceQuery & { readonly kind: "path"; readonly tree: TreeRef; readonly key?: string | undefined })
     /** All data that was appended to `id`. `mtimeS` defaults to the current time. */
     | {
         readonly kind: "file";
@@ -41,12 +41,12 @@ export type Source = { readonly unpacks: boolean } &
       }
   );
 
-type Base = Onto & { readonly nowS: number };
+type Base = LayerBase & { readonly nowS: number };
 
 export class Workspace {
   readonly #dir: string;
-  readonly #received = new Map<number, Received>();
-  readonly #roots = new Map<number, Folder>();
+  readonly #received = new Map<number, ReceivedSource>();
+  readonly #roots = new Map<number, Directory>();
   readonly #layers = new Map<number, Generator<Uint8Array>>();
   /** Read-only copies, by tree and path. */
   readonly #placed = new Map<string, string>();
@@ -60,7 +60,7 @@ export class Workspace {
     return this.#arrival(id).list(entries);
   }
 
-  append(id: number, bytes: Uint8Array, pieces: readonly Piece[]): void {
+  append(id: number, bytes: Uint8Array, pieces: readonly FileChunk[]): void {
     this.#arrival(id).append(bytes, pieces);
   }
 
@@ -78,7 +78,7 @@ export class Workspace {
 
   /** Creates a tree from a directory in a git checkout. */
   openCheckout(id: number, { dir, subdir }: { readonly dir: string; readonly subdir: string }): void {
-    const { node } = resolve(rootOf([dir]), partsOf(subdir));
+    const { node } = resolve(rootOf([dir]), splitPath(subdir));
     if (node?.kind !== "directory") throw invalid(`the repository has no directory ${JSON.stringify(subdir)}`);
     this.#roots.set(id, node);
   }
@@ -90,7 +90,7 @@ export class Workspace {
   read(id: number, paths: readonly string[]): Map<string, Uint8Array> {
     const found = new Map<string, Uint8Array>();
     for (const path of paths) {
-      const { node } = resolve(this.#root(id), partsOf(path));
+      const { node } = resolve(this.#root(id), splitPath(path));
       if (node?.kind !== "file") continue;
       if (node.content.size > SMALL_FILE_BYTES_MAX)
         throw invalid(`${path} is larger than 16 MiB: check that it is the right file`);
@@ -116,7 +116,7 @@ export class Workspace {
   pathKey(tree: TreeRef, path: string): string {
     using reader = new ContentReader();
     const hash = createHash("sha256");
-    hashTree(need(this.#root(tree), partsOf(path)), hash, reader, new Draft([]));
+    hashTree(requireNode(this.#root(tree), splitPath(path)), hash, reader, new Draft([]));
     return hash.digest("hex");
   }
 
@@ -128,7 +128,7 @@ export class Workspace {
   ): Promise<void> {
     const { destination: path, nowS } = to;
     const [draft, selections] = [new Draft(to.layers), new Draft([])];
-    const owner = to.chown === "" ? undefined : ownerIn(draft.root, to.chown);
+    const owner = to.chown === "" ? undefined : resolveOwner(draft.root, to.chown);
     if (typeof owner === "string") throw invalid(`invalid --chown=${to.chown}: ${owner}`);
     const destination = new Destination(draft, {
       path,
@@ -150,8 +150,8 @@ export class Workspace {
       }
     }
     // The data is stored twice: as a tar and unpacked.
-    needRoom(this.#dir, 2 * dataBytes(draft.root));
-    this.#layers.set(id, blocking.gathered(packed(draft.root, to.epochS)));
+    requireFreeSpace(this.#dir, 2 * dataBytes(draft.root));
+    this.#layers.set(id, blocking.coalesceChunks(packLayer(draft.root, to.epochS)));
   }
 
   /**
@@ -160,14 +160,14 @@ export class Workspace {
    */
   makeDirectory(id: number, { path, user }: { readonly path: string; readonly user: string }, onto: Base): boolean {
     const draft = new Draft(onto.layers);
-    if (resolve(draft.root, partsOf(path)).node?.kind === "directory") return false;
-    const owner = ownerIn(draft.root, user);
-    draft.directoryAt(partsOf(path), {
+    if (resolve(draft.root, splitPath(path)).node?.kind === "directory") return false;
+    const owner = resolveOwner(draft.root, user);
+    draft.directoryAt(splitPath(path), {
       ...(typeof owner === "string" ? ROOT_OWNER : owner),
       mode: 0o755,
       mtimeS: onto.nowS,
     });
-    this.#layers.set(id, blocking.gathered(packed(draft.root, onto.epochS)));
+    this.#layers.set(id, blocking.coalesceChunks(packLayer(draft.root, onto.epochS)));
     return true;
   }
 
@@ -184,7 +184,7 @@ export class Workspace {
     const key = JSON.stringify([tree, path]);
     const known = isWritable ? undefined : this.#placed.get(key);
     if (known !== undefined) return known;
-    const node = need(this.#root(tree), partsOf(path));
+    const node = requireNode(this.#root(tree), splitPath(path));
     const draft = new Draft([]);
     draft.put(draft.root, "source", node.kind === "directory" ? filtered(node, [], draft) : node);
     const dir = this.#newPath();
@@ -197,22 +197,22 @@ export class Workspace {
     for (const layer of this.#layers.values()) layer.return(undefined);
   }
 
-  #find(source: Source, draft: Draft, nowS: number): Iterable<Found> {
+  #find(source: Source, draft: Draft, nowS: number): Iterable<SourceMatch> {
     return source.kind === "file" ? [this.#file(source, nowS)] : findSources(this.#root(source.tree), source, draft);
   }
 
-  #file({ id, mode, mtimeS, name }: Source & { readonly kind: "file" }, nowS: number): Found {
+  #file({ id, mode, mtimeS, name }: Source & { readonly kind: "file" }, nowS: number): SourceMatch {
     const { content } = this.#arrival(id).spool;
     const node = { kind: "file", content, inode: content, mode, mtimeS: mtimeS ?? nowS, ...ROOT_OWNER } as const;
-    return { name: partsOf(name).at(-1) ?? "__unnamed__", node };
+    return { name: splitPath(name).at(-1) ?? "__unnamed__", node };
   }
 
-  #root(tree: TreeRef): Folder {
+  #root(tree: TreeRef): Directory {
     return typeof tree === "number" ? (this.#roots.get(tree) ?? this.#arrival(tree).draft.root) : rootOf(tree);
   }
 
-  #arrival(id: number): Received {
-    const received = this.#received.get(id) ?? new Received(new Spool(this.#newPath()));
+  #arrival(id: number): ReceivedSource {
+    const received = this.#received.get(id) ?? new ReceivedSource(new Spool(this.#newPath()));
     this.#received.set(id, received);
     return received;
   }
@@ -222,13 +222,13 @@ export class Workspace {
   }
 }
 
-function writeTree(root: Folder, dir: string): void {
+function writeTree(root: Directory, dir: string): void {
   mkdirSync(dir, { recursive: true, mode: 0o700 });
-  needRoom(dir, dataBytes(root));
+  requireFreeSpace(dir, dataBytes(root));
   const applier = blocking.LayerApplier.into(dir, []);
   try {
     const reader = new TarReader(applier);
-    for (const piece of packed(root)) reader.push(piece);
+    for (const piece of packLayer(root)) reader.push(piece);
     applier.finish();
   } finally {
     applier.close();

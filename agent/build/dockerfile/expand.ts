@@ -1,7 +1,7 @@
 // Expands variables and removes quotes and escapes, as BuildKit does. Expanded values are never expanded again.
 
 import { isSwarmError } from "../../../proto/base/errors.ts";
-import { quoted, refusal, shortened } from "./refusal.ts";
+import { quoted, syntaxError, shortened } from "./refusal.ts";
 import { aroundMatches, trimmed } from "./trim.ts";
 import type { Scope } from "./types.ts";
 
@@ -63,14 +63,14 @@ class Expansion {
     try {
       this.#until("", take, false);
     } catch (error) {
-      throw isSwarmError(error) ? refusal(`failed to process ${quoted(this.#text)}: ${error.message}`) : error;
+      throw isSwarmError(error) ? syntaxError(`failed to process ${quoted(this.#text)}: ${error.message}`) : error;
     }
   }
 
   /** An empty `stop` means the end of the text. */
   #until(stop: string, take: Take, keepsEscapes: boolean): void {
     while (!this.#skips(stop)) {
-      if (this.#skips("")) throw refusal(`syntax error: missing '${stop}'`);
+      if (this.#skips("")) throw syntaxError(`syntax error: missing '${stop}'`);
       if (this.#skips("$")) take(this.#variable(), false);
       else if (this.#skips(this.#scope.escape)) take((keepsEscapes ? "\\" : "") + this.#read(/./suy), true);
       else if (this.#hasQuotes && this.#skips("'")) take(this.#singleQuoted(), true);
@@ -81,7 +81,7 @@ class Expansion {
 
   #singleQuoted(): string {
     const text = this.#read(/[^']*/y);
-    if (!this.#skips("'")) throw refusal("unexpected end of statement while looking for matching single-quote");
+    if (!this.#skips("'")) throw syntaxError("unexpected end of statement while looking for matching single-quote");
     return text;
   }
 
@@ -89,7 +89,7 @@ class Expansion {
     const { escape } = this.#scope;
     let text = "";
     while (!this.#skips('"')) {
-      if (this.#skips("")) throw refusal("unexpected end of statement while looking for matching double-quote");
+      if (this.#skips("")) throw syntaxError("unexpected end of statement while looking for matching double-quote");
       if (this.#skips("$")) text += this.#variable();
       else if (this.#skips(escape)) text += ['"', "$", escape].find((char) => this.#skips(char)) ?? escape;
       else text += this.#read(ORDINARY);
@@ -100,21 +100,23 @@ class Expansion {
   #variable(): string {
     const isBraced = this.#skips("{");
     const name = this.#read(NAME);
-    if (isBraced && this.#skips("")) throw refusal("syntax error: missing '}'");
-    if (isBraced && name === "") throw refusal("syntax error: bad substitution");
+    if (isBraced && this.#skips("")) throw syntaxError("syntax error: missing '}'");
+    if (isBraced && name === "") throw syntaxError("syntax error: bad substitution");
     if (name === "") return "$";
     const value = this.#scope.variables.get(name);
     this.#add(value?.length ?? 0);
     if (!isBraced || this.#skips("}")) return value ?? "";
     const sign = this.#read(SIGN);
     if (/^[#%/]/.test(sign)) return this.#matched({ sign, value: value ?? "" });
-    if (!/[-+?]$/.test(sign)) throw refusal(`unsupported modifier (${sign}) in substitution`);
+    if (!/[-+?]$/.test(sign)) throw syntaxError(`unsupported modifier (${sign}) in substitution`);
     const word = this.#operand("}", false);
     const isMissing = value === undefined || (value === "" && sign.startsWith(":"));
     if (sign.endsWith("+")) return isMissing ? "" : word;
     if (!isMissing) return value;
     if (sign.endsWith("-")) return word;
-    throw refusal(shortened(`${name}: ${word || `is not allowed to be ${value === undefined ? "unset" : "empty"}`}`));
+    throw syntaxError(
+      shortened(`${name}: ${word || `is not allowed to be ${value === undefined ? "unset" : "empty"}`}`),
+    );
   }
 
   #matched({ sign, value }: { readonly sign: string; readonly value: string }): string {
@@ -130,7 +132,7 @@ class Expansion {
   }
 
   #operand(stop: string, keepsEscapes: boolean): string {
-    if (++this.#depth > DEPTH_MAX) throw refusal(`variables are nested more than ${DEPTH_MAX} deep`);
+    if (++this.#depth > DEPTH_MAX) throw syntaxError(`variables are nested more than ${DEPTH_MAX} deep`);
     const word = gathered((take) => this.#until(stop, take, keepsEscapes));
     this.#depth--;
     return word;
@@ -139,7 +141,7 @@ class Expansion {
   #add(characters: number): void {
     this.#added += characters;
     if (this.#added > ADDED_MAX)
-      throw refusal(`it is too long after variable expansion (the limit is ${ADDED_MAX} characters)`);
+      throw syntaxError(`it is too long after variable expansion (the limit is ${ADDED_MAX} characters)`);
   }
 
   #skips(char: string): boolean {

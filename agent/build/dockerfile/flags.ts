@@ -1,6 +1,6 @@
 // Parses an instruction's flags and checks them against the flags that it accepts.
 
-import { refusal, shortened, withHint } from "./refusal.ts";
+import { syntaxError, shortened, withHint } from "./refusal.ts";
 
 export interface Flags<Name extends string> {
   /** Empty if the flag is not set. */
@@ -15,24 +15,24 @@ export function readFlags<Name extends string>(words: readonly string[], known: 
   for (const word of words) {
     const { name, value } = nameAndValue(word);
     const values = given.get(name);
-    if (values === undefined) throw refusal(`unknown flag: ${withHint(name, [...given.keys()])}`);
+    if (values === undefined) throw syntaxError(`unknown flag: ${withHint(name, [...given.keys()])}`);
     values.push(value);
   }
   const all = (name: Name, alone?: string): readonly string[] =>
     (given.get(`--${name}`) ?? []).map((value = alone) => {
-      if (value === undefined) throw refusal(`missing a value on flag: --${name}; use --${name}=VALUE`);
+      if (value === undefined) throw syntaxError(`missing a value on flag: --${name}; use --${name}=VALUE`);
       return value;
     });
   const one = (name: Name, alone?: string): string | undefined => {
     const values = all(name, alone);
-    if (values.length > 1) throw refusal(`duplicate flag specified: --${name}`);
+    if (values.length > 1) throw syntaxError(`duplicate flag specified: --${name}`);
     return values[0];
   };
   const isOn = (name: Name): boolean | undefined => {
     const value = one(name, "true");
     if (value === undefined) return undefined;
     if (!/^(?:true|false)$/i.test(value))
-      throw refusal(`expecting boolean value for flag --${name}, not: ${shortened(value)}`);
+      throw syntaxError(`expecting boolean value for flag --${name}, not: ${shortened(value)}`);
     return value.toLowerCase() === "true";
   };
   return { text: (name) => one(name) ?? "", list: all, isOn };

@@ -3,7 +3,7 @@
 import { parseDuration } from "../../../proto/base/units.ts";
 import type { ImageHealthcheck } from "../../image/image-config.ts";
 import { readFlags } from "./flags.ts";
-import { quoted, refusal } from "./refusal.ts";
+import { quoted, syntaxError } from "./refusal.ts";
 import type { Statement } from "./statement.ts";
 
 const FIELDS = {
@@ -16,9 +16,9 @@ const FIELDS = {
 
 export function healthcheckOf({ args: [written = "", ...command], flags, isJson }: Statement): ImageHealthcheck {
   const type = written.toUpperCase();
-  if (type === "") throw refusal("HEALTHCHECK requires at least one argument");
+  if (type === "") throw syntaxError("HEALTHCHECK requires at least one argument");
   if (type === "NONE") {
-    if (command.length > 0) throw refusal("HEALTHCHECK NONE takes no arguments");
+    if (command.length > 0) throw syntaxError("HEALTHCHECK NONE takes no arguments");
     return { Test: ["NONE"] };
   }
   const given = readFlags(flags, Object.keys(FIELDS));
@@ -27,12 +27,12 @@ export function healthcheckOf({ args: [written = "", ...command], flags, isJson 
     const value = flag === "retries" ? retries(text) : parseDuration(text) * 1_000_000;
     return value === 0 ? [] : [[field, value] as const];
   });
-  if (type !== "CMD") throw refusal(`Unknown type ${quoted(type)} in HEALTHCHECK (try CMD)`);
-  if (command.length === 0) throw refusal("Missing command after HEALTHCHECK CMD");
+  if (type !== "CMD") throw syntaxError(`Unknown type ${quoted(type)} in HEALTHCHECK (try CMD)`);
+  if (command.length === 0) throw syntaxError("Missing command after HEALTHCHECK CMD");
   return { Test: [isJson ? "CMD" : "CMD-SHELL", ...command], ...Object.fromEntries(options) };
 }
 
 function retries(text: string): number {
-  if (!/^\d{1,9}$/.test(text)) throw refusal(`--retries must be a non-negative integer, not ${quoted(text)}`);
+  if (!/^\d{1,9}$/.test(text)) throw syntaxError(`--retries must be a non-negative integer, not ${quoted(text)}`);
   return Number(text);
 }

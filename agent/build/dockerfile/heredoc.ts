@@ -1,11 +1,11 @@
 // Finds the here-documents that an instruction opens and reads their lines.
 
-import { quoted, refusal } from "./refusal.ts";
+import { quoted, syntaxError } from "./refusal.ts";
 import type { Statement } from "./statement.ts";
 import type { Heredoc } from "./types.ts";
 import { quotedWords } from "./words.ts";
 
-export interface Opening {
+export interface HeredocMarker {
   readonly name: string;
   readonly expands: boolean;
   readonly dropsTabs: boolean;
@@ -14,7 +14,7 @@ export interface Opening {
   readonly end: number;
 }
 
-export function openingsOf({ keyword, isJson, rest }: Statement): readonly Opening[] {
+export function heredocMarkersOf({ keyword, isJson, rest }: Statement): readonly HeredocMarker[] {
   if (isJson || !["RUN", "COPY", "ADD"].includes(keyword) || !rest.includes("<<")) return [];
   const words = [...quotedWords(rest, "\\")];
   // In shell arithmetic, `<<` is a bit shift.
@@ -32,12 +32,12 @@ export function openingsOf({ keyword, isJson, rest }: Statement): readonly Openi
   });
 }
 
-export function readHeredoc({ name, expands, dropsTabs }: Opening, nextLine: () => string | undefined): Heredoc {
+export function readHeredoc({ name, expands, dropsTabs }: HeredocMarker, nextLine: () => string | undefined): Heredoc {
   let content = "";
   for (let written = nextLine(); written !== undefined; written = nextLine()) {
     const line = dropsTabs ? written.replace(/^\t+/, "") : written;
     if (line === name) return { name, content, expands };
     content += `${line}\n`;
   }
-  throw refusal(`unterminated heredoc: missing a line with only ${quoted(name)}`);
+  throw syntaxError(`unterminated heredoc: missing a line with only ${quoted(name)}`);
 }

@@ -3,8 +3,8 @@
 import { BuildError } from "../error.ts";
 import { readFlags } from "./flags.ts";
 import { instructionOf } from "./instruction.ts";
-import { LinesError, atLines, quoted, refusal } from "./refusal.ts";
-import { type PlacedStatement, type Syntax, readSyntax } from "./syntax.ts";
+import { LinesError, atLines, quoted, syntaxError } from "./refusal.ts";
+import { type LocatedStatement, type Syntax, readSyntax } from "./syntax.ts";
 import type { Dockerfile, Instruction, InstructionOf, Stage } from "./types.ts";
 
 type OpenStage = Stage & { readonly instructions: Instruction[] };
@@ -16,14 +16,18 @@ export function parseDockerfile(bytes: Uint8Array, name: string): Dockerfile {
   } catch (error) {
     if (!(error instanceof LinesError)) throw error;
     const { lines, message } = error;
-    throw new BuildError(refusal(`dockerfile parse error on line ${lines.first}: ${message}`), { name, bytes, lines });
+    throw new BuildError(syntaxError(`dockerfile parse error on line ${lines.first}: ${message}`), {
+      name,
+      bytes,
+      lines,
+    });
   }
 }
 
 /** Parses a standalone instruction, such as an ONBUILD trigger. Throws InvalidArgument. */
 export function parseInstruction(text: string): Instruction {
   const [statement, ...more] = readSyntax(Buffer.from(text)).statements;
-  if (statement === undefined || more.length > 0) throw refusal(`${quoted(text)} is not a single instruction`);
+  if (statement === undefined || more.length > 0) throw syntaxError(`${quoted(text)} is not a single instruction`);
   return instructionOf(statement);
 }
 
@@ -34,7 +38,7 @@ function inStages({ escape, warnings, statements }: Syntax): Dockerfile {
     const stage = stages.at(-1);
     if (stage !== undefined) stage.instructions.push(instruction);
     else if (instruction.kind === "ARG") args.push(instruction);
-    else throw refusal(`no build stage in current context: ${instruction.kind} needs a FROM before it`);
+    else throw syntaxError(`no build stage in current context: ${instruction.kind} needs a FROM before it`);
   };
   for (const statement of statements) {
     atLines(statement.lines, () => {
@@ -42,16 +46,18 @@ function inStages({ escape, warnings, statements }: Syntax): Dockerfile {
       else add(instructionOf(statement));
     });
   }
-  if (stages.length === 0) throw refusal("dockerfile contains no stages to build: it has no FROM");
+  if (stages.length === 0) throw syntaxError("dockerfile contains no stages to build: it has no FROM");
   return { escape, args, stages, warnings };
 }
 
-function stageOf({ args, flags, text, lines }: PlacedStatement): OpenStage {
+function stageOf({ args, flags, text, lines }: LocatedStatement): OpenStage {
   const platform = readFlags(flags, ["platform"]).text("platform");
   const [base = "", as = "", name = ""] = args;
   if (args.length !== 1 && (args.length !== 3 || as.toUpperCase() !== "AS"))
-    throw refusal("FROM requires either one or three arguments");
+    throw syntaxError("FROM requires either one or three arguments");
   if (name !== "" && !/^[a-z][\w.-]*$/i.test(name))
-    throw refusal(`invalid name for build stage: ${quoted(name)}, name can't start with a number or contain symbols`);
+    throw syntaxError(
+      `invalid name for build stage: ${quoted(name)}, name can't start with a number or contain symbols`,
+    );
   return { text, lines, base, name: name.toLowerCase(), platform, instructions: [] };
 }

@@ -14,7 +14,7 @@ export class LinesError extends SwarmError {
   }
 }
 
-export function refusal(message: string): SwarmError {
+export function syntaxError(message: string): SwarmError {
   return new SwarmError("InvalidArgument", message);
 }
 

@@ -1,6 +1,6 @@
 // Splits one instruction into its keyword, flags and arguments, without validating them.
 
-import { quoted, refusal } from "./refusal.ts";
+import { quoted, syntaxError } from "./refusal.ts";
 import { fields, firstAndRest, jsonList, quotedWords } from "./words.ts";
 
 interface Arguments {
@@ -78,12 +78,13 @@ function namesAndValues({ keyword, rest, escape }: Unread): readonly string[] {
   const words = [...quotedWords(rest, escape)];
   if (words[0]?.written.includes("=") !== true) {
     const pair = firstAndRest(rest);
-    if (pair[1] === "") throw refusal(`${keyword} must have two arguments`);
+    if (pair[1] === "") throw syntaxError(`${keyword} must have two arguments`);
     return pair;
   }
   return words.flatMap(({ written }) => {
     const equals = written.indexOf("=");
-    if (equals < 0) throw refusal(`Syntax error - can't find = in ${quoted(written)}. Must be of the form: name=value`);
+    if (equals < 0)
+      throw syntaxError(`Syntax error - can't find = in ${quoted(written)}. Must be of the form: name=value`);
     return [written.slice(0, equals), written.slice(equals + 1)];
   });
 }

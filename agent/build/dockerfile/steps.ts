@@ -1,11 +1,11 @@
 // Parses the instructions that change files: RUN, COPY and ADD.
 
-import { csvFields } from "../../../proto/base/csv.ts";
+import { parseCsvFields } from "../../../proto/base/csv.ts";
 import { readFlags } from "./flags.ts";
-import { openingsOf } from "./heredoc.ts";
-import { quoted, refusal } from "./refusal.ts";
+import { heredocMarkersOf } from "./heredoc.ts";
+import { quoted, syntaxError } from "./refusal.ts";
 import type { Statement } from "./statement.ts";
-import type { PlacedStatement } from "./syntax.ts";
+import type { LocatedStatement } from "./syntax.ts";
 import type { Command, Instruction } from "./types.ts";
 import { fields } from "./words.ts";
 
@@ -18,28 +18,29 @@ export function commandOf({ args, isJson, rest }: Statement): Command {
   return isJson ? { form: "exec", words: args } : { form: "shell", line: rest };
 }
 
-export function runOf(statement: PlacedStatement): Instruction {
+export function runOf(statement: LocatedStatement): Instruction {
   const { text, lines, heredocs } = statement;
   const flags = readFlags(statement.flags, ["mount", "network", "security", "device"]);
-  if (flags.list("device").length > 0) throw refusal("RUN --device is not supported: builds have no access to devices");
+  if (flags.list("device").length > 0)
+    throw syntaxError("RUN --device is not supported: builds have no access to devices");
   const network = flags.text("network") || "default";
   if (network !== "default" && network !== "none" && network !== "host")
-    throw refusal(`invalid network mode ${quoted(network)}: use default, none or host`);
+    throw syntaxError(`invalid network mode ${quoted(network)}: use default, none or host`);
   const security = flags.text("security") || "sandbox";
   if (security !== "sandbox" && security !== "insecure")
-    throw refusal(`security ${quoted(security)} is not valid: use sandbox or insecure`);
-  const mounts = flags.list("mount").map(csvFields);
+    throw syntaxError(`security ${quoted(security)} is not valid: use sandbox or insecure`);
+  const mounts = flags.list("mount").map(parseCsvFields);
   const isInsecure = security === "insecure";
   return { kind: "RUN", text, lines, command: commandOf(statement), heredocs, mounts, network, isInsecure };
 }
 
-export function copyOf(kind: "COPY" | "ADD", statement: PlacedStatement): Instruction {
+export function copyOf(kind: "COPY" | "ADD", statement: LocatedStatement): Instruction {
   const { text, lines, heredocs } = statement;
   const flags = readFlags(statement.flags, COPYING_FLAGS[kind]);
   const sources = pathsOf(statement);
   const destination = sources.pop();
   if (destination === undefined || sources.length + heredocs.length === 0)
-    throw refusal(
+    throw syntaxError(
       `${kind} requires at least two arguments, but only one was provided. Destination could not be determined`,
     );
   return {
@@ -64,8 +65,8 @@ export function copyOf(kind: "COPY" | "ADD", statement: PlacedStatement): Instru
 /** Returns the arguments that are not here-document markers. */
 function pathsOf(statement: Statement): string[] {
   const { keyword, args, rest } = statement;
-  const openings = openingsOf(statement);
+  const openings = heredocMarkersOf(statement);
   if (openings.length === 0) return [...args];
-  if (openings.at(-1)?.end === rest.length) throw refusal(`${keyword} cannot accept a heredoc as a destination`);
+  if (openings.at(-1)?.end === rest.length) throw syntaxError(`${keyword} cannot accept a heredoc as a destination`);
   return [{ end: 0 }, ...openings].flatMap(({ end }, index) => fields(rest.slice(end, openings[index]?.start).trim()));
 }

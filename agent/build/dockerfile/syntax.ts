@@ -1,18 +1,18 @@
 // Groups a Dockerfile's lines into statements, handling parser directives, comments, line continuations and
 // here-documents.
 
-import { type SavedText, savedText } from "../../../proto/base/saved-text.ts";
-import { openingsOf, readHeredoc } from "./heredoc.ts";
-import { LinesError, atLines, quoted, refusal, shortened } from "./refusal.ts";
+import { type DecodedText, decodeTextFile } from "../../../proto/base/saved-text.ts";
+import { heredocMarkersOf, readHeredoc } from "./heredoc.ts";
+import { LinesError, atLines, quoted, syntaxError, shortened } from "./refusal.ts";
 import { type Statement, statementOf } from "./statement.ts";
-import type { Dockerfile, Heredoc, Written } from "./types.ts";
+import type { Dockerfile, Heredoc, SourceText } from "./types.ts";
 
 const FILE_BYTES_MAX = 2 * 1024 * 1024;
 const LINE_BYTES_MAX = 65_535;
 const STATEMENTS_MAX = 10_000;
 const WARNINGS_MAX = 100;
 
-export interface PlacedStatement extends Statement, Written {
+export interface LocatedStatement extends Statement, SourceText {
   readonly heredocs: readonly Heredoc[];
   /** Set for ONBUILD. */
   readonly trigger: Statement | undefined;
@@ -20,31 +20,31 @@ export interface PlacedStatement extends Statement, Written {
 
 export interface Syntax extends Pick<Dockerfile, "escape" | "warnings"> {
   /** Never empty. */
-  readonly statements: readonly PlacedStatement[];
+  readonly statements: readonly LocatedStatement[];
 }
 
 /** Throws InvalidArgument, as a LinesError if the error points to specific lines. */
 export function readSyntax(bytes: Uint8Array): Syntax {
-  if (bytes.length === 0) throw refusal("the Dockerfile cannot be empty");
+  if (bytes.length === 0) throw syntaxError("the Dockerfile cannot be empty");
   if (bytes.length > FILE_BYTES_MAX)
-    throw refusal("the Dockerfile is larger than 2 MiB: move data into files and COPY them");
-  return new Reader(savedText(bytes)).read();
+    throw syntaxError("the Dockerfile is larger than 2 MiB: move data into files and COPY them");
+  return new Reader(decodeTextFile(bytes)).read();
 }
 
 class Reader {
-  readonly #text: SavedText;
+  readonly #text: DecodedText;
   readonly #warnings: Dockerfile["warnings"][number][] = [];
   #escape = "\\";
   /** The number of the last line read. */
   #line = 0;
 
-  constructor(text: SavedText) {
+  constructor(text: DecodedText) {
     this.#text = text;
   }
 
   read(): Syntax {
     this.#directives();
-    const statements: PlacedStatement[] = [];
+    const statements: LocatedStatement[] = [];
     for (let line = this.#nextCode(); line !== undefined; line = this.#nextCode()) {
       const first = this.#line;
       const text = this.#joined(line);
@@ -53,7 +53,7 @@ class Reader {
         throw this.#refusal(`too many instructions: the limit is ${STATEMENTS_MAX}`);
       statements.push(atLines({ first, last: this.#line }, () => this.#statement(text, first)));
     }
-    if (statements.length === 0) throw refusal("file with no instructions");
+    if (statements.length === 0) throw syntaxError("file with no instructions");
     return { escape: this.#escape, warnings: this.#warnings, statements };
   }
 
@@ -77,12 +77,12 @@ class Reader {
     }
   }
 
-  #statement(text: string, first: number): PlacedStatement {
+  #statement(text: string, first: number): LocatedStatement {
     const options = { escape: this.#escape };
     const statement = statementOf(text, options);
     const trigger =
       statement.keyword === "ONBUILD" && statement.rest !== "" ? statementOf(statement.rest, options) : undefined;
-    const heredocs = openingsOf(trigger ?? statement).map((opening) => readHeredoc(opening, () => this.#next()));
+    const heredocs = heredocMarkersOf(trigger ?? statement).map((opening) => readHeredoc(opening, () => this.#next()));
     return { ...statement, trigger, heredocs, text, lines: { first, last: this.#line } };
   }
 

@@ -1,7 +1,7 @@
 // Matches the patterns of ${NAME#pattern}, ${NAME%pattern} and ${NAME/pattern/text}. Supports `*` and `?`, but not
 // brackets.
 
-import { type Piece, matchEnds, widthAt } from "../../../proto/model/wildcards.ts";
+import { type PatternToken, matchEnds, widthAt } from "../../../proto/model/wildcards.ts";
 
 interface Match {
   readonly value: string;
@@ -40,8 +40,8 @@ export function aroundMatches({ value, pattern }: Match, isAll: boolean): readon
 }
 
 /** Returns one piece per character, so that the pattern can be reversed. */
-function piecesOf(pattern: string): readonly Piece[] {
-  return Array.from(pattern.matchAll(/\\?(.)/gsu), ([word, text = ""]): Piece => {
+function piecesOf(pattern: string): readonly PatternToken[] {
+  return Array.from(pattern.matchAll(/\\?(.)/gsu), ([word, text = ""]): PatternToken => {
     if (word === "*") return { kind: "any" };
     return word === "?" ? { kind: "one", takes: () => true } : { kind: "text", text };
   });

@@ -18,13 +18,13 @@ export interface Dockerfile {
   readonly warnings: readonly { readonly text: string; readonly lines: Lines }[];
 }
 
-export interface Written {
+export interface SourceText {
   readonly lines: Lines;
   /** With continuation lines joined, and without here-document bodies. */
   readonly text: string;
 }
 
-export interface Stage extends Written {
+export interface Stage extends SourceText {
   readonly base: string;
   /** Lowercase. Empty for an unnamed stage. */
   readonly name: string;
@@ -47,7 +47,7 @@ export interface Heredoc {
 
 export type InstructionOf<Kind extends Instruction["kind"]> = Instruction & { readonly kind: Kind };
 
-export type Instruction = Written &
+export type Instruction = SourceText &
   (
     | { readonly kind: "ARG"; readonly pairs: readonly { readonly name: string; readonly value: string | undefined }[] }
     | { readonly kind: "ENV" | "LABEL"; readonly pairs: readonly { readonly name: string; readonly value: string }[] }

@@ -1,6 +1,6 @@
 // Splits an instruction into words, without expanding variables.
 
-import { refusal } from "./refusal.ts";
+import { syntaxError } from "./refusal.ts";
 
 /** A non-breaking space is part of its word. */
 const SPACE = /[\t-\r ]+/;
@@ -50,5 +50,5 @@ export function jsonList(text: string): string[] | undefined {
     return undefined;
   }
   if (list.every((item) => typeof item === "string")) return list;
-  throw refusal("when using JSON array syntax, arrays must be comprised of strings only");
+  throw syntaxError("when using JSON array syntax, arrays must be comprised of strings only");
 }

@@ -3,7 +3,7 @@
 import { invalid } from "../../../proto/base/errors.ts";
 import { type Platform, parsePlatform, platformText } from "../../image/platform.ts";
 import type { InstructionOf } from "../dockerfile/types.ts";
-import { type Budget, wordsOf } from "./words.ts";
+import { type Budget, createExpander } from "./words.ts";
 
 export interface Arguments {
   readonly given: ReadonlyMap<string, string>;
@@ -17,12 +17,12 @@ export interface Arguments {
 export const PROXY_ARG: RegExp = /^(?:http|https|ftp|all|no)_proxy$/i;
 
 /** Sets the arguments in `variables` and returns them as shown in the image history. */
-export function declare(
+export function declareArgs(
   variables: Map<string, string>,
   { pairs }: InstructionOf<"ARG">,
   { budget, escape, given, globals }: Arguments,
 ): readonly string[] {
-  const words = wordsOf({ escape, variables }, budget);
+  const words = createExpander({ escape, variables }, budget);
   return pairs.map(({ name, value: usual }) => {
     const value = given.get(name) ?? (usual === undefined ? globals.get(name) : words.one(usual));
     if (value === undefined) return name;
@@ -41,7 +41,7 @@ export function platformArgs(prefix: "BUILD" | "TARGET", platform: Platform): re
 }
 
 /** Parses a platform. Throws unless it matches this node's. */
-export function ownPlatform(text: string, machine: Platform): Platform {
+export function requireNativePlatform(text: string, machine: Platform): Platform {
   if (["", "local", machine.os].includes(text)) return machine;
   const wanted = text.includes(",") ? undefined : parsePlatform(text);
   if (wanted?.os === machine.os && wanted.architecture === machine.architecture) return wanted;

@@ -7,9 +7,9 @@ import { expandPortRange } from "../../../proto/parse/port-range.ts";
 import type { ImageRunConfig } from "../../image/image-config.ts";
 import type { Command, Instruction, InstructionOf } from "../dockerfile/types.ts";
 import type { Settings } from "./types.ts";
-import { ENTRY_COST, type Words } from "./words.ts";
+import { ENTRY_COST, type Expander } from "./words.ts";
 
-export type Configuring = InstructionOf<Exclude<Instruction["kind"], "ARG" | "RUN" | "COPY" | "ADD">>;
+export type ConfigInstruction = InstructionOf<Exclude<Instruction["kind"], "ARG" | "RUN" | "COPY" | "ADD">>;
 
 export interface Configured {
   readonly settings: Settings;
@@ -21,7 +21,7 @@ export function settingsOf(config: ImageRunConfig): Settings {
   return { config, author: "", variables: variablesOf(config), args: [], hasCommand: false };
 }
 
-export function configure(settings: Settings, instruction: Configuring, words: Words): Configured {
+export function configure(settings: Settings, instruction: ConfigInstruction, words: Expander): Configured {
   const { config } = settings;
   const set = (change: ImageRunConfig, historyText: string, more: Partial<Settings> = {}): Configured => ({
     settings: { ...settings, ...more, config: { ...config, ...change } },
@@ -104,7 +104,7 @@ function variablesOf({ Env }: ImageRunConfig): ReadonlyMap<string, string> {
 }
 
 /** Parses "80" or "8000-8010/udp". Anything before a colon is the host side, which an image cannot set. */
-function portsOf(word: string, { budget }: Words): readonly string[] {
+function portsOf(word: string, { budget }: Expander): readonly string[] {
   const [range = "", protocol = ""] = word.slice(word.lastIndexOf(":") + 1).split("/");
   if (!/^(?:tcp|udp|sctp|)$/i.test(protocol)) throw invalid(`invalid proto: ${protocol}`);
   const ports = expandPortRange(range);

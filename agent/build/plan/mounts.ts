@@ -7,7 +7,7 @@ import type { ImageRunConfig } from "../../image/image-config.ts";
 import type { InstructionOf } from "../dockerfile/types.ts";
 import { absolute } from "./configure.ts";
 import type { Access, Input, RunMount } from "./types.ts";
-import type { Words } from "./words.ts";
+import type { Expander } from "./words.ts";
 
 const MOUNTS_MAX = 256;
 const ID_MAX = 2 ** 32 - 2;
@@ -32,7 +32,7 @@ interface Mounts {
   readonly inputs: Input<string>[];
 }
 
-export function readMounts({ mounts }: InstructionOf<"RUN">, config: ImageRunConfig, words: Words): Mounts {
+export function readMounts({ mounts }: InstructionOf<"RUN">, config: ImageRunConfig, words: Expander): Mounts {
   if (mounts.length > MOUNTS_MAX) throw invalid(`too many mounts: the limit is ${MOUNTS_MAX} per RUN`);
   const all: Mounts = { mounts: [], inputs: [] };
   for (const written of mounts) {
@@ -44,7 +44,7 @@ export function readMounts({ mounts }: InstructionOf<"RUN">, config: ImageRunCon
   return all;
 }
 
-function fieldsOf(written: InstructionOf<"RUN">["mounts"][number], words: Words): Fields {
+function fieldsOf(written: InstructionOf<"RUN">["mounts"][number], words: Expander): Fields {
   const fields = new Map<string, string>();
   for (const { key, value } of written) {
     const name = ALIASES.get(key) ?? key;

@@ -7,15 +7,15 @@ import { DEFAULT_PATH } from "../../container/spec-process.ts";
 import { strings } from "../../image/image-config.ts";
 import type { Platform } from "../../image/platform.ts";
 import { parseInstruction } from "../dockerfile/parse.ts";
-import type { Dockerfile, Instruction, Stage, Written } from "../dockerfile/types.ts";
+import type { Dockerfile, Instruction, Stage, SourceText } from "../dockerfile/types.ts";
 import type { Blame } from "../error.ts";
 import type { BuildRequest } from "../types.ts";
-import type { Work } from "../work.ts";
-import { type Arguments, declare, epochOf, ownPlatform, platformArgs } from "./args.ts";
+import type { WorkGroup } from "../work.ts";
+import { type Arguments, declareArgs, epochOf, requireNativePlatform, platformArgs } from "./args.ts";
 import { settingsOf } from "./configure.ts";
 import { planStep } from "./steps.ts";
 import type { BaseImage, Plan, PlannedStage, PlannedStep, Settings, Source } from "./types.ts";
-import { Budget, wordsOf } from "./words.ts";
+import { Budget, createExpander } from "./words.ts";
 
 /** The budget that planning may spend before it yields to the daemon's other work. */
 const CHARACTERS_AT_ONCE = 500_000;
@@ -26,7 +26,7 @@ export interface PlannerOptions {
   readonly machine: Platform;
   readonly image: (ref: string) => Promise<BaseImage>;
   readonly blame: Blame;
-  readonly work: Work;
+  readonly work: WorkGroup;
   readonly clock: Clock;
 }
 
@@ -59,11 +59,11 @@ export class Planner {
     if (last === undefined) throw invalid(`target stage "${wanted}" could not be found`);
     const known = [
       ...platformArgs("BUILD", machine),
-      ...platformArgs("TARGET", ownPlatform(platform, machine)),
+      ...platformArgs("TARGET", requireNativePlatform(platform, machine)),
       ["TARGETSTAGE", last.name || "default"] as const,
     ];
     for (const [name, value] of known) this.#globals.set(name, this.#args.given.get(name) ?? value);
-    for (const arg of dockerfile.args) await blame(arg, () => declare(this.#globals, arg, this.#args));
+    for (const arg of dockerfile.args) await blame(arg, () => declareArgs(this.#globals, arg, this.#args));
     const epochS = epochOf(this.#args);
     const target = await this.#stage(last);
     return { target, epochS, stages: dockerfile.stages.flatMap((stage) => this.#planned.get(stage) ?? []) };
@@ -131,16 +131,16 @@ export class Planner {
 
   #base(stage: Stage): Promise<Source> {
     const { dockerfile, machine } = this.#options;
-    const words = wordsOf({ escape: dockerfile.escape, variables: this.#globals }, this.#args.budget);
+    const words = createExpander({ escape: dockerfile.escape, variables: this.#globals }, this.#args.budget);
     const name = words.one(stage.base);
     if (name === "") throw invalid(`base name (${stage.base}) should not be blank`);
-    ownPlatform(words.one(stage.platform), machine);
+    requireNativePlatform(words.one(stage.platform), machine);
     const earlier = this.#before(stage, name);
     return earlier === undefined ? this.#outside(name, stage) : this.#stage(earlier);
   }
 
   /** Resolves the value of --from. */
-  async #source(name: string, stage: Stage, step: Written): Promise<Source> {
+  async #source(name: string, stage: Stage, step: SourceText): Promise<Source> {
     const { stages } = this.#options.dockerfile;
     if (name === "") return name;
     if (name.includes("$"))
@@ -167,7 +167,7 @@ export class Planner {
   }
 
   /** Resolves a name that is not a stage: a named context if there is one, otherwise an image. */
-  async #outside(name: string, from: Written): Promise<Source> {
+  async #outside(name: string, from: SourceText): Promise<Source> {
     const { blame, image, request, work } = this.#options;
     const known = this.#contextName(name) ?? "";
     const source = request.namedContexts?.get(known) ?? { kind: "image", ref: name };
@@ -193,7 +193,7 @@ export class Planner {
   }
 }
 
-function stageOf(image: BaseImage | undefined, from: Written): PlannedStage {
+function stageOf(image: BaseImage | undefined, from: SourceText): PlannedStage {
   const config = image?.document.config ?? {};
   strings(config.Shell ?? [], '"config.Shell"');
   const own = config.Env ?? [];

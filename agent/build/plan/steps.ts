@@ -2,13 +2,13 @@
 // Pure.
 
 import { posix } from "node:path";
-import { isUrl, withoutLogins } from "../context/address.ts";
+import { isUrl, redactUrlCredentials } from "../context/address.ts";
 import type { Command, Instruction, InstructionOf } from "../dockerfile/types.ts";
-import { type Arguments, declare } from "./args.ts";
+import { type Arguments, declareArgs } from "./args.ts";
 import { absolute, assignments, commandOf, configure } from "./configure.ts";
 import { readMounts } from "./mounts.ts";
 import type { PlannedStep, RunMount, Settings } from "./types.ts";
-import { ENTRY_COST, type Words, wordsOf } from "./words.ts";
+import { ENTRY_COST, type Expander, createExpander } from "./words.ts";
 
 type Effect = Pick<PlannedStep<string>, "action" | "inputs"> & {
   readonly historyText: string;
@@ -32,12 +32,12 @@ export function planStep(
 }
 
 function effectOf(settings: Settings, instruction: Instruction, args: Arguments): Effect {
-  const words = wordsOf({ escape: args.escape, variables: settings.variables }, args.budget);
+  const words = createExpander({ escape: args.escape, variables: settings.variables }, args.budget);
   if (instruction.kind === "RUN") return runOf(settings, instruction, words);
   if ("sources" in instruction) return copyOf(settings, instruction, words);
   if (instruction.kind === "ARG") {
     const variables = new Map(settings.variables);
-    const historyText = declare(variables, instruction, args).join(" ");
+    const historyText = declareArgs(variables, instruction, args).join(" ");
     const names = [...new Set([...settings.args, ...instruction.pairs.map(({ name }) => name)])];
     return {
       historyText,
@@ -53,7 +53,7 @@ function effectOf(settings: Settings, instruction: Instruction, args: Arguments)
   return { ...configured, inputs: [], action: makes ? { kind: "folder", path, user: config.User ?? "" } : undefined };
 }
 
-function runOf(settings: Settings, instruction: InstructionOf<"RUN">, words: Words): Effect {
+function runOf(settings: Settings, instruction: InstructionOf<"RUN">, words: Expander): Effect {
   const { args, config, variables } = settings;
   const { isInsecure, network } = instruction;
   const { inputs, mounts } = readMounts(instruction, config, words);
@@ -86,7 +86,7 @@ function withHeredocs({ command, heredocs }: InstructionOf<"RUN">): {
   return { command: { form: "shell", line: target }, scripts: [{ kind: "script", target, content }] };
 }
 
-function copyOf(settings: Settings, instruction: InstructionOf<"COPY" | "ADD">, words: Words): Effect {
+function copyOf(settings: Settings, instruction: InstructionOf<"COPY" | "ADD">, words: Expander): Effect {
   const { from, keepGitDir, kind, link, parents, unpack } = instruction;
   const sources = instruction.sources.map((source) => words.one(source).replace(/^\.\/(?=[^/.])/, ""));
   const heredocs = instruction.heredocs.map(({ content, expands, name }) => ({
@@ -103,7 +103,7 @@ function copyOf(settings: Settings, instruction: InstructionOf<"COPY" | "ADD">, 
   const paths = sources.filter((source) => kind === "COPY" || !isUrl(source));
   const historyText = [
     ...Object.entries(flags).flatMap(([name, value]) => (value === "" ? [] : `--${name}=${value}`)),
-    ...sources.map(withoutLogins),
+    ...sources.map(redactUrlCredentials),
     ...heredocs.map(({ name }) => `<<${name}`),
     written,
   ];

@@ -1,8 +1,8 @@
 // A build plan: the stages that the target needs, with all variables expanded, before any step runs.
 
-import type { HeldImage } from "../../image/build-store.ts";
+import type { LeasedImage } from "../../image/build-store.ts";
 import type { ImageRunConfig } from "../../image/image-config.ts";
-import type { Written } from "../dockerfile/types.ts";
+import type { SourceText } from "../dockerfile/types.ts";
 import type { Copy } from "../types.ts";
 
 /** The accumulated effect of the instructions so far. */
@@ -20,7 +20,7 @@ export interface Settings {
 /** An image that files are copied from is also a stage, with no steps. */
 export interface PlannedStage {
   readonly name: string;
-  readonly from: Written;
+  readonly from: SourceText;
   readonly parent: PlannedStage | undefined;
   /** The base image at the root of the parent chain. Undefined for scratch. */
   readonly image: BaseImage | undefined;
@@ -29,7 +29,7 @@ export interface PlannedStage {
   readonly ignoresCache: boolean;
 }
 
-export interface BaseImage extends HeldImage {
+export interface BaseImage extends LeasedImage {
   /** "docker.io/library/alpine:3" */
   readonly name: string;
 }
@@ -42,7 +42,7 @@ export interface Input<From = Source> {
   readonly paths: readonly string[];
 }
 
-export interface PlannedStep<From = Source> extends Written {
+export interface PlannedStep<From = Source> extends SourceText {
   /** For the image's history. */
   readonly createdBy: string;
   /** Undefined if the step changes no files. */

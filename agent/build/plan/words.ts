@@ -21,14 +21,14 @@ export class Budget {
   }
 }
 
-export interface Words {
+export interface Expander {
   readonly one: (text: string) => string;
   readonly several: (text: string) => readonly string[];
   readonly heredoc: (text: string) => string;
   readonly budget: Budget;
 }
 
-export function wordsOf(given: Scope, budget: Budget): Words {
+export function createExpander(given: Scope, budget: Budget): Expander {
   const scope: Scope = { ...given, spend: (comparisons) => budget.spend(comparisons * ENTRY_COST) };
   const paid = (text: string): string => {
     budget.spend(text.length + ENTRY_COST);

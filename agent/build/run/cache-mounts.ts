@@ -7,10 +7,14 @@ import { invalid } from "../../../proto/base/errors.ts";
 import { mountKey } from "../cache/keys.ts";
 import type { Job } from "../job.ts";
 import type { Access, MountOf, RunMount } from "../plan/types.ts";
-import type { Selected } from "../types.ts";
+import type { SelectedPath } from "../types.ts";
 
 /** Returns the mount's directory. A new one is populated from `seed`. */
-export async function openCacheMount(job: Job, mount: MountOf<"cache">, seed: Selected | undefined): Promise<string> {
+export async function openCacheMount(
+  job: Job,
+  mount: MountOf<"cache">,
+  seed: SelectedPath | undefined,
+): Promise<string> {
   const { cache, clock, records, signal, used } = job;
   const id = mountKey(mount);
   const description = `cached mount ${mount.target} with id "${mount.id}"`;

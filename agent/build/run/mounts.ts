@@ -3,15 +3,15 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { invalid } from "../../../proto/base/errors.ts";
-import { mountMemory } from "../../../native/index.ts";
+import { mountPrivateTmpfs } from "../../../native/index.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { Mount, Mount_Type } from "../../../proto/gen/specs.ts";
 import { longId } from "../../engine/parts.ts";
 import type { Job } from "../job.ts";
 import type { Access, MountOf, RunMount } from "../plan/types.ts";
 import { serveAgent } from "../ssh-socket.ts";
-import { removeMemory } from "../sweep.ts";
-import type { Selected } from "../types.ts";
+import { removeTmpfs } from "../sweep.ts";
+import type { SelectedPath } from "../types.ts";
 import { openCacheMount, setAccess } from "./cache-mounts.ts";
 
 export interface Mounted {
@@ -20,28 +20,28 @@ export interface Mounted {
   readonly env: readonly string[];
 }
 
-interface Asked {
+interface MountRequest {
   readonly mounts: readonly RunMount[];
-  readonly inputs: readonly Selected[];
+  readonly inputs: readonly SelectedPath[];
   /** Disposed of when the step ends. */
   readonly held: AsyncDisposableStack;
 }
 
-interface Mounting extends Asked {
+interface Mounting extends MountRequest {
   readonly job: Job;
   readonly env: string[];
   /** Returns an unused path on the tmpfs. */
   readonly inMemory: () => Promise<string>;
 }
 
-export async function mountAll(job: Job, request: Asked): Promise<Mounted> {
+export async function mountAll(job: Job, request: MountRequest): Promise<Mounted> {
   const dir = join(job.runDir, longId(job.random).slice(0, 8));
   let paths = 0;
   const inMemory = async (): Promise<string> => {
     if (paths === 0) {
       await mkdir(dir, { recursive: true, mode: 0o700 });
-      request.held.defer(() => removeMemory(dir));
-      mountMemory(dir);
+      request.held.defer(() => removeTmpfs(dir));
+      mountPrivateTmpfs(dir);
     }
     return join(dir, String(paths++));
   };

@@ -4,14 +4,14 @@ import { abortable } from "../../../proto/base/abort.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { ContainerConfig } from "../../../proto/gen/containers.ts";
 import { Mount_Type } from "../../../proto/gen/specs.ts";
-import { logged } from "../../engine/errors.ts";
+import { logFailure } from "../../engine/errors.ts";
 import { longId } from "../../engine/parts.ts";
 import type { EngineContainer } from "../../engine/types.ts";
 import type { Job } from "../job.ts";
 import { PROXY_ARG } from "../plan/args.ts";
 import type { Run } from "../plan/types.ts";
-import type { Shown } from "../progress.ts";
-import type { BuildRequest, LayerTar, Onto, RunOptions, Selected } from "../types.ts";
+import type { StepReporter } from "../progress.ts";
+import type { BuildRequest, LayerTar, LayerBase, RunOptions, SelectedPath } from "../types.ts";
 import { withCacheLocks } from "./cache-mounts.ts";
 import { type Mounted, mountAll } from "./mounts.ts";
 
@@ -21,9 +21,9 @@ const COMMAND_SHOWN_MAX = 2_000;
 
 interface RunRequest {
   readonly run: Run;
-  readonly inputs: readonly Selected[];
-  readonly onto: Onto;
-  readonly shown: Shown;
+  readonly inputs: readonly SelectedPath[];
+  readonly onto: LayerBase;
+  readonly shown: StepReporter;
 }
 
 export async function* runStep(job: Job, { inputs, onto, run, shown }: RunRequest): LayerTar {
@@ -44,7 +44,7 @@ export async function* runStep(job: Job, { inputs, onto, run, shown }: RunReques
     { name: "", owner: "build", config: configOf(job, { run, mounted, image: image.id }) },
     signal,
   );
-  const failed = logged(job, { id: container.id, what: "remove a build container" });
+  const failed = logFailure(job, { id: container.id, what: "remove a build container" });
   held.defer(() => container.remove({ force: true, volumes: true }).catch(failed));
   shown.running(container.id);
   await withCacheLocks(job, run.mounts, () => runToEnd(container, { held, run, shown }, signal));
@@ -66,7 +66,7 @@ export function checkAllowed(
 /**
  * Returns the build options that are part of a RUN's cache key. As in BuildKit, the addresses of extra hosts are not.
  */
-export function surroundingsOf(run: Run, request: BuildRequest): readonly unknown[] {
+export function runCacheInputs(run: Run, request: BuildRequest): readonly unknown[] {
   const { hosts = [], network = "", shmBytes = 0, ulimits = [] } = request.run ?? {};
   const mode = run.network === "default" && ["none", "host"].includes(network) ? network : run.network;
   return [

@@ -4,14 +4,14 @@
 import type { Layer, Layers } from "../../image/build-store.ts";
 import type { Job } from "../job.ts";
 import type { Action, Input } from "../plan/types.ts";
-import type { Shown } from "../progress.ts";
+import type { StepReporter } from "../progress.ts";
 import { runStep } from "../run/run.ts";
-import type { LayerTar, Onto, Selected, Tell, Tree } from "../types.ts";
+import type { LayerTar, LayerBase, SelectedPath, ReportStatus, Tree } from "../types.ts";
 
 export interface Prepared {
   /** Content hashes of the step's inputs. */
   readonly keys: readonly string[];
-  readonly make: (onto: Onto, shown: Shown) => Promise<LayerTar | undefined> | LayerTar;
+  readonly make: (onto: LayerBase, shown: StepReporter) => Promise<LayerTar | undefined> | LayerTar;
 }
 
 /** True for COPY --link, whose layer does not depend on the layers below it. */
@@ -22,7 +22,7 @@ export function isLinked(action: Action): boolean {
 export async function prepare(
   job: Job,
   { action, inputs }: { readonly action: Action; readonly inputs: readonly Input<Tree>[] },
-  tell: Tell,
+  tell: ReportStatus,
 ): Promise<Prepared> {
   const { files, signal } = job;
   switch (action.kind) {
@@ -40,7 +40,7 @@ export async function prepare(
       };
     }
     case "run": {
-      const selected: Selected[] = [];
+      const selected: SelectedPath[] = [];
       for (const { from, paths } of inputs) selected.push(await files.select(from, paths[0] ?? "/", signal));
       return {
         keys: selected.map(({ key }) => key),
@@ -51,7 +51,7 @@ export async function prepare(
 }
 
 /** Stores a layer. Returns undefined for an empty tar, which would only count against the image's layer limit. */
-export async function keepLayer({ lease, signal }: Job, below: Layers, tar: LayerTar): Promise<Layer | undefined> {
+export async function storeLayer({ lease, signal }: Job, below: Layers, tar: LayerTar): Promise<Layer | undefined> {
   const pieces = tar[Symbol.asyncIterator]();
   try {
     const first = await pieces.next();

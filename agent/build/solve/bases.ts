@@ -9,7 +9,7 @@ import { PullProgress } from "../../image/pull-progress.ts";
 import { RegistryAccess } from "../../image/registry-access.ts";
 import type { Job } from "../job.ts";
 import type { BaseImage } from "../plan/types.ts";
-import type { Tell } from "../types.ts";
+import type { ReportStatus } from "../types.ts";
 
 export async function baseImage(job: Job, ref: string): Promise<BaseImage> {
   const { lease, progress, request, signal, slots } = job;
@@ -29,7 +29,7 @@ export async function baseImage(job: Job, ref: string): Promise<BaseImage> {
   });
 }
 
-async function pull(job: Job, reference: ImageReference, tell: Tell): Promise<void> {
+async function pull(job: Job, reference: ImageReference, tell: ReportStatus): Promise<void> {
   const registry = await registryOf(job, reference);
   const root = await registry.resolve(job.signal);
   const text = `pulling ${root.digest}`;
@@ -44,11 +44,15 @@ async function pull(job: Job, reference: ImageReference, tell: Tell): Promise<vo
 }
 
 export async function registryOf(job: Job, reference: ImageReference): Promise<RegistryAccess> {
-  return new RegistryAccess({ registries: job.registries, reference, logins: await loginsFor(job, reference.domain) });
+  return new RegistryAccess({
+    registries: job.registries,
+    reference,
+    logins: await buildCredentials(job, reference.domain),
+  });
 }
 
 /** The client's credentials come first. */
-export async function loginsFor(job: Job, registry: string): Promise<readonly RegistryLogin[]> {
+export async function buildCredentials(job: Job, registry: string): Promise<readonly RegistryLogin[]> {
   const own = await job.request.login?.(registry, job.signal);
   return [...(own === undefined ? [] : [own]), ...(await job.loginsFor(registry, job.signal))];
 }

@@ -9,7 +9,7 @@ import type { Dockerfile } from "../dockerfile/types.ts";
 import { type Blame, blameIn } from "../error.ts";
 import type { Job } from "../job.ts";
 import type { Plan } from "../plan/types.ts";
-import type { BuildContext, Tell, Tree } from "../types.ts";
+import type { BuildContext, ReportStatus, Tree } from "../types.ts";
 
 const IGNORE_FILE = ".dockerignore";
 
@@ -28,7 +28,8 @@ export function loadDefinition({ files, progress, request, signal }: Job): Promi
   return progress.internal(`[internal] load build definition from ${name}`, async (shown) => {
     const lower = name.replace(/(^|\/)Dockerfile$/, "$1dockerfile");
     const paths = [...new Set([name, name + IGNORE_FILE, lower])];
-    const tell: Tell = (status) => shown.tell({ ...status, text: status.text.replace("context", "dockerfile") });
+    const tell: ReportStatus = (status) =>
+      shown.tell({ ...status, text: status.text.replace("context", "dockerfile") });
     const found = await (from === undefined ? context : files.context(from)).read(paths, tell, signal);
     const bytes = found.get(name) ?? found.get(lower);
     if (bytes === undefined) throw invalid(`failed to read dockerfile: open ${name}: no such file or directory`);

@@ -5,13 +5,13 @@ import { fullReference, parseImageReference } from "../../../proto/model/image-r
 import type { Origin } from "../../image/content.ts";
 import { parseJson, record } from "../../image/image-config.ts";
 import { registryOrigin } from "../../image/registry-access.ts";
-import type { Outcome } from "../cache/keys.ts";
+import type { StepOutcome } from "../cache/keys.ts";
 import { CACHE_FIELD, exportCache } from "../cache/remote.ts";
 import type { Job } from "../job.ts";
 import type { Plan } from "../plan/types.ts";
-import type { Shown } from "../progress.ts";
+import type { StepReporter } from "../progress.ts";
 import type { BuildOutput } from "../types.ts";
-import { loginsFor } from "./bases.ts";
+import { buildCredentials } from "./bases.ts";
 import type { Results } from "./results.ts";
 import type { State } from "./solver.ts";
 
@@ -41,14 +41,14 @@ export async function exportBuild(job: Job, built: Built): Promise<string> {
   return imageId;
 }
 
-async function exportImage(job: Job, built: Built, shown: Shown): Promise<string> {
+async function exportImage(job: Job, built: Built, shown: StepReporter): Promise<string> {
   const { engine, lease, signal } = job;
   const {
     state: { layers },
     tags,
   } = built;
   const registryOf = (name: string): Origin =>
-    registryOrigin({ ...job, reference: parseImageReference(name), loginsFor: (host) => loginsFor(job, host) });
+    registryOrigin({ ...job, reference: parseImageReference(name), loginsFor: (host) => buildCredentials(job, host) });
   if (!(await lease.complete(layers, registryOf, signal)))
     shown.warn(
       "other nodes cannot fetch this image from this node, which has some base layers only in unpacked form: load the base image again, or push this image",
@@ -106,7 +106,7 @@ function documentOf({ machine, request }: Job, built: Built): Buffer {
 }
 
 /** Sorted, so that the order does not depend on which stage finished first. */
-function outcomesOf({ plan: { epochS }, results }: Built): readonly Outcome[] {
+function outcomesOf({ plan: { epochS }, results }: Built): readonly StepOutcome[] {
   return [...results.outcomes.values()]
     .map((outcome) => (epochS === undefined ? outcome : { ...outcome, createdAtMs: epochS * 1000 }))
     .sort((one, other) => (one.id < other.id ? -1 : 1));

@@ -2,26 +2,26 @@
 
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { Layer, Layers } from "../../image/build-store.ts";
-import type { Outcome } from "../cache/keys.ts";
-import type { Offer } from "../cache/remote.ts";
-import { withoutLogins } from "../context/address.ts";
+import type { StepOutcome } from "../cache/keys.ts";
+import type { CacheCandidate } from "../cache/remote.ts";
+import { redactUrlCredentials } from "../context/address.ts";
 import type { Job } from "../job.ts";
-import type { Shown } from "../progress.ts";
+import type { StepReporter } from "../progress.ts";
 
 export interface StepResult {
-  readonly outcome: Outcome;
+  readonly outcome: StepOutcome;
   readonly layer: Layer | undefined;
   readonly isCached: boolean;
 }
 
 export class Results {
   /** Indexed by key. Includes steps that were only looked up. */
-  readonly outcomes: Map<string, Outcome> = new Map();
+  readonly outcomes: Map<string, StepOutcome> = new Map();
   readonly layers: Layer[] = [];
   readonly #job: Job;
-  readonly #imported: ReadonlyMap<string, Offer>;
+  readonly #imported: ReadonlyMap<string, CacheCandidate>;
 
-  constructor(job: Job, imported: ReadonlyMap<string, Offer>) {
+  constructor(job: Job, imported: ReadonlyMap<string, CacheCandidate>) {
     this.#job = job;
     this.#imported = imported;
   }
@@ -31,13 +31,13 @@ export class Results {
   }
 
   /** Returns a cached outcome, even if its layer is unavailable. */
-  peek(key: string): Outcome | undefined {
+  peek(key: string): StepOutcome | undefined {
     const outcome = this.#offers(key)[0]?.outcome;
     if (outcome !== undefined) this.outcomes.set(outcome.id, outcome);
     return outcome;
   }
 
-  async find(key: string, below: Layers, shown: Shown): Promise<StepResult | undefined> {
+  async find(key: string, below: Layers, shown: StepReporter): Promise<StepResult | undefined> {
     const { lease, signal } = this.#job;
     for (const { blob, origins, outcome } of this.#offers(key)) {
       const { diffId } = outcome;
@@ -54,7 +54,7 @@ export class Results {
   }
 
   keep(result: StepResult, text: string): StepResult {
-    const description = withoutLogins(text);
+    const description = redactUrlCredentials(text);
     const { layer, outcome } = result;
     const { createdAtMs, id, quickKey } = outcome;
     this.outcomes.set(id, outcome);
@@ -63,7 +63,7 @@ export class Results {
     return result;
   }
 
-  #offers(key: string): readonly Offer[] {
+  #offers(key: string): readonly CacheCandidate[] {
     const imported = this.#imported.get(key);
     const others = imported === undefined ? [] : [imported];
     const record = this.#job.records.get(key);

@@ -4,13 +4,13 @@
 
 import type { Layers } from "../../image/build-store.ts";
 import { keyOf, stateAfter } from "../cache/keys.ts";
-import type { Written } from "../dockerfile/types.ts";
+import type { SourceText } from "../dockerfile/types.ts";
 import type { Job } from "../job.ts";
 import type { Action, Plan, PlannedStage, PlannedStep, Source } from "../plan/types.ts";
-import type { Shown, StepEnd } from "../progress.ts";
-import { surroundingsOf } from "../run/run.ts";
-import type { Tell, Tree } from "../types.ts";
-import { type Prepared, isLinked, keepLayer, prepare } from "./actions.ts";
+import type { StepReporter, StepEnd } from "../progress.ts";
+import { runCacheInputs } from "../run/run.ts";
+import type { ReportStatus, Tree } from "../types.ts";
+import { type Prepared, isLinked, storeLayer, prepare } from "./actions.ts";
 import { type Definition, loadContext } from "./contexts.ts";
 import type { Results, StepResult } from "./results.ts";
 import { titlesOf } from "./titles.ts";
@@ -22,7 +22,7 @@ export interface State {
   readonly history: readonly { readonly createdBy: string; readonly result: StepResult | undefined }[];
 }
 
-type Acting = PlannedStep & { readonly action: Action };
+type ActionStep = PlannedStep & { readonly action: Action };
 
 interface SolverOptions {
   readonly definition: Definition;
@@ -75,7 +75,7 @@ export class Solver {
       const before = state;
       await Promise.all(step.inputs.map(({ from }) => this.#ready(from)));
       state = await this.#show(step, async (shown) => {
-        const result = acts(step)
+        const result = hasAction(step)
           ? await this.#take(step, { ...before, ignoresCache: stage.ignoresCache }, shown)
           : undefined;
         history.push({ createdBy: step.createdBy, result });
@@ -88,9 +88,9 @@ export class Solver {
   }
 
   async #take(
-    step: Acting,
+    step: ActionStep,
     { id: before, ignoresCache, layers }: Omit<State, "history"> & { readonly ignoresCache: boolean },
-    shown: Shown,
+    shown: StepReporter,
   ): Promise<StepResult> {
     const { cache, clock, lease, signal, slots } = this.#job;
     const { plan, results } = this.#options;
@@ -116,7 +116,7 @@ export class Solver {
           );
     const run = async (): Promise<StepResult> => {
       const tar = await make({ layers: lease.folders(layers), epochS: plan.epochS }, shown);
-      const layer = tar === undefined ? undefined : await keepLayer(this.#job, layers, tar);
+      const layer = tar === undefined ? undefined : await storeLayer(this.#job, layers, tar);
       return {
         layer,
         isCached: false,
@@ -139,7 +139,7 @@ export class Solver {
   async #predict(stage: PlannedStage): Promise<string | undefined> {
     const { definition, results } = this.#options;
     let id = stage.parent === undefined ? firstState(stage).id : await this.#predicted(stage.parent);
-    for (const step of stage.steps.filter(acts)) {
+    for (const step of stage.steps.filter(hasAction)) {
       if (id === undefined || stage.ignoresCache) return undefined;
       const stages = stagesOf(step);
       const keys =
@@ -152,12 +152,12 @@ export class Solver {
     return id;
   }
 
-  #key(before: string, { action, inputs }: Acting, keys: readonly (string | undefined)[]): string {
+  #key(before: string, { action, inputs }: ActionStep, keys: readonly (string | undefined)[]): string {
     const { machine, request } = this.#job;
     return keyOf(
       isLinked(action) ? "" : before,
       action,
-      action.kind === "run" ? surroundingsOf(action, request) : [],
+      action.kind === "run" ? runCacheInputs(action, request) : [],
       inputs.map(({ paths }) => paths),
       keys,
       this.#options.plan.epochS,
@@ -165,7 +165,7 @@ export class Solver {
     );
   }
 
-  #prepare(step: Acting, tell: Tell): Promise<Prepared> {
+  #prepare(step: ActionStep, tell: ReportStatus): Promise<Prepared> {
     const { signal, slots } = this.#job;
     const begin = async (): Promise<Prepared> => {
       const inputs = await Promise.all(
@@ -187,13 +187,13 @@ export class Solver {
     return typeof source === "string" ? this.#context(source) : this.#stateId(source);
   }
 
-  #show<T extends StepEnd>(written: Written, action: (shown: Shown) => Promise<T> | T): Promise<T> {
+  #show<T extends StepEnd>(written: SourceText, action: (shown: StepReporter) => Promise<T> | T): Promise<T> {
     const title = this.#titles.get(written) ?? { name: "" };
     return this.#options.definition.blame(written, () => this.#job.progress.step(title, action));
   }
 }
 
-function acts(step: PlannedStep): step is Acting {
+function hasAction(step: PlannedStep): step is ActionStep {
   return step.action !== undefined;
 }
 

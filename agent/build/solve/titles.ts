@@ -1,12 +1,15 @@
 // Names the steps of a plan: "[web 2/4] RUN make" as in BuildKit, and "Step 5/9" as in the classic builder. Pure.
 
-import { withoutLogins } from "../context/address.ts";
-import type { Written } from "../dockerfile/types.ts";
+import { redactUrlCredentials } from "../context/address.ts";
+import type { SourceText } from "../dockerfile/types.ts";
 import type { Plan } from "../plan/types.ts";
 import type { BuildStep } from "../types.ts";
 
 /** The map's keys are the global ARGs, each stage's `from`, and its steps. */
-export function titlesOf(args: readonly Written[], { stages }: Plan): ReadonlyMap<Written, Omit<BuildStep, "id">> {
+export function titlesOf(
+  args: readonly SourceText[],
+  { stages }: Plan,
+): ReadonlyMap<SourceText, Omit<BuildStep, "id">> {
   const names = new Map(args.map((arg) => [arg, ""]));
   for (const { from, image, name, parent, steps } of stages) {
     const base = parent === undefined ? image : undefined;
@@ -26,6 +29,6 @@ export function titlesOf(args: readonly Written[], { stages }: Plan): ReadonlyMa
   );
 }
 
-function shown({ text }: Written): string {
-  return withoutLogins(text.trim()).replace(/^\S+/, (word) => word.toUpperCase());
+function shown({ text }: SourceText): string {
+  return redactUrlCredentials(text.trim()).replace(/^\S+/, (word) => word.toUpperCase());
 }

@@ -34,8 +34,8 @@ export async function readArchive(archive: Content, target: Target, spool: Spool
   const [first] = archive.extents;
   const isInPlace = first?.length === archive.size && detectCompression(headOf(archive, 8)) === "none";
   const place = isInPlace ? { holder: archive.holder, start: first.offset } : { holder: spool.holder, start: 0 };
-  const tar = new TarReader(sinkOf(target, place, growthBound(archive)));
-  const grow = growthBound(archive);
+  const tar = new TarReader(sinkOf(target, place, growthLimit(archive)));
+  const grow = growthLimit(archive);
   using reader = new ContentReader();
   for await (const piece of isInPlace ? reader.read(archive) : plain(archive)) {
     grow(piece.length);
@@ -71,7 +71,7 @@ function sinkOf(
   };
 }
 
-function growthBound({ extents }: Content): (bytes: number) => void {
+function growthLimit({ extents }: Content): (bytes: number) => void {
   let left = extents.reduce((sum, { length }) => sum + length * GROWTH_MAX, GROWTH_BYTES_FREE);
   return (bytes) => {
     throwIfStopped();

@@ -2,7 +2,17 @@
 
 import { blocking } from "../../../native/index.ts";
 import { SwarmError, invalid } from "../../../proto/base/errors.ts";
-import { type Facts, type Folder, type Node, checkDepth, childOf, newFolder, resolve, rootOf, shown } from "./node.ts";
+import {
+  type FileMetadata,
+  type Directory,
+  type Node,
+  checkDepth,
+  childOf,
+  newDirectory,
+  resolve,
+  rootOf,
+  displayPath,
+} from "./node.ts";
 
 const NAME_BYTES_MAX = 255;
 const MEMORY_BYTES_MAX = 640 * 1024 * 1024;
@@ -11,7 +21,7 @@ const NODE_BYTES = 512;
 export const PART_BYTES = 128;
 
 export class Draft {
-  readonly root: Folder;
+  readonly root: Directory;
   #leftBytes: number;
 
   constructor(layers: readonly string[], bytesMax: number = MEMORY_BYTES_MAX) {
@@ -28,8 +38,8 @@ export class Draft {
     );
   }
 
-  put<Made extends Node>(directory: Folder, name: string, node: Made): Made {
-    if (name.length > NAME_BYTES_MAX) throw invalid(`${blocking.shownName(name)}: file name too long`);
+  put<Made extends Node>(directory: Directory, name: string, node: Made): Made {
+    if (name.length > NAME_BYTES_MAX) throw invalid(`${blocking.quoteName(name)}: file name too long`);
     this.spend(NODE_BYTES + name.length);
     for (const [key, value] of node.xattrs ?? []) this.spend(NODE_BYTES + key.length + value.length);
     directory.children.set(name, node);
@@ -37,9 +47,9 @@ export class Draft {
   }
 
   /** An existing directory keeps its contents. */
-  putDirectory(directory: Folder, name: string, metadata: Facts): Folder {
+  putDirectory(directory: Directory, name: string, metadata: FileMetadata): Directory {
     const old = childOf(directory, name);
-    const made = newFolder(metadata);
+    const made = newDirectory(metadata);
     return this.put(
       directory,
       name,
@@ -48,13 +58,13 @@ export class Draft {
   }
 
   /** Returns the writable directory at a path, creating missing ones with `metadata`. Symlinks cannot escape `root`. */
-  directoryAt(path: readonly string[], metadata: Facts, root: Folder = this.root): Folder {
+  directoryAt(path: readonly string[], metadata: FileMetadata, root: Directory = this.root): Directory {
     const { parts } = resolve(root, path);
     checkDepth(parts.length);
     let directory = root;
     for (const [index, name] of parts.entries()) {
-      const next = childOf(directory, name) ?? newFolder(metadata);
-      if (next.kind !== "directory") throw invalid(`mkdir ${shown(parts.slice(0, index + 1))}: not a directory`);
+      const next = childOf(directory, name) ?? newDirectory(metadata);
+      if (next.kind !== "directory") throw invalid(`mkdir ${displayPath(parts.slice(0, index + 1))}: not a directory`);
       directory = directory.children.has(name) ? next : this.put(directory, name, next);
     }
     return directory;

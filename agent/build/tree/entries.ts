@@ -2,10 +2,19 @@
 
 import { invalid } from "../../../proto/base/errors.ts";
 import { type TarEntry, blocking } from "../../../native/index.ts";
-import type { Ignore } from "../../../proto/model/dockerignore.ts";
+import type { IgnoreMatcher } from "../../../proto/model/dockerignore.ts";
 import type { Content } from "./content.ts";
 import type { Draft } from "./draft.ts";
-import { type Facts, type Folder, type Node, type Owner, ROOT_OWNER, childOf, keptXattrs, resolve } from "./node.ts";
+import {
+  type FileMetadata,
+  type Directory,
+  type Node,
+  type Owner,
+  ROOT_OWNER,
+  childOf,
+  portableXattrs,
+  resolve,
+} from "./node.ts";
 
 const PATH_BYTES_MAX = 4_095;
 
@@ -13,14 +22,14 @@ export type Entry = Omit<TarEntry, "offset" | "dataOffset" | "sparse" | "sizeByt
 
 export interface Target {
   readonly draft: Draft;
-  readonly into: Folder;
+  readonly into: Directory;
   /** Overrides the owner of the entries. */
   readonly owner: Owner | undefined;
   /** Metadata for directories that have no entry of their own. */
-  readonly implied: Facts;
+  readonly implied: FileMetadata;
   /** If true, names containing ".." are rejected. Otherwise ".." stops at `into`. */
   readonly isStrict: boolean;
-  readonly excluded?: Ignore;
+  readonly excluded?: IgnoreMatcher;
 }
 
 export function contextTarget(draft: Draft): Target {
@@ -31,21 +40,27 @@ export function contextTarget(draft: Draft): Target {
 export function putEntry(target: Target, entry: Entry, content: Content): void {
   const { draft, implied, into, isStrict, owner } = target;
   const { kind, linkPath, mode, path } = entry;
-  if (Math.max(path.length, linkPath.length) > PATH_BYTES_MAX) throw refused(entry, "has a name that is too long");
-  if (path.includes("\0") || linkPath.includes("\0")) throw refused(entry, "contains a NUL character");
-  if (isStrict && /(?:^|\/)\.\.(?:\/|$)/.test(path)) throw refused(entry, "is outside the build context");
-  if (kind === "symlink" && linkPath === "") throw refused(entry, "is a symlink with an empty target");
+  if (Math.max(path.length, linkPath.length) > PATH_BYTES_MAX) throw invalidEntry(entry, "has a name that is too long");
+  if (path.includes("\0") || linkPath.includes("\0")) throw invalidEntry(entry, "contains a NUL character");
+  if (isStrict && /(?:^|\/)\.\.(?:\/|$)/.test(path)) throw invalidEntry(entry, "is outside the build context");
+  if (kind === "symlink" && linkPath === "") throw invalidEntry(entry, "is a symlink with an empty target");
   draft.spend(path.length + linkPath.length);
   const parts = blocking.cleanPath(path);
   if (target.excluded?.ignores(blocking.toText(parts.join("/"))) === true) return;
   const name = parts.pop();
   if (name === undefined) {
     if (kind === "directory") return;
-    throw refused(entry, "would replace the destination directory");
+    throw invalidEntry(entry, "would replace the destination directory");
   }
   const directory = draft.directoryAt(parts, implied, into);
   const { gid, uid } = owner ?? entry;
-  const metadata = { mode, uid, gid, mtimeS: Number(entry.mtimeNs / 1_000_000_000n), xattrs: keptXattrs(entry.xattrs) };
+  const metadata = {
+    mode,
+    uid,
+    gid,
+    mtimeS: Number(entry.mtimeNs / 1_000_000_000n),
+    xattrs: portableXattrs(entry.xattrs),
+  };
   if (kind === "directory") draft.putDirectory(directory, name, metadata);
   else if (kind === "file") draft.put(directory, name, { kind, content, inode: content, ...metadata });
   else if (kind === "hardlink") draft.put(directory, name, linked(into, entry));
@@ -53,15 +68,15 @@ export function putEntry(target: Target, entry: Entry, content: Content): void {
   else draft.put(directory, name, { kind, major: entry.deviceMajor, minor: entry.deviceMinor, ...metadata });
 }
 
-function linked(root: Folder, entry: Entry): Node {
+function linked(root: Directory, entry: Entry): Node {
   const parts = blocking.cleanPath(entry.linkPath);
   const name = parts.pop();
   const above = resolve(root, parts).node;
   const node = name !== undefined && above?.kind === "directory" ? childOf(above, name) : undefined;
   if (node !== undefined && node.kind !== "directory") return node;
-  throw refused(entry, `is a hard link to ${blocking.shownName(entry.linkPath)}, which is not an earlier file`);
+  throw invalidEntry(entry, `is a hard link to ${blocking.quoteName(entry.linkPath)}, which is not an earlier file`);
 }
 
-function refused({ path }: Entry, why: string): Error {
-  return invalid(`the entry ${blocking.shownName(path)} ${why}`);
+function invalidEntry({ path }: Entry, why: string): Error {
+  return invalid(`the entry ${blocking.quoteName(path)} ${why}`);
 }

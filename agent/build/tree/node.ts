@@ -18,13 +18,13 @@ export interface Owner {
   readonly gid: number;
 }
 
-export interface Facts extends Owner {
+export interface FileMetadata extends Owner {
   readonly mode: number;
   readonly mtimeS: number;
   readonly xattrs?: readonly (readonly [string, Uint8Array])[] | undefined;
 }
 
-export interface Folder extends Facts {
+export interface Directory extends FileMetadata {
   readonly kind: "directory";
   /** These shadow the entries in `below`. */
   readonly children: Map<string, Node>;
@@ -34,7 +34,7 @@ export interface Folder extends Facts {
   readonly isOnlyParent?: boolean;
 }
 
-export interface File extends Facts {
+export interface File extends FileMetadata {
   readonly kind: "file";
   readonly content: Content;
   /** The same for all hard links to a file. */
@@ -42,10 +42,10 @@ export interface File extends Facts {
 }
 
 export type Node =
-  | Folder
+  | Directory
   | File
-  | (Facts & { readonly kind: "symlink"; readonly target: string })
-  | (Facts & { readonly kind: "character" | "block" | "fifo"; readonly major: number; readonly minor: number });
+  | (FileMetadata & { readonly kind: "symlink"; readonly target: string })
+  | (FileMetadata & { readonly kind: "character" | "block" | "fifo"; readonly major: number; readonly minor: number });
 
 export const ROOT_OWNER: Owner = { uid: 0, gid: 0 };
 
@@ -63,51 +63,55 @@ export function kindOf(mode: number): Node["kind"] | undefined {
   return KINDS.get(mode & constants.S_IFMT);
 }
 
-export function newFolder({ gid, mode, mtimeS, uid, xattrs }: Facts, below: readonly string[] = []): Folder {
+export function newDirectory(
+  { gid, mode, mtimeS, uid, xattrs }: FileMetadata,
+  below: readonly string[] = [],
+): Directory {
   return { kind: "directory", gid, mode, mtimeS, uid, xattrs, children: new Map(), below };
 }
 
-export function rootOf(layers: readonly string[]): Folder {
-  return newFolder({ ...ROOT_OWNER, mode: 0o755, mtimeS: 0 }, layers.map(blocking.toBytes));
+export function rootOf(layers: readonly string[]): Directory {
+  return newDirectory({ ...ROOT_OWNER, mode: 0o755, mtimeS: 0 }, layers.map(blocking.toBytes));
 }
 
 /** Drops the attributes that are meaningful only on the source file system. */
-export function keptXattrs(all: Iterable<readonly [string, Uint8Array]>): Facts["xattrs"] {
+export function portableXattrs(all: Iterable<readonly [string, Uint8Array]>): FileMetadata["xattrs"] {
   const kept = [...all].filter(([name]) => /^(?:user|trusted|system|security)\.(?!overlay\.|selinux$)/.test(name));
   if (kept.length === 0) return undefined;
   return kept.sort(([one], [other]) => (one < other ? -1 : 1)).map(([name, value]) => [name, new Uint8Array(value)]);
 }
 
-export function childOf(directory: Folder, name: string): Node | undefined {
+export function childOf(directory: Directory, name: string): Node | undefined {
   throwIfStopped();
   const own = directory.children.get(name);
   if (own !== undefined) return own;
   for (const [index, above] of directory.below.entries()) {
     const path = `${above}/${name}`;
     const stat = lstatSync(Buffer.from(path, "latin1"), { bigint: true, throwIfNoEntry: false });
-    if (stat !== undefined) return nodeAt(path, stat, () => blocking.lookUp(directory.below.slice(index), name));
+    if (stat !== undefined)
+      return nodeAt(path, stat, () => blocking.lookUpInLayers(directory.below.slice(index), name));
   }
   return undefined;
 }
 
 function nodeAt(path: string, stat: BigIntStats, merged: () => readonly string[] | undefined): Node | undefined {
   const kind = kindOf(Number(stat.mode));
-  if (kind === undefined || blocking.hidesLower(stat)) return undefined;
+  if (kind === undefined || blocking.isWhiteoutStat(stat)) return undefined;
   const metadata = {
     mode: Number(stat.mode) & 0o7777,
     uid: Number(stat.uid),
     gid: Number(stat.gid),
     mtimeS: Number(stat.mtimeMs / 1000n),
-    xattrs: keptXattrs(blocking.xattrsAt(path)),
+    xattrs: portableXattrs(blocking.xattrsAt(path)),
   };
-  if (kind === "directory") return newFolder(metadata, merged());
+  if (kind === "directory") return newDirectory(metadata, merged());
   if (kind === "file") return { kind, content: contentAt(path, stat), inode: stat.ino, ...metadata };
   if (kind === "symlink") return { kind, target: readlinkSync(Buffer.from(path, "latin1"), "latin1"), ...metadata };
   return { kind, ...deviceNumbers(stat.rdev), ...metadata };
 }
 
 /** Sorted by name. */
-export function* childrenOf(directory: Folder): Generator<readonly [string, Node]> {
+export function* childrenOf(directory: Directory): Generator<readonly [string, Node]> {
   const lower = directory.below.flatMap((path) => readdirSync(Buffer.from(path, "latin1"), "latin1"));
   for (const name of [...new Set([...directory.children.keys(), ...lower])].sort()) {
     const node = childOf(directory, name);
@@ -117,7 +121,7 @@ export function* childrenOf(directory: Folder): Generator<readonly [string, Node
 
 /** Resolves symlinks as in a chroot. Returns the real path and the node at it. */
 export function resolve(
-  root: Folder,
+  root: Directory,
   path: readonly string[],
 ): { readonly parts: readonly string[]; readonly node: Node | undefined } {
   const trail: { readonly name: string; readonly node: Node | undefined }[] = [{ name: "", node: root }];
@@ -125,7 +129,7 @@ export function resolve(
   const left = path.toReversed();
   checkDepth(path.length);
   for (let links = 0, names = 0, name = left.pop(); name !== undefined; name = left.pop()) {
-    if (++names > NAMES_MAX || links > LINKS_MAX) throw invalid(`too many links in ${shown(path)}`);
+    if (++names > NAMES_MAX || links > LINKS_MAX) throw invalid(`too many links in ${displayPath(path)}`);
     if (name === ".." && trail.length > 1) trail.pop();
     if (name === ".." || name === "." || name === "") continue;
     const above = last();
@@ -144,11 +148,11 @@ export function checkDepth(depth: number): void {
 }
 
 /** Splits a user-supplied path into components. ".." stops at the root. */
-export function partsOf(text: string): string[] {
+export function splitPath(text: string): string[] {
   if (text.includes("\0")) throw invalid(`the path ${JSON.stringify(text.slice(0, 200))} contains a NUL character`);
   return blocking.cleanPath(blocking.toBytes(text));
 }
 
-export function shown(parts: readonly string[]): string {
-  return blocking.shownName(`/${parts.join("/")}`);
+export function displayPath(parts: readonly string[]): string {
+  return blocking.quoteName(`/${parts.join("/")}`);
 }

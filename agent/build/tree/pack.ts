@@ -4,7 +4,7 @@ import { invalid } from "../../../proto/base/errors.ts";
 import { blocking } from "../../../native/index.ts";
 import { TAR_END, type TarMember, memberHeader } from "../../../proto/base/tar-blocks.ts";
 import { type Content, ContentReader, storedBytes, zeros } from "./content.ts";
-import { type Folder, type Node, checkDepth, shown } from "./node.ts";
+import { type Directory, type Node, checkDepth, displayPath } from "./node.ts";
 
 const TYPES = { file: "0", symlink: "2", character: "3", block: "4", directory: "5", fifo: "6" } as const;
 
@@ -18,7 +18,7 @@ interface Change {
 }
 
 /** Each chunk is valid only until the next one is read. Timestamps are clamped to `latestS`. */
-export function* packed(root: Folder, latestS: number = Infinity): Generator<Uint8Array, void> {
+export function* packLayer(root: Directory, latestS: number = Infinity): Generator<Uint8Array, void> {
   using reader = new ContentReader();
   const firstNames = new Map<unknown, string>();
   for (const { isOpaque, node, path } of changes(root, "", 0)) {
@@ -38,23 +38,23 @@ export function* packed(root: Folder, latestS: number = Infinity): Generator<Uin
 }
 
 /** Returns the total size of the files in the layer tar. */
-export function dataBytes(root: Folder): number {
+export function dataBytes(root: Directory): number {
   const sizes = new Map<unknown, number>();
   for (const { node } of changes(root, "", 0))
     if (node.kind === "file") sizes.set(node.inode, storedBytes(node.content));
   return [...sizes.values()].reduce((sum, size) => sum + size, 0);
 }
 
-function* changes(directory: Folder, prefix: string, depth: number): Generator<Change> {
+function* changes(directory: Directory, prefix: string, depth: number): Generator<Change> {
   checkDepth(depth);
   for (const [name, node] of [...directory.children].sort(([one], [other]) => (one < other ? -1 : 1))) {
     const path = prefix + name;
     if (name.startsWith(".wh.") || (node.kind === "character" && node.major + node.minor === 0))
       throw invalid(
-        `${shown([path])} cannot be stored in an image, where it would be a whiteout that marks a file as deleted: rename or exclude it`,
+        `${displayPath([path])} cannot be stored in an image, where it would be a whiteout that marks a file as deleted: rename or exclude it`,
       );
     const isNew = node.kind === "directory" && node.below.length === 0;
-    yield { path, node, isOpaque: isNew && (blocking.lookUp(directory.below, name)?.length ?? 0) > 0 };
+    yield { path, node, isOpaque: isNew && (blocking.lookUpInLayers(directory.below, name)?.length ?? 0) > 0 };
     if (node.kind === "directory") yield* changes(node, `${path}/`, depth + 1);
   }
 }

@@ -2,16 +2,16 @@
 
 import type { Hash } from "node:crypto";
 import { blocking } from "../../../native/index.ts";
-import type { Ignore } from "../../../proto/model/dockerignore.ts";
+import type { IgnoreMatcher } from "../../../proto/model/dockerignore.ts";
 import type { ContentReader } from "./content.ts";
 import { type Draft, PART_BYTES } from "./draft.ts";
-import { type Folder, type Node, checkDepth, childrenOf, newFolder } from "./node.ts";
+import { type Directory, type Node, checkDepth, childrenOf, newDirectory } from "./node.ts";
 
 /** Drops everything that any of `filters` ignores. An ignored directory is retained if something in it is selected. */
-export function filtered(root: Folder, filters: readonly Ignore[], draft: Draft): Folder {
-  const walk = (directory: Folder, prefix: string, depth: number): Folder => {
+export function filtered(root: Directory, filters: readonly IgnoreMatcher[], draft: Draft): Directory {
+  const walk = (directory: Directory, prefix: string, depth: number): Directory => {
     checkDepth(depth);
-    const kept = newFolder(directory);
+    const kept = newDirectory(directory);
     for (const [name, node] of childrenOf(directory)) {
       const path = prefix + blocking.toText(name);
       const isWanted = !filters.some(({ ignores }) => ignores(path));

@@ -3,7 +3,7 @@
 
 import { appendFileSync, mkdirSync, statfsSync } from "node:fs";
 import { dirname } from "node:path";
-import { blocking, freePieces } from "../../../native/index.ts";
+import { blocking, collectChunks } from "../../../native/index.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { Content } from "./content.ts";
 
@@ -30,14 +30,14 @@ export class Spool {
     if (offset === 0) mkdirSync(dirname(this.#path), { recursive: true, mode: 0o700 });
     appendFileSync(this.#path, bytes, { mode: 0o600 });
     this.#size += bytes.length;
-    freePieces(bytes.length);
-    if ((offset % CHECK_BYTES) + bytes.length >= CHECK_BYTES) needRoom(dirname(this.#path), CHECK_BYTES);
+    collectChunks(bytes.length);
+    if ((offset % CHECK_BYTES) + bytes.length >= CHECK_BYTES) requireFreeSpace(dirname(this.#path), CHECK_BYTES);
     return offset;
   }
 }
 
 /** Throws ResourceExhausted. Small amounts always pass. */
-export function needRoom(dir: string, bytes: number): void {
+export function requireFreeSpace(dir: string, bytes: number): void {
   if (bytes < CHECK_BYTES) return;
   mkdirSync(dir, { recursive: true, mode: 0o700 });
   const { bavail, bsize } = statfsSync(dir);

@@ -6,7 +6,7 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 let flag: Int32Array = new Int32Array(1);
 
 /** The main thread sets `shared` to 1 to cancel. */
-export function stopBy(shared: Int32Array): void {
+export function setStopFlag(shared: Int32Array): void {
   flag = shared;
 }
 

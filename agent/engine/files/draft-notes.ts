@@ -12,7 +12,7 @@ import { isSwarmError } from "../../../proto/base/errors.ts";
 const RETRY_MS = 250;
 const TRIES_MAX = 240;
 
-export class DraftNotes {
+export class PendingCopies {
   readonly #dir: string;
   readonly #clock: Clock;
   #count = 0;

@@ -1,6 +1,6 @@
 // File operations on running and stopped containers: copy in and out, export, diff and commit.
 
-import { type FileChange, FileWorkers, type PathFacts, decompress } from "../../../native/index.ts";
+import { type FileChange, FileWorkers, type PathInfo, decompress } from "../../../native/index.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
@@ -8,8 +8,8 @@ import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 import type { Derivation } from "../../image/derive.ts";
 import type { ImageStore } from "../../image/image-store.ts";
 import type { EngineContainer } from "../types.ts";
-import { DraftNotes } from "./draft-notes.ts";
-import { whileRead, whileSent } from "./patience.ts";
+import { PendingCopies } from "./draft-notes.ts";
+import { withReaderTimeout, withSenderTimeout } from "./patience.ts";
 import { Roots } from "./roots.ts";
 
 const PATH_BYTES_MAX = 4095;
@@ -43,12 +43,12 @@ export class ContainerFiles {
   readonly #clock: Clock;
   readonly #workers: FileWorkers;
   readonly #roots: Roots;
-  readonly #notes: DraftNotes;
+  readonly #notes: PendingCopies;
   /** Serializes the commits of a container, so that one does not end another's pause. */
   readonly #commits = new KeyedLock();
 
   constructor({ clock, dir, images }: ContainerFilesOptions) {
-    this.#notes = new DraftNotes({ clock, dir });
+    this.#notes = new PendingCopies({ clock, dir });
     this.#images = images;
     this.#clock = clock;
     this.#workers = new FileWorkers({ clock });
@@ -67,7 +67,7 @@ export class ContainerFiles {
     }, signal);
   }
 
-  async stat(container: EngineContainer, path: string, signal: AbortSignal): Promise<PathFacts> {
+  async stat(container: EngineContainer, path: string, signal: AbortSignal): Promise<PathInfo> {
     checkPath(path);
     await using root = await this.#roots.open(container, signal);
     await using job = this.#workers.run("stat", { root: root.whole, path });
@@ -78,12 +78,12 @@ export class ContainerFiles {
   /** Returns a tar of a file, a link, or a directory including its mounts. "dir/." selects the directory's contents. */
   get(container: EngineContainer, path: string, signal: AbortSignal): AsyncIterable<Uint8Array> {
     checkPath(path);
-    return whileRead(this.#pack(container, path, signal), this.#clock, signal);
+    return withReaderTimeout(this.#pack(container, path, signal), this.#clock, signal);
   }
 
   /** Returns a tar of the root file system, without mounts. */
   export(container: EngineContainer, signal: AbortSignal): AsyncIterable<Uint8Array> {
-    return whileRead(this.#pack(container, undefined, signal), this.#clock, signal);
+    return withReaderTimeout(this.#pack(container, undefined, signal), this.#clock, signal);
   }
 
   /** If it fails, the files extracted so far remain. */
@@ -99,7 +99,7 @@ export class ContainerFiles {
     const note = await this.#notes.pathFor(container.id);
     await using job = this.#workers.run("unpack", { root: root.whole, path, user, keepsKinds, note });
     await job.next().catch(failed);
-    for await (const piece of joined(decompress(whileSent(tar, this.#clock, signal)))) {
+    for await (const piece of joined(decompress(withSenderTimeout(tar, this.#clock, signal)))) {
       signal.throwIfAborted();
       await job.next(piece).catch(failed);
     }
@@ -109,7 +109,7 @@ export class ContainerFiles {
 
   /** Yields the differences from the image, in batches. */
   changes(container: EngineContainer, signal: AbortSignal): AsyncIterable<readonly FileChange[]> {
-    return whileRead(
+    return withReaderTimeout(
       ofLayer(container, (layer) => this.#workers.run("changes", layer), signal),
       this.#clock,
       signal,
@@ -135,7 +135,7 @@ export class ContainerFiles {
     container.publish(path === undefined ? "export" : "archive-path");
     if (path === undefined) yield* this.#workers.run("packRoot", { root: root.bare });
     else yield* this.#workers.run("pack", { root: root.whole, path });
-    checkKept(container);
+    checkFilesExist(container);
   }
 
   async *#layer(container: EngineContainer, pauses: boolean, signal: AbortSignal): AsyncGenerator<Uint8Array, void> {
@@ -171,7 +171,7 @@ async function* ofLayer<T>(
   const held = await container.hold(signal);
   try {
     yield* read({ dir: held.dir, layers: held.image.layers });
-    checkKept(container);
+    checkFilesExist(container);
   } finally {
     await held.release();
   }
@@ -188,7 +188,7 @@ async function ifItRuns<T>(change: Promise<T>): Promise<T | undefined> {
 }
 
 /** A task's files are removed when it exits, even during a read. A partial result must not look complete. */
-function checkKept(container: EngineContainer): void {
+function checkFilesExist(container: EngineContainer): void {
   const { name, owner } = container.view();
   if (owner === "task" && container.running() === undefined)
     throw new SwarmError("FailedPrecondition", `task ${name} exited while its files were being read`);

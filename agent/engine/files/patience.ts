@@ -5,10 +5,10 @@ import { abortable, withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 
-export const PATIENCE_MS = 300_000;
+export const IDLE_TIMEOUT_MS = 300_000;
 
 /** Yields from `source`, and closes it even if the reader never resumes. */
-export async function* whileRead<T>(
+export async function* withReaderTimeout<T>(
   source: AsyncGenerator<T, void>,
   clock: Clock,
   signal: AbortSignal,
@@ -23,7 +23,7 @@ export async function* whileRead<T>(
   signal.addEventListener("abort", cut, { once: true });
   try {
     for await (const item of source) {
-      const cancel = clock.after(PATIENCE_MS, cut);
+      const cancel = clock.after(IDLE_TIMEOUT_MS, cut);
       try {
         yield item;
       } finally {
@@ -35,13 +35,17 @@ export async function* whileRead<T>(
   }
   signal.throwIfAborted();
   if (state.isCut)
-    throw new SwarmError("DeadlineExceeded", `the client did not read the response for ${PATIENCE_MS / 1000} s`);
+    throw new SwarmError("DeadlineExceeded", `the client did not read the response for ${IDLE_TIMEOUT_MS / 1000} s`);
 }
 
 /** Yields from `source`, and fails if it stalls. */
-export async function* whileSent<T>(source: AsyncIterable<T>, clock: Clock, signal: AbortSignal): AsyncGenerator<T> {
+export async function* withSenderTimeout<T>(
+  source: AsyncIterable<T>,
+  clock: Clock,
+  signal: AbortSignal,
+): AsyncGenerator<T> {
   const iterator = source[Symbol.asyncIterator]();
-  const bound = { clock, ms: PATIENCE_MS, what: "waiting for more archive data", parent: signal };
+  const bound = { clock, ms: IDLE_TIMEOUT_MS, what: "waiting for more archive data", parent: signal };
   try {
     for (;;) {
       const next = await withDeadline(bound, (until) => abortable(iterator.next(), until));

@@ -7,8 +7,8 @@ import { type RootView, viewRunning, viewStopped } from "../../../native/index.t
 import type { Clock } from "../../../proto/base/clock.ts";
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 import { type ContainerSpec, Mount } from "../../../proto/gen/specs.ts";
-import { checkSource } from "../../container/compose.ts";
-import { lastingMounts } from "../../container/spec-mounts.ts";
+import { checkBindSource } from "../../container/compose.ts";
+import { persistentMounts } from "../../container/spec-mounts.ts";
 import { ETC_FILES } from "../../container/spec.ts";
 import type { EngineContainer, HeldContainer } from "../types.ts";
 
@@ -71,11 +71,11 @@ export class Roots {
         if (!hasJustEnded) throw error;
       }
     }
-    for (const mount of mounts) await checkSource(mount);
+    for (const mount of mounts) await checkBindSource(mount);
     const etc = ETC_FILES.map(([target, name]) =>
       Mount.create({ target, source: join(dir, name), readOnly: spec.readOnly }),
     );
-    const all = lastingMounts([...etc.filter(({ source }) => existsSync(source)), ...mounts]);
+    const all = persistentMounts([...etc.filter(({ source }) => existsSync(source)), ...mounts]);
     const root = {
       dir,
       layers: image.layers,

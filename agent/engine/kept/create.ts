@@ -4,28 +4,28 @@
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { removeTree } from "../../../native/index.ts";
-import { diskError } from "../../../proto/base/disk-full.ts";
-import { syncFolder } from "../../../proto/base/durable.ts";
+import { wrapDiskFullError } from "../../../proto/base/disk-full.ts";
+import { syncDirectory } from "../../../proto/base/durable.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { StoredState } from "../../../proto/gen/containers.ts";
-import { checkSource } from "../../container/compose.ts";
+import { checkBindSource } from "../../container/compose.ts";
 import { bindsDockerSocket } from "../../container/node-names.ts";
 import type { ContainerImage } from "../../container/parts.ts";
 import { specMounts } from "../../container/spec-mounts.ts";
 import { namedMounts, withVolumes } from "../../container/volumes.ts";
-import { checkConfig, peerOf, wholeConfig, withImage } from "../config.ts";
+import { checkConfig, peerOf, normalizeConfig, withImage } from "../config.ts";
 import { checkName } from "../directory.ts";
-import { type EngineParts, longId } from "../parts.ts";
-import type { CreateRequest, EngineContainer, WholeConfig } from "../types.ts";
-import { enlist } from "./enlist.ts";
-import { withFirstPlaces } from "./places.ts";
-import { type Stored, isLasting, writeStored } from "./records.ts";
-import { giveUpVolumes, keepVolumes, withMountsFrom } from "./volumes.ts";
+import { type EngineDeps, longId } from "../parts.ts";
+import type { CreateRequest, EngineContainer, NormalizedConfig } from "../types.ts";
+import { registerContainer } from "./enlist.ts";
+import { withInitialNetworks } from "./places.ts";
+import { type Stored, isPersistent, writeStored } from "./records.ts";
+import { releaseVolumes, retainVolumes, withMountsFrom } from "./volumes.ts";
 
 const CONTAINERS_MAX = 100_000;
 
-export async function createContainer(
-  parts: EngineParts,
+export async function createStandalone(
+  parts: EngineDeps,
   request: CreateRequest,
   signal: AbortSignal,
 ): Promise<EngineContainer> {
@@ -50,25 +50,27 @@ export async function createContainer(
   directory.claimName(requested);
   directory.countImage(image.id, 1);
   try {
-    const stored = await withFirstPlaces(parts, requested);
-    await readyMounts(parts, { stored, image }, signal);
-    await makeFolder(parts, stored);
-    enlist(parts, { stored, state: StoredState.create() }, image.config.config ?? {}).kept.live.publish("create");
+    const stored = await withInitialNetworks(parts, requested);
+    await prepareMounts(parts, { stored, image }, signal);
+    await createDirectory(parts, stored);
+    registerContainer(parts, { stored, state: StoredState.create() }, image.config.config ?? {}).kept.live.publish(
+      "create",
+    );
     return directory.find(id);
   } catch (error) {
     directory.releaseName(requested);
     directory.countImage(image.id, -1);
     await removeTree(join(parts.dir, id));
-    await giveUpVolumes(parts, requested, { remove: true });
-    throw diskError(error, parts.dir);
+    await releaseVolumes(parts, requested, { remove: true });
+    throw wrapDiskFullError(error, parts.dir);
   }
 }
 
 function configOf(
-  parts: EngineParts,
+  parts: EngineDeps,
   { id, image, request }: { readonly id: string; readonly image: ContainerImage; readonly request: CreateRequest },
-): WholeConfig {
-  const config = wholeConfig(request.config);
+): NormalizedConfig {
+  const config = normalizeConfig(request.config);
   // A build's environment may contain secrets.
   const imageConfig = request.owner === "build" ? {} : (image.config.config ?? {});
   const byId = (mode: string): string => {
@@ -90,8 +92,8 @@ function configOf(
 }
 
 function sharedHostname(
-  { directory, hostname }: EngineParts,
-  { networkMode, options }: WholeConfig,
+  { directory, hostname }: EngineDeps,
+  { networkMode, options }: NormalizedConfig,
 ): string | undefined {
   if (networkMode === "host" || options.uts === "host") return hostname;
   const peer = peerOf(networkMode);
@@ -99,24 +101,24 @@ function sharedHostname(
 }
 
 /** Populates volumes now, because another container may use them even if this one never runs. */
-async function readyMounts(
-  parts: EngineParts,
+async function prepareMounts(
+  parts: EngineDeps,
   { image, stored }: { readonly stored: Stored; readonly image: ContainerImage },
   signal: AbortSignal,
 ): Promise<void> {
   const { volumes } = parts;
   const { id, config } = stored;
-  keepVolumes(parts, stored, { hasEnded: true });
+  retainVolumes(parts, stored, { hasEnded: true });
   const { spec } = await withVolumes({ id, title: id, spec: config.container }, { image, volumes }, signal);
   await volumes.release(id, signal);
   // Called only to validate the mounts.
   specMounts({ spec, options: config.options }, []);
-  for (const mount of spec.mounts) if (!mount.bindCreateSrc && !bindsDockerSocket(mount)) await checkSource(mount);
+  for (const mount of spec.mounts) if (!mount.bindCreateSrc && !bindsDockerSocket(mount)) await checkBindSource(mount);
 }
 
-async function makeFolder(parts: EngineParts, stored: Stored): Promise<void> {
+async function createDirectory(parts: EngineDeps, stored: Stored): Promise<void> {
   const dir = join(parts.dir, stored.id);
   await mkdir(dir, { mode: 0o700 });
   await writeStored(dir, stored);
-  if (isLasting(stored)) await syncFolder(parts.dir);
+  if (isPersistent(stored)) await syncDirectory(parts.dir);
 }

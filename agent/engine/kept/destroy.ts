@@ -4,28 +4,28 @@
 import { rename } from "node:fs/promises";
 import { removeTree } from "../../../native/index.ts";
 import { diskErrorCode } from "../../../proto/base/disk.ts";
-import { syncFolder } from "../../../proto/base/durable.ts";
+import { syncDirectory } from "../../../proto/base/durable.ts";
 import { errorText } from "../../../proto/base/errors.ts";
-import { logged } from "../errors.ts";
-import type { EngineParts } from "../parts.ts";
-import type { Kept } from "./kept.ts";
-import { GONE, hasRestartRule } from "./records.ts";
-import { giveUpVolumes } from "./volumes.ts";
+import { logFailure } from "../errors.ts";
+import type { EngineDeps } from "../parts.ts";
+import type { StandaloneContainer } from "./kept.ts";
+import { REMOVED_SUFFIX, hasRestartPolicy } from "./records.ts";
+import { releaseVolumes } from "./volumes.ts";
 
 /** Requires the container's lock. On failure the container becomes "dead", and removal can be retried. */
-export async function destroy(kept: Kept, { volumes }: { readonly volumes: boolean }): Promise<void> {
+export async function destroy(kept: StandaloneContainer, { volumes }: { readonly volumes: boolean }): Promise<void> {
   const { dir, id, live, parts, stored } = kept;
   kept.phase = "removing";
   try {
     await kept.untilReleased();
     // Detaching may have failed when the container exited.
     await parts.network.detach(id, parts.signal);
-    await rename(dir, `${dir}${GONE}`).catch(async (error: unknown) => {
+    await rename(dir, `${dir}${REMOVED_SUFFIX}`).catch(async (error: unknown) => {
       if (diskErrorCode(error) === "ENOSPC") await removeTree(dir);
       else if (diskErrorCode(error) !== "ENOENT") throw error;
     });
-    if (hasRestartRule(stored)) await syncFolder(parts.dir);
-    await giveUpVolumes(parts, stored, { remove: volumes });
+    if (hasRestartPolicy(stored)) await syncDirectory(parts.dir);
+    await releaseVolumes(parts, stored, { remove: volumes });
   } catch (error) {
     kept.phase = "dead";
     kept.note({ error: errorText(error) });
@@ -35,11 +35,11 @@ export async function destroy(kept: Kept, { volumes }: { readonly volumes: boole
   parts.directory.countImage(stored.imageId, -1);
   live.removed();
   live.publish("destroy");
-  clearAway(parts, `${dir}${GONE}`);
+  removeInBackground(parts, `${dir}${REMOVED_SUFFIX}`);
 }
 
-export function clearAway(parts: EngineParts, dir: string): void {
+export function removeInBackground(parts: EngineDeps, dir: string): void {
   parts.clearing
     .run(() => removeTree(dir), parts.signal)
-    .catch(logged(parts, { id: dir, what: "delete the files of a removed container" }));
+    .catch(logFailure(parts, { id: dir, what: "delete the files of a removed container" }));
 }

@@ -3,15 +3,15 @@
 
 import type { ImageConfig } from "../../container/spec-process.ts";
 import { handleOf } from "../live/handle.ts";
-import type { EngineParts } from "../parts.ts";
+import type { EngineDeps } from "../parts.ts";
 import { connect, disconnect, rename, update } from "./changes.ts";
-import { Kept } from "./kept.ts";
-import { Life } from "./life.ts";
-import { type Records, hasRestartRule } from "./records.ts";
+import { StandaloneContainer } from "./kept.ts";
+import { Lifecycle } from "./life.ts";
+import { type Records, hasRestartPolicy } from "./records.ts";
 
-export function enlist(parts: EngineParts, records: Records, imageConfig: ImageConfig): Life {
-  const kept = new Kept(parts, records, imageConfig);
-  const life = new Life(kept);
+export function registerContainer(parts: EngineDeps, records: Records, imageConfig: ImageConfig): Lifecycle {
+  const kept = new StandaloneContainer(parts, records, imageConfig);
+  const life = new Lifecycle(kept);
   const handle = handleOf(kept.live, {
     id: kept.id,
     view: () => kept.view(),
@@ -27,7 +27,7 @@ export function enlist(parts: EngineParts, records: Records, imageConfig: ImageC
     update: (change) =>
       kept.inTurn(async () => {
         await update(kept, change(kept.stored.config));
-        if (!hasRestartRule(kept.stored)) life.callOffRestart();
+        if (!hasRestartPolicy(kept.stored)) life.callOffRestart();
       }),
   });
   parts.directory.add(handle, records.stored.createdAtMs);

@@ -2,15 +2,15 @@
 // made in life.ts.
 
 import { join } from "node:path";
-import { Notice } from "../../../proto/base/notice.ts";
-import { Slots } from "../../../proto/base/slots.ts";
+import { Notifier } from "../../../proto/base/notice.ts";
+import { Semaphore } from "../../../proto/base/slots.ts";
 import type { StoredState } from "../../../proto/gen/containers.ts";
 import type { HealthMonitor } from "../../container/health-monitor.ts";
 import type { ImageConfig } from "../../container/spec-process.ts";
-import { logged, noSuchContainer } from "../errors.ts";
+import { logFailure, noSuchContainer } from "../errors.ts";
 import { holdFiles } from "../live/hold.ts";
-import { Live } from "../live/live.ts";
-import type { EngineParts } from "../parts.ts";
+import { LiveContainer } from "../live/live.ts";
+import type { EngineDeps } from "../parts.ts";
 import type { ContainerState, ContainerView, HeldContainer } from "../types.ts";
 import { healthView, viewOf } from "../view.ts";
 import { type Records, type Stored, writeState, writeStored } from "./records.ts";
@@ -18,30 +18,30 @@ import { type Records, type Stored, writeState, writeStored } from "./records.ts
 /** The container's phase between runs. */
 type Phase = "restarting" | "removing" | "dead" | undefined;
 
-export class Kept {
+export class StandaloneContainer {
   readonly id: string;
   readonly dir: string;
-  readonly parts: EngineParts;
+  readonly parts: EngineDeps;
   readonly imageConfig: ImageConfig;
-  readonly live: Live;
+  readonly live: LiveContainer;
   /** The monitor of the latest run under this daemon. */
   health: HealthMonitor | undefined;
-  readonly #turn = new Slots(1);
-  readonly #saving = new Slots(1);
+  readonly #turn = new Semaphore(1);
+  readonly #saving = new Semaphore(1);
   readonly #holders = new Set<object>();
-  readonly #released = new Notice();
+  readonly #released = new Notifier();
   #stored: Stored;
   #state: StoredState;
   #phase: Phase;
   /** The cached view, used while the container is stopped and unchanged. */
   #still: ContainerView | undefined;
 
-  constructor(parts: EngineParts, { state, stored }: Records, imageConfig: ImageConfig) {
+  constructor(parts: EngineDeps, { state, stored }: Records, imageConfig: ImageConfig) {
     this.id = stored.id;
     this.dir = join(parts.dir, stored.id);
     this.parts = parts;
     this.imageConfig = imageConfig;
-    this.live = new Live(parts, () => this.view());
+    this.live = new LiveContainer(parts, () => this.view());
     this.#stored = stored;
     this.#state = state;
   }
@@ -107,7 +107,7 @@ export class Kept {
   }
 
   logged(what: string): (error: unknown) => undefined {
-    return (error) => (this.live.isRemoved ? undefined : logged(this.parts, { id: this.id, what })(error));
+    return (error) => (this.live.isRemoved ? undefined : logFailure(this.parts, { id: this.id, what })(error));
   }
 
   hold(signal: AbortSignal): Promise<HeldContainer> {

@@ -6,15 +6,15 @@ import { conflict } from "../errors.ts";
 import { SIGKILL, SIGTERM } from "../live/live.ts";
 import type { StopOptions, TerminalSize } from "../types.ts";
 import { destroy } from "./destroy.ts";
-import type { Kept } from "./kept.ts";
-import { hasRestartRule } from "./records.ts";
-import { isRestarted, nextDelayMs } from "./restart-rule.ts";
+import type { StandaloneContainer } from "./kept.ts";
+import { hasRestartPolicy } from "./records.ts";
+import { shouldRestart, nextDelayMs } from "./restart-rule.ts";
 import { adoptRun, beginRun, closeRun, followRun } from "./run.ts";
 
 const SIGINT = 2;
 
-export class Life {
-  readonly kept: Kept;
+export class Lifecycle {
+  readonly kept: StandaloneContainer;
   /** The delay before the latest restart. */
   #delayMs = 0;
   /** Invariant: set while a restart is scheduled and has not begun. */
@@ -23,7 +23,7 @@ export class Life {
   #restarts = 0;
   #isRemoving = false;
 
-  constructor(kept: Kept) {
+  constructor(kept: StandaloneContainer) {
     this.kept = kept;
   }
 
@@ -39,7 +39,7 @@ export class Life {
     if (stored.isOfBuild) return this.remove({ force: true, volumes: true });
     if (live.running !== undefined || phase !== undefined) return;
     if (stored.config.autoRemove && state.startedAtMs > 0) return this.remove({ force: false, volumes: true });
-    if (isRestarted(stored.config.restart, state, "daemon-start")) this.#planRestart(0);
+    if (shouldRestart(stored.config.restart, state, "daemon-start")) this.#planRestart(0);
   }
 
   start(size: TerminalSize | undefined): Promise<boolean> {
@@ -134,7 +134,7 @@ export class Life {
     return kept.inTurn(async () => {
       if (!this.#isActive()) return false;
       kept.note({ wasStopped: true });
-      if (hasRestartRule(kept.stored)) await kept.save();
+      if (hasRestartPolicy(kept.stored)) await kept.save();
       this.callOffRestart();
       return true;
     });
@@ -155,11 +155,11 @@ export class Life {
       .catch(kept.logged("handle a container's exit"));
   }
 
-  async #ended(end: Partial<Kept["state"]>): Promise<void> {
+  async #ended(end: Partial<StandaloneContainer["state"]>): Promise<void> {
     const { kept } = this;
     kept.note(end);
     const { state, stored } = kept;
-    if (isRestarted(stored.config.restart, state, "end")) this.#planRestart(state.finishedAtMs - state.startedAtMs);
+    if (shouldRestart(stored.config.restart, state, "end")) this.#planRestart(state.finishedAtMs - state.startedAtMs);
     kept.live.ended();
     if (stored.config.autoRemove && this.#restarts === 0 && !this.#isRemoving) await destroy(kept, { volumes: true });
     else await closeRun(kept);
@@ -186,7 +186,7 @@ export class Life {
     try {
       await this.#run(undefined);
     } catch (error) {
-      if (isRestarted(kept.stored.config.restart, kept.state, "end")) this.#planRestart(0);
+      if (shouldRestart(kept.stored.config.restart, kept.state, "end")) this.#planRestart(0);
       else this.callOffRestart();
       throw error;
     }

@@ -4,21 +4,21 @@
 import { isSwarmError, invalid } from "../../../proto/base/errors.ts";
 import { NetworkPlace } from "../../../proto/gen/containers.ts";
 import { peerOf } from "../config.ts";
-import type { EngineParts } from "../parts.ts";
+import type { EngineDeps } from "../parts.ts";
 import type { Stored } from "./records.ts";
 
 /** Resolves the requested attachments or, if there are none, the network named by the network mode. */
-export async function withFirstPlaces(parts: EngineParts, stored: Stored): Promise<Stored> {
+export async function withInitialNetworks(parts: EngineDeps, stored: Stored): Promise<Stored> {
   const { networkMode, places, ports } = stored.config;
   if (peerOf(networkMode) === undefined)
-    return withPlaces(parts, stored, places.length > 0 ? places : [NetworkPlace.create({ network: networkMode })]);
+    return withNetworks(parts, stored, places.length > 0 ? places : [NetworkPlace.create({ network: networkMode })]);
   if (ports.length > 0) throw invalid("conflicting options: port publishing and the container type network mode");
   return { ...stored, config: { ...stored.config, places: [] } };
 }
 
 /** Throws if a network does not exist or does not support the requested settings. */
-export async function withPlaces(
-  parts: EngineParts,
+export async function withNetworks(
+  parts: EngineDeps,
   stored: Stored,
   requested: readonly NetworkPlace[],
 ): Promise<Stored> {

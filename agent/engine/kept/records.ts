@@ -3,23 +3,23 @@
 
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { diskError } from "../../../proto/base/disk-full.ts";
+import { wrapDiskFullError } from "../../../proto/base/disk-full.ts";
 import { diskErrorCode } from "../../../proto/base/disk.ts";
 import { writeAtomic } from "../../../proto/base/durable.ts";
 import { RestartRule_Condition, StoredContainer, StoredState } from "../../../proto/gen/containers.ts";
-import { ROOT_PARTS } from "../../container/files.ts";
-import { wholeConfig } from "../config.ts";
-import type { WholeConfig } from "../types.ts";
+import { WRITABLE_LAYER_DIRS } from "../../container/files.ts";
+import { normalizeConfig } from "../config.ts";
+import type { NormalizedConfig } from "../types.ts";
 
 const CONTAINER_FILE = "container.pb";
 /** Replaces CONTAINER_FILE for an ephemeral container, and is not synced. */
-const PASSING_FILE = "passing.pb";
+const EPHEMERAL_FILE = "passing.pb";
 const STATE_FILE = "state.pb";
 /** The suffix of a removed container's directory. */
-export const GONE = ".gone";
+export const REMOVED_SUFFIX = ".gone";
 
 export interface Stored extends StoredContainer {
-  readonly config: WholeConfig;
+  readonly config: NormalizedConfig;
 }
 
 export interface Records {
@@ -28,24 +28,24 @@ export interface Records {
 }
 
 /** Whether the container must survive a power failure. */
-export function isLasting({ config, isOfBuild }: Stored): boolean {
+export function isPersistent({ config, isOfBuild }: Stored): boolean {
   return !config.autoRemove && !isOfBuild;
 }
 
-export function hasRestartRule({ config }: Stored): boolean {
+export function hasRestartPolicy({ config }: Stored): boolean {
   return config.restart.condition !== RestartRule_Condition.NO;
 }
 
 export function writeStored(dir: string, stored: Stored): Promise<void> {
   return replace(
-    join(dir, isLasting(stored) ? CONTAINER_FILE : PASSING_FILE),
+    join(dir, isPersistent(stored) ? CONTAINER_FILE : EPHEMERAL_FILE),
     StoredContainer.encode(stored).finish(),
-    isLasting(stored),
+    isPersistent(stored),
   );
 }
 
 export function writeState(dir: string, { state, stored }: Records): Promise<void> {
-  return replace(join(dir, STATE_FILE), StoredState.encode(state).finish(), hasRestartRule(stored));
+  return replace(join(dir, STATE_FILE), StoredState.encode(state).finish(), hasRestartPolicy(stored));
 }
 
 /**
@@ -53,15 +53,15 @@ export function writeState(dir: string, { state, stored }: Records): Promise<voi
  * call it only at daemon start.
  */
 export function readRecords(dir: string): Records | undefined {
-  const stored = read(join(dir, CONTAINER_FILE), StoredContainer) ?? read(join(dir, PASSING_FILE), StoredContainer);
+  const stored = read(join(dir, CONTAINER_FILE), StoredContainer) ?? read(join(dir, EPHEMERAL_FILE), StoredContainer);
   if (stored?.config === undefined) return undefined;
   const state = read(join(dir, STATE_FILE), StoredState) ?? StoredState.create();
-  return { stored: { ...stored, config: wholeConfig(stored.config) }, state };
+  return { stored: { ...stored, config: normalizeConfig(stored.config) }, state };
 }
 
 /** For a directory with unreadable records. It can be deleted if the container never ran or was ephemeral. */
 export function isWorthKeeping(dir: string): boolean {
-  return ROOT_PARTS.some((part) => existsSync(join(dir, part))) && !existsSync(join(dir, PASSING_FILE));
+  return WRITABLE_LAYER_DIRS.some((part) => existsSync(join(dir, part))) && !existsSync(join(dir, EPHEMERAL_FILE));
 }
 
 function read<T>(path: string, type: { decode(bytes: Uint8Array): T }): T | undefined {
@@ -79,6 +79,6 @@ async function replace(path: string, bytes: Uint8Array, isSynced: boolean): Prom
   try {
     await writeAtomic(path, bytes, { sync: isSynced });
   } catch (error) {
-    throw diskError(error, path);
+    throw wrapDiskFullError(error, path);
   }
 }

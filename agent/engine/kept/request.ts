@@ -1,14 +1,14 @@
 // Builds the ContainerRequest for a standalone container. Joined containers are resolved here, because their PIDs are
 // known only at start time.
 
-import type { ContainerRequest, Neighbour } from "../../container/request.ts";
+import type { ContainerRequest, JoinedContainer } from "../../container/request.ts";
 import type { NetworkRequest } from "../../network/request.ts";
 import { peerOf } from "../config.ts";
 import { conflict } from "../errors.ts";
-import type { EngineParts } from "../parts.ts";
-import { type Stored, isLasting } from "./records.ts";
+import type { EngineDeps } from "../parts.ts";
+import { type Stored, isPersistent } from "./records.ts";
 
-export function requestOf(parts: EngineParts, stored: Stored): ContainerRequest {
+export function requestOf(parts: EngineDeps, stored: Stored): ContainerRequest {
   const { id } = stored;
   const { container, limits, networkMode, options } = stored.config;
   // The config is already merged, so an empty entrypoint means none, not the image's.
@@ -22,7 +22,7 @@ export function requestOf(parts: EngineParts, stored: Stored): ContainerRequest 
     variables: {},
     annotations: {},
     network: networkRequestOf(stored),
-    isLasting: isLasting(stored),
+    isLasting: isPersistent(stored),
     joins: { network: peer(parts, networkMode), pid: peer(parts, options.pid), ipc: peer(parts, options.ipc) },
   };
 }
@@ -33,7 +33,7 @@ export function networkRequestOf({ config, name }: Stored): NetworkRequest {
   return { taskId: "", networks: [], ports: [], dnsServers: container.dnsServers, machine };
 }
 
-function peer({ directory }: EngineParts, mode: string): Neighbour | undefined {
+function peer({ directory }: EngineDeps, mode: string): JoinedContainer | undefined {
   const ref = peerOf(mode);
   if (ref === undefined) return undefined;
   const { dir, name, state } = directory.find(ref).view();

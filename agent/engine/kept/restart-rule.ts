@@ -8,7 +8,7 @@ const DELAY_MS_MAX = 60_000;
 const STEADY_MS = 10_000;
 
 /** For a stopped container. At daemon start, "always" ignores a manual stop. */
-export function isRestarted(rule: RestartRule, state: StoredState, occasion: "end" | "daemon-start"): boolean {
+export function shouldRestart(rule: RestartRule, state: StoredState, occasion: "end" | "daemon-start"): boolean {
   if (state.startedAtMs === 0) return false;
   switch (rule.condition) {
     case RestartRule_Condition.NO:

@@ -1,22 +1,22 @@
 // One run of a standalone container, from its start or adoption to its exit. The unit's record exists from before
 // creation until the exit is stored, so a container without that record is not running.
 
-import { childOf } from "../../../proto/base/abort.ts";
+import { childSignal } from "../../../proto/base/abort.ts";
 import { assert } from "../../../proto/base/assert.ts";
 import { errorText, invalid } from "../../../proto/base/errors.ts";
 import type { StoredState } from "../../../proto/gen/containers.ts";
 import { ContainerStatus_Health as Health } from "../../../proto/gen/objects.ts";
-import { type Found, findContainer } from "../../container/adopt.ts";
+import { type FoundContainer, findContainer } from "../../container/adopt.ts";
 import { type HealthCheck, healthCheckOf } from "../../container/health-config.ts";
 import { HealthMonitor } from "../../container/health-monitor.ts";
 import { removeRecord } from "../../container/record.ts";
 import { cgroupParentOf } from "../../container/spec-limits.ts";
 import { ContainerUnit } from "../../container/unit.ts";
-import { logged, programFault } from "../errors.ts";
+import { logFailure, execFailureCode } from "../errors.ts";
 import { LOST_EXIT_CODE } from "../live/live.ts";
 import type { TerminalSize } from "../types.ts";
-import type { Kept } from "./kept.ts";
-import { withPlaces } from "./places.ts";
+import type { StandaloneContainer } from "./kept.ts";
+import { withNetworks } from "./places.ts";
 import { networkRequestOf, requestOf } from "./request.ts";
 
 const NOT_STARTED_EXIT_CODE = 128;
@@ -25,7 +25,7 @@ const NOT_STARTED_EXIT_CODE = 128;
  * Resolves once the process is running. On failure, the error is stored in the container's state and all resources are
  * released.
  */
-export async function beginRun(kept: Kept, size: TerminalSize | undefined): Promise<ContainerUnit> {
+export async function beginRun(kept: StandaloneContainer, size: TerminalSize | undefined): Promise<ContainerUnit> {
   const unit = unitOf(kept, { existing: { kind: "none" }, record: undefined });
   try {
     await launch(kept, unit, size);
@@ -33,7 +33,7 @@ export async function beginRun(kept: Kept, size: TerminalSize | undefined): Prom
   } catch (error) {
     kept.parts.signal.throwIfAborted();
     if (unit.existing.kind === "created") await unit.release({ kind: "lost" });
-    const fault = programFault(error);
+    const fault = execFailureCode(error);
     const told = fault === undefined ? error : invalid(`unable to start container process: ${errorText(error)}`);
     kept.note({ exitCode: fault ?? NOT_STARTED_EXIT_CODE, error: errorText(told) });
     kept.live.dismiss();
@@ -42,12 +42,12 @@ export async function beginRun(kept: Kept, size: TerminalSize | undefined): Prom
   }
 }
 
-async function launch(kept: Kept, unit: ContainerUnit, size: TerminalSize | undefined): Promise<void> {
+async function launch(kept: StandaloneContainer, unit: ContainerUnit, size: TerminalSize | undefined): Promise<void> {
   const { live, parts } = kept;
   const { clock, network, signal } = parts;
   const { places } = kept.stored.config;
   if (places.some((place) => network.nameOf(place.network) === undefined))
-    await kept.store(await withPlaces(parts, kept.stored, places));
+    await kept.store(await withNetworks(parts, kept.stored, places));
   const image = await parts.image(kept.stored.imageId);
   const check = await unit.make({ ...requestOf(parts, kept.stored), size }, image, signal);
   assert(unit.existing.kind === "created", "a created container waits at the start barrier");
@@ -62,7 +62,7 @@ async function launch(kept: Kept, unit: ContainerUnit, size: TerminalSize | unde
 }
 
 /** Adopts an earlier daemon's run. Returns undefined, after storing the exit, if the run has ended. */
-export async function adoptRun(kept: Kept): Promise<ContainerUnit | undefined> {
+export async function adoptRun(kept: StandaloneContainer): Promise<ContainerUnit | undefined> {
   const { network, signal } = kept.parts;
   const cgroupParent = cgroupParentOf(kept.stored.config.options, kept.parts.cgroupParent);
   const found = await findContainer({ ...kept.parts, cgroupParent }, kept.id, signal);
@@ -82,9 +82,9 @@ export async function adoptRun(kept: Kept): Promise<ContainerUnit | undefined> {
 }
 
 /** Runs health checks until the container has exited and released its resources. Returns the exit state. */
-export async function followRun(kept: Kept, unit: ContainerUnit): Promise<Partial<StoredState>> {
+export async function followRun(kept: StandaloneContainer, unit: ContainerUnit): Promise<Partial<StoredState>> {
   const { signal } = kept.parts;
-  const checking = childOf(signal);
+  const checking = childSignal(signal);
   const check = healthCheckOf(kept.imageConfig, kept.stored.config.container.healthcheck);
   if (check !== undefined) watchHealth(kept, check, checking.signal);
   try {
@@ -104,11 +104,11 @@ export async function followRun(kept: Kept, unit: ContainerUnit): Promise<Partia
 }
 
 /** After this, the next daemon does not need to look for a shim. */
-export async function closeRun(kept: Kept): Promise<void> {
+export async function closeRun(kept: StandaloneContainer): Promise<void> {
   if (await kept.save()) await removeRecord(kept.dir);
 }
 
-function endOf({ parts, state }: Kept, { existing }: ContainerUnit): Partial<StoredState> {
+function endOf({ parts, state }: StandaloneContainer, { existing }: ContainerUnit): Partial<StoredState> {
   const exit = existing.kind === "ended" ? existing.exit : undefined;
   return {
     isRunning: false,
@@ -120,7 +120,7 @@ function endOf({ parts, state }: Kept, { existing }: ContainerUnit): Partial<Sto
   };
 }
 
-function watchHealth(kept: Kept, check: HealthCheck, signal: AbortSignal): void {
+function watchHealth(kept: StandaloneContainer, check: HealthCheck, signal: AbortSignal): void {
   const { id, live, parts, state } = kept;
   const onChange = (health: Health): void => {
     void kept.save({ health });
@@ -135,10 +135,10 @@ function watchHealth(kept: Kept, check: HealthCheck, signal: AbortSignal): void 
   });
   kept.health
     .run(live.need(), signal)
-    .catch(logged({ logger: parts.logger, signal }, { id, what: "check a container's health" }));
+    .catch(logFailure({ logger: parts.logger, signal }, { id, what: "check a container's health" }));
 }
 
-function unitOf(kept: Kept, found: Pick<Found, "existing" | "record">): ContainerUnit {
+function unitOf(kept: StandaloneContainer, found: Pick<FoundContainer, "existing" | "record">): ContainerUnit {
   const { id, name } = kept.stored;
   return new ContainerUnit({
     ...found,

@@ -5,12 +5,12 @@ import { posix } from "node:path";
 import { isSwarmError, invalid } from "../../../proto/base/errors.ts";
 import { type Mount, Mount_Type } from "../../../proto/gen/specs.ts";
 import { ANONYMOUS_LABEL } from "../../volume/local.ts";
-import type { EngineParts } from "../parts.ts";
+import type { EngineDeps } from "../parts.ts";
 import type { Stored } from "./records.ts";
 
 /** Adds the mounts of other containers ("name[:ro|rw]") whose targets the container does not mount itself. */
 export function withMountsFrom(
-  { directory }: EngineParts,
+  { directory }: EngineDeps,
   own: readonly Mount[],
   others: readonly string[],
 ): readonly Mount[] {
@@ -29,9 +29,9 @@ export function withMountsFrom(
   return [...taken.values(), ...own];
 }
 
-/** Marks the volumes as in use until `giveUpVolumes`. */
-export function keepVolumes(
-  { volumes }: EngineParts,
+/** Marks the volumes as in use until `releaseVolumes`. */
+export function retainVolumes(
+  { volumes }: EngineDeps,
   stored: Stored,
   { hasEnded }: { readonly hasEnded: boolean },
 ): void {
@@ -40,8 +40,8 @@ export function keepVolumes(
 }
 
 /** With `remove`, anonymous volumes are deleted unless another container uses them. */
-export async function giveUpVolumes(
-  { signal, volumes }: EngineParts,
+export async function releaseVolumes(
+  { signal, volumes }: EngineDeps,
   stored: Stored,
   { remove }: { readonly remove: boolean },
 ): Promise<void> {

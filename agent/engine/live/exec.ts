@@ -3,7 +3,7 @@
 import { PassThrough, Readable } from "node:stream";
 import type { Container, ExecSession } from "../../../native/index.ts";
 import { errorText, invalid } from "../../../proto/base/errors.ts";
-import { conflict, programFault } from "../errors.ts";
+import { conflict, execFailureCode } from "../errors.ts";
 import type { Attachment, EngineContainer, EngineExec, ExecConfig, TerminalSize } from "../types.ts";
 
 /** The exit code of a command that died with its container. */
@@ -54,11 +54,11 @@ export class Exec implements EngineExec {
         await container.exec({ ...config, size: options.size ?? config.size, outlivesSession: true }, signal),
       );
     } catch (error) {
-      this.#end(programFault(error) ?? CANNOT_RUN);
+      this.#end(execFailureCode(error) ?? CANNOT_RUN);
       signal.throwIfAborted();
       const why = `exec failed: unable to start container process: ${errorText(error)}`;
       if (options.isDetached === true) throw invalid(why);
-      return saying(`${why}\r\n`);
+      return errorAttachment(`${why}\r\n`);
     }
   }
 
@@ -95,7 +95,7 @@ export class Exec implements EngineExec {
 }
 
 /** An attachment that only prints `text`, for a command that could not be run. */
-function saying(text: string): Attachment {
+function errorAttachment(text: string): Attachment {
   const nothing = (): undefined => undefined;
   return {
     stdout: Readable.from([Buffer.from(text)], { objectMode: false }),

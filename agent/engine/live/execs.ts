@@ -4,7 +4,7 @@
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { EngineExec } from "../types.ts";
 
-export const EXECS_KEPT = 4_096;
+export const EXECS_RETAINED = 4_096;
 
 export class Execs {
   /** Oldest first. */
@@ -12,7 +12,8 @@ export class Execs {
   readonly #byContainer = new Map<string, Set<EngineExec>>();
 
   add(exec: EngineExec): void {
-    const old = this.#byId.size < EXECS_KEPT ? undefined : this.#byId.values().find((each) => !each.view().isRunning);
+    const old =
+      this.#byId.size < EXECS_RETAINED ? undefined : this.#byId.values().find((each) => !each.view().isRunning);
     if (old !== undefined) {
       this.#byId.delete(old.id);
       this.#byContainer.get(old.containerId)?.delete(old);

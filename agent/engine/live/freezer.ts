@@ -5,23 +5,23 @@
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Container } from "../../../native/index.ts";
-import { diskError } from "../../../proto/base/disk-full.ts";
-import { Slots } from "../../../proto/base/slots.ts";
-import { conflict, logged } from "../errors.ts";
-import type { EngineParts } from "../parts.ts";
+import { wrapDiskFullError } from "../../../proto/base/disk-full.ts";
+import { Semaphore } from "../../../proto/base/slots.ts";
+import { conflict, logFailure } from "../errors.ts";
+import type { EngineDeps } from "../parts.ts";
 
 /** Exists in the container's directory for the whole duration of the daemon's own pause. */
 const MARKER_FILE = "paused-by-daemon";
 
 export class Freezer {
   readonly #container: Container;
-  readonly #parts: Pick<EngineParts, "logger" | "signal">;
+  readonly #parts: Pick<EngineDeps, "logger" | "signal">;
   readonly #marker: string;
-  readonly #turn = new Slots(1);
+  readonly #turn = new Semaphore(1);
   #pausedBy: "user" | "daemon" | undefined;
   #isKilled = false;
 
-  constructor(container: Container, parts: Pick<EngineParts, "logger" | "signal">, dir: string) {
+  constructor(container: Container, parts: Pick<EngineDeps, "logger" | "signal">, dir: string) {
     this.#container = container;
     this.#parts = parts;
     this.#marker = join(dir, MARKER_FILE);
@@ -44,7 +44,7 @@ export class Freezer {
     return this.#turn.run(async () => {
       if (this.isPaused) throw conflict(`container ${container.id} is already paused`);
       this.#mark(by);
-      if (this.#isKilled || !(await unlessEnded(container, () => container.pause(signal))))
+      if (this.#isKilled || !(await unlessExited(container, () => container.pause(signal))))
         throw conflict(`container ${container.id} is not running`);
       this.#pausedBy = by;
       if (by === "user") return;
@@ -76,14 +76,14 @@ export class Freezer {
   async #thaw(): Promise<void> {
     if (!this.isPaused) return;
     this.#parts.signal.removeEventListener("abort", this.#thawNow);
-    await unlessEnded(this.#container, () => this.#container.unpause(new AbortController().signal));
+    await unlessExited(this.#container, () => this.#container.unpause(new AbortController().signal));
     this.#pausedBy = undefined;
     rmSync(this.#marker, { force: true });
   }
 
   /** Skips the lock, because the daemon is starting or stopping and accepts no other change. */
   readonly #thawNow = (): void => {
-    this.#thaw().catch(logged(this.#parts, { id: this.#container.id, what: "unpause a container after a commit" }));
+    this.#thaw().catch(logFailure(this.#parts, { id: this.#container.id, what: "unpause a container after a commit" }));
   };
 
   /**
@@ -95,7 +95,7 @@ export class Freezer {
       if (by === "daemon") writeFileSync(this.#marker, "", { mode: 0o600 });
       else rmSync(this.#marker, { force: true });
     } catch (error) {
-      throw diskError(error, this.#marker);
+      throw wrapDiskFullError(error, this.#marker);
     }
   }
 }
@@ -103,7 +103,7 @@ export class Freezer {
 /**
  * A container's cgroup disappears shortly before its exit is reported. Returns false if `change` failed in that window.
  */
-export async function unlessEnded(container: Container, change: () => unknown): Promise<boolean> {
+export async function unlessExited(container: Container, change: () => unknown): Promise<boolean> {
   try {
     await change();
     return true;

@@ -1,7 +1,7 @@
 // Builds the handle that callers use, from the owner-specific methods and those common to all containers.
 
 import type { EngineContainer } from "../types.ts";
-import type { Live } from "./live.ts";
+import type { LiveContainer } from "./live.ts";
 
 type Common =
   | "pause"
@@ -15,7 +15,7 @@ type Common =
   | "running"
   | "publish";
 
-export function handleOf(live: Live, own: Omit<EngineContainer, Common>): EngineContainer {
+export function handleOf(live: LiveContainer, own: Omit<EngineContainer, Common>): EngineContainer {
   return {
     ...own,
     pause: () => live.pause(),

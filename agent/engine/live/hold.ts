@@ -3,20 +3,20 @@
 
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
-import { ROOT_PARTS } from "../../container/files.ts";
+import { WRITABLE_LAYER_DIRS } from "../../container/files.ts";
 import { bindsDockerSocket } from "../../container/node-names.ts";
 import { withVolumes } from "../../container/volumes.ts";
-import { type EngineParts, longId } from "../parts.ts";
+import { type EngineDeps, longId } from "../parts.ts";
 import type { ContainerView, HeldContainer } from "../types.ts";
 
 export async function holdFiles(
-  parts: EngineParts,
+  parts: EngineDeps,
   { config, dir, id: title, imageId }: ContainerView,
   signal: AbortSignal,
 ): Promise<Omit<HeldContainer, "running">> {
   const { random, volumes } = parts;
   const image = await parts.image(imageId);
-  for (const part of ROOT_PARTS) await mkdir(join(dir, part), { recursive: true, mode: 0o755 });
+  for (const part of WRITABLE_LAYER_DIRS) await mkdir(join(dir, part), { recursive: true, mode: 0o755 });
   const id = longId(random);
   const release = (): Promise<void> => volumes.forget(id, parts.signal);
   volumes.keep({ containerId: id, task: title, volumes: [], hasEnded: true });

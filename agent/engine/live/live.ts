@@ -7,9 +7,9 @@ import { isSwarmError, invalid } from "../../../proto/base/errors.ts";
 import { signalNumber } from "../../../proto/base/signals.ts";
 import { Mount_Type } from "../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
-import { CLEANUP_MS_MAX } from "../../container/unit.ts";
+import { CLEANUP_TIMEOUT_MS } from "../../container/unit.ts";
 import { conflict, noSuchContainer } from "../errors.ts";
-import { type EngineParts, longId } from "../parts.ts";
+import { type EngineDeps, longId } from "../parts.ts";
 import type {
   Attachment,
   ContainerView,
@@ -34,12 +34,12 @@ export const LOST_EXIT_CODE = 255;
  * How long a container waits for a stalled reader. A client that attached before the start gets longer, because it is
  * the main consumer of the output.
  */
-const PATIENCE_MS = { early: 3_600_000, late: 30_000 } as const;
+const READER_TIMEOUT_MS = { early: 3_600_000, late: 30_000 } as const;
 /** The longest timer delay. A longer grace period is treated as infinite. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
-export class Live {
-  readonly #parts: EngineParts;
+export class LiveContainer {
+  readonly #parts: EngineDeps;
   readonly #view: () => ContainerView;
   readonly #ends = new Waiters();
   readonly #removal = new Waiters();
@@ -50,7 +50,7 @@ export class Live {
   #freezer: Freezer | undefined;
   #isRemoved = false;
 
-  constructor(parts: EngineParts, view: () => ContainerView) {
+  constructor(parts: EngineDeps, view: () => ContainerView) {
     this.#parts = parts;
     this.#view = view;
   }
@@ -75,7 +75,7 @@ export class Live {
 
   /** Connects waiting attachments to a container that is running or about to start. */
   async connect(container: Container): Promise<void> {
-    const patienceMs = this.#running === undefined ? PATIENCE_MS.early : PATIENCE_MS.late;
+    const patienceMs = this.#running === undefined ? READER_TIMEOUT_MS.early : READER_TIMEOUT_MS.late;
     for (const attached of this.#early) {
       this.#early.delete(attached);
       await container.attach({ stdin: true, patienceMs }, this.#parts.signal).then(
@@ -177,7 +177,7 @@ export class Live {
     const container = this.need();
     if (number === SIGKILL || number === this.stopSignal) await this.#freezer?.thaw({ forKill: number === SIGKILL });
     await this.#send(container, number);
-    if (number === SIGKILL) await this.#untilEnded(container, CLEANUP_MS_MAX);
+    if (number === SIGKILL) await this.#untilEnded(container, CLEANUP_TIMEOUT_MS);
   }
 
   async pause(): Promise<void> {

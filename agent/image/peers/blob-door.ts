@@ -1,27 +1,27 @@
 // Serves image content to other nodes of the cluster, even while this node is still downloading it. The leader decides
 // who may read an image, and this node limits how many it serves at once.
 
-import { childOf } from "../../../proto/base/abort.ts";
+import { childSignal } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { BlobChunk, type BlobsService, type ReadBlobRequest } from "../../../proto/gen/blobs.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { Handlers } from "../../../proto/rpc/methods.ts";
 import type { ManifestBytes } from "../content.ts";
-import { partOf } from "./image-parts.ts";
-import type { Rights } from "./rights.ts";
+import { contentKindOf } from "./image-parts.ts";
+import type { ReadAuthorizer } from "./rights.ts";
 
 /** Read access to the image store. */
-export interface HeldParts {
+export interface ContentSource {
   /** Rejects with NotFound. */
   manifest(digest: string): Promise<ManifestBytes>;
   /** Streams a blob from an offset, even while it is being downloaded. Throws NotFound. */
   blob(digest: string, range: { readonly from: number }, signal: AbortSignal): AsyncIterable<Uint8Array>;
 }
 
-export interface BlobDoorOptions {
-  readonly held: HeldParts;
-  readonly rights: Pick<Rights, "check">;
+export interface BlobServerOptions {
+  readonly held: ContentSource;
+  readonly rights: Pick<ReadAuthorizer, "check">;
   /**
    * Returns a token for the image's fetch in progress, which may still deliver missing content. Undefined if there is
    * none.
@@ -34,19 +34,19 @@ export interface BlobDoorOptions {
 export const NODES_MAX = 6;
 const READS_OF_NODE_MAX = 16;
 /** How often to poll for content that has not arrived yet. */
-const LOOK_MS = 100;
+const POLL_MS = 100;
 /** The interval between keepalive messages to a waiting reader. */
-const SIGN_MS = 2_000;
+const KEEPALIVE_MS = 2_000;
 /** Size limit for the data in one message. */
 const CHUNK_BYTES_MAX = 1_048_576;
 
-export class BlobDoor {
+export class BlobServer {
   readonly handlers: Handlers<BlobsService>;
-  readonly #options: BlobDoorOptions;
+  readonly #options: BlobServerOptions;
   /** The number of reads in progress, by node. */
   readonly #readers = new Map<string, number>();
 
-  constructor(options: BlobDoorOptions) {
+  constructor(options: BlobServerOptions) {
     this.#options = options;
     this.handlers = { read: (request, context) => this.#read(request, context) };
   }
@@ -60,7 +60,7 @@ export class BlobDoor {
     const { rights } = this.#options;
     const leave = this.#enter(nodeId);
     try {
-      yield SIGN_OF_LIFE;
+      yield KEEPALIVE;
       await rights.check(nodeId, request.image, signal);
       for await (const chunk of this.#part(request, signal)) {
         // Permission may be revoked during a large transfer.
@@ -100,10 +100,10 @@ export class BlobDoor {
         return;
       }
       if (!mayCome) throw new SwarmError("NotFound", `content ${digest} of image ${image} not found on this node`);
-      await clock.sleep(LOOK_MS, signal);
-      if (clock.monotonicMs() - signMs < SIGN_MS) continue;
+      await clock.sleep(POLL_MS, signal);
+      if (clock.monotonicMs() - signMs < KEEPALIVE_MS) continue;
       signMs = clock.monotonicMs();
-      yield SIGN_OF_LIFE;
+      yield KEEPALIVE;
     }
   }
 
@@ -113,7 +113,7 @@ export class BlobDoor {
     signal: AbortSignal,
   ): Promise<AsyncIterable<BlobChunk> | undefined> {
     const { held } = this.#options;
-    const kind = await partOf(image, digest, (each) => ifHere(() => held.manifest(each)));
+    const kind = await contentKindOf(image, digest, (each) => ifHere(() => held.manifest(each)));
     if (kind === "manifest") {
       const found = await ifHere(() => held.manifest(digest));
       return found && manifestChunks(found, offset);
@@ -136,12 +136,12 @@ export class BlobDoor {
         yield* split(piece.value);
         const next = pieces.next();
         for (;;) {
-          const found = await soon(next, { clock, signal });
+          const found = await beforeKeepalive(next, { clock, signal });
           if (found !== undefined) {
             piece = found;
             break;
           }
-          yield SIGN_OF_LIFE;
+          yield KEEPALIVE;
         }
       }
     } finally {
@@ -150,15 +150,15 @@ export class BlobDoor {
   }
 }
 
-const SIGN_OF_LIFE: BlobChunk = BlobChunk.create();
+const KEEPALIVE: BlobChunk = BlobChunk.create();
 
 /** Returns undefined if the promise is still pending when the next keepalive is due. */
-async function soon<T>(
+async function beforeKeepalive<T>(
   promise: Promise<T>,
   { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal },
 ): Promise<T | undefined> {
-  const over = childOf(signal);
-  const pause = clock.sleep(SIGN_MS, over.signal).then(() => undefined);
+  const over = childSignal(signal);
+  const pause = clock.sleep(KEEPALIVE_MS, over.signal).then(() => undefined);
   try {
     return await Promise.race([promise, pause]);
   } finally {

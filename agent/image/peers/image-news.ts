@@ -5,7 +5,7 @@ import { abortable, aborted, withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
-import { Notice } from "../../../proto/base/notice.ts";
+import { Notifier } from "../../../proto/base/notice.ts";
 import type {
   HeldImage,
   ImageSource,
@@ -17,7 +17,7 @@ import type {
 } from "../../../proto/gen/blobs.ts";
 import type { Client } from "../../../proto/rpc/methods.ts";
 
-export interface ImageNewsOptions {
+export interface TrackerClientOptions {
   /** The digests of this node's complete images, most important first. */
   readonly images: () => readonly string[];
   /** All of this node's images, in a stable order. If absent, none are reported. */
@@ -28,7 +28,7 @@ export interface ImageNewsOptions {
 }
 
 /** The endpoint at which other nodes fetch images from this one. */
-export interface OwnGate {
+export interface BlobEndpoint {
   /** 0 if this node does not serve images. */
   readonly port: number;
   /** Why this node does not serve images. Empty if serving is disabled on purpose. */
@@ -36,29 +36,29 @@ export interface OwnGate {
 }
 
 /** A container is waiting, but giving a busy leader some time saves the registry a lot of traffic. */
-const ANSWER_MS = 4_000;
+const REPLY_TIMEOUT_MS = 4_000;
 const RETRY_MS = 5_000;
 /** Limit on the images reported to the leader, which stores no more than this. */
 const IMAGES_MAX = 1_000;
 
-type Told = Map<string, "whole" | "fetching">;
+type ReportedImages = Map<string, "whole" | "fetching">;
 
-export class ImageNews {
-  readonly #options: ImageNewsOptions;
-  readonly #changed = new Notice();
+export class TrackerClient {
+  readonly #options: TrackerClientOptions;
+  readonly #changed = new Notifier();
   /** A token for each fetch in progress, by digest. */
   readonly #fetching = new Map<string, { unavailable: string }>();
-  #gate: OwnGate = { port: 0, problem: "" };
+  #gate: BlobEndpoint = { port: 0, problem: "" };
   #client: Client<typeof ImageSourcesService> | undefined;
   /** The state last reported to the leader. Undefined if none was reported or it is uncertain. */
-  #reported: Told | undefined;
+  #reported: ReportedImages | undefined;
   /** The inventory that the leader has, as JSON. */
   #reportedInventory = "";
   /** Resolved while there is a session. */
   #session = Promise.withResolvers<undefined>();
   #isLeaderTooOld = false;
 
-  constructor(options: ImageNewsOptions) {
+  constructor(options: TrackerClientOptions) {
     this.#options = options;
   }
 
@@ -67,7 +67,7 @@ export class ImageNews {
     this.#changed.raise();
   }
 
-  set gate(gate: OwnGate) {
+  set gate(gate: BlobEndpoint) {
     this.#gate = gate;
     this.#reported = undefined;
     this.changed();
@@ -139,7 +139,7 @@ export class ImageNews {
   async find(digest: string, failed: readonly string[], signal: AbortSignal): Promise<readonly ImageSource[]> {
     const { sources, unavailable } = await this.#leader().find(
       { digest, failed: [...failed] },
-      { signal, timeoutMs: ANSWER_MS },
+      { signal, timeoutMs: REPLY_TIMEOUT_MS },
     );
     const fetch = this.#fetching.get(digest);
     if (fetch !== undefined) fetch.unavailable = unavailable;
@@ -151,14 +151,14 @@ export class ImageNews {
 
   /** Whether another node may read the image from this one. Rejects if the leader is unavailable. */
   async mayRead(nodeId: string, digest: string, signal: AbortSignal): Promise<boolean> {
-    const { allowed } = await this.#leader().mayRead({ digest, nodeId }, { signal, timeoutMs: ANSWER_MS });
+    const { allowed } = await this.#leader().mayRead({ digest, nodeId }, { signal, timeoutMs: REPLY_TIMEOUT_MS });
     return allowed;
   }
 
   /** Returns what the tag refers to on the other managers. Empty if the leader is unavailable or too old. */
   async findTag(tag: string, signal: AbortSignal): Promise<readonly TagOnNode[]> {
     try {
-      return (await this.#leader().findTag({ tag }, { signal, timeoutMs: ANSWER_MS })).found;
+      return (await this.#leader().findTag({ tag }, { signal, timeoutMs: REPLY_TIMEOUT_MS })).found;
     } catch (error) {
       signal.throwIfAborted();
       if (!isSwarmError(error)) throw error;
@@ -171,13 +171,13 @@ export class ImageNews {
    * is too old.
    */
   async needed(images: readonly HeldImage[], signal: AbortSignal): Promise<readonly NeededImage[]> {
-    const wait = { clock: this.#options.clock, ms: ANSWER_MS, what: "connecting to a manager", parent: signal };
+    const wait = { clock: this.#options.clock, ms: REPLY_TIMEOUT_MS, what: "connecting to a manager", parent: signal };
     await withDeadline(wait, (until) => abortable(this.#session.promise, until));
     const client = this.#client ?? this.#leader();
     const needs: NeededImage[] = [];
     for (let at = 0; at < images.length; at += IMAGES_MAX) {
       const request = { images: images.slice(at, at + IMAGES_MAX) };
-      needs.push(...(await client.needed(request, { signal, timeoutMs: ANSWER_MS })).needs);
+      needs.push(...(await client.needed(request, { signal, timeoutMs: REPLY_TIMEOUT_MS })).needs);
     }
     return needs;
   }
@@ -208,14 +208,14 @@ export class ImageNews {
     const reported = before ?? new Map<string, "whole" | "fetching">();
     this.#reported = reported;
     const request = { ...this.#gate, complete: before === undefined, has, fetching, gone, inventory };
-    await client.tell(request, { signal, timeoutMs: ANSWER_MS });
+    await client.tell(request, { signal, timeoutMs: REPLY_TIMEOUT_MS });
     this.#reportedInventory = json;
     for (const digest of gone) reported.delete(digest);
     for (const [digest, kind] of fresh) reported.set(digest, kind);
   }
 
-  #present(): Told {
-    const present: Told = new Map();
+  #present(): ReportedImages {
+    const present: ReportedImages = new Map();
     for (const digest of this.#options.images()) if (present.size < IMAGES_MAX) present.set(digest, "whole");
     for (const digest of this.#fetching.keys())
       if (!present.has(digest) && present.size < IMAGES_MAX) present.set(digest, "fetching");

@@ -6,7 +6,7 @@ import type { ManifestBytes } from "../content.ts";
 /** Rejects with NotFound if the manifest is not stored yet. */
 export type ManifestReader = (digest: string) => Promise<ManifestBytes>;
 
-export type PartKind = "manifest" | "blob";
+export type ContentKind = "manifest" | "blob";
 
 interface Reference {
   readonly digest?: unknown;
@@ -26,11 +26,11 @@ const MANIFESTS_MAX = 200;
 /**
  * Returns undefined if the digest is not known to belong to the image. `manifest` returns undefined for a missing one.
  */
-export async function partOf(
+export async function contentKindOf(
   image: string,
   digest: string,
   manifest: (digest: string) => Promise<ManifestBytes | undefined>,
-): Promise<PartKind | undefined> {
+): Promise<ContentKind | undefined> {
   let level = [image];
   let looked = 0;
   for (let depth = 0; depth < DEPTH_MAX && level.length > 0; depth += 1) {

@@ -4,7 +4,10 @@ import { connect } from "node:net";
 import type { Clock } from "../../../proto/base/clock.ts";
 
 /** `addr` is host:port. A refused connection also counts as a response, because it causes no delay. */
-export function knock(addr: string, { clock, ms }: { readonly clock: Clock; readonly ms: number }): Promise<boolean> {
+export function probePort(
+  addr: string,
+  { clock, ms }: { readonly clock: Clock; readonly ms: number },
+): Promise<boolean> {
   const at = addr.lastIndexOf(":");
   return new Promise((resolve) => {
     const socket = connect({ host: addr.slice(0, at).replace(/^\[|\]$/g, ""), port: Number(addr.slice(at + 1)) });

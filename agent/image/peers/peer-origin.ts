@@ -5,9 +5,9 @@ import { createHash } from "node:crypto";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import type { BlobChunk, ImageSource } from "../../../proto/gen/blobs.ts";
 import type { Descriptor, ManifestBytes, Origin } from "../content.ts";
-import { type PartReaderOptions, readPart } from "./read-part.ts";
+import { type BlobReaderOptions, readPeerBlob } from "./read-part.ts";
 
-export interface PeerOriginOptions extends PartReaderOptions {
+export interface PeerOriginOptions extends BlobReaderOptions {
   /** The image's digest, which this node is authorized to read. */
   readonly image: string;
   /** The nodes that the leader named, best first. */
@@ -96,7 +96,7 @@ export class PeerOrigin implements Origin {
         try {
           const request = { image, digest, offset };
           const isThere = this.#there.has(nodeId);
-          for await (const chunk of readPart(this.#options, { source, request, isThere }, signal)) {
+          for await (const chunk of readPeerBlob(this.#options, { source, request, isThere }, signal)) {
             this.#there.add(nodeId);
             offset += chunk.data.length;
             movedMs = clock.monotonicMs();

@@ -6,18 +6,18 @@ import type { Logger } from "../../../proto/base/log.ts";
 import type { BlobsService } from "../../../proto/gen/blobs.ts";
 import type { Handlers } from "../../../proto/rpc/methods.ts";
 import type { Origin } from "../content.ts";
-import { BlobDoor, type HeldParts } from "./blob-door.ts";
-import { ImageNews, type ImageNewsOptions } from "./image-news.ts";
-import { knock } from "./knock.ts";
+import { BlobServer, type ContentSource } from "./blob-door.ts";
+import { TrackerClient, type TrackerClientOptions } from "./image-news.ts";
+import { probePort } from "./knock.ts";
 import { PeerOrigin } from "./peer-origin.ts";
-import { ANSWER_MS, type PartReaderOptions } from "./read-part.ts";
-import { Rights } from "./rights.ts";
+import { FIRST_MESSAGE_TIMEOUT_MS, type BlobReaderOptions } from "./read-part.ts";
+import { ReadAuthorizer } from "./rights.ts";
 
 /** How long peers are skipped after none of several nodes responded. */
-const ALONE_MS = 60_000;
+const SKIP_PEERS_MS = 60_000;
 
-export interface ImagePeersOptions extends Pick<ImageNewsOptions, "inventory" | "tags"> {
-  readonly held: HeldParts;
+export interface ImagePeersOptions extends Pick<TrackerClientOptions, "inventory" | "tags"> {
+  readonly held: ContentSource;
   /** The digests of this node's complete images. */
   readonly images: () => readonly string[];
   readonly clock: Clock;
@@ -28,23 +28,23 @@ export class ImagePeers {
   /** The RPC handlers for other nodes. */
   readonly handlers: Handlers<BlobsService>;
   /** Exchanges image information with the leader. */
-  readonly news: ImageNews;
+  readonly news: TrackerClient;
   readonly #options: ImagePeersOptions;
-  #dial: PartReaderOptions["dial"] | undefined;
+  #dial: BlobReaderOptions["dial"] | undefined;
   /** Peers are skipped until this monotonic time. */
   #aloneUntilMs = -Infinity;
 
   constructor(options: ImagePeersOptions) {
     const { clock, held } = options;
-    const news = new ImageNews(options);
+    const news = new TrackerClient(options);
     this.#options = options;
     this.news = news;
-    const rights = new Rights({ ask: (nodeId, image, signal) => news.mayRead(nodeId, image, signal), clock });
-    this.handlers = new BlobDoor({ held, rights, fetchOf: (image) => news.fetchOf(image), clock }).handlers;
+    const rights = new ReadAuthorizer({ ask: (nodeId, image, signal) => news.mayRead(nodeId, image, signal), clock });
+    this.handlers = new BlobServer({ held, rights, fetchOf: (image) => news.fetchOf(image), clock }).handlers;
   }
 
   /** Enables fetching from cluster nodes through `dial`, until the returned function is called. */
-  join(dial: PartReaderOptions["dial"]): () => void {
+  join(dial: BlobReaderOptions["dial"]): () => void {
     this.#dial = dial;
     return () => {
       if (this.#dial === dial) this.#dial = undefined;
@@ -68,13 +68,13 @@ export class ImagePeers {
    * unavailable.
    */
   async origins(image: string, signal: AbortSignal): Promise<readonly Origin[]> {
-    const find = (failed: readonly string[], until: AbortSignal): ReturnType<ImageNews["find"]> =>
+    const find = (failed: readonly string[], until: AbortSignal): ReturnType<TrackerClient["find"]> =>
       this.news.find(image, failed, until);
     const dial = this.#dial;
     const { clock, logger } = this.#options;
     if (dial === undefined || clock.monotonicMs() < this.#aloneUntilMs) return [];
     const onSilence = (): void => {
-      this.#aloneUntilMs = clock.monotonicMs() + ALONE_MS;
+      this.#aloneUntilMs = clock.monotonicMs() + SKIP_PEERS_MS;
       logger.warn("other nodes do not respond on their image port: check whether a firewall blocks it");
     };
     try {
@@ -89,7 +89,7 @@ export class ImagePeers {
               sources,
               find,
               onSilence,
-              knock: (addr) => knock(addr, { clock, ms: ANSWER_MS }),
+              knock: (addr) => probePort(addr, { clock, ms: FIRST_MESSAGE_TIMEOUT_MS }),
             }),
           ];
     } catch (error) {

@@ -1,6 +1,6 @@
 // Reads one blob or manifest from one node, with timeouts for a node that does not respond or that stops sending.
 
-import { abortable, childOf } from "../../../proto/base/abort.ts";
+import { abortable, childSignal } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { type ErrorCode, SwarmError } from "../../../proto/base/errors.ts";
 import type { BlobChunk, BlobsService, ImageSource, ReadBlobRequest } from "../../../proto/gen/blobs.ts";
@@ -11,16 +11,16 @@ export interface PeerLink {
   close(): void;
 }
 
-export interface PartReaderOptions {
+export interface BlobReaderOptions {
   /** Connects on first use. */
   readonly dial: (source: ImageSource) => PeerLink;
   readonly clock: Clock;
 }
 
 /** Timeout for the first message from a node not yet known to be reachable, because a firewall may drop connections. */
-export const ANSWER_MS = 1_500;
+export const FIRST_MESSAGE_TIMEOUT_MS = 1_500;
 /** Timeout for each later message. A node that is itself waiting for the content sends keepalives every few seconds. */
-export const SILENCE_MS = 10_000;
+export const IDLE_TIMEOUT_MS = 10_000;
 /** Timeout for receiving only keepalives: the node is up, but its own download has stalled. */
 export const STALL_MS = 60_000;
 
@@ -28,13 +28,13 @@ export const STALL_MS = 60_000;
  * Yields the non-empty messages. Throws DeadlineExceeded if the node never responds, Unavailable if it stops sending,
  * or the node's own error.
  */
-export async function* readPart(
-  { clock, dial }: PartReaderOptions,
+export async function* readPeerBlob(
+  { clock, dial }: BlobReaderOptions,
   options: { readonly source: ImageSource; readonly request: ReadBlobRequest; readonly isThere: boolean },
   parent: AbortSignal,
 ): AsyncGenerator<BlobChunk, void, undefined> {
   const { isThere, request, source } = options;
-  const child = childOf(parent);
+  const child = childSignal(parent);
   const link = dial(source);
   const messages = link.client.read(request, { signal: child.signal })[Symbol.asyncIterator]();
   const next = async (ms: number, code?: ErrorCode): Promise<IteratorResult<BlobChunk>> => {
@@ -47,8 +47,8 @@ export async function* readPart(
   };
   try {
     let gotMs = clock.monotonicMs();
-    const first = isThere ? next(SILENCE_MS) : next(ANSWER_MS, "DeadlineExceeded");
-    for (let message = await first; message.done !== true; message = await next(SILENCE_MS)) {
+    const first = isThere ? next(IDLE_TIMEOUT_MS) : next(FIRST_MESSAGE_TIMEOUT_MS, "DeadlineExceeded");
+    for (let message = await first; message.done !== true; message = await next(IDLE_TIMEOUT_MS)) {
       const nowMs = clock.monotonicMs();
       if (message.value.data.length === 0 && message.value.mediaType === "") {
         if (nowMs - gotMs > STALL_MS) throw silent(source, STALL_MS);

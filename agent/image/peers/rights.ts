@@ -3,7 +3,7 @@
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 
-export interface RightsOptions {
+export interface ReadAuthorizerOptions {
   /** Rejects if the leader is unavailable. */
   readonly ask: (nodeId: string, image: string, signal: AbortSignal) => Promise<boolean>;
   readonly clock: Clock;
@@ -15,12 +15,12 @@ export const FRESH_MS = 10_000;
 export const STALE_MS = 60_000;
 const REMEMBERED_MAX = 1_000;
 
-export class Rights {
-  readonly #options: RightsOptions;
+export class ReadAuthorizer {
+  readonly #options: ReadAuthorizerOptions;
   /** When the leader last granted permission, by "node image", oldest first. */
   readonly #given = new Map<string, number>();
 
-  constructor(options: RightsOptions) {
+  constructor(options: ReadAuthorizerOptions) {
     this.#options = options;
   }
 

@@ -1,32 +1,32 @@
 // An HTTP response: its status and headers, and a body that can be streamed, buffered up to a limit, or discarded.
 
 import type { ClientRequest, IncomingHttpHeaders, IncomingMessage } from "node:http";
-import { connectionFault } from "./connection-fault.ts";
-import { RegistryFault } from "./fault.ts";
-import type { Silence } from "./silence.ts";
+import { connectionError } from "./connection-fault.ts";
+import { RegistryError } from "./fault.ts";
+import type { IdleTimeout } from "./silence.ts";
 
 /** Timeout between two chunks of a body. */
 const READ_MS = 60_000;
 /** Up to this much of an unwanted body is drained, so that the connection can be reused. */
 const UNWANTED_BYTES_MAX = 65_536;
 
-export interface AnswerParts {
+export interface HttpResponseOptions {
   readonly request: ClientRequest;
   readonly response: IncomingMessage;
   readonly url: URL;
-  readonly silence: Silence;
+  readonly silence: IdleTimeout;
   readonly signal: AbortSignal;
   /** Releases the abort listener and the timer. */
   readonly release: () => void;
 }
 
-export class Answer {
-  readonly #parts: AnswerParts;
+export class HttpResponse {
+  readonly #parts: HttpResponseOptions;
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   readonly url: URL;
 
-  constructor(parts: AnswerParts) {
+  constructor(parts: HttpResponseOptions) {
     this.#parts = parts;
     this.status = parts.response.statusCode ?? 0;
     this.headers = parts.response.headers;
@@ -35,7 +35,7 @@ export class Answer {
   }
 
   /**
-   * Call only once. Throws a transient RegistryFault if the transfer is interrupted. Stopping early closes the
+   * Call only once. Throws a transient RegistryError if the transfer is interrupted. Stopping early closes the
    * connection.
    */
   async *body(): AsyncGenerator<Uint8Array, void, undefined> {
@@ -62,7 +62,7 @@ export class Answer {
     }
   }
 
-  /** Reads the entire body. Throws RegistryFault if it is longer than `max`. */
+  /** Reads the entire body. Throws RegistryError if it is longer than `max`. */
   async bytes(max: number): Promise<Buffer> {
     const pieces: Uint8Array[] = [];
     let size = 0;
@@ -70,7 +70,7 @@ export class Answer {
       size += piece.length;
       if (size > max) {
         const message = `the response from ${this.url.host} exceeds the limit of ${max} bytes`;
-        throw new RegistryFault(message, { status: this.status, code: "", isTransient: false });
+        throw new RegistryError(message, { status: this.status, code: "", isTransient: false });
       }
       pieces.push(piece);
     }
@@ -92,7 +92,7 @@ export class Answer {
   }
 }
 
-function broken(error: unknown, url: URL): RegistryFault {
-  const { message, code } = connectionFault(error, "GET", url);
-  return new RegistryFault(message, { status: 0, code, isTransient: true, cause: error });
+function broken(error: unknown, url: URL): RegistryError {
+  const { message, code } = connectionError(error, "GET", url);
+  return new RegistryError(message, { status: 0, code, isTransient: true, cause: error });
 }

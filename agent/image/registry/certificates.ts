@@ -20,12 +20,12 @@ interface ClientPair {
   readonly key: string;
 }
 
-interface Folder {
+interface CertificateDirectory {
   readonly authorities: readonly string[];
   readonly pairs: readonly ClientPair[];
 }
 
-const NOTHING: Folder = { authorities: [], pairs: [] };
+const NOTHING: CertificateDirectory = { authorities: [], pairs: [] };
 
 /** The CA bundles of Debian, Fedora, SUSE and Alpine. The first one that exists is used. */
 const SYSTEM_FILES = [
@@ -87,7 +87,7 @@ export class Certificates {
     return settings;
   }
 
-  async #read(host: string): Promise<Folder> {
+  async #read(host: string): Promise<CertificateDirectory> {
     const directory = join(this.#dir, host);
     const names = await readdir(directory).catch((error: unknown): string[] => {
       if (isMissing(error)) return [];

@@ -2,7 +2,7 @@
 // suggested fix.
 
 import { errorText } from "../../../proto/base/errors.ts";
-import { RegistryFault } from "./fault.ts";
+import { RegistryError } from "./fault.ts";
 
 /** Error codes for a certificate that no trusted CA has signed. */
 export const UNKNOWN_AUTHORITY: ReadonlySet<string> = new Set([
@@ -19,14 +19,14 @@ const BROKEN: ReadonlySet<string> = new Set(["ECONNRESET", "EPIPE", "ECONNABORTE
 export const PLAIN_ANSWER = "PLAIN_ANSWER";
 
 /** Converts an error from a connection to `url`. */
-export function connectionFault(error: unknown, method: string, url: URL): RegistryFault {
-  if (error instanceof RegistryFault) return error;
+export function connectionError(error: unknown, method: string, url: URL): RegistryError {
+  if (error instanceof RegistryError) return error;
   const code = codeOf(error);
   // Omit the query, because storage URLs carry secrets in it.
   const called = `${method[0] ?? ""}${method.slice(1).toLowerCase()} "${url.origin}${url.pathname}"`;
-  return new RegistryFault(`${called}: ${reasonOf(error, code, url)}`, {
+  return new RegistryError(`${called}: ${reasonOf(error, code, url)}`, {
     status: 0,
-    code: isPlainAnswer(error) ? PLAIN_ANSWER : code,
+    code: isPlainHttpResponse(error) ? PLAIN_ANSWER : code,
     isTransient: BROKEN.has(code),
     cause: error,
   });
@@ -50,7 +50,7 @@ function reasonOf(error: unknown, code: string, { host, hostname }: URL): string
   if (code === "CERT_HAS_EXPIRED") {
     return "tls: failed to verify certificate: x509: certificate has expired; this node's clock may be wrong";
   }
-  if (isPlainAnswer(error)) {
+  if (isPlainHttpResponse(error)) {
     return (
       "http: server gave HTTP response to HTTPS client. " +
       `To use it without TLS, start tsswarmd with --insecure-registry ${host}`
@@ -64,7 +64,7 @@ function reasonOf(error: unknown, code: string, { host, hostname }: URL): string
 }
 
 /** OpenSSL tried to parse a plain HTTP response as a TLS record. */
-function isPlainAnswer(error: unknown): boolean {
+function isPlainHttpResponse(error: unknown): boolean {
   return /:(?:wrong version number|packet length too long|http request|unknown protocol):/.test(errorText(error));
 }
 

@@ -5,7 +5,7 @@ import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { Certificates, TlsSettings } from "./certificates.ts";
-import { type Environment, bare, isIn, isLoopback, proxyFor } from "./proxy.ts";
+import { type Environment, bareHost, isInCidr, isLoopback, proxyFor } from "./proxy.ts";
 import type { RegistrySettings } from "./settings.ts";
 
 export interface Endpoint {
@@ -47,7 +47,9 @@ export class Endpoints {
     const { certificates, hub } = this.#options;
     if (domain === HUB) {
       const url = new URL(hub);
-      const tls = await (isLoopback(bare(url.hostname)) ? certificates.unverified(url.host) : certificates.verified());
+      const tls = await (isLoopback(bareHost(url.hostname))
+        ? certificates.unverified(url.host)
+        : certificates.verified());
       return { name: HUB, bases: [url], tls, isMirror: false };
     }
     if (!URL.canParse(`https://${domain}/`))
@@ -75,9 +77,9 @@ export class Endpoints {
   async #isInsecure(url: URL, domain = url.host): Promise<boolean> {
     const { settings, environment } = this.#options;
     if (settings.insecure.includes(domain.toLowerCase())) return true;
-    const host = bare(url.hostname);
+    const host = bareHost(url.hostname);
     const isInsecureAddress = (address: string): boolean =>
-      isLoopback(address) || settings.insecure.some((block) => isIn(address, block));
+      isLoopback(address) || settings.insecure.some((block) => isInCidr(address, block));
     if (isIP(host) !== 0) return isInsecureAddress(host);
     // Behind a proxy, the name may not resolve correctly on this host.
     if (proxyFor(url, environment) !== undefined) return false;

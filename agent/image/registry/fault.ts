@@ -3,7 +3,7 @@
 
 import type { IncomingHttpHeaders } from "node:http";
 
-export interface FaultOptions {
+export interface RegistryErrorOptions {
   /** 0 if the registry did not respond. */
   readonly status: number;
   /** The registry's code ("MANIFEST_UNKNOWN"), the system's ("ECONNREFUSED"), or "". */
@@ -17,7 +17,7 @@ export interface FaultOptions {
   readonly cause?: unknown;
 }
 
-export class RegistryFault extends Error {
+export class RegistryError extends Error {
   override readonly name = "RegistryFault";
   readonly status: number;
   readonly code: string;
@@ -25,7 +25,7 @@ export class RegistryFault extends Error {
   readonly retryAfterMs: number | undefined;
   readonly digests: readonly string[];
 
-  constructor(message: string, options: FaultOptions) {
+  constructor(message: string, options: RegistryErrorOptions) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
     this.status = options.status;
     this.code = options.code;
@@ -36,40 +36,41 @@ export class RegistryFault extends Error {
 }
 
 /** Statuses that registries and their proxies return while they are overloaded or being updated. */
-const PASSING: ReadonlySet<number> = new Set([408, 429, 499, 500, 502, 503, 504, 522]);
+const TRANSIENT_STATUSES: ReadonlySet<number> = new Set([408, 429, 499, 500, 502, 503, 504, 522]);
 /** Default codes by status, for responses without one. */
-const USUAL_CODES: Readonly<Record<number, string>> = {
+const DEFAULT_CODES: Readonly<Record<number, string>> = {
   401: "UNAUTHORIZED",
   403: "DENIED",
   404: "NOT_FOUND",
   429: "TOOMANYREQUESTS",
 };
 /** Default messages, for responses without one, such as those to HEAD. */
-const USUAL_WORDS: Readonly<Record<number, string>> = { 401: "authentication required" };
-const WORDS_MAX = 500;
+const DEFAULT_MESSAGES: Readonly<Record<number, string>> = { 401: "authentication required" };
+const MESSAGE_LENGTH_MAX = 500;
 
 /**
  * Parses an error response, whether or not it is JSON as in the distribution spec. `nowMs` is wall-clock time, for
  * dates in `Retry-After`.
  */
-export function faultOfAnswer(
+export function errorOfResponse(
   answer: { readonly status: number; readonly headers: IncomingHttpHeaders; readonly body: Buffer },
   nowMs: number,
-): RegistryFault {
+): RegistryError {
   const { status, headers, body } = answer;
   const errors = errorsIn(body);
   const [first] = errors;
-  const code = first?.code ?? USUAL_CODES[status] ?? "";
-  const detail = first === undefined ? plainWords(headers, body) : first.message;
-  const text = [code.toLowerCase().replaceAll("_", " "), detail || (USUAL_WORDS[status] ?? `status ${status}`)].filter(
-    (part) => part !== "",
-  );
+  const code = first?.code ?? DEFAULT_CODES[status] ?? "";
+  const detail = first === undefined ? plainMessage(headers, body) : first.message;
+  const text = [
+    code.toLowerCase().replaceAll("_", " "),
+    detail || (DEFAULT_MESSAGES[status] ?? `status ${status}`),
+  ].filter((part) => part !== "");
   // This header signals a rate limit that is exhausted for hours, so retrying does not help.
   const isSpent = /^0\b/.test(String(headers["ratelimit-remaining"] ?? ""));
-  return new RegistryFault(text.join(": "), {
+  return new RegistryError(text.join(": "), {
     status,
     code,
-    isTransient: PASSING.has(status) && !isSpent,
+    isTransient: TRANSIENT_STATUSES.has(status) && !isSpent,
     ...retryAfter(headers["retry-after"], nowMs),
     digests: errors.flatMap(({ digest }) => (digest === undefined ? [] : [digest])),
   });
@@ -115,7 +116,7 @@ function textOf(value: unknown): string {
 }
 
 /** Of an HTML page, only the title is shown. */
-function plainWords(headers: IncomingHttpHeaders, body: Buffer): string {
+function plainMessage(headers: IncomingHttpHeaders, body: Buffer): string {
   const text = body.toString();
   if (!/html/.test(headers["content-type"] ?? "") && !/^\s*</.test(text)) return oneLine(text);
   return oneLine(/<title>([^<]*)<\/title>/i.exec(text)?.[1] ?? "");
@@ -123,7 +124,7 @@ function plainWords(headers: IncomingHttpHeaders, body: Buffer): string {
 
 function oneLine(text: string): string {
   const line = text.replace(/[\p{C}\s]+/gu, " ").trim();
-  return line.length > WORDS_MAX ? `${line.slice(0, WORDS_MAX)}...` : line;
+  return line.length > MESSAGE_LENGTH_MAX ? `${line.slice(0, MESSAGE_LENGTH_MAX)}...` : line;
 }
 
 /** Parses a number of seconds or a date. */

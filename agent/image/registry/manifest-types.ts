@@ -1,6 +1,6 @@
 // The manifest media types that the client accepts, and how a manifest's type is determined.
 
-import { RegistryFault } from "./fault.ts";
+import { RegistryError } from "./fault.ts";
 
 export const MANIFEST_TYPES: readonly string[] = [
   "application/vnd.oci.image.index.v1+json",
@@ -15,15 +15,15 @@ export function isForeign(mediaType: string): boolean {
 }
 
 /**
- * Determines a manifest's type from the response header and its own mediaType. Throws RegistryFault if they differ or
+ * Determines a manifest's type from the response header and its own mediaType. Throws RegistryError if they differ or
  * the type is unsupported.
  */
 export function manifestType(header: string | undefined, bytes: Uint8Array): string {
   const sent = (header ?? "").split(";")[0]?.trim().toLowerCase() ?? "";
   const parsed = parse(bytes);
   const own = typeof parsed["mediaType"] === "string" ? parsed["mediaType"] : "";
-  const refused = (why: string): RegistryFault =>
-    new RegistryFault(why, { status: 0, code: "TYPE", isTransient: false });
+  const refused = (why: string): RegistryError =>
+    new RegistryError(why, { status: 0, code: "TYPE", isTransient: false });
   if (parsed["schemaVersion"] === 1) {
     throw refused(
       "Docker Image manifest version 2, schema 1 support has been removed: push the image again with a Docker from 2016 or later",
@@ -42,8 +42,8 @@ export function manifestType(header: string | undefined, bytes: Uint8Array): str
 }
 
 function parse(bytes: Uint8Array): Readonly<Record<string, unknown>> {
-  const refused = (cause?: unknown): RegistryFault =>
-    new RegistryFault("the manifest is not a JSON object", {
+  const refused = (cause?: unknown): RegistryError =>
+    new RegistryError("the manifest is not a JSON object", {
       status: 0,
       code: "TYPE",
       isTransient: false,

@@ -25,7 +25,7 @@ export function proxyFor(url: URL, environment: Environment): string | undefined
 }
 
 function isExcepted(url: URL, noProxy: string): boolean {
-  const host = bare(url.hostname);
+  const host = bareHost(url.hostname);
   const port = url.port || (url.protocol === "https:" ? "443" : "80");
   if (host === "localhost" || isLoopback(host)) return true;
   return noProxy
@@ -35,18 +35,18 @@ function isExcepted(url: URL, noProxy: string): boolean {
 }
 
 function matches(entry: string, host: string, port: string): boolean {
-  if (entry.includes("/")) return isIn(host, entry);
+  if (entry.includes("/")) return isInCidr(host, entry);
   const [, name = "", wantedPort] = /^(.*?|\[.*\])(?::(\d+))?$/.exec(entry) ?? [];
-  const isAddress = isIP(bare(entry)) !== 0;
+  const isAddress = isIP(bareHost(entry)) !== 0;
   if (!isAddress && wantedPort !== undefined && wantedPort !== port) return false;
-  const wanted = isAddress ? bare(entry) : bare(name);
+  const wanted = isAddress ? bareHost(entry) : bareHost(name);
   // ".corp" and "*.corp" match only subdomains. "corp" also matches itself.
   const suffix = wanted.replace(/^\*?\./, "");
   return wanted === suffix ? host === wanted || host.endsWith(`.${wanted}`) : host.endsWith(`.${suffix}`);
 }
 
 /** Whether an address is in a CIDR range such as "10.0.0.0/8". Host names never match. */
-export function isIn(host: string, block: string): boolean {
+export function isInCidr(host: string, block: string): boolean {
   const [network = "", bits = ""] = block.split("/");
   const kinds = { 0: undefined, 4: "ipv4", 6: "ipv6" } as const;
   const kind = kinds[isIP(network) as 0 | 4 | 6];
@@ -65,10 +65,10 @@ export function isIn(host: string, block: string): boolean {
 }
 
 export function isLoopback(host: string): boolean {
-  return isIn(host, "127.0.0.0/8") || isIn(host, "::1/128");
+  return isInCidr(host, "127.0.0.0/8") || isInCidr(host, "::1/128");
 }
 
 /** Removes the brackets that an IPv6 address has in a URL. */
-export function bare(hostname: string): string {
+export function bareHost(hostname: string): string {
   return hostname.replace(/^\[(.*)\]$/, "$1").toLowerCase();
 }

@@ -2,13 +2,13 @@
 // that the tag will point to. All content is sent unchanged.
 
 import { Group } from "../../../proto/base/group.ts";
-import { Slots } from "../../../proto/base/slots.ts";
-import type { BlobProgress, Descriptor, Outgoing, OutgoingBlob } from "../content.ts";
-import type { Answer } from "./answer.ts";
-import { RegistryFault } from "./fault.ts";
-import type { Line, LineCall } from "./line.ts";
+import { Semaphore } from "../../../proto/base/slots.ts";
+import type { BlobProgress, Descriptor, OutgoingImage, OutgoingBlob } from "../content.ts";
+import type { HttpResponse } from "./answer.ts";
+import { RegistryError } from "./fault.ts";
+import type { EndpointClient, EndpointRequest } from "./line.ts";
 import { isForeign } from "./manifest-types.ts";
-import { type Trying, withRetries } from "./retries.ts";
+import { type RetryOptions, withRetries } from "./retries.ts";
 
 /** The same concurrency as Docker's. */
 const BLOBS_AT_ONCE = 5;
@@ -16,13 +16,13 @@ const BLOBS_AT_ONCE = 5;
 const PROGRESS_BYTES = 262_144;
 
 export interface PushOptions {
-  readonly line: Line;
+  readonly line: EndpointClient;
   /** host[:port], as in image references. */
   readonly domain: string;
   readonly path: string;
   /** If undefined, the image is pushed by digest only. */
   readonly tag: string | undefined;
-  readonly trying: Omit<Trying, "signal">;
+  readonly trying: Omit<RetryOptions, "signal">;
   readonly onProgress: (progress: BlobProgress) => void;
 }
 
@@ -33,7 +33,7 @@ export class Push {
     this.#options = options;
   }
 
-  async run(image: Outgoing, signal: AbortSignal): Promise<Descriptor> {
+  async run(image: OutgoingImage, signal: AbortSignal): Promise<Descriptor> {
     const blobs = image.blobs.filter(({ descriptor }) => !isForeign(descriptor.mediaType));
     for (const { descriptor } of blobs) this.#report(descriptor, "Waiting", 0);
     await this.#blobs(blobs, "missing", signal);
@@ -41,7 +41,7 @@ export class Push {
       const isRoot = manifest.descriptor.digest === image.root.digest;
       const name = isRoot ? (this.#options.tag ?? image.root.digest) : manifest.descriptor.digest;
       await this.#manifest(name, manifest, signal).catch(async (error: unknown) => {
-        if (!(error instanceof RegistryFault) || !/^(MANIFEST_)?BLOB_UNKNOWN$/.test(error.code)) throw error;
+        if (!(error instanceof RegistryError) || !/^(MANIFEST_)?BLOB_UNKNOWN$/.test(error.code)) throw error;
         // The registry reported earlier that it had these blobs.
         const { digests } = error;
         const lost = blobs.filter(({ descriptor }) => digests.length === 0 || digests.includes(descriptor.digest));
@@ -53,7 +53,7 @@ export class Push {
   }
 
   async #blobs(blobs: readonly OutgoingBlob[], which: "missing" | "all", signal: AbortSignal): Promise<void> {
-    const slots = new Slots(BLOBS_AT_ONCE);
+    const slots = new Semaphore(BLOBS_AT_ONCE);
     const group = new Group(signal);
     for (const blob of blobs) {
       group.spawn((until) =>
@@ -88,9 +88,9 @@ export class Push {
     const body = { sizeBytes: descriptor.sizeBytes, read: () => this.#counted(blob) };
     const answer = await this.#call({ method: "PUT", to, headers, body }, signal).catch((error: unknown) => {
       // An interrupted upload session is gone, so the blob is sent again from the start.
-      const isGone = error instanceof RegistryFault && (error.status === 404 || error.status === 416);
+      const isGone = error instanceof RegistryError && (error.status === 404 || error.status === 416);
       if (!isGone) throw error;
-      throw new RegistryFault(error.message, {
+      throw new RegistryError(error.message, {
         status: error.status,
         code: error.code,
         isTransient: true,
@@ -107,13 +107,13 @@ export class Push {
       await answer.drop();
       return true;
     } catch (error) {
-      if (error instanceof RegistryFault && error.status === 404) return false;
+      if (error instanceof RegistryError && error.status === 404) return false;
       throw error;
     }
   }
 
   /** Starts an upload, or mounts the blob from another repository of the registry. */
-  async #begin({ digest }: Descriptor, source: string | undefined, signal: AbortSignal): Promise<Answer> {
+  async #begin({ digest }: Descriptor, source: string | undefined, signal: AbortSignal): Promise<HttpResponse> {
     const to = `${this.#options.path}/blobs/uploads/`;
     if (source !== undefined) {
       const mount = `?mount=${encodeURIComponent(digest)}&from=${encodeURIComponent(source)}`;
@@ -121,7 +121,7 @@ export class Push {
         return await this.#call({ method: "POST", to: to + mount }, signal, [`repository:${source}:pull`]);
       } catch (error) {
         // Read access to the source may be denied, or the registry may not support mounts.
-        if (!(error instanceof RegistryFault) || error.status === 0) throw error;
+        if (!(error instanceof RegistryError) || error.status === 0) throw error;
       }
     }
     return this.#call({ method: "POST", to }, signal);
@@ -157,7 +157,7 @@ export class Push {
     }
   }
 
-  async #manifest(name: string, manifest: Outgoing["manifests"][number], signal: AbortSignal): Promise<void> {
+  async #manifest(name: string, manifest: OutgoingImage["manifests"][number], signal: AbortSignal): Promise<void> {
     const { descriptor, bytes } = manifest;
     const to = `${this.#options.path}/manifests/${name}`;
     const headers = { "content-type": descriptor.mediaType };
@@ -168,7 +168,11 @@ export class Push {
     });
   }
 
-  #call(call: Omit<LineCall, "scopes">, signal: AbortSignal, scopes: readonly string[] = []): Promise<Answer> {
+  #call(
+    call: Omit<EndpointRequest, "scopes">,
+    signal: AbortSignal,
+    scopes: readonly string[] = [],
+  ): Promise<HttpResponse> {
     const own = `repository:${this.#options.path}:pull,push`;
     return this.#options.line.call({ ...call, scopes: [own, ...scopes] }, signal);
   }

@@ -8,18 +8,18 @@ import type { Random } from "../../../proto/base/random.ts";
 import type { FoundRepository } from "../../../proto/gen/local.ts";
 import type { RegistryLogin } from "../../../proto/gen/specs.ts";
 import type { ImageReference } from "../../../proto/model/image-reference.ts";
-import type { BlobProgress, Descriptor, Origin, Outgoing, Registries } from "../content.ts";
+import type { BlobProgress, Descriptor, Origin, OutgoingImage, Registries } from "../content.ts";
 import { Certificates } from "./certificates.ts";
 import { type Endpoint, Endpoints, HUB } from "./endpoints.ts";
-import { RegistryFault } from "./fault.ts";
-import { Doors, Line } from "./line.ts";
+import { RegistryError } from "./fault.ts";
+import { PingCache, EndpointClient } from "./line.ts";
 import type { Environment } from "./proxy.ts";
 import { Push } from "./push.ts";
 import { Repository } from "./repository.ts";
 import { type Search, searchCatalog, searchHub } from "./search.ts";
-import { type Attempt, said } from "./sentences.ts";
+import { type Attempt, toUserError } from "./sentences.ts";
 import type { RegistrySettings } from "./settings.ts";
-import { Sources, type Troubles } from "./sources.ts";
+import { Sources, type UnreachableEndpoints } from "./sources.ts";
 import { Tokens } from "./tokens.ts";
 import { Transport } from "./transport.ts";
 
@@ -46,8 +46,8 @@ export class RegistryClient implements Registries {
   readonly #endpoints: Endpoints;
   readonly #transport: Transport;
   readonly #tokens: Tokens;
-  readonly #pings = new Doors();
-  readonly #troubles: Troubles = new Map();
+  readonly #pings = new PingCache();
+  readonly #troubles: UnreachableEndpoints = new Map();
   /** The registry warnings that were already logged. Invariant: at most WARNINGS_MAX. */
   readonly #warnings = new Set<string>();
 
@@ -62,7 +62,9 @@ export class RegistryClient implements Registries {
 
   resolve(reference: ImageReference, login: RegistryLogin | undefined, signal: AbortSignal): Promise<Descriptor> {
     const name = reference.digest ?? reference.tag ?? "latest";
-    return told(attemptOf("pull", reference, login), () => this.#repository(reference, login).resolve(name, signal));
+    return withUserErrors(attemptOf("pull", reference, login), () =>
+      this.#repository(reference, login).resolve(name, signal),
+    );
   }
 
   origin(reference: ImageReference, login: RegistryLogin | undefined): Origin {
@@ -71,30 +73,30 @@ export class RegistryClient implements Registries {
     return {
       name: reference.domain,
       repository: `${reference.domain}/${reference.path}`,
-      manifest: (digest, signal) => told(attempt, () => repository.manifest(digest, signal)),
+      manifest: (digest, signal) => withUserErrors(attempt, () => repository.manifest(digest, signal)),
       blob: async function* (blob, { from }, signal) {
         try {
           yield* repository.blob(blob, from, signal);
         } catch (error) {
-          throw said(error, attempt);
+          throw toUserError(error, attempt);
         }
       },
     };
   }
 
   tags(reference: ImageReference, login: RegistryLogin | undefined, signal: AbortSignal): Promise<readonly string[]> {
-    return told(attemptOf("pull", reference, login), () => this.#repository(reference, login).tags(signal));
+    return withUserErrors(attemptOf("pull", reference, login), () => this.#repository(reference, login).tags(signal));
   }
 
   push(
     target: { readonly reference: ImageReference; readonly login: RegistryLogin | undefined },
-    image: Outgoing,
+    image: OutgoingImage,
     onProgress: (progress: BlobProgress) => void,
     signal: AbortSignal,
   ): Promise<Descriptor> {
     const { reference, login } = target;
     const { domain, path, tag } = reference;
-    return told(attemptOf("push", reference, login), async () => {
+    return withUserErrors(attemptOf("push", reference, login), async () => {
       const line = this.#line(await abortable(this.#endpoints.registry(domain), signal), login);
       return new Push({ line, domain, path, tag, trying: this.options, onProgress }).run(image, signal);
     });
@@ -113,7 +115,7 @@ export class RegistryClient implements Registries {
       const request = { challenge, login, scopes: [], registry: base, tls: endpoint.tls };
       return { identityToken: (await this.#tokens.ask(request, true, signal)).refreshToken };
     } catch (error) {
-      if (!(error instanceof RegistryFault)) throw error;
+      if (!(error instanceof RegistryError)) throw error;
       const isRefused = error.status === 401 || error.status === 403;
       const message = isRefused
         ? `login attempt to ${login.registry} failed: ${error.message}`
@@ -140,7 +142,7 @@ export class RegistryClient implements Registries {
       const line = this.#line(await abortable(this.#endpoints.registry(domain), signal), login);
       return await searchCatalog(line, { ...search, term: rest }, signal);
     } catch (error) {
-      if (!(error instanceof RegistryFault)) throw error;
+      if (!(error instanceof RegistryError)) throw error;
       throw new SwarmError("Unavailable", `cannot search ${domain}: ${error.message}`, { cause: error });
     }
   }
@@ -151,7 +153,7 @@ export class RegistryClient implements Registries {
   }
 
   #repository({ domain, path }: ImageReference, login: RegistryLogin | undefined): Repository {
-    const lines = async (): Promise<readonly Line[]> => {
+    const lines = async (): Promise<readonly EndpointClient[]> => {
       const endpoints = await this.#endpoints.sources(domain);
       return endpoints.map((endpoint) => this.#line(endpoint, endpoint.isMirror ? undefined : login));
     };
@@ -164,13 +166,13 @@ export class RegistryClient implements Registries {
   }
 
   /** Throws InvalidArgument for another registry's credentials, so that a password never reaches the wrong host. */
-  #line(endpoint: Endpoint, login: RegistryLogin | undefined): Line {
+  #line(endpoint: Endpoint, login: RegistryLogin | undefined): EndpointClient {
     if (login !== undefined && login.registry !== endpoint.name) {
       throw new SwarmError("InvalidArgument", `the credentials are for ${login.registry}, not for ${endpoint.name}`);
     }
     const { clock } = this.options;
     const onWarning = (text: string): void => this.#warn(text);
-    return new Line(endpoint, login, {
+    return new EndpointClient(endpoint, login, {
       transport: this.#transport,
       tokens: this.#tokens,
       pings: this.#pings,
@@ -190,10 +192,10 @@ function attemptOf(what: Attempt["what"], reference: ImageReference, login: Regi
   return { what, reference, username: login?.username };
 }
 
-async function told<T>(attempt: Attempt, action: () => Promise<T>): Promise<T> {
+async function withUserErrors<T>(attempt: Attempt, action: () => Promise<T>): Promise<T> {
   try {
     return await action();
   } catch (error) {
-    throw said(error, attempt);
+    throw toUserError(error, attempt);
   }
 }

@@ -3,9 +3,9 @@
 
 import { createHash } from "node:crypto";
 import type { Descriptor, ManifestBytes } from "../content.ts";
-import type { Answer } from "./answer.ts";
-import { RegistryFault } from "./fault.ts";
-import type { Line, LineCall } from "./line.ts";
+import type { HttpResponse } from "./answer.ts";
+import { RegistryError } from "./fault.ts";
+import type { EndpointClient, EndpointRequest } from "./line.ts";
 import { MANIFEST_TYPES, isForeign, manifestType } from "./manifest-types.ts";
 import type { Sources } from "./sources.ts";
 import type { TlsSettings } from "./certificates.ts";
@@ -40,7 +40,7 @@ export class Repository {
     return this.#options.sources.any(name.includes(":") ? "copies" : "tag", parent, async (line, signal) => {
       const head = await line.call(this.#read("HEAD", `manifests/${name}`, ACCEPT), signal).catch((error: unknown) => {
         // Fall back to GET: error responses to HEAD have no message, and some servers do not support HEAD.
-        if (error instanceof RegistryFault && error.status >= 400 && error.status < 500 && error.status !== 429) {
+        if (error instanceof RegistryError && error.status >= 400 && error.status < 500 && error.status !== 429) {
           return undefined;
         }
         throw error;
@@ -81,7 +81,7 @@ export class Repository {
       left -= wanted.length;
       if (left < 0) {
         const message = `${answer.url.host} sent more than the ${blob.sizeBytes} bytes of ${blob.digest}`;
-        throw new RegistryFault(message, { status: 0, code: "SIZE_INVALID", isTransient: false });
+        throw new RegistryError(message, { status: 0, code: "SIZE_INVALID", isTransient: false });
       }
       if (wanted.length > 0) yield wanted;
     }
@@ -99,22 +99,22 @@ export class Repository {
         if (next === undefined) return tags;
         call = { ...call, to: next };
       }
-      throw new RegistryFault("the tag list is too long", { status: 0, code: "TAGS", isTransient: false });
+      throw new RegistryError("the tag list is too long", { status: 0, code: "TAGS", isTransient: false });
     });
   }
 
-  #read(method: "GET" | "HEAD", what: string, headers: Readonly<Record<string, string>> = {}): LineCall {
+  #read(method: "GET" | "HEAD", what: string, headers: Readonly<Record<string, string>> = {}): EndpointRequest {
     return { method, to: `${this.#options.path}/${what}`, scopes: this.#scopes, headers };
   }
 
-  async #manifest(line: Line, name: string, signal: AbortSignal): Promise<ManifestBytes> {
+  async #manifest(line: EndpointClient, name: string, signal: AbortSignal): Promise<ManifestBytes> {
     const answer = await line.call(this.#read("GET", `manifests/${name}`, ACCEPT), signal);
     const bytes = await answer.bytes(MANIFEST_BYTES_MAX);
     const [algorithm = "", hash] = name.split(":");
     const isRight = hash === undefined || (/^sha(256|384|512)$/.test(algorithm) && digestOf(algorithm, bytes) === name);
     if (!isRight) {
       const message = `the manifest from ${line.endpoint.name} does not match ${name}`;
-      throw new RegistryFault(message, { status: 0, code: "DIGEST_INVALID", isTransient: false });
+      throw new RegistryError(message, { status: 0, code: "DIGEST_INVALID", isTransient: false });
     }
     return { mediaType: manifestType(answer.headers["content-type"], bytes), bytes };
   }
@@ -124,7 +124,7 @@ export class Repository {
     { mediaType, urls = [] }: Descriptor,
     headers: Readonly<Record<string, string>>,
     signal: AbortSignal,
-  ): Promise<Answer | undefined> {
+  ): Promise<HttpResponse | undefined> {
     if (!isForeign(mediaType)) return undefined;
     for (const text of urls.slice(0, 10)) {
       if (!URL.canParse(text) || !/^https?:/i.test(text)) continue;
@@ -135,7 +135,7 @@ export class Repository {
         await answer.drop();
       } catch (error) {
         // The next URL or the registry itself may have it.
-        if (!(error instanceof RegistryFault)) throw error;
+        if (!(error instanceof RegistryError)) throw error;
       }
     }
     return undefined;
@@ -143,12 +143,12 @@ export class Repository {
 }
 
 /** Returns the offset at which the response starts. It may be before `from`, because servers may ignore a range. */
-function startOf({ status, headers, url }: Answer, from: number): number {
+function startOf({ status, headers, url }: HttpResponse, from: number): number {
   if (status !== 206) return 0;
   const start = Number(/^bytes (\d+)-/.exec(headers["content-range"] ?? "")?.[1]);
   if (start <= from) return start;
   const message = `${url.host} sent a different range than bytes ${from}-`;
-  throw new RegistryFault(message, { status: 0, code: "RANGE_INVALID", isTransient: true });
+  throw new RegistryError(message, { status: 0, code: "RANGE_INVALID", isTransient: true });
 }
 
 function tagsIn(body: Buffer): readonly string[] {
@@ -156,7 +156,7 @@ function tagsIn(body: Buffer): readonly string[] {
     const { tags } = JSON.parse(body.toString()) as { readonly tags?: unknown };
     return Array.isArray(tags) ? tags.filter((tag): tag is string => typeof tag === "string") : [];
   } catch (error) {
-    throw new RegistryFault("the tag list is not valid JSON", {
+    throw new RegistryError("the tag list is not valid JSON", {
       status: 0,
       code: "TYPE",
       isTransient: false,

@@ -5,7 +5,7 @@ import { Backoff } from "../../../proto/base/backoff.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { Random } from "../../../proto/base/random.ts";
-import { RegistryFault } from "./fault.ts";
+import { RegistryError } from "./fault.ts";
 
 const TRIES = 5;
 const FIRST_MS = 500;
@@ -13,7 +13,7 @@ const PAUSE_MS_MAX = 10_000;
 /** A request fails instead of waiting for a longer Retry-After. */
 const RETRY_AFTER_MS_MAX = 60_000;
 
-export interface Trying {
+export interface RetryOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly signal: AbortSignal;
@@ -21,14 +21,14 @@ export interface Trying {
   readonly tries?: number;
 }
 
-export async function withRetries<T>(trying: Trying, action: () => Promise<T>): Promise<T> {
+export async function withRetries<T>(trying: RetryOptions, action: () => Promise<T>): Promise<T> {
   const { clock, random, signal, tries = TRIES } = trying;
   const backoff = new Backoff({ firstMs: FIRST_MS, maxMs: PAUSE_MS_MAX, random });
   for (;;) {
     try {
       return await action();
     } catch (error) {
-      if (!(error instanceof RegistryFault) || !error.isTransient || backoff.tries + 1 >= tries) throw error;
+      if (!(error instanceof RegistryError) || !error.isTransient || backoff.tries + 1 >= tries) throw error;
       const { retryAfterMs = 0 } = error;
       if (retryAfterMs > RETRY_AFTER_MS_MAX) throw error;
       const pauseMs = Math.max(backoff.nextMs(), retryAfterMs);

@@ -1,13 +1,13 @@
 // Searches for repositories by part of their name, using Docker Hub's search API or another registry's catalog.
 
 import type { FoundRepository } from "../../../proto/gen/local.ts";
-import type { Answer } from "./answer.ts";
+import type { HttpResponse } from "./answer.ts";
 import type { TlsSettings } from "./certificates.ts";
-import { RegistryFault, faultOfAnswer } from "./fault.ts";
-import type { Line } from "./line.ts";
+import { RegistryError, errorOfResponse } from "./fault.ts";
+import type { EndpointClient } from "./line.ts";
 import type { Transport } from "./transport.ts";
 
-const ANSWER_BYTES_MAX = 8_388_608;
+const RESPONSE_BYTES_MAX = 8_388_608;
 const PAGES_MAX = 100;
 /** Docker's limits. */
 const FOUND_MAX = 100;
@@ -35,7 +35,8 @@ export async function searchHub(
   const url = new URL(`v1/search?${query.toString()}`, hub.index);
   const answer = await hub.transport.send({ method: "GET", url, tls: hub.tls }, signal);
   const { status, headers } = answer;
-  if (status !== 200) throw faultOfAnswer({ status, headers, body: await answer.bytes(ANSWER_BYTES_MAX) }, hub.nowMs);
+  if (status !== 200)
+    throw errorOfResponse({ status, headers, body: await answer.bytes(RESPONSE_BYTES_MAX) }, hub.nowMs);
   const { results } = await objectOf(answer);
   if (!Array.isArray(results)) return [];
   return results.slice(0, FOUND_MAX).map((each: unknown) => {
@@ -53,7 +54,7 @@ export async function searchHub(
 
 /** Searches the registry's catalog, to which the registry may deny access. */
 export async function searchCatalog(
-  line: Line,
+  line: EndpointClient,
   search: Search,
   signal: AbortSignal,
 ): Promise<readonly FoundRepository[]> {
@@ -79,10 +80,10 @@ function countOf(limit: number): number {
   return limit === 0 ? FOUND : Math.min(limit, FOUND_MAX);
 }
 
-async function objectOf(answer: Answer): Promise<Readonly<Record<string, unknown>>> {
-  const body = await answer.bytes(ANSWER_BYTES_MAX);
-  const refused = (cause?: unknown): RegistryFault =>
-    new RegistryFault(`the search response from ${answer.url.host} is not valid JSON`, {
+async function objectOf(answer: HttpResponse): Promise<Readonly<Record<string, unknown>>> {
+  const body = await answer.bytes(RESPONSE_BYTES_MAX);
+  const refused = (cause?: unknown): RegistryError =>
+    new RegistryError(`the search response from ${answer.url.host} is not valid JSON`, {
       status: 0,
       code: "TYPE",
       isTransient: false,

@@ -2,7 +2,7 @@
 
 import { type ErrorCode, SwarmError } from "../../../proto/base/errors.ts";
 import { type ImageReference, familiarReference, familiarRepository } from "../../../proto/model/image-reference.ts";
-import { RegistryFault } from "./fault.ts";
+import { RegistryError } from "./fault.ts";
 
 export interface Attempt {
   readonly what: "pull" | "push";
@@ -11,15 +11,15 @@ export interface Attempt {
   readonly username: string | undefined;
 }
 
-/** Converts a RegistryFault to a user-facing error. Other errors are returned unchanged. */
-export function said(error: unknown, attempt: Attempt): unknown {
-  if (!(error instanceof RegistryFault)) return error;
-  const { code, text } = sentenceOf(error, attempt);
+/** Converts a RegistryError to a user-facing error. Other errors are returned unchanged. */
+export function toUserError(error: unknown, attempt: Attempt): unknown {
+  if (!(error instanceof RegistryError)) return error;
+  const { code, text } = messageOf(error, attempt);
   return new SwarmError(code, text, { cause: error });
 }
 
-function sentenceOf(
-  { status, code, message }: RegistryFault,
+function messageOf(
+  { status, code, message }: RegistryError,
   { what, reference, username }: Attempt,
 ): { readonly code: ErrorCode; readonly text: string } {
   const name = familiarReference(reference);

@@ -3,29 +3,29 @@
 
 import { abortable, withDeadline } from "../../../proto/base/abort.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
-import { RegistryFault } from "./fault.ts";
-import type { Line } from "./line.ts";
-import { type Trying, withRetries } from "./retries.ts";
+import { RegistryError } from "./fault.ts";
+import type { EndpointClient } from "./line.ts";
+import { type RetryOptions, withRetries } from "./retries.ts";
 
 /** The monotonic time until which each recently unreachable endpoint is tried last. */
-export type Troubles = Map<string, number>;
+export type UnreachableEndpoints = Map<string, number>;
 
-const TROUBLE_MS = 60_000;
+const UNREACHABLE_MS = 60_000;
 /** How long the registry has to resolve a tag before a mirror is tried. */
 const TAG_MS = 1_000;
 
-type Action<T> = (line: Line, signal: AbortSignal) => Promise<T>;
+type Action<T> = (line: EndpointClient, signal: AbortSignal) => Promise<T>;
 
 export interface SourcesOptions {
   /** Mirrors, then the registry. */
-  readonly lines: () => Promise<readonly Line[]>;
-  readonly trying: Omit<Trying, "signal">;
-  readonly troubles: Troubles;
+  readonly lines: () => Promise<readonly EndpointClient[]>;
+  readonly trying: Omit<RetryOptions, "signal">;
+  readonly troubles: UnreachableEndpoints;
 }
 
 export class Sources {
   readonly #options: SourcesOptions;
-  #lines: Promise<readonly Line[]> | undefined;
+  #lines: Promise<readonly EndpointClient[]> | undefined;
 
   constructor(options: SourcesOptions) {
     this.#options = options;
@@ -41,10 +41,10 @@ export class Sources {
     const nowMs = trying.clock.monotonicMs();
     const lines = await abortable(this.#endpoints(), signal);
     const ordered = of === "tag" ? [...lines.slice(-1), ...lines.slice(0, -1)] : lines;
-    const isWell = ({ endpoint }: Line): boolean => (troubles.get(endpoint.name) ?? 0) <= nowMs;
+    const isWell = ({ endpoint }: EndpointClient): boolean => (troubles.get(endpoint.name) ?? 0) <= nowMs;
     const well = ordered.filter(isWell);
     const all = [...well, ...ordered.filter((line) => !isWell(line))];
-    const faults: { readonly line: Line; readonly fault: RegistryFault }[] = [];
+    const faults: { readonly line: EndpointClient; readonly fault: RegistryError }[] = [];
     const queue = all.map((line) => ({ line, isBrief: of === "tag" && line !== all.at(-1) }));
     for (const { line, isBrief } of queue) {
       try {
@@ -58,8 +58,8 @@ export class Sources {
       } catch (error) {
         // The errors collected so far are more useful than the timeout.
         if (faults.length > 0 && isSwarmError(signal.reason, "DeadlineExceeded")) break;
-        if (!(error instanceof RegistryFault)) throw error;
-        if (error.status === 0 && lines.length > 1) troubles.set(line.endpoint.name, nowMs + TROUBLE_MS);
+        if (!(error instanceof RegistryError)) throw error;
+        if (error.status === 0 && lines.length > 1) troubles.set(line.endpoint.name, nowMs + UNREACHABLE_MS);
         if (isBrief && error.code === "ETIMEDOUT") queue.push({ line, isBrief: false });
         faults.push({ line, fault: error });
       }
@@ -70,11 +70,11 @@ export class Sources {
     if (mirrors.length === 0) throw own.fault;
     const mirrorErrors = mirrors.map(({ line, fault }) => `; mirror ${line.endpoint.name}: ${fault.message}`);
     const { message, status, code, isTransient } = own.fault;
-    throw new RegistryFault(message + mirrorErrors.join(""), { status, code, isTransient, cause: own.fault });
+    throw new RegistryError(message + mirrorErrors.join(""), { status, code, isTransient, cause: own.fault });
   }
 
   /** Resolved once for all requests. A failure is not cached. */
-  #endpoints(): Promise<readonly Line[]> {
+  #endpoints(): Promise<readonly EndpointClient[]> {
     this.#lines ??= this.#options.lines().catch((error: unknown) => {
       this.#lines = undefined;
       throw error;
@@ -83,7 +83,11 @@ export class Sources {
   }
 
   /** Sites with a mirror may block the registry by silently dropping packets. */
-  async #briefly<T>(line: Line, parent: AbortSignal, action: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  async #briefly<T>(
+    line: EndpointClient,
+    parent: AbortSignal,
+    action: (signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
     const { clock } = this.#options.trying;
     const what = `the request to ${line.endpoint.name}`;
     try {
@@ -91,7 +95,7 @@ export class Sources {
     } catch (error) {
       parent.throwIfAborted();
       if (!isSwarmError(error, "DeadlineExceeded")) throw error;
-      throw new RegistryFault(error.message, { status: 0, code: "ETIMEDOUT", isTransient: true, cause: error });
+      throw new RegistryError(error.message, { status: 0, code: "ETIMEDOUT", isTransient: true, cause: error });
     }
   }
 }

@@ -5,10 +5,10 @@ import { createHash } from "node:crypto";
 import { abortable } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { RegistryLogin } from "../../../proto/gen/specs.ts";
-import type { Answer } from "./answer.ts";
+import type { HttpResponse } from "./answer.ts";
 import type { TlsSettings } from "./certificates.ts";
 import type { Challenge } from "./challenge.ts";
-import { RegistryFault, faultOfAnswer } from "./fault.ts";
+import { RegistryError, errorOfResponse } from "./fault.ts";
 import { checkRealm } from "./realm.ts";
 import type { Transport } from "./transport.ts";
 
@@ -22,7 +22,7 @@ export interface TokenRequest {
   readonly tls: TlsSettings;
 }
 
-export interface GivenToken {
+export interface IssuedToken {
   readonly token: string;
   /** Replaces the password from now on. "" if none was issued. */
   readonly refreshToken: string;
@@ -33,7 +33,7 @@ export interface GivenToken {
 const LIFE_S = 60;
 /** A token is renewed when this fraction of its lifetime is left. */
 const REST = 0.1;
-const ANSWER_BYTES_MAX = 1_048_576;
+const RESPONSE_BYTES_MAX = 1_048_576;
 const TOKENS_MAX = 1_000;
 const CLIENT = "tsswarm";
 /** The statuses returned by token servers that do not support the OAuth2 POST request. */
@@ -96,21 +96,21 @@ export class Tokens {
     return value;
   }
 
-  /** Requests a token. With `isLogin`, also requests a refresh token to replace the password. Throws RegistryFault. */
-  async ask(request: TokenRequest, isLogin: boolean, signal: AbortSignal): Promise<GivenToken> {
+  /** Requests a token. With `isLogin`, also requests a refresh token to replace the password. Throws RegistryError. */
+  async ask(request: TokenRequest, isLogin: boolean, signal: AbortSignal): Promise<IssuedToken> {
     const { login } = request;
     const realm = checkRealm(request.challenge.parameters["realm"] ?? "", request.registry);
     if (login !== undefined && login.identityToken !== "") {
       try {
         return await this.#post(realm, request, login.identityToken, signal);
       } catch (error) {
-        if (!(error instanceof RegistryFault) || !OLD_FORM.has(error.status)) throw error;
+        if (!(error instanceof RegistryError) || !OLD_FORM.has(error.status)) throw error;
       }
     }
     return this.#get(realm, request, isLogin, signal);
   }
 
-  async #post(realm: URL, request: TokenRequest, refreshToken: string, signal: AbortSignal): Promise<GivenToken> {
+  async #post(realm: URL, request: TokenRequest, refreshToken: string, signal: AbortSignal): Promise<IssuedToken> {
     const { challenge, scopes, tls } = request;
     const form = new URLSearchParams({
       grant_type: "refresh_token",
@@ -125,7 +125,7 @@ export class Tokens {
     return this.#given(await this.#transport.send({ method: "POST", url: realm, headers, body, tls }, signal));
   }
 
-  async #get(realm: URL, request: TokenRequest, isLogin: boolean, signal: AbortSignal): Promise<GivenToken> {
+  async #get(realm: URL, request: TokenRequest, isLogin: boolean, signal: AbortSignal): Promise<IssuedToken> {
     const { challenge, login, scopes, tls } = request;
     const url = new URL(realm);
     const { service } = challenge.parameters;
@@ -141,15 +141,15 @@ export class Tokens {
     return this.#given(await this.#transport.send({ method: "GET", url, headers, tls }, signal));
   }
 
-  async #given(answer: Answer): Promise<GivenToken> {
+  async #given(answer: HttpResponse): Promise<IssuedToken> {
     const { status, headers } = answer;
-    const body = await answer.bytes(ANSWER_BYTES_MAX);
-    if (status !== 200) throw faultOfAnswer({ status, headers, body }, this.#clock.now());
+    const body = await answer.bytes(RESPONSE_BYTES_MAX);
+    if (status !== 200) throw errorOfResponse({ status, headers, body }, this.#clock.now());
     const given = parsed(body);
     const token = given["token"] || given["access_token"];
     if (typeof token !== "string" || /[^\x21-\x7e]/.test(token)) {
       const message = `${answer.url.host} responded without a token`;
-      throw new RegistryFault(message, { status: 0, code: "TOKEN", isTransient: false });
+      throw new RegistryError(message, { status: 0, code: "TOKEN", isTransient: false });
     }
     const lifeS = Number(given["expires_in"]);
     const refreshToken = given["refresh_token"];

@@ -5,24 +5,24 @@ import { Agent, type ClientRequest, type IncomingMessage, request as httpRequest
 import { Agent as TlsAgent, request as httpsRequest } from "node:https";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
-import { Answer } from "./answer.ts";
+import { HttpResponse } from "./answer.ts";
 import type { TlsSettings } from "./certificates.ts";
-import { connectionFault } from "./connection-fault.ts";
-import { RegistryFault } from "./fault.ts";
+import { connectionError } from "./connection-fault.ts";
+import { RegistryError } from "./fault.ts";
 import { type Environment, proxyFor } from "./proxy.ts";
-import { Silence } from "./silence.ts";
+import { IdleTimeout } from "./silence.ts";
 
-export interface CallBody {
+export interface HttpRequestBody {
   readonly sizeBytes: number;
   /** Each call streams the body from the start. */
   read(): AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 }
 
-export interface Call {
+export interface HttpRequest {
   readonly method: "GET" | "HEAD" | "POST" | "PUT";
   readonly url: URL;
   readonly headers?: Readonly<Record<string, string>>;
-  readonly body?: CallBody;
+  readonly body?: HttpRequestBody;
   /** Used for https. */
   readonly tls: TlsSettings;
 }
@@ -37,15 +37,15 @@ const SEND_MS = 60_000;
  * From the last byte sent to the first byte of the response. After a large upload, a registry first moves the layer
  * into place.
  */
-const ANSWER_MS = 60_000;
-const ANSWER_TO_BODY_MS = 300_000;
+const RESPONSE_MS = 60_000;
+const UPLOAD_RESPONSE_MS = 300_000;
 /** Idle connections per host. Servers close them after a minute or two. */
 const IDLE_CONNECTIONS_MAX = 8;
 const IDLE_MS = 30_000;
 const AGENTS_MAX = 100;
 
 /** The server closed a pooled connection just as it was reused. */
-class Stale extends RegistryFault {}
+class Stale extends RegistryError {}
 
 export class Transport {
   readonly #clock: Clock;
@@ -59,10 +59,10 @@ export class Transport {
   }
 
   /**
-   * Resolves when the headers arrive. The caller must read or drop the body. Throws RegistryFault if there is no
+   * Resolves when the headers arrive. The caller must read or drop the body. Throws RegistryError if there is no
    * response, or the signal's reason if it aborts.
    */
-  async send(call: Call, signal: AbortSignal): Promise<Answer> {
+  async send(call: HttpRequest, signal: AbortSignal): Promise<HttpResponse> {
     try {
       return await this.#send(call, signal);
     } catch (error) {
@@ -71,7 +71,7 @@ export class Transport {
     }
   }
 
-  async #send(call: Call, signal: AbortSignal): Promise<Answer> {
+  async #send(call: HttpRequest, signal: AbortSignal): Promise<HttpResponse> {
     signal.throwIfAborted();
     const { method, url } = call;
     const isTls = url.protocol === "https:";
@@ -81,7 +81,7 @@ export class Transport {
       agent: this.#agent(call),
       headers: { "user-agent": "tsswarm", "accept-encoding": "identity", ...length, ...call.headers },
     });
-    const silence = new Silence(this.#clock, (fault) => request.destroy(fault));
+    const silence = new IdleTimeout(this.#clock, (fault) => request.destroy(fault));
     const abort = (): void => void request.destroy();
     signal.addEventListener("abort", abort, { once: true });
     const release = (): void => {
@@ -90,13 +90,13 @@ export class Transport {
     };
     try {
       const response = await this.#exchange(request, call, silence);
-      return new Answer({ request, response, url, silence, signal, release });
+      return new HttpResponse({ request, response, url, silence, signal, release });
     } catch (error) {
       release();
       request.destroy();
       signal.throwIfAborted();
       const isReused = request.reusedSocket && call.body === undefined;
-      const isStale = isReused && error instanceof RegistryFault && error.code === "ECONNRESET";
+      const isStale = isReused && error instanceof RegistryError && error.code === "ECONNRESET";
       throw isStale
         ? new Stale(error.message, { status: 0, code: error.code, isTransient: true, cause: error })
         : error;
@@ -108,13 +108,17 @@ export class Transport {
     this.#agents.clear();
   }
 
-  async #exchange(request: ClientRequest, { method, url, body }: Call, silence: Silence): Promise<IncomingMessage> {
+  async #exchange(
+    request: ClientRequest,
+    { method, url, body }: HttpRequest,
+    silence: IdleTimeout,
+  ): Promise<IncomingMessage> {
     silence.expect(CONNECT_MS, `could not connect to ${url.host}`, false);
     const answered = new Promise<IncomingMessage>((resolve, reject) => {
       request.once("response", resolve);
       // Stays attached for the life of the request. An error after the headers is reported by the body.
-      request.on("error", (error) => reject(connectionFault(error, method, url)));
-      request.once("close", () => reject(connectionFault(new Error("connection closed"), method, url)));
+      request.on("error", (error) => reject(connectionError(error, method, url)));
+      request.once("close", () => reject(connectionError(new Error("connection closed"), method, url)));
     });
     const isConnected = new Promise<void>((resolve) => {
       request.once("socket", (socket) => {
@@ -126,11 +130,11 @@ export class Transport {
     else request.flushHeaders();
     await Promise.race([isConnected, answered]);
     if (body !== undefined) await sendBody({ request, body, silence, answered, host: url.host });
-    silence.expect(body === undefined ? ANSWER_MS : ANSWER_TO_BODY_MS, `no response from ${url.host}`);
+    silence.expect(body === undefined ? RESPONSE_MS : UPLOAD_RESPONSE_MS, `no response from ${url.host}`);
     return answered;
   }
 
-  #agent({ url, tls }: Call): Agent {
+  #agent({ url, tls }: HttpRequest): Agent {
     const isTls = url.protocol === "https:";
     const proxy = proxyFor(url, this.#environment);
     const key = JSON.stringify([isTls ? tls.id : "", proxy]);
@@ -159,8 +163,8 @@ export class Transport {
 /** Stops if the response arrives early, which means a rejection. Rethrows errors from reading the body. */
 async function sendBody(options: {
   readonly request: ClientRequest;
-  readonly body: CallBody;
-  readonly silence: Silence;
+  readonly body: HttpRequestBody;
+  readonly silence: IdleTimeout;
   readonly answered: Promise<unknown>;
   readonly host: string;
 }): Promise<void> {

@@ -20,7 +20,7 @@ export function bridgeAddresses(subnet: string): readonly [Address, ...Address[]
 }
 
 /** Returns the messages that add a container's address and default route. `index` is its interface index. */
-export function containerWay(container: {
+export function containerAddressAndRoute(container: {
   readonly index: number;
   readonly address: string;
   readonly subnet: string;

@@ -6,7 +6,7 @@ import { readSysctl, writeSysctl } from "../sysctl.ts";
 const CONF = "net/ipv6/conf";
 
 /** The sysctl is missing on a kernel built without IPv6. */
-export async function speaksV6(): Promise<boolean> {
+export async function isIpv6Enabled(): Promise<boolean> {
   return (await readSysctl(`${CONF}/all/disable_ipv6`)) === "0";
 }
 
@@ -14,7 +14,7 @@ export async function speaksV6(): Promise<boolean> {
  * A host that forwards IPv6 ignores router advertisements unless accept_ra is 2, so call this before enabling
  * forwarding. Callers then disable accept_ra on the interfaces that face containers.
  */
-export async function keepHearingRouters(): Promise<void> {
+export async function keepAcceptingRouterAdvertisements(): Promise<void> {
   if ((await readSysctl(`${CONF}/all/forwarding`)) !== "0") return;
   for (const device of await readdir(`/proc/sys/${CONF}`)) {
     if (device === "all") continue;

@@ -4,10 +4,10 @@
 import { type MapElement, type NetworkWorker, nftables, rtnetlink } from "../../../native/index.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
-import { bridgeAddresses, containerWay } from "./bridge-addresses.ts";
+import { bridgeAddresses, containerAddressAndRoute } from "./bridge-addresses.ts";
 import { HostFirewall } from "./host-firewall.ts";
-import { keepHearingRouters } from "./host-v6.ts";
-import { type Pair, macOf } from "../mesh/mesh-plan.ts";
+import { keepAcceptingRouterAdvertisements } from "./host-v6.ts";
+import { type AddressPair, macOf } from "../mesh/mesh-plan.ts";
 import {
   type Family,
   PORTS,
@@ -39,7 +39,7 @@ export interface KernelOptions {
 }
 
 /** The desired kernel state. */
-export interface WantedNetwork {
+export interface DesiredBridge {
   readonly subnets: Subnets;
   /** Published ports. */
   readonly elements: readonly PortElement[];
@@ -47,7 +47,7 @@ export interface WantedNetwork {
   readonly veths: ReadonlySet<string>;
 }
 
-export class KernelNetwork {
+export class BridgeKernel {
   readonly firewall: HostFirewall;
   readonly #worker: NetworkWorker;
   readonly #bridge: string;
@@ -61,10 +61,10 @@ export class KernelNetwork {
   }
 
   /** Sets up the bridge, sysctls, tables and host firewall rules. `wanted` is called again right before each use. */
-  async build(wanted: () => WantedNetwork): Promise<void> {
+  async build(wanted: () => DesiredBridge): Promise<void> {
     const { subnets } = wanted();
     await this.#ensureBridge(subnets);
-    if (subnets.v6 !== undefined) await keepHearingRouters();
+    if (subnets.v6 !== undefined) await keepAcceptingRouterAdvertisements();
     for (const [name, value] of this.#sysctls(subnets)) await writeSysctl(name, value);
     for (const [family, subnet] of familiesOf(subnets)) await this.#ensureAddresses(family, subnet);
     await this.#connectVeths(wanted().veths);
@@ -73,7 +73,7 @@ export class KernelNetwork {
   }
 
   /** Describes everything that was changed or removed externally. Returns an empty list if nothing was. */
-  async drift({ subnets, elements, veths }: WantedNetwork): Promise<readonly string[]> {
+  async drift({ subnets, elements, veths }: DesiredBridge): Promise<readonly string[]> {
     const families = familiesOf(subnets);
     const asked = this.#worker.run([
       { protocol: "route", messages: [rtnetlink.dumpLinks()] },
@@ -122,9 +122,9 @@ export class KernelNetwork {
   async plug(veth: {
     readonly name: string;
     readonly pid: number;
-    readonly address: Pair;
+    readonly address: AddressPair;
     readonly subnets: Subnets;
-  }): Promise<Pair> {
+  }): Promise<AddressPair> {
     const { name, pid, address, subnets } = veth;
     const peer = { name: DEVICE, mac: macOf(address.v4), pid };
     const [, list = []] = await this.#worker.run([
@@ -142,12 +142,12 @@ export class KernelNetwork {
     const messages = [
       rtnetlink.setUp(LOOPBACK_INDEX),
       rtnetlink.setUp(index),
-      ...containerWay({ index, address: address.v4, subnet: subnets.v4 }),
+      ...containerAddressAndRoute({ index, address: address.v4, subnet: subnets.v4 }),
     ];
     await this.#worker.run([{ protocol: "route", pid, messages }]);
     await this.#setHairpins([name]);
     if (address.v6 === undefined || subnets.v6 === undefined) return { v4: address.v4 };
-    const messagesV6 = containerWay({ index, address: address.v6, subnet: subnets.v6 });
+    const messagesV6 = containerAddressAndRoute({ index, address: address.v6, subnet: subnets.v6 });
     try {
       await this.#worker.run([{ protocol: "route", pid, messages: messagesV6 }]);
       return address;

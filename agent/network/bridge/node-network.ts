@@ -2,29 +2,29 @@
 // Allocations are saved to disk, and the kernel state is periodically checked and repaired.
 
 import { readFile } from "node:fs/promises";
-import { NetworkWorker, closedFirewall } from "../../../native/index.ts";
+import { NetworkWorker, ownedFirewallMessage } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import { type IpRange, overlaps, printCidr, toIpRange } from "../../../proto/base/ip.ts";
 import type { Logger } from "../../../proto/base/log.ts";
-import { Slots } from "../../../proto/base/slots.ts";
+import { Semaphore } from "../../../proto/base/slots.ts";
 import { type PortConfig, PortConfig_PublishMode } from "../../../proto/gen/specs.ts";
 import { printPort } from "../../../proto/model/port.ts";
 import { PortCounters, countedPort } from "../counters/port-counters.ts";
 import { redirectFlows } from "../flows/flow-table.ts";
 import type { ContainerPort } from "../flows/port-flows.ts";
-import { type BridgeGuests, GUEST_VETH } from "./guests.ts";
-import { speaksV6 } from "./host-v6.ts";
-import { KernelNetwork, type WantedNetwork } from "./kernel.ts";
+import { type StandaloneBridgeUsers, STANDALONE_VETH_PREFIX } from "./guests.ts";
+import { isIpv6Enabled } from "./host-v6.ts";
+import { BridgeKernel, type DesiredBridge } from "./kernel.ts";
 import { LoopbackRelay } from "./loopback-relay.ts";
-import type { Pair } from "../mesh/mesh-plan.ts";
+import type { AddressPair } from "../mesh/mesh-plan.ts";
 import { PortClaims } from "./port-claims.ts";
 import { ReservationFile, type Reserved } from "./reservations.ts";
 import { type PortElement, type Subnets, portElements } from "./rules.ts";
 import { CANDIDATES, addressAt, gatewayOf, nextAddress, offsetOf, parseSubnet, routesOf } from "./subnet.ts";
 import { CANDIDATES_V6, isFreeV6, routesV6Of } from "./subnet-v6.ts";
 
-export interface NodeNetworkOptions {
+export interface DefaultBridgeOptions {
   /** `<state>/network`. */
   readonly dir: string;
   readonly clock: Clock;
@@ -35,7 +35,7 @@ export interface NodeNetworkOptions {
   readonly subnet?: string;
 }
 
-export interface TaskNetwork {
+export interface BridgeReservation {
   /** In CIDR notation. */
   readonly addresses: readonly string[];
   readonly gateway: string;
@@ -48,8 +48,8 @@ const CHECK_MS = 10_000;
 const VETH_NAME_LENGTH = 15;
 const PREFIX_V6 = 64;
 
-export class NodeNetwork {
-  readonly #options: NodeNetworkOptions;
+export class DefaultBridge {
+  readonly #options: DefaultBridgeOptions;
   readonly #bridge: string;
   readonly #file: ReservationFile;
   /** Shared with the node's other network components. It stops when this network stops. */
@@ -57,7 +57,7 @@ export class NodeNetwork {
   readonly claims: PortClaims = new PortClaims({ worker: this.worker });
   readonly counters: PortCounters;
   readonly #relay: LoopbackRelay;
-  readonly #kernel: KernelNetwork;
+  readonly #kernel: BridgeKernel;
   #reserved: Map<string, Reserved> = new Map();
   /** The reservations whose veth and ports should be in the kernel. */
   readonly #attached: Set<string> = new Set();
@@ -66,18 +66,18 @@ export class NodeNetwork {
   /** In CIDR notation. Undefined if the bridge has no IPv6. */
   #subnetV6: string | undefined;
   #lastOffset = 0;
-  #standalone: BridgeGuests | undefined;
+  #standalone: StandaloneBridgeUsers | undefined;
   /** Serializes start and stop. */
-  readonly #turn: Slots = new Slots(1);
+  readonly #turn: Semaphore = new Semaphore(1);
   #stopCheck: () => void = () => undefined;
   #checking: Promise<void> = Promise.resolve();
 
-  constructor(options: NodeNetworkOptions) {
+  constructor(options: DefaultBridgeOptions) {
     this.#options = options;
     this.#bridge = options.bridge ?? "tsswarm0";
     this.#file = new ReservationFile(options);
-    const onClosed = (table: string): void => options.logger.warn(closedFirewall(table));
-    this.#kernel = new KernelNetwork({ worker: this.worker, bridge: this.#bridge, onClosed });
+    const onClosed = (table: string): void => options.logger.warn(ownedFirewallMessage(table));
+    this.#kernel = new BridgeKernel({ worker: this.worker, bridge: this.#bridge, onClosed });
     this.counters = new PortCounters({ worker: this.worker, logger: options.logger });
     this.#relay = new LoopbackRelay(options);
   }
@@ -89,7 +89,7 @@ export class NodeNetwork {
   }
 
   /** Shares the bridge with standalone containers. It then stays even when tasks no longer need it. */
-  host(standalone: BridgeGuests): void {
+  host(standalone: StandaloneBridgeUsers): void {
     this.#standalone = standalone;
   }
 
@@ -112,7 +112,7 @@ export class NodeNetwork {
     return redirectFlows({ worker: this.worker, logger: this.#options.logger }, ports);
   }
 
-  reservedFor(taskId: string): TaskNetwork | undefined {
+  reservedFor(taskId: string): BridgeReservation | undefined {
     const reserved = this.#reserved.get(taskId);
     return reserved && this.#subnet && this.#view(reserved, this.#subnet);
   }
@@ -136,7 +136,7 @@ export class NodeNetwork {
   }
 
   /** Reserves an address and the ports until `detach`. Throws FailedPrecondition naming a port in use and its owner. */
-  async reserve(task: { readonly taskId: string; readonly ports: readonly PortConfig[] }): Promise<TaskNetwork> {
+  async reserve(task: { readonly taskId: string; readonly ports: readonly PortConfig[] }): Promise<BridgeReservation> {
     const subnet = this.#started();
     const { taskId } = task;
     const known = this.#reserved.get(taskId);
@@ -216,7 +216,7 @@ export class NodeNetwork {
     for (const taskId of [...this.#reserved.keys()]) if (!live.has(taskId)) await this.detach(taskId, signal);
     const known = new Set([...this.#reserved.keys()].map(vethName));
     for (const name of await this.#kernel.veths()) {
-      if (known.has(name) || name.startsWith(GUEST_VETH)) continue;
+      if (known.has(name) || name.startsWith(STANDALONE_VETH_PREFIX)) continue;
       this.#options.logger.warn("removing an orphaned veth from the bridge", { veth: name });
       await this.#kernel.unplug(name);
     }
@@ -271,7 +271,7 @@ export class NodeNetwork {
 
   /** Like `#chooseSubnet`, but if no subnet is free the bridge runs without IPv6. */
   async #chooseSubnetV6(saved: string | undefined, inUse: boolean): Promise<string | undefined> {
-    if (!(await speaksV6())) return undefined;
+    if (!(await isIpv6Enabled())) return undefined;
     const routes = routesV6Of(await readFile("/proc/thread-self/net/ipv6_route", "utf8"), this.#bridge);
     if (saved !== undefined && (inUse || isFreeV6(saved, routes))) return saved;
     const free = CANDIDATES_V6.find((subnet) => isFreeV6(subnet, routes));
@@ -339,7 +339,7 @@ export class NodeNetwork {
     return reserved.ports.map((port) => ({ port, addresses }));
   }
 
-  #wanted(subnet: IpRange): WantedNetwork {
+  #wanted(subnet: IpRange): DesiredBridge {
     const attached = [...this.#attached];
     const elements = attached.flatMap((taskId) => this.#elementsOf(taskId));
     return { subnets: this.#subnetsOf(subnet), elements, veths: new Set(attached.map(vethName)) };
@@ -378,7 +378,7 @@ export class NodeNetwork {
     return address;
   }
 
-  #view(reserved: Reserved, subnet: IpRange): TaskNetwork {
+  #view(reserved: Reserved, subnet: IpRange): BridgeReservation {
     const { address, addressV6: v6, ports } = reserved;
     const addresses = [`${address}/${subnet.prefix}`, ...(v6 === undefined ? [] : [`${v6}/${PREFIX_V6}`])];
     return { addresses, gateway: gatewayOf(subnet), ports };
@@ -395,7 +395,7 @@ export class NodeNetwork {
   }
 }
 
-function pairOf({ address, addressV6: v6 }: Reserved): Pair {
+function pairOf({ address, addressV6: v6 }: Reserved): AddressPair {
   return v6 === undefined ? { v4: address } : { v4: address, v6 };
 }
 

@@ -9,7 +9,7 @@ import type { NetworkWorker } from "../../../native/index.ts";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import { type PortConfig, PortConfig_Protocol } from "../../../proto/gen/specs.ts";
 import { PROTOCOL_NUMBER, printPort } from "../../../proto/model/port.ts";
-import { NO_SCTP, leadsSctp } from "./sctp.ts";
+import { NO_SCTP, supportsSctpNat } from "./sctp.ts";
 
 const EVERYWHERE = "0.0.0.0";
 /** The range for dynamically assigned ports. */
@@ -53,7 +53,8 @@ export class PortClaims {
    * port is free and FailedPrecondition if the kernel cannot DNAT the protocol.
    */
   async take(port: HostPort, owner: string): Promise<PortConfig> {
-    if (port.protocol === PortConfig_Protocol.SCTP && !leadsSctp()) throw new SwarmError("FailedPrecondition", NO_SCTP);
+    if (port.protocol === PortConfig_Protocol.SCTP && !supportsSctpNat())
+      throw new SwarmError("FailedPrecondition", NO_SCTP);
     if (port.publishedPort !== 0) {
       await this.hold(port, owner);
       return port;

@@ -11,7 +11,7 @@ import {
 } from "../../../native/index.ts";
 import type { PortConfig } from "../../../proto/gen/specs.ts";
 import { protocolName } from "../../../proto/model/port.ts";
-import type { Pair } from "../mesh/mesh-plan.ts";
+import type { AddressPair } from "../mesh/mesh-plan.ts";
 import {
   DESTINATION,
   type Expression,
@@ -23,17 +23,17 @@ import {
   TRANSLATED,
   type TableName,
   type TableRule,
-  UNASKED,
+  UNSOLICITED,
   dropTable,
   elementKey,
   lengthOf,
-  notLedOn,
-  placeBytes,
+  dnatExemptions,
+  dnatTargetBytes,
   within,
 } from "../rule-parts.ts";
 
 type ChainName = TableName & { readonly chain: string };
-export type Family = keyof Pair;
+export type Family = keyof AddressPair;
 
 const TABLE = "tsswarm";
 export const TABLES: Readonly<Record<Family, TableName>> = {
@@ -51,7 +51,7 @@ const { TYPE } = nftablesSets;
 const KEY_TYPE = (TYPE.PROTOCOL << 6) | TYPE.SERVICE;
 const DATA_TYPE = { v4: (TYPE.IPV4 << 6) | TYPE.SERVICE, v6: (TYPE.IPV6 << 6) | TYPE.SERVICE } as const;
 const { NF_FAMILY } = statements;
-export const WAY_OUT = "the way out";
+export const MASQUERADE_COMMENT = "the way out";
 export const LOOPBACK = "127.0.0.0/8";
 const ELEMENTS_MAX = 1_000;
 
@@ -94,13 +94,13 @@ export function tableRules({ bridge, family, subnet }: TableOptions): readonly T
     {
       chain: "forward",
       comment: "into a container: published ports and answers only",
-      expressions: [...toBridge, ...notFromBridge, ...UNASKED, verdict(VERDICT.DROP)],
+      expressions: [...toBridge, ...notFromBridge, ...UNSOLICITED, verdict(VERDICT.DROP)],
     },
     { chain: "prerouting", comment: "published ports", expressions: toPort },
     { chain: "output", comment: "published ports, from this node", expressions: toPort },
     {
       chain: "postrouting",
-      comment: WAY_OUT,
+      comment: MASQUERADE_COMMENT,
       expressions: [...within(subnet, SOURCE), ...notToBridge, masquerade()],
     },
     {
@@ -123,7 +123,7 @@ export function tableRules({ bridge, family, subnet }: TableOptions): readonly T
           expressions: [...toBridge, ...within(LOOPBACK, SOURCE), ...TRANSLATED, masquerade()],
         },
       ]
-    : [...notLedOn<Chain>({ incoming: "prerouting", own: "output" }), ...common];
+    : [...dnatExemptions<Chain>({ incoming: "prerouting", own: "output" }), ...common];
 }
 
 /** DNATs a packet to the map's value for the key in the registers. */
@@ -216,12 +216,12 @@ export interface PortElement extends MapElement {
 }
 
 /** Returns the map elements that publish a port, one per container address. */
-export function portElements(port: PortConfig, { v4, v6 }: Pair): readonly PortElement[] {
+export function portElements(port: PortConfig, { v4, v6 }: AddressPair): readonly PortElement[] {
   const key = elementKey({ protocol: protocolName(port.protocol), port: port.publishedPort });
   const element = (family: Family, address: string): PortElement => ({
     family,
     key,
-    data: placeBytes({ address, port: port.targetPort }),
+    data: dnatTargetBytes({ address, port: port.targetPort }),
   });
   return v6 === undefined ? [element("v4", v4)] : [element("v4", v4), element("v6", v6)];
 }

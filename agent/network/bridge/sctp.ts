@@ -10,6 +10,6 @@ export const NO_SCTP =
  * packet would arrive on the published port instead of the target port, or not at all. SCTP sockets are not needed.
  * Call this after the node's tables exist, since they load conntrack.
  */
-export function leadsSctp(): boolean {
+export function supportsSctpNat(): boolean {
   return existsSync("/proc/sys/net/netfilter/nf_conntrack_sctp_timeout_established");
 }

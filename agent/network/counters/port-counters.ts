@@ -6,10 +6,10 @@ import { isDeepStrictEqual } from "node:util";
 import { type NetworkWorker, nftables, nftablesSets } from "../../../native/index.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
-import { Slots } from "../../../proto/base/slots.ts";
+import { Semaphore } from "../../../proto/base/slots.ts";
 import type { PortConfig } from "../../../proto/gen/specs.ts";
 import { PROTOCOL_NUMBER, type ProtocolName, protocolName } from "../../../proto/model/port.ts";
-import { MeshSpace } from "../mesh/mesh-space.ts";
+import { NamespaceClient } from "../mesh/mesh-space.ts";
 import { dropTable, elementKey } from "../rule-parts.ts";
 import { KINDS, type PortKind, RULES, SETS, TABLE, counterTable } from "./rules.ts";
 
@@ -36,9 +36,9 @@ const PROTOCOLS = new Map<number, ProtocolName>(
 );
 
 export class PortCounters {
-  readonly #space: MeshSpace;
+  readonly #space: NamespaceClient;
   readonly #logger: Logger;
-  readonly #turn = new Slots(1);
+  readonly #turn = new Semaphore(1);
   /** Ports by hex key. For a kind that is not set yet, the previous daemon's ports are kept. */
   readonly #wanted = new Map<PortKind, ReadonlyMap<string, PortOwner>>();
   /** The number of ports that the table should have. */
@@ -47,7 +47,7 @@ export class PortCounters {
   #isFailing = false;
 
   constructor(options: { readonly worker: NetworkWorker; readonly logger: Logger }) {
-    this.#space = new MeshSpace({ worker: options.worker, path: "" });
+    this.#space = new NamespaceClient({ worker: options.worker, path: "" });
     this.#logger = options.logger;
   }
 

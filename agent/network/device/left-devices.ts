@@ -4,27 +4,27 @@
 
 import { rtnetlink, rtnetlinkLinks, rtnetlinkNamespaces } from "../../../native/index.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
-import type { MeshSpace } from "../mesh/mesh-space.ts";
+import type { NamespaceClient } from "../mesh/mesh-space.ts";
 
 const KIND = "macvlan";
 /** The errno for an ID whose namespace no longer exists. */
 const GONE = "EINVAL";
 
-export class LeftDevices {
-  readonly #space: MeshSpace;
+export class LeftoverDevices {
+  readonly #space: NamespaceClient;
   readonly #where: "host" | "ingress";
   /** Namespace IDs by the MAC of the interface in them. */
   readonly #numbers: Map<string, number> = new Map();
 
   /** `where` is the namespace of the parent interface. */
-  constructor(space: MeshSpace, where: "host" | "ingress") {
+  constructor(space: NamespaceClient, where: "host" | "ingress") {
     this.#space = space;
     this.#where = where;
   }
 
   /** Call this while the container runs, including when a restarted daemon finds it running. */
   async note(mac: string, pid: number): Promise<void> {
-    await this.#space.ensure(this.#where, [rtnetlinkNamespaces.numberNamespace(pid)]);
+    await this.#space.ensure(this.#where, [rtnetlinkNamespaces.assignNamespaceId(pid)]);
     const [number] = await this.#numbersOf(rtnetlinkNamespaces.getNamespace(pid));
     if (number !== undefined) this.#numbers.set(mac, number);
   }

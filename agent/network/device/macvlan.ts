@@ -5,18 +5,18 @@ import { type NetworkWorker, rtnetlink, rtnetlinkRouting } from "../../../native
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { NetworkEntry } from "../../../proto/gen/networks.ts";
 import { MACVLAN_DRIVER, PARENT_OPTION } from "../../../proto/model/network-driver.ts";
-import { LeftDevices } from "./left-devices.ts";
-import { MeshSpace } from "../mesh/mesh-space.ts";
+import { LeftoverDevices } from "./left-devices.ts";
+import { NamespaceClient } from "../mesh/mesh-space.ts";
 import { type OverlayDevice, deviceOf } from "../overlay/overlay-plan.ts";
 import {
-  type NetworkPart,
+  type NetworkComponent,
   type NetworkTable,
   type TableChanges,
-  type WiredNetwork,
-  type Wiring,
-  hasEnded,
+  type AttachedNetwork,
+  type NetworkSandbox,
+  hasProcessExited,
 } from "../part.ts";
-import { deviceIn, plugDevice, speaks } from "./plug.ts";
+import { deviceIn, ensureInterface, isFamilySupported } from "./plug.ts";
 
 export interface MacvlansOptions {
   readonly worker: NetworkWorker;
@@ -30,15 +30,15 @@ export function isMacvlan(network: NetworkEntry): boolean {
   return network.driver === MACVLAN_DRIVER;
 }
 
-export class Macvlans implements NetworkPart {
+export class Macvlans implements NetworkComponent {
   readonly name = "macvlan";
-  readonly #space: MeshSpace;
-  readonly #left: LeftDevices;
-  readonly #attached: Map<string, Wiring> = new Map();
+  readonly #space: NamespaceClient;
+  readonly #left: LeftoverDevices;
+  readonly #attached: Map<string, NetworkSandbox> = new Map();
 
   constructor({ worker }: MacvlansOptions) {
-    this.#space = new MeshSpace({ worker, path: "" });
-    this.#left = new LeftDevices(this.#space, "host");
+    this.#space = new NamespaceClient({ worker, path: "" });
+    this.#left = new LeftoverDevices(this.#space, "host");
   }
 
   start(_table: NetworkTable, signal: AbortSignal): Promise<void> {
@@ -46,7 +46,7 @@ export class Macvlans implements NetworkPart {
     return Promise.resolve();
   }
 
-  async attach(wiring: Wiring, _table: NetworkTable, signal: AbortSignal): Promise<void> {
+  async attach(wiring: NetworkSandbox, _table: NetworkTable, signal: AbortSignal): Promise<void> {
     const attachments = wiring.attachments.filter(({ network }) => isMacvlan(network));
     if (attachments.length === 0) return;
     for (const attachment of attachments) {
@@ -87,16 +87,16 @@ export class Macvlans implements NetworkPart {
     return Promise.resolve();
   }
 
-  async #repairAttachment(attachment: WiredNetwork, pid: number): Promise<readonly string[]> {
+  async #repairAttachment(attachment: AttachedNetwork, pid: number): Promise<readonly string[]> {
     try {
       return await this.#plug(attachment, pid);
     } catch (error) {
-      if (hasEnded(pid)) return [];
+      if (hasProcessExited(pid)) return [];
       throw error;
     }
   }
 
-  async #plug(attachment: WiredNetwork, pid: number): Promise<readonly string[]> {
+  async #plug(attachment: AttachedNetwork, pid: number): Promise<readonly string[]> {
     const { network } = attachment;
     const device = deviceOf(attachment);
     if (device === undefined)
@@ -111,7 +111,7 @@ export class Macvlans implements NetworkPart {
       );
     const mtu = network.mtu > 0 ? Math.min(network.mtu, link.mtu) : link.mtu;
     const under = { kind: "device" as const, where: "host" as const, index: link.index, mtu, left: this.#left };
-    const found = await plugDevice(this.#space, { network: network.name, device, under, pid });
+    const found = await ensureInterface(this.#space, { network: network.name, device, under, pid });
     if (!network.internal) await this.#addRoutes(device, { network, pid });
     return found;
   }
@@ -123,7 +123,7 @@ export class Macvlans implements NetworkPart {
     if (link === undefined) return;
     const { index } = link;
     const table = FIRST_TABLE + index;
-    for (const { address } of device.addresses.filter((each) => speaks(each.address))) {
+    for (const { address } of device.addresses.filter((each) => isFamilySupported(each.address))) {
       const isV6 = address.includes(":");
       const via = network.gateways.find((each) => each.includes(":") === isV6);
       const subnet = network.subnets.find((each) => each.includes(":") === isV6);

@@ -4,11 +4,11 @@
 import { existsSync } from "node:fs";
 import { rtnetlink, rtnetlinkLinks } from "../../../native/index.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
-import type { LeftDevices } from "./left-devices.ts";
-import type { MeshSpace } from "../mesh/mesh-space.ts";
+import type { LeftoverDevices } from "./left-devices.ts";
+import type { NamespaceClient } from "../mesh/mesh-space.ts";
 import type { OverlayDevice } from "../overlay/overlay-plan.ts";
 
-export interface PlugRequest {
+export interface InterfaceRequest {
   /** The network's name, for messages. */
   readonly network: string;
   readonly device: OverlayDevice;
@@ -17,7 +17,7 @@ export interface PlugRequest {
     readonly where: "host" | "ingress";
     readonly index: number;
     readonly mtu: number;
-  } & ({ readonly kind: "device"; readonly left: LeftDevices } | { readonly kind: "bridge" });
+  } & ({ readonly kind: "device"; readonly left: LeftoverDevices } | { readonly kind: "bridge" });
   /** A process in the container's namespace. */
   readonly pid: number;
 }
@@ -30,7 +30,7 @@ const VETH = "c-";
 const HAS_V6 = existsSync("/proc/sys/net/ipv6");
 
 /** Returns a description of each repair. Throws Unavailable if the interface is deleted concurrently. */
-export async function plugDevice(space: MeshSpace, request: PlugRequest): Promise<readonly string[]> {
+export async function ensureInterface(space: NamespaceClient, request: InterfaceRequest): Promise<readonly string[]> {
   const { network, device, under, pid } = request;
   const { mtu } = under;
   const present = await deviceIn(space, { pid, mac: device.mac });
@@ -45,7 +45,7 @@ export async function plugDevice(space: MeshSpace, request: PlugRequest): Promis
   const has = new Set(
     (await addressesIn(space, pid)).filter((each) => each.index === index).map((each) => each.address),
   );
-  const missing = device.addresses.filter(({ address }) => speaks(address) && !has.has(address));
+  const missing = device.addresses.filter(({ address }) => isFamilySupported(address) && !has.has(address));
   await space.ensure(
     { pid },
     missing.map((each) => rtnetlink.addAddress({ index, ...each })),
@@ -58,8 +58,8 @@ export async function plugDevice(space: MeshSpace, request: PlugRequest): Promis
 }
 
 /** Deletes an exited container's veth pair from the bridge if it still exists. */
-export async function unplugFromBridge(
-  space: MeshSpace,
+export async function deleteBridgeVeth(
+  space: NamespaceClient,
   of: { readonly where: "host" | "ingress"; readonly mac: string },
 ): Promise<void> {
   await space.drop(of.where, [rtnetlink.deleteLink(vethName(of.mac))]);
@@ -67,7 +67,7 @@ export async function unplugFromBridge(
 
 /** Finds the container's interface by MAC. */
 export async function deviceIn(
-  space: MeshSpace,
+  space: NamespaceClient,
   of: { readonly pid: number; readonly mac: string },
 ): Promise<rtnetlink.Link | undefined> {
   const list = await space.list({ pid: of.pid }, rtnetlink.dumpLinks());
@@ -76,12 +76,12 @@ export async function deviceIn(
 }
 
 /** Whether the kernel supports the address's family. */
-export function speaks(address: string): boolean {
+export function isFamilySupported(address: string): boolean {
   return HAS_V6 || !address.includes(":");
 }
 
 /** Only one macvlan interface per MAC can be up, so one left by a previous container is deleted. */
-async function setUp(space: MeshSpace, { device, under, pid }: PlugRequest, index: number): Promise<void> {
+async function setUp(space: NamespaceClient, { device, under, pid }: InterfaceRequest, index: number): Promise<void> {
   const up = [rtnetlink.setUp(index)];
   try {
     await space.route({ pid }, up);
@@ -93,14 +93,14 @@ async function setUp(space: MeshSpace, { device, under, pid }: PlugRequest, inde
 }
 
 /** Reconnects a veth whose bridge was deleted. */
-async function keepPlugged(space: MeshSpace, { device, under }: PlugRequest): Promise<void> {
+async function keepPlugged(space: NamespaceClient, { device, under }: InterfaceRequest): Promise<void> {
   const links = rtnetlink.linksOf(await space.list(under.where, rtnetlink.dumpLinks()));
   const end = links.find(({ name }) => name === vethName(device.mac));
   if (end === undefined || (end.master === under.index && end.up)) return;
   await space.route(under.where, [rtnetlink.setMaster({ index: end.index, master: under.index })]);
 }
 
-async function make(space: MeshSpace, { device, under, pid }: PlugRequest): Promise<void> {
+async function make(space: NamespaceClient, { device, under, pid }: InterfaceRequest): Promise<void> {
   const names = new Set(rtnetlink.linksOf(await space.list({ pid }, rtnetlink.dumpLinks())).map(({ name }) => name));
   let number = FIRST_DEVICE;
   while (names.has(`eth${number}`)) number += 1;
@@ -122,7 +122,7 @@ function vethName(mac: string): string {
   return `${VETH}${mac.split(":").slice(2).join("")}`;
 }
 
-async function addressesIn(space: MeshSpace, pid: number): Promise<readonly rtnetlink.LinkAddress[]> {
+async function addressesIn(space: NamespaceClient, pid: number): Promise<readonly rtnetlink.LinkAddress[]> {
   const families = [rtnetlink.AF.INET, rtnetlink.AF.INET6];
   const lists = families.map((family) => space.list({ pid }, rtnetlink.dumpAddresses(family)));
   return (await Promise.all(lists)).flatMap(rtnetlink.addressesOf);

@@ -15,7 +15,7 @@ import { HostFirewall } from "../bridge/host-firewall.ts";
 import { subnetOf } from "../mesh/mesh-constants.ts";
 import { MESH } from "../mesh/mesh-names.ts";
 import { macOf } from "../mesh/mesh-plan.ts";
-import { MeshSpace } from "../mesh/mesh-space.ts";
+import { NamespaceClient } from "../mesh/mesh-space.ts";
 
 /** Name prefix of the host ends of veths. The container's address follows in hex. */
 const VETH = "tsd";
@@ -40,11 +40,11 @@ export interface DirectVeth {
 }
 
 export class DirectKernel {
-  readonly #space: MeshSpace;
+  readonly #space: NamespaceClient;
   readonly #firewall: HostFirewall;
 
   constructor({ worker }: { readonly worker: NetworkWorker }) {
-    this.#space = new MeshSpace({ worker, path: "" });
+    this.#space = new NamespaceClient({ worker, path: "" });
     this.#firewall = new HostFirewall({ worker, bridge: `${VETH}+`, mark: MARK });
   }
 

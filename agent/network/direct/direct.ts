@@ -5,14 +5,14 @@ import type { NetworkWorker } from "../../../native/index.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { DirectKernel } from "./direct-kernel.ts";
 import { type DirectPlan, type Uplink, directsOf, isDirectEntry, planDirect } from "./direct-plan.ts";
-import { bare, pairOf } from "../mesh/mesh-plan.ts";
+import { stripPrefixLength, pairOf } from "../mesh/mesh-plan.ts";
 import {
-  type NetworkPart,
+  type NetworkComponent,
   type NetworkTable,
   type TableChanges,
-  type WiredNetwork,
-  type Wiring,
-  hasEnded,
+  type AttachedNetwork,
+  type NetworkSandbox,
+  hasProcessExited,
 } from "../part.ts";
 
 export interface DirectOptions {
@@ -25,11 +25,11 @@ export interface DirectOptions {
 const EMPTY: DirectPlan = { routes: new Map(), own: new Set(), beyond: [] };
 const NOWHERE: Uplink = { index: 0, address: "0.0.0.0/32", mtu: 0 };
 
-export class Direct implements NetworkPart {
+export class DirectNetworks implements NetworkComponent {
   readonly name = "direct";
   readonly #options: DirectOptions;
   readonly #kernel: DirectKernel;
-  readonly #attached: Map<string, Wiring> = new Map();
+  readonly #attached: Map<string, NetworkSandbox> = new Map();
   #table: NetworkTable | undefined;
   /** Whether the kernel may hold state for direct networks. */
   #isUsed = true;
@@ -49,7 +49,7 @@ export class Direct implements NetworkPart {
    * Throws FailedPrecondition if another node on the network is behind a router, or if this node's data path address is
    * not local.
    */
-  async attach(wiring: Wiring, table: NetworkTable, signal: AbortSignal): Promise<void> {
+  async attach(wiring: NetworkSandbox, table: NetworkTable, signal: AbortSignal): Promise<void> {
     const attachments = wiring.attachments.filter(({ network }) => isDirectEntry(network));
     if (attachments.length === 0) return;
     const uplink = await this.#uplink();
@@ -129,7 +129,7 @@ export class Direct implements NetworkPart {
   }
 
   async #plug(
-    attachment: WiredNetwork,
+    attachment: AttachedNetwork,
     { pid, uplink }: { readonly pid: number; readonly uplink: Uplink },
   ): Promise<readonly string[]> {
     const { network } = attachment;
@@ -139,13 +139,13 @@ export class Direct implements NetworkPart {
   }
 
   async #repairAttachment(
-    attachment: WiredNetwork,
+    attachment: AttachedNetwork,
     to: { readonly pid: number; readonly uplink: Uplink },
   ): Promise<readonly string[]> {
     try {
       return await this.#plug(attachment, to);
     } catch (error) {
-      if (hasEnded(to.pid)) return [];
+      if (hasProcessExited(to.pid)) return [];
       throw error;
     }
   }
@@ -160,8 +160,8 @@ export class Direct implements NetworkPart {
 }
 
 /** Returns the IPv4 address without its prefix length. */
-function addressOf({ network, addresses }: WiredNetwork): string {
-  const pair = pairOf(addresses.map(bare));
+function addressOf({ network, addresses }: AttachedNetwork): string {
+  const pair = pairOf(addresses.map(stripPrefixLength));
   if (pair === undefined)
     throw new SwarmError("FailedPrecondition", `task has no IPv4 address on network ${network.name}`);
   return pair.v4;

@@ -2,12 +2,12 @@
 // time proportional to the entries that changed. Pure.
 
 import type { EndpointEntry, NetworkEntry, ServiceEntry } from "../../../proto/gen/networks.ts";
-import { addressesOn, bare, pairOf } from "../mesh/mesh-plan.ts";
-import { isReached, textsOf } from "../overlay/overlay-plan.ts";
+import { addressesOn, stripPrefixLength, pairOf } from "../mesh/mesh-plan.ts";
+import { isReachable, textsOf } from "../overlay/overlay-plan.ts";
 import type { NetworkTable, TableChanges } from "../part.ts";
-import { Seen } from "../table/seen.ts";
+import { ChangeTracker } from "../table/seen.ts";
 
-export type Meaning =
+export type AddressTarget =
   /** A virtual IP, with the sorted addresses of its serving tasks. */
   | { readonly kind: "service"; readonly backends: readonly string[] }
   | { readonly kind: "task" }
@@ -19,32 +19,32 @@ export type ChangedAddresses = ReadonlyMap<string, ReadonlySet<string>>;
 
 /** How many addresses of removed tasks are remembered per network. The oldest are evicted first. */
 const GONE_MAX = 1_000;
-const TASK: Meaning = { kind: "task" };
-const GONE: Meaning = { kind: "gone" };
+const TASK: AddressTarget = { kind: "task" };
+const GONE: AddressTarget = { kind: "gone" };
 
-interface Place {
+interface TaskAddresses {
   readonly addresses: readonly string[];
   readonly serving: boolean;
 }
 
-interface Known {
+interface NetworkIndex {
   readonly network: NetworkEntry;
   /** By service, then by task. */
-  readonly places: Map<string, Map<string, Place>>;
-  readonly virtual: Map<string, Extract<Meaning, { readonly kind: "service" }>>;
+  readonly places: Map<string, Map<string, TaskAddresses>>;
+  readonly virtual: Map<string, Extract<AddressTarget, { readonly kind: "service" }>>;
   readonly virtualOf: Map<string, readonly string[]>;
   /** The number of tasks with each address. A replacement can appear before its predecessor is removed. */
   readonly living: Map<string, number>;
   readonly gone: Set<string>;
 }
 
-export class Directory {
+export class AddressDirectory {
   readonly #nodeId: string;
-  readonly #networks = new Map<string, Known>();
+  readonly #networks = new Map<string, NetworkIndex>();
   readonly #seen = {
-    networks: new Seen("networks"),
-    services: new Seen("services"),
-    endpoints: new Seen("endpoints"),
+    networks: new ChangeTracker("networks"),
+    services: new ChangeTracker("services"),
+    endpoints: new ChangeTracker("endpoints"),
   };
   #changed = new Map<string, Set<string>>();
 
@@ -53,7 +53,7 @@ export class Directory {
     this.#nodeId = nodeId;
   }
 
-  meaningOf(networkId: string, address: string): Meaning | undefined {
+  meaningOf(networkId: string, address: string): AddressTarget | undefined {
     const known = this.#networks.get(networkId);
     const service = known?.virtual.get(address);
     if (service !== undefined) return service;
@@ -98,7 +98,7 @@ export class Directory {
   /** Indexes a new network. Its entries may already be in the table because of their other networks. */
   #begin(network: NetworkEntry, table: NetworkTable): void {
     if (network.ingress) return;
-    const known: Known = {
+    const known: NetworkIndex = {
       network,
       places: new Map(),
       virtual: new Map(),
@@ -111,13 +111,13 @@ export class Directory {
     for (const entry of table.services.values()) this.#name(known, { id: entry.id, entry });
   }
 
-  #networksOf(places: readonly { readonly networkId: string }[]): ReadonlySet<Known> {
+  #networksOf(places: readonly { readonly networkId: string }[]): ReadonlySet<NetworkIndex> {
     return new Set(places.flatMap(({ networkId }) => this.#networks.get(networkId) ?? []));
   }
 
   /** Counts each task once, replacing its previous entry. */
   #place(
-    known: Known,
+    known: NetworkIndex,
     { before, after }: { readonly before: EndpointEntry | undefined; readonly after: EndpointEntry | undefined },
   ): void {
     if (before !== undefined) {
@@ -126,10 +126,10 @@ export class Directory {
       tasks?.delete(before.taskId);
       if (tasks?.size === 0) known.places.delete(before.serviceId);
     }
-    if (after === undefined || !isReached(known.network, { endpoint: after, nodeId: this.#nodeId })) return;
+    if (after === undefined || !isReachable(known.network, { endpoint: after, nodeId: this.#nodeId })) return;
     const pair = pairOf(addressesOn(after, known.network));
     if (pair === undefined) return;
-    const tasks = known.places.get(after.serviceId) ?? new Map<string, Place>();
+    const tasks = known.places.get(after.serviceId) ?? new Map<string, TaskAddresses>();
     if (tasks.has(after.taskId)) return;
     known.places.set(after.serviceId, tasks);
     const addresses = textsOf(pair);
@@ -137,14 +137,14 @@ export class Directory {
     for (const address of addresses) this.#arrive(known, address);
   }
 
-  #arrive(known: Known, address: string): void {
+  #arrive(known: NetworkIndex, address: string): void {
     const count = known.living.get(address) ?? 0;
     known.living.set(address, count + 1);
     known.gone.delete(address);
     if (count === 0) this.#note(known, address);
   }
 
-  #leave(known: Known, address: string): void {
+  #leave(known: NetworkIndex, address: string): void {
     const count = (known.living.get(address) ?? 1) - 1;
     if (count > 0) {
       known.living.set(address, count);
@@ -160,9 +160,9 @@ export class Directory {
     }
   }
 
-  #name(known: Known, { id, entry }: { readonly id: string; readonly entry: ServiceEntry | undefined }): void {
+  #name(known: NetworkIndex, { id, entry }: { readonly id: string; readonly entry: ServiceEntry | undefined }): void {
     const own = (entry?.virtualAddresses ?? []).filter(({ networkId }) => networkId === known.network.id);
-    const pair = pairOf(own.map(({ address }) => bare(address)));
+    const pair = pairOf(own.map(({ address }) => stripPrefixLength(address)));
     const texts = pair === undefined ? [] : textsOf(pair);
     const before = known.virtualOf.get(id) ?? [];
     if (texts.join() !== before.join())
@@ -175,7 +175,7 @@ export class Directory {
     this.#updateBackends(known, id);
   }
 
-  #updateBackends(known: Known, serviceId: string): void {
+  #updateBackends(known: NetworkIndex, serviceId: string): void {
     const virtual = known.virtualOf.get(serviceId);
     if (virtual === undefined) return;
     const places = [...(known.places.get(serviceId)?.values() ?? [])];
@@ -189,7 +189,7 @@ export class Directory {
     }
   }
 
-  #note({ network }: Known, address: string): void {
+  #note({ network }: NetworkIndex, address: string): void {
     const addresses = this.#changed.get(network.id) ?? new Set();
     this.#changed.set(network.id, addresses);
     addresses.add(address);

@@ -8,15 +8,15 @@ import { PROTOCOL_NUMBER, protocolName } from "../../../proto/model/port.ts";
 
 export const FLOW_PROTOCOLS: readonly number[] = [PROTOCOL_NUMBER.udp, PROTOCOL_NUMBER.sctp];
 
-export interface Place {
+export interface AddressPort {
   readonly address: string;
   readonly port: number;
 }
 
 /** An entry delivers packets that are sent to `sentTo`, on this node, to `receiver`. */
 export interface Delivery {
-  readonly sentTo: Place;
-  readonly receiver: Place;
+  readonly sentTo: AddressPort;
+  readonly receiver: AddressPort;
 }
 
 /** A port that one container publishes on this node. */
@@ -69,6 +69,6 @@ function isPublishedOn({ hostIp }: ContainerPort, address: string): boolean {
   return hostIp === undefined || hostIp === address || hostIp === (address.includes(":") ? "::" : "0.0.0.0");
 }
 
-function isTarget({ addresses, port }: ContainerPort, receiver: Place): boolean {
+function isTarget({ addresses, port }: ContainerPort, receiver: AddressPort): boolean {
   return receiver.port === port.targetPort && addresses.includes(receiver.address);
 }

@@ -3,7 +3,7 @@
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { type IpRange, covers, overlaps, printAddress, printCidr, toIpRange } from "../../../proto/base/ip.ts";
 import { IpamConfig, type NetworkSpec } from "../../../proto/gen/specs.ts";
-import { complete, isHostIn, partsOf } from "../../../proto/model/ipam.ts";
+import { withIpamDefaults, isHostAddress, splitSubnet } from "../../../proto/model/ipam.ts";
 
 /** Docker's default pools, split into smaller subnets because a bridge has at most 1,023 ports. */
 const POOLS = {
@@ -21,14 +21,14 @@ export interface UsedSubnet {
 }
 
 /** Throws PermissionDenied for a subnet that is in use, as Docker does, and ResourceExhausted if none is free. */
-export function allotSubnets(spec: NetworkSpec, used: readonly UsedSubnet[]): readonly IpamConfig[] {
+export function allocateSubnets(spec: NetworkSpec, used: readonly UsedSubnet[]): readonly IpamConfig[] {
   const others = used.map((each) => ({ ...each, range: toIpRange(each.subnet) }));
   return (spec.ipv6 ? ([32, 128] as const) : ([32] as const)).map((bits) => {
     const asked = spec.ipam.find(({ subnet }) => toIpRange(subnet).bits === bits);
-    if (asked === undefined) return complete(IpamConfig.create({ subnet: freeSubnet(bits, others) }));
+    if (asked === undefined) return withIpamDefaults(IpamConfig.create({ subnet: freeSubnet(bits, others) }));
     const own = toIpRange(asked.subnet);
     const other = others.find(({ isWide, range }) => (isWide ? covers(own, range) : overlaps(own, range)));
-    if (other === undefined) return complete({ ...asked, gateway: asked.gateway && canonical(asked.gateway) });
+    if (other === undefined) return withIpamDefaults({ ...asked, gateway: asked.gateway && canonical(asked.gateway) });
     throw new SwarmError(
       "PermissionDenied",
       `invalid pool request: Pool overlaps with other one on this address space: ${asked.subnet} overlaps with ${other.subnet} of ${other.by}`,
@@ -39,7 +39,7 @@ export function allotSubnets(spec: NetworkSpec, used: readonly UsedSubnet[]): re
 function freeSubnet(bits: 32 | 128, others: readonly { readonly range: IpRange }[]): string {
   const { bases, prefix } = POOLS[bits];
   for (const base of bases)
-    for (const part of partsOf(toIpRange(base), prefix))
+    for (const part of splitSubnet(toIpRange(base), prefix))
       if (!others.some(({ range }) => overlaps(range, part))) return printCidr(part);
   throw new SwarmError(
     "ResourceExhausted",
@@ -47,7 +47,7 @@ function freeSubnet(bits: 32 | 128, others: readonly { readonly range: IpRange }
   );
 }
 
-export interface AddressQuestion {
+export interface AddressRequest {
   /** The network's name. */
   readonly network: string;
   /** The requested address without a prefix length, or empty for any. */
@@ -59,7 +59,7 @@ export interface AddressQuestion {
 /** Returns the lowest free address (CIDR), as Docker does, so a restarted container usually keeps its address. */
 export function chooseAddress(
   { gateway, ipRange, subnet }: IpamConfig,
-  { asked, network, taken }: AddressQuestion,
+  { asked, network, taken }: AddressRequest,
 ): string {
   const { bits, prefix } = toIpRange(subnet);
   const holderOf = (address: string): string | undefined => (address === gateway ? "the gateway" : taken.get(address));
@@ -68,9 +68,9 @@ export function chooseAddress(
     if (holder === undefined) return `${canonical(asked)}/${prefix}`;
     throw new SwarmError("PermissionDenied", `Address already in use: ${holder} has ${asked} on network ${network}`);
   }
-  for (const each of partsOf(toIpRange(ipRange), bits)) {
+  for (const each of splitSubnet(toIpRange(ipRange), bits)) {
     const address = printAddress(each);
-    if (holderOf(address) === undefined && isHostIn({ subnet, address })) return `${address}/${prefix}`;
+    if (holderOf(address) === undefined && isHostAddress({ subnet, address })) return `${address}/${prefix}`;
   }
   throw new SwarmError(
     "ResourceExhausted",

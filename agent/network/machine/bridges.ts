@@ -6,9 +6,9 @@ import { toIpRange } from "../../../proto/base/ip.ts";
 import type { NetworkEntry } from "../../../proto/gen/networks.ts";
 import { LINK_LOCAL } from "../bridge/bridge-addresses.ts";
 import { HostFirewall } from "../bridge/host-firewall.ts";
-import { speaks } from "../device/plug.ts";
+import { isFamilySupported } from "../device/plug.ts";
 import { macOf } from "../mesh/mesh-plan.ts";
-import { MeshSpace } from "../mesh/mesh-space.ts";
+import { NamespaceClient } from "../mesh/mesh-space.ts";
 import type { UsedSubnet } from "./addresses.ts";
 import { DEVICE_PREFIX, OPTION, bridgeOf } from "./network.ts";
 
@@ -21,11 +21,11 @@ const ROUTE = { narrow: 8, lan: 16 } as const;
 
 export class Bridges {
   readonly #worker: NetworkWorker;
-  readonly #space: MeshSpace;
+  readonly #space: NamespaceClient;
 
   constructor(worker: NetworkWorker) {
     this.#worker = worker;
-    this.#space = new MeshSpace({ worker, path: "" });
+    this.#space = new NamespaceClient({ worker, path: "" });
   }
 
   async links(): Promise<readonly rtnetlink.Link[]> {
@@ -80,7 +80,7 @@ export class Bridges {
       }));
   }
 
-  async #dump(message: typeof rtnetlinkRouting.dumpRoutes): ReturnType<MeshSpace["list"]> {
+  async #dump(message: typeof rtnetlinkRouting.dumpRoutes): ReturnType<NamespaceClient["list"]> {
     return (await Promise.all([INET, INET6].map((family) => this.#space.list("host", message(family))))).flat();
   }
 
@@ -91,7 +91,7 @@ export class Bridges {
 
 /** The IPv6 sysctls for an interface on a local network, where router advertisements are not trusted. */
 export function settingsV6(device: string, hasV6: boolean): readonly (readonly [string, string])[] {
-  if (!speaks("::")) return [];
+  if (!isFamilySupported("::")) return [];
   return [
     [`net/ipv6/conf/${device}/accept_ra`, "0"],
     [`net/ipv6/conf/${device}/disable_ipv6`, hasV6 ? "0" : "1"],

@@ -4,25 +4,34 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { Random } from "../../../proto/base/random.ts";
-import { Slots } from "../../../proto/base/slots.ts";
+import { Semaphore } from "../../../proto/base/slots.ts";
 import type { NetworkEntry } from "../../../proto/gen/networks.ts";
 import { IpamConfig } from "../../../proto/gen/specs.ts";
-import { complete } from "../../../proto/model/ipam.ts";
+import { withIpamDefaults } from "../../../proto/model/ipam.ts";
 import { MTU_OPTION } from "../../../proto/model/network-driver.ts";
-import { speaksV6 } from "../bridge/host-v6.ts";
-import type { NodeNetwork } from "../bridge/node-network.ts";
-import { allotSubnets } from "./addresses.ts";
+import { isIpv6Enabled } from "../bridge/host-v6.ts";
+import type { DefaultBridge } from "../bridge/node-network.ts";
+import { allocateSubnets } from "./addresses.ts";
 import { Bridges } from "./bridges.ts";
 import type { Firewall } from "./firewall.ts";
 import type { Members } from "./members.ts";
-import { BRIDGE, HOST, type MachineNetwork, NONE, type NetworkWish, OPTION, entryOf, isPredefined } from "./network.ts";
+import {
+  BRIDGE,
+  HOST,
+  type LocalNetwork,
+  NONE,
+  type LocalNetworkRequest,
+  OPTION,
+  entryOf,
+  isPredefined,
+} from "./network.ts";
 import { Records } from "./records.ts";
 import { checkNetwork } from "./validate.ts";
 import type { Veths } from "./veths.ts";
 
 export interface CatalogOptions {
   readonly dir: string;
-  readonly bridge: NodeNetwork;
+  readonly bridge: DefaultBridge;
   readonly firewall: Firewall;
   readonly veths: Veths;
   readonly members: Members;
@@ -37,11 +46,11 @@ const NETWORKS_MAX = 256;
 
 export class Catalog {
   readonly #options: CatalogOptions;
-  readonly #records: Records<MachineNetwork>;
+  readonly #records: Records<LocalNetwork>;
   readonly #bridges: Bridges;
-  readonly #networks = new Map<string, MachineNetwork>();
+  readonly #networks = new Map<string, LocalNetwork>();
   /** Serializes changes. */
-  readonly #turn = new Slots(1);
+  readonly #turn = new Semaphore(1);
   #hasStaleRules = false;
 
   constructor(options: CatalogOptions) {
@@ -66,13 +75,17 @@ export class Catalog {
       [OPTION.hostIp]: "0.0.0.0",
       [MTU_OPTION]: "1500",
     };
-    const first = { ...BRIDGE, spec: { ...BRIDGE.spec, options }, ipam: [complete(IpamConfig.create({ subnet }))] };
+    const first = {
+      ...BRIDGE,
+      spec: { ...BRIDGE.spec, options },
+      ipam: [withIpamDefaults(IpamConfig.create({ subnet }))],
+    };
     for (const each of [first, HOST, NONE]) this.#networks.set(each.id, { ...each, createdAtMs: clock.now() });
     await firewall.write(this.custom());
     await this.repair(signal);
   }
 
-  list(): readonly MachineNetwork[] {
+  list(): readonly LocalNetwork[] {
     return [...this.#networks.values()];
   }
 
@@ -84,14 +97,14 @@ export class Catalog {
   }
 
   /** Looks up a network by ID or name. */
-  get(ref: string): MachineNetwork | undefined {
+  get(ref: string): LocalNetwork | undefined {
     return this.#networks.get(ref) ?? this.list().find(({ spec }) => spec.name === ref);
   }
 
   /**
    * Call this after searching the cluster, so that a cluster network named "db" wins over a local ID with that prefix.
    */
-  byPrefix(ref: string): MachineNetwork {
+  byPrefix(ref: string): LocalNetwork {
     const [found, ...more] = this.list().filter(({ id }) => ref !== "" && id.startsWith(ref));
     if (found === undefined) throw new SwarmError("NotFound", `network ${ref} not found`);
     if (more.length === 0) return found;
@@ -101,7 +114,7 @@ export class Catalog {
     );
   }
 
-  create(wish: NetworkWish, signal: AbortSignal): Promise<MachineNetwork> {
+  create(wish: LocalNetworkRequest, signal: AbortSignal): Promise<LocalNetwork> {
     return this.#turn.run(async () => {
       const network = await this.#plan(wish);
       const entry = entryOf(network);
@@ -167,7 +180,7 @@ export class Catalog {
     }, signal);
   }
 
-  async #plan(wish: NetworkWish): Promise<MachineNetwork> {
+  async #plan(wish: LocalNetworkRequest): Promise<LocalNetwork> {
     const { clock, others, random } = this.#options;
     const { spec } = wish;
     checkNetwork(wish);
@@ -179,7 +192,7 @@ export class Catalog {
         "ResourceExhausted",
         `a host can have at most ${NETWORKS_MAX} networks: remove some with \`network prune\``,
       );
-    if (spec.ipv6 && !(await speaksV6()))
+    if (spec.ipv6 && !(await isIpv6Enabled()))
       throw new SwarmError("InvalidArgument", "IPv6 is disabled on this host: create the network without it");
     const device = spec.options[OPTION.device];
     if (device !== undefined && (await this.#bridges.links()).some(({ name }) => name === device))
@@ -190,7 +203,7 @@ export class Catalog {
     const used = known.flatMap(({ name, subnets }) =>
       subnets.map((subnet) => ({ subnet, by: `network ${name}`, isWide: false })),
     );
-    const ipam = allotSubnets(spec, [...used, ...(await this.#bridges.routed())]);
+    const ipam = allocateSubnets(spec, [...used, ...(await this.#bridges.routed())]);
     return { ...wish, id: Buffer.from(random.bytes(32)).toString("hex"), createdAtMs: clock.now(), ipam };
   }
 
@@ -198,7 +211,7 @@ export class Catalog {
    * The network's rules are now inert and are removed at the next check, so removing many networks rewrites the table
    * once.
    */
-  async #unmake(network: MachineNetwork): Promise<void> {
+  async #unmake(network: LocalNetwork): Promise<void> {
     await this.#bridges.remove(entryOf(network));
     this.#hasStaleRules = true;
   }

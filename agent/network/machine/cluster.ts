@@ -5,19 +5,19 @@ import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { NetworkEntry } from "../../../proto/gen/networks.ts";
-import { bare } from "../names/dns-names.ts";
-import type { NodeNetworks } from "../node-networks.ts";
+import { stripPrefixLength } from "../names/dns-names.ts";
+import type { ClusterNetworks } from "../node-networks.ts";
 import type { Member } from "./members.ts";
 
-export class ClusterPlaces {
-  readonly #node: NodeNetworks;
+export class ClusterAttachments {
+  readonly #node: ClusterNetworks;
   readonly #logger: Logger;
   /** Attachments by ID, with the addresses that the leader assigned. */
   readonly #held = new Map<string, Member>();
   /** Keeps the requests for each attachment in order. */
   readonly #lock = new KeyedLock();
 
-  constructor(options: { readonly node: NodeNetworks; readonly logger: Logger }) {
+  constructor(options: { readonly node: ClusterNetworks; readonly logger: Logger }) {
     this.#node = options.node;
     this.#logger = options.logger;
   }
@@ -70,7 +70,7 @@ export class ClusterPlaces {
     const { id, names, network } = member;
     const leader = await this.#node.leader(signal);
     const addresses = await leader.attach(
-      { id, networkId: network.id, names, asked: member.addresses.map(bare) },
+      { id, networkId: network.id, names, asked: member.addresses.map(stripPrefixLength) },
       signal,
     );
     this.#held.set(id, { ...member, addresses });

@@ -6,14 +6,22 @@ import type { NetworkEntry } from "../../../proto/gen/networks.ts";
 import { elementText, sameTexts } from "../bridge/kernel.ts";
 import type { Family } from "../bridge/rules.ts";
 import { type PortCounters, countedPort } from "../counters/port-counters.ts";
-import { speaks } from "../device/plug.ts";
+import { isFamilySupported } from "../device/plug.ts";
 import type { ContainerPort } from "../flows/port-flows.ts";
-import type { MeshSpace } from "../mesh/mesh-space.ts";
+import type { NamespaceClient } from "../mesh/mesh-space.ts";
 import { ruleText } from "../rule-parts.ts";
 import type { BoundPort } from "./host-ports.ts";
-import { type Lead, MACHINE_TABLES, MAPS, leadMessages, leadsOf, machineRules, machineTable } from "./rules.ts";
+import {
+  type PortMapping,
+  LOCAL_TABLES,
+  MAPS,
+  portMappingMessages,
+  portMappingsOf,
+  localRules,
+  localTable,
+} from "./rules.ts";
 
-const FAMILIES: readonly Family[] = speaks("::") ? ["v4", "v6"] : ["v4"];
+const FAMILIES: readonly Family[] = isFamilySupported("::") ? ["v4", "v6"] : ["v4"];
 
 export interface Published {
   readonly ports: readonly BoundPort[];
@@ -27,14 +35,14 @@ type RedirectFlows = (ports: readonly ContainerPort[]) => Promise<void>;
  * Invariant: messages are sent in the same tick in which they are computed, so the kernel receives changes in order.
  */
 export class Firewall {
-  readonly #space: MeshSpace;
+  readonly #space: NamespaceClient;
   readonly #counters: PortCounters;
   readonly #redirectFlows: RedirectFlows;
   /** Keyed by container ID. */
   readonly #published = new Map<string, Published>();
   #networks: readonly NetworkEntry[] = [];
 
-  constructor(space: MeshSpace, counters: PortCounters, redirectFlows: RedirectFlows) {
+  constructor(space: NamespaceClient, counters: PortCounters, redirectFlows: RedirectFlows) {
     this.#redirectFlows = redirectFlows;
     this.#counters = counters;
     this.#space = space;
@@ -47,8 +55,8 @@ export class Firewall {
 
   async write(networks: readonly NetworkEntry[]): Promise<void> {
     this.#networks = networks;
-    const tables = FAMILIES.flatMap((family) => machineTable(family, networks));
-    await this.#space.nft("host", [...tables, ...leadMessages("add", this.#mappings())]);
+    const tables = FAMILIES.flatMap((family) => localTable(family, networks));
+    await this.#space.nft("host", [...tables, ...portMappingMessages("add", this.#mappings())]);
     await this.#counters.repair();
     await this.#count();
     await this.#redirectFlows([...this.#published.values()].flatMap(containerPorts));
@@ -60,8 +68,8 @@ export class Firewall {
     else this.#published.set(containerId, { addresses, ports });
     if (before.join() === addresses.join()) return;
     try {
-      const old = leadMessages("delete", leadsOf(ports, before));
-      await this.#space.nft("host", [...old, ...leadMessages("add", leadsOf(ports, addresses))]);
+      const old = portMappingMessages("delete", portMappingsOf(ports, before));
+      await this.#space.nft("host", [...old, ...portMappingMessages("add", portMappingsOf(ports, addresses))]);
     } catch (error) {
       if (!isSwarmError(error)) throw error;
       // The table was modified externally.
@@ -73,9 +81,9 @@ export class Firewall {
 
   async isIntact(): Promise<boolean> {
     for (const family of FAMILIES) {
-      const table = MACHINE_TABLES[family];
+      const table = LOCAL_TABLES[family];
       const rules = nftables.rulesOf(await this.#space.nftList("host", nftables.dumpRules(table)));
-      if (!sameTexts(rules.map(ruleText), machineRules(family, this.#networks).map(ruleText))) return false;
+      if (!sameTexts(rules.map(ruleText), localRules(family, this.#networks).map(ruleText))) return false;
       for (const map of MAPS) {
         const wanted = this.#mappings().filter((mapping) => mapping.family === family && mapping.map === map);
         const found = nftables.elementsOf(await this.#space.nftList("host", nftables.dumpElements({ ...table, map })));
@@ -94,8 +102,8 @@ export class Firewall {
     );
   }
 
-  #mappings(): readonly Lead[] {
-    return [...this.#published.values()].flatMap(({ addresses, ports }) => leadsOf(ports, addresses));
+  #mappings(): readonly PortMapping[] {
+    return [...this.#published.values()].flatMap(({ addresses, ports }) => portMappingsOf(ports, addresses));
   }
 }
 

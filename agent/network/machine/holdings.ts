@@ -5,48 +5,48 @@ import { defined } from "../../../proto/base/assert.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 import type { Logger } from "../../../proto/base/log.ts";
-import type { NodeNetworks } from "../node-networks.ts";
-import { hasEnded } from "../part.ts";
-import type { ContainerWires, MachineRequest, NetworkRequest, Reservation } from "../request.ts";
+import type { ClusterNetworks } from "../node-networks.ts";
+import { hasProcessExited } from "../part.ts";
+import type { NetworkAttachRequest, StandaloneNetworkRequest, NetworkRequest, Reservation } from "../request.ts";
 import { type HostPorts, isEverywhere } from "./host-ports.ts";
 import { type Member, hasNames } from "./members.ts";
 import { HOST, NONE, OPTION } from "./network.ts";
-import type { Places } from "./places.ts";
+import type { LocalAttachments } from "./places.ts";
 import { Records } from "./records.ts";
-import { hostIsForGood } from "./validate.ts";
-import { type Holding, type Wires, isShared } from "./wires.ts";
+import { hostNetworkChangeError } from "./validate.ts";
+import { type NetworkAllocation, type Sandboxes, isClusterScoped } from "./wires.ts";
 
-export interface HoldingsOptions {
+export interface NetworkAllocationsOptions {
   readonly dir: string;
-  readonly node: NodeNetworks;
-  readonly places: Places;
+  readonly node: ClusterNetworks;
+  readonly places: LocalAttachments;
   readonly ports: HostPorts;
-  readonly wires: Wires;
+  readonly wires: Sandboxes;
   readonly logger: Logger;
 }
 
 const SHARES = "container:";
 
-export class Holdings {
-  readonly #options: HoldingsOptions;
-  readonly #records: Records<Holding>;
-  readonly #all = new Map<string, Holding>();
+export class NetworkAllocations {
+  readonly #options: NetworkAllocationsOptions;
+  readonly #records: Records<NetworkAllocation>;
+  readonly #all = new Map<string, NetworkAllocation>();
   readonly #lock = new KeyedLock();
 
-  constructor(options: HoldingsOptions) {
+  constructor(options: NetworkAllocationsOptions) {
     this.#options = options;
     this.#records = new Records(options);
   }
 
   /** Keyed by container ID. */
-  get all(): ReadonlyMap<string, Holding> {
+  get all(): ReadonlyMap<string, NetworkAllocation> {
     return this.#all;
   }
 
   /** Loads the previous daemon's records of containers that are still running. */
   load(): void {
     for (const holding of this.#records.read()) {
-      if (hasEnded(holding.pid)) this.#records.remove(holding.id);
+      if (hasProcessExited(holding.pid)) this.#records.remove(holding.id);
       else this.#all.set(holding.id, holding);
     }
   }
@@ -60,7 +60,7 @@ export class Holdings {
     });
   }
 
-  attach({ containerId: id, pid }: ContainerWires, signal: AbortSignal): Promise<void> {
+  attach({ containerId: id, pid }: NetworkAttachRequest, signal: AbortSignal): Promise<void> {
     return this.#lock.run(id, async () => {
       const holding = { ...this.#of(id), pid };
       this.#note(holding);
@@ -72,7 +72,7 @@ export class Holdings {
     return this.#lock.run(id, () => this.#options.wires.resume(this.#of(id), signal));
   }
 
-  change({ containerId, network }: ContainerWires, signal: AbortSignal): Promise<Reservation> {
+  change({ containerId, network }: NetworkAttachRequest, signal: AbortSignal): Promise<Reservation> {
     return this.#lock.run(containerId, async () => {
       const [before, request] = [this.#of(containerId), requestOf(network)];
       if (before.shared !== undefined && request.places.length > 0)
@@ -98,20 +98,20 @@ export class Holdings {
     for (const id of [...this.#all.keys()])
       await this.#lock.run(id, async () => {
         const holding = this.#all.get(id);
-        if (holding?.members.some(isShared) !== true) return;
-        const members = holding.members.filter((each) => !isShared(each));
+        if (holding?.members.some(isClusterScoped) !== true) return;
+        const members = holding.members.filter((each) => !isClusterScoped(each));
         this.#note({ ...holding, members });
         await this.#options.places.settle({ from: holding.members, to: members }, signal);
       });
   }
 
-  async #move(before: Holding, members: readonly Member[], signal: AbortSignal): Promise<void> {
+  async #move(before: NetworkAllocation, members: readonly Member[], signal: AbortSignal): Promise<void> {
     const { places, wires } = this.#options;
     const after = { ...before, members };
     // The host's namespace must never be reconfigured.
     const isAllowed = isOn(before.members, HOST) === isOn(members, HOST);
     try {
-      if (!isAllowed) throw hostIsForGood();
+      if (!isAllowed) throw hostNetworkChangeError();
       await wires.change(after, before.members, signal);
       this.#note(after);
     } catch (error) {
@@ -122,7 +122,7 @@ export class Holdings {
     await places.settle({ from: before.members, to: members }, signal);
   }
 
-  async #take(id: string, network: NetworkRequest, signal: AbortSignal): Promise<Holding> {
+  async #take(id: string, network: NetworkRequest, signal: AbortSignal): Promise<NetworkAllocation> {
     const { places, ports } = this.#options;
     const request = requestOf(network);
     const empty = { id, pid: 0, members: [], ports: [], dnsServers: network.dnsServers };
@@ -147,7 +147,7 @@ export class Holdings {
     const holding = this.#all.get(id);
     const other =
       holding === undefined ? this.#options.node.taskWires(id) : { ...reservationOf(holding), pid: holding.pid };
-    if (other === undefined || hasEnded(other.pid))
+    if (other === undefined || hasProcessExited(other.pid))
       throw new SwarmError(
         "FailedPrecondition",
         `cannot join network namespace of a non running container: container ${id} is not running`,
@@ -167,12 +167,12 @@ export class Holdings {
     await places.settle({ from: holding.members, to: [] }, signal);
   }
 
-  #note(holding: Holding): void {
+  #note(holding: NetworkAllocation): void {
     this.#records.note(holding);
     this.#all.set(holding.id, holding);
   }
 
-  #of(id: string): Holding {
+  #of(id: string): NetworkAllocation {
     const holding = this.#all.get(id);
     if (holding === undefined)
       throw new SwarmError("FailedPrecondition", `container ${id} has no network state: restart it`);
@@ -180,7 +180,7 @@ export class Holdings {
   }
 }
 
-function requestOf({ machine }: NetworkRequest): MachineRequest {
+function requestOf({ machine }: NetworkRequest): StandaloneNetworkRequest {
   return defined(machine, "the network request of a standalone container");
 }
 
@@ -188,7 +188,7 @@ function isOn(members: readonly Member[], { id }: { readonly id: string }): bool
   return members.some(({ network }) => network.id === id);
 }
 
-function reservationOf({ members, ports, shared }: Holding): Reservation {
+function reservationOf({ members, ports, shared }: NetworkAllocation): Reservation {
   if (shared !== undefined) return shared;
   return {
     namespace: isOn(members, HOST) ? "host" : isOn(members, NONE) ? "none" : "own",

@@ -7,7 +7,7 @@ import { parseAddress } from "../../../proto/base/ip.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { PublishedPort } from "../../../proto/gen/containers.ts";
 import { PortConfig, PortConfig_Protocol } from "../../../proto/gen/specs.ts";
-import type { OwnPort } from "../../../proto/model/own-ports.ts";
+import type { ReservedPort } from "../../../proto/model/own-ports.ts";
 import { protocolName } from "../../../proto/model/port.ts";
 import { relayTcp, relayUdp } from "../bridge/loopback-relay.ts";
 import { DYNAMIC_PORTS, type PortClaims } from "../bridge/port-claims.ts";
@@ -19,7 +19,7 @@ export type BoundPort = PublishedPort & { readonly port: PortConfig };
 export interface HostPortsOptions {
   readonly claims: PortClaims;
   /** Returns the ports reserved for the cluster while this host is in one. */
-  readonly ownPorts: () => readonly OwnPort[];
+  readonly ownPorts: () => readonly ReservedPort[];
   /** Returns the IPv4 address that a container's ports currently forward to. */
   readonly addressOf: (containerId: string) => string | undefined;
   readonly clock: Clock;

@@ -4,40 +4,40 @@
 import { existsSync, mkdirSync } from "node:fs";
 import { errorText } from "../../../proto/base/errors.ts";
 import { NetworkPlace } from "../../../proto/gen/containers.ts";
-import type { OwnPort } from "../../../proto/model/own-ports.ts";
-import type { NodeNetwork } from "../bridge/node-network.ts";
+import type { ReservedPort } from "../../../proto/model/own-ports.ts";
+import type { DefaultBridge } from "../bridge/node-network.ts";
 import { TABLES } from "../bridge/rules.ts";
-import { MeshSpace } from "../mesh/mesh-space.ts";
-import { bare } from "../names/dns-names.ts";
+import { NamespaceClient } from "../mesh/mesh-space.ts";
+import { stripPrefixLength } from "../names/dns-names.ts";
 import { Resolvers, type ResolversOptions } from "../names/resolvers.ts";
-import type { NodeNetworks } from "../node-networks.ts";
-import type { ContainerWires, Reservation } from "../request.ts";
+import type { ClusterNetworks } from "../node-networks.ts";
+import type { NetworkAttachRequest, Reservation } from "../request.ts";
 import { watchRules } from "../rules-watch.ts";
 import { Catalog } from "./catalog.ts";
-import { ClusterPlaces } from "./cluster.ts";
-import { UNCONNECTED, heldConnections, taskConnections } from "./connections.ts";
+import { ClusterAttachments } from "./cluster.ts";
+import { UNCONNECTED, standaloneConnections, taskConnections } from "./connections.ts";
 import { Firewall } from "./firewall.ts";
-import { Holdings } from "./holdings.ts";
+import { NetworkAllocations } from "./holdings.ts";
 import { HostPorts } from "./host-ports.ts";
-import { Members, waysOut } from "./members.ts";
+import { Members, defaultRoutesOf } from "./members.ts";
 import { BRIDGE, HOST, NONE } from "./network.ts";
-import { Places } from "./places.ts";
-import { MACHINE_TABLES } from "./rules.ts";
+import { LocalAttachments } from "./places.ts";
+import { LOCAL_TABLES } from "./rules.ts";
 import type { Connections, EngineNetworks, NamedNetwork } from "./types.ts";
 import { Veths } from "./veths.ts";
-import { Wires, isShared, publishedBy } from "./wires.ts";
+import { Sandboxes, isClusterScoped, publishedBy } from "./wires.ts";
 
-export interface MachineNetworksOptions extends Omit<ResolversOptions, "worker"> {
+export interface LocalNetworksOptions extends Omit<ResolversOptions, "worker"> {
   /** Where networks are stored. */
   readonly dir: string;
   /**
    * Where the state of running containers is stored. Its existence tells the next daemon that networking was started.
    */
   readonly runDir: string;
-  readonly bridge: NodeNetwork;
-  readonly node: NodeNetworks;
+  readonly bridge: DefaultBridge;
+  readonly node: ClusterNetworks;
   /** Returns the ports reserved for the cluster while this host is in one. */
-  readonly ownPorts: () => readonly OwnPort[];
+  readonly ownPorts: () => readonly ReservedPort[];
 }
 
 export type NetworkCatalog = Pick<Catalog, "list" | "get" | "create" | "remove">;
@@ -45,35 +45,41 @@ export type NetworkCatalog = Pick<Catalog, "list" | "get" | "create" | "remove">
 /** Interval between checks of the kernel and the leader's table against the desired state. */
 const CHECK_MS = 10_000;
 
-export class MachineNetworks implements EngineNetworks {
-  readonly #options: MachineNetworksOptions;
+export class LocalNetworks implements EngineNetworks {
+  readonly #options: LocalNetworksOptions;
   readonly #members = new Members();
   readonly #firewall: Firewall;
   readonly #catalog: Catalog;
-  readonly #cluster: ClusterPlaces;
-  readonly #places: Places;
+  readonly #cluster: ClusterAttachments;
+  readonly #places: LocalAttachments;
   readonly #ports: HostPorts;
   readonly #resolvers: Resolvers;
-  readonly #holdings: Holdings;
+  readonly #holdings: NetworkAllocations;
   #started: Promise<void> | undefined;
   /** Stops the checks when aborted. */
   #life: AbortSignal = new AbortController().signal;
 
-  constructor(options: MachineNetworksOptions) {
+  constructor(options: LocalNetworksOptions) {
     this.#options = options;
     const { claims, counters, worker } = options.bridge;
-    const space = new MeshSpace({ worker, path: "" });
+    const space = new NamespaceClient({ worker, path: "" });
     this.#firewall = new Firewall(space, counters, (ports) => options.bridge.redirectFlows(ports));
     const parts = { ...options, members: this.#members, firewall: this.#firewall, veths: new Veths(space) };
     this.#catalog = new Catalog({ ...parts, others: () => options.node.networks.values() });
-    this.#cluster = new ClusterPlaces(options);
-    this.#places = new Places({ ...parts, catalog: this.#catalog, cluster: this.#cluster });
+    this.#cluster = new ClusterAttachments(options);
+    this.#places = new LocalAttachments({ ...parts, catalog: this.#catalog, cluster: this.#cluster });
     const addressOf = (id: string): string | undefined =>
-      waysOut(this.#holdings.all.get(id)?.members ?? [])[0]?.address;
+      defaultRoutesOf(this.#holdings.all.get(id)?.members ?? [])[0]?.address;
     this.#ports = new HostPorts({ ...options, claims, addressOf });
     this.#resolvers = new Resolvers({ ...options, worker });
-    const wires = new Wires({ ...parts, resolvers: this.#resolvers });
-    this.#holdings = new Holdings({ ...options, dir: options.runDir, places: this.#places, ports: this.#ports, wires });
+    const wires = new Sandboxes({ ...parts, resolvers: this.#resolvers });
+    this.#holdings = new NetworkAllocations({
+      ...options,
+      dir: options.runDir,
+      places: this.#places,
+      ports: this.#ports,
+      wires,
+    });
   }
 
   /**
@@ -86,7 +92,7 @@ export class MachineNetworks implements EngineNetworks {
     this.#holdings.load();
     for (const holding of this.#holdings.all.values()) {
       for (const member of holding.members) this.#members.put(member);
-      for (const member of holding.members.filter(isShared)) this.#cluster.adopt(member);
+      for (const member of holding.members.filter(isClusterScoped)) this.#cluster.adopt(member);
       this.#firewall.adopt(holding.id, publishedBy(holding));
       await this.#ports.keep(holding.id, holding.ports);
     }
@@ -127,20 +133,23 @@ export class MachineNetworks implements EngineNetworks {
     return own?.spec ?? this.#options.node.networks.get(networkId);
   }
 
-  async reserve({ containerId, network }: Omit<ContainerWires, "pid">, signal: AbortSignal): Promise<Reservation> {
+  async reserve(
+    { containerId, network }: Omit<NetworkAttachRequest, "pid">,
+    signal: AbortSignal,
+  ): Promise<Reservation> {
     await this.#start();
     return this.#holdings.reserve(containerId, network, signal);
   }
 
-  attach(wires: ContainerWires, signal: AbortSignal): Promise<void> {
+  attach(wires: NetworkAttachRequest, signal: AbortSignal): Promise<void> {
     return this.#holdings.attach(wires, signal);
   }
 
-  resume({ containerId }: ContainerWires, signal: AbortSignal): Promise<void> {
+  resume({ containerId }: NetworkAttachRequest, signal: AbortSignal): Promise<void> {
     return this.#holdings.resume(containerId, signal);
   }
 
-  change(wires: ContainerWires, signal: AbortSignal): Promise<Reservation> {
+  change(wires: NetworkAttachRequest, signal: AbortSignal): Promise<Reservation> {
     return this.#holdings.change(wires, signal);
   }
 
@@ -159,7 +168,7 @@ export class MachineNetworks implements EngineNetworks {
 
   connectionsOf(containerId: string): Connections {
     const holding = this.#holdings.all.get(containerId);
-    if (holding !== undefined) return heldConnections(holding);
+    if (holding !== undefined) return standaloneConnections(holding);
     const task = this.#options.node.taskWires(containerId);
     return task === undefined ? UNCONNECTED : taskConnections(containerId, task);
   }
@@ -181,13 +190,13 @@ export class MachineNetworks implements EngineNetworks {
     const { bridge, clock, runDir } = this.#options;
     mkdirSync(runDir, { recursive: true, mode: 0o700 });
     bridge.host({
-      addresses: () => this.#members.on(BRIDGE.id).flatMap(({ addresses }) => addresses.map(bare)),
+      addresses: () => this.#members.on(BRIDGE.id).flatMap(({ addresses }) => addresses.map(stripPrefixLength)),
       subnets: () => this.#catalog.custom().flatMap(({ subnets }) => subnets),
     });
     await bridge.start(signal);
     await this.#catalog.start(signal);
     const repair = (): Promise<void> => bridge.repair().then(() => this.#catalog.repair(signal));
-    const stop = watchRules({ worker: bridge.worker, clock, repair, tables: [TABLES.v4, MACHINE_TABLES.v4] });
+    const stop = watchRules({ worker: bridge.worker, clock, repair, tables: [TABLES.v4, LOCAL_TABLES.v4] });
     signal.addEventListener("abort", stop, { once: true });
   }
 

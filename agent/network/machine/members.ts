@@ -1,7 +1,7 @@
 // Tracks which containers are on each network, with their addresses and DNS names. Pure.
 
 import type { NetworkEntry } from "../../../proto/gen/networks.ts";
-import { bare } from "../names/dns-names.ts";
+import { stripPrefixLength } from "../names/dns-names.ts";
 import type { NameRecord } from "../names/network-names.ts";
 import { BRIDGE, isPredefined } from "./network.ts";
 import type { Endpoint } from "./types.ts";
@@ -61,11 +61,12 @@ export class Members {
       names.some((each) => spellings.includes(each.toLowerCase())),
     );
     if (found.length === 0) return undefined;
-    return { addresses: found.flatMap(({ addresses }) => addresses.map(bare)), lasting: false };
+    return { addresses: found.flatMap(({ addresses }) => addresses.map(stripPrefixLength)), lasting: false };
   }
 
   reverse(address: string, { network }: Member): string | undefined {
-    const name = this.on(network.id).find(({ addresses }) => addresses.map(bare).includes(address))?.names[0];
+    const name = this.on(network.id).find(({ addresses }) => addresses.map(stripPrefixLength).includes(address))
+      ?.names[0];
     return name === undefined ? undefined : `${name}.${network.name}`;
   }
 }
@@ -84,14 +85,16 @@ export function hasNames({ addresses, links, network }: Member): boolean {
  * Returns the address and gateway of a container's default route, for IPv4 and then IPv6 if it has any. Published ports
  * forward to the same addresses.
  */
-export function waysOut(members: readonly Member[]): readonly { readonly address: string; readonly via: string }[] {
+export function defaultRoutesOf(
+  members: readonly Member[],
+): readonly { readonly address: string; readonly via: string }[] {
   const open = members
     .filter((each) => isBridged(each) && !each.network.internal)
     .sort((a, b) => b.priority - a.priority);
   return [0, 1].flatMap((family) => {
     const member = open.find(({ addresses }) => addresses.length > family);
     const [address, via] = [member?.addresses[family], member?.network.gateways[family]];
-    return address === undefined || via === undefined ? [] : [{ address: bare(address), via }];
+    return address === undefined || via === undefined ? [] : [{ address: stripPrefixLength(address), via }];
   });
 }
 

@@ -5,13 +5,13 @@ import { NetworkEntry } from "../../../proto/gen/networks.ts";
 import { type IpamConfig, NetworkSpec } from "../../../proto/gen/specs.ts";
 import { BRIDGE_DRIVER, HOST_DRIVER, MTU_OPTION, NULL_DRIVER } from "../../../proto/model/network-driver.ts";
 
-export interface NetworkWish {
+export interface LocalNetworkRequest {
   readonly spec: NetworkSpec;
   /** Addresses excluded from allocation, keyed by the name of their owner. */
   readonly auxiliary: Readonly<Record<string, string>>;
 }
 
-export interface MachineNetwork extends NetworkWish {
+export interface LocalNetwork extends LocalNetworkRequest {
   readonly id: string;
   readonly createdAtMs: number;
   /** Fully populated, IPv4 first. */
@@ -30,16 +30,16 @@ export const DEVICE_PREFIX = "tsnet";
 const DEVICE_LENGTH = 15;
 const ETHERNET_MTU = 1_500;
 
-export const BRIDGE: MachineNetwork = predefined({ name: "bridge", driver: BRIDGE_DRIVER });
-export const HOST: MachineNetwork = predefined({ name: "host", driver: HOST_DRIVER });
-export const NONE: MachineNetwork = predefined({ name: "none", driver: NULL_DRIVER });
+export const BRIDGE: LocalNetwork = predefined({ name: "bridge", driver: BRIDGE_DRIVER });
+export const HOST: LocalNetwork = predefined({ name: "host", driver: HOST_DRIVER });
+export const NONE: LocalNetwork = predefined({ name: "none", driver: NULL_DRIVER });
 
 export function isPredefined({ id }: { readonly id: string }): boolean {
   return id === BRIDGE.id || id === HOST.id || id === NONE.id;
 }
 
 /** Converts to the form that cluster networks have on a node. */
-export function entryOf({ id, ipam, spec }: MachineNetwork): NetworkEntry {
+export function entryOf({ id, ipam, spec }: LocalNetwork): NetworkEntry {
   const { driver, internal, name, options } = spec;
   return {
     ...NetworkEntry.create({ id, name, driver, internal, options }),
@@ -63,6 +63,6 @@ export function idOf(...words: readonly string[]): string {
   return createHash("sha256").update(words.join(" ")).digest("hex");
 }
 
-function predefined(spec: { readonly name: string; readonly driver: string }): MachineNetwork {
+function predefined(spec: { readonly name: string; readonly driver: string }): LocalNetwork {
   return { id: idOf("network", spec.name), createdAtMs: 0, spec: NetworkSpec.create(spec), ipam: [], auxiliary: {} };
 }

@@ -4,43 +4,43 @@
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { overlaps, toIpRange } from "../../../proto/base/ip.ts";
 import { NetworkPlace } from "../../../proto/gen/containers.ts";
-import { isAlias } from "../../../proto/model/network-driver.ts";
-import type { NodeNetwork } from "../bridge/node-network.ts";
+import { isValidAlias } from "../../../proto/model/network-driver.ts";
+import type { DefaultBridge } from "../bridge/node-network.ts";
 import { isMacvlan } from "../device/macvlan.ts";
 import { macOf } from "../mesh/mesh-plan.ts";
-import { bare } from "../names/dns-names.ts";
-import type { MachineRequest } from "../request.ts";
+import { stripPrefixLength } from "../names/dns-names.ts";
+import type { StandaloneNetworkRequest } from "../request.ts";
 import { canonical, chooseAddress } from "./addresses.ts";
 import type { Catalog } from "./catalog.ts";
-import type { ClusterPlaces } from "./cluster.ts";
+import type { ClusterAttachments } from "./cluster.ts";
 import type { Member, Members } from "./members.ts";
 import { BRIDGE, entryOf, idOf } from "./network.ts";
-import { type FoundPlace, INTERFACE_OPTION, checkPlaces } from "./validate.ts";
+import { type ResolvedAttachment, INTERFACE_OPTION, checkAttachments } from "./validate.ts";
 
-export interface PlacesOptions {
-  readonly bridge: NodeNetwork;
+export interface LocalAttachmentsOptions {
+  readonly bridge: DefaultBridge;
   readonly catalog: Catalog;
-  readonly cluster: ClusterPlaces;
+  readonly cluster: ClusterAttachments;
   readonly members: Members;
 }
 
-export interface Asked {
+export interface AttachmentsRequest {
   readonly containerId: string;
-  readonly request: MachineRequest;
+  readonly request: StandaloneNetworkRequest;
   /** The current attachments, which are reused if they are requested again. */
   readonly had: readonly Member[];
 }
 
-const PLACES_MAX = 128;
+const ATTACHMENTS_MAX = 128;
 
-export class Places {
-  readonly #options: PlacesOptions;
+export class LocalAttachments {
+  readonly #options: LocalAttachmentsOptions;
 
-  constructor(options: PlacesOptions) {
+  constructor(options: LocalAttachmentsOptions) {
     this.#options = options;
   }
 
-  async find(place: NetworkPlace, signal: AbortSignal): Promise<FoundPlace> {
+  async find(place: NetworkPlace, signal: AbortSignal): Promise<ResolvedAttachment> {
     const { catalog, cluster, members } = this.#options;
     const ref = place.network === "default" ? BRIDGE.id : place.network;
     const own = catalog.get(ref);
@@ -50,20 +50,20 @@ export class Places {
     return { place, network: entryOf(catalog.byPrefix(ref)), scope: "local" };
   }
 
-  async check(places: readonly NetworkPlace[], signal: AbortSignal): Promise<readonly FoundPlace[]> {
-    if (places.length > PLACES_MAX)
-      throw new SwarmError("InvalidArgument", `a container can be attached to at most ${PLACES_MAX} networks`);
+  async check(places: readonly NetworkPlace[], signal: AbortSignal): Promise<readonly ResolvedAttachment[]> {
+    if (places.length > ATTACHMENTS_MAX)
+      throw new SwarmError("InvalidArgument", `a container can be attached to at most ${ATTACHMENTS_MAX} networks`);
     const found = await Promise.all(places.map((place) => this.find(place, signal)));
-    checkPlaces(found);
-    checkApart(found);
+    checkAttachments(found);
+    checkNoOverlap(found);
     return found;
   }
 
   /** Allocates all attachments or none. The caller must still release the ones that are no longer requested. */
-  async take(asked: Asked, signal: AbortSignal): Promise<readonly Member[]> {
+  async take(asked: AttachmentsRequest, signal: AbortSignal): Promise<readonly Member[]> {
     const found = await this.check(asked.request.places, signal);
     const bridge = NetworkPlace.create({ network: BRIDGE.id });
-    const hidden = needsWayOut(found, asked.request) ? [await this.find(bridge, signal)] : [];
+    const hidden = needsDefaultBridge(found, asked.request) ? [await this.find(bridge, signal)] : [];
     const taken: Member[] = [];
     try {
       for (const each of [...hidden, ...found])
@@ -84,13 +84,17 @@ export class Places {
     await Promise.all(gone.filter(({ scope }) => scope === "swarm").map(({ id }) => cluster.release(id, signal)));
   }
 
-  async #join(found: FoundPlace & { readonly isHidden: boolean }, asked: Asked, signal: AbortSignal): Promise<Member> {
+  async #join(
+    found: ResolvedAttachment & { readonly isHidden: boolean },
+    asked: AttachmentsRequest,
+    signal: AbortSignal,
+  ): Promise<Member> {
     const { isHidden, network, place, scope } = found;
     const { containerId, had, request } = asked;
     const id = idOf(containerId, network.id);
     const old = had.find((each) => each.id === id);
     const names = [...new Set([request.name, ...place.aliases, containerId.slice(0, 12), request.hostname])].filter(
-      isAlias,
+      isValidAlias,
     );
     const device = place.driverOptions[INTERFACE_OPTION] ?? "";
     const fields = {
@@ -109,19 +113,19 @@ export class Places {
       addresses = await this.#options.cluster.take({ ...fields, addresses, mac: "" }, signal);
     // Chosen and recorded in the same tick, so that no two containers get the same address.
     else if (old === undefined) addresses = this.#choose(found);
-    const mac = addresses[0] === undefined ? "" : place.mac.toLowerCase() || macOf(bare(addresses[0]));
+    const mac = addresses[0] === undefined ? "" : place.mac.toLowerCase() || macOf(stripPrefixLength(addresses[0]));
     const member = { ...fields, addresses, mac: old?.mac ?? mac };
     this.#options.members.put(member);
     return member;
   }
 
-  #choose({ network, place }: FoundPlace): readonly string[] {
+  #choose({ network, place }: ResolvedAttachment): readonly string[] {
     const { bridge, catalog, members } = this.#options;
     if (network.id === BRIDGE.id) return [bridge.lend()];
     const { auxiliary, ipam } = catalog.byPrefix(network.id);
     const taken = new Map(Object.entries(auxiliary).map(([name, address]) => [canonical(address), name]));
     for (const { addresses, names } of members.on(network.id))
-      for (const address of addresses) taken.set(bare(address), `container ${names[0] ?? ""}`);
+      for (const address of addresses) taken.set(stripPrefixLength(address), `container ${names[0] ?? ""}`);
     return ipam.map((config, at) =>
       chooseAddress(config, { network: network.name, taken, asked: at === 0 ? place.address : place.addressV6 }),
     );
@@ -138,14 +142,14 @@ export function leaving({ from, to }: Change): readonly Member[] {
 }
 
 /** As for tasks, an overlay has no gateway, and host ports do not forward into cluster networks. */
-function needsWayOut(places: readonly FoundPlace[], { ports }: MachineRequest): boolean {
+function needsDefaultBridge(places: readonly ResolvedAttachment[], { ports }: StandaloneNetworkRequest): boolean {
   const open = places.filter(({ network }) => !network.internal);
   if (open.length === 0 || open.some(({ scope }) => scope === "local")) return false;
   return ports.length > 0 || !open.some(({ network }) => isMacvlan(network));
 }
 
 /** Overlaps are possible because a node does not know every cluster subnet when it creates a local network. */
-function checkApart(places: readonly FoundPlace[]): void {
+function checkNoOverlap(places: readonly ResolvedAttachment[]): void {
   const all = places.flatMap(({ network: { name, subnets } }) =>
     subnets.map((subnet) => ({ title: `${name} (${subnet})`, range: toIpRange(subnet) })),
   );

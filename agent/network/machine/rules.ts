@@ -13,10 +13,18 @@ import {
 import { ipBytes } from "../../../proto/base/ip.ts";
 import type { NetworkEntry } from "../../../proto/gen/networks.ts";
 import { protocolName } from "../../../proto/model/port.ts";
-import { CHAINS, type Family, LOOPBACK, WAY_OUT, portMap, tableRules, toMappedPort } from "../bridge/rules.ts";
+import {
+  CHAINS,
+  type Family,
+  LOOPBACK,
+  MASQUERADE_COMMENT,
+  portMap,
+  tableRules,
+  toMappedPort,
+} from "../bridge/rules.ts";
 import {
   DESTINATION,
-  KNOWN,
+  ESTABLISHED,
   type Message,
   R,
   SOURCE,
@@ -24,13 +32,13 @@ import {
   type TableName,
   type TableRule,
 } from "../rule-parts.ts";
-import { asMessage, dropTable, elementKey, lengthOf, notLedOn, placeBytes, within } from "../rule-parts.ts";
+import { asMessage, dropTable, elementKey, lengthOf, dnatExemptions, dnatTargetBytes, within } from "../rule-parts.ts";
 import { type BoundPort, isEverywhere } from "./host-ports.ts";
 import { OPTION, bridgeOf, isOff } from "./network.ts";
 
 const { COMPARE, META, VERDICT, compare, meta, payload, verdict } = expressions;
 const TABLE = "tsswarm-machine";
-export const MACHINE_TABLES: Readonly<Record<Family, TableName>> = {
+export const LOCAL_TABLES: Readonly<Record<Family, TableName>> = {
   v4: { family: nftables.FAMILY.IPV4, table: TABLE },
   v6: { family: nftables.FAMILY.IPV6, table: TABLE },
 };
@@ -38,12 +46,12 @@ export const MAPS = ["bound", "ports"] as const;
 /** Elements per message. */
 const ELEMENTS_MAX = 500;
 
-export interface Lead extends MapElement {
+export interface PortMapping extends MapElement {
   readonly family: Family;
   readonly map: (typeof MAPS)[number];
 }
 
-export function machineRules(family: Family, networks: readonly NetworkEntry[]): readonly TableRule[] {
+export function localRules(family: Family, networks: readonly NetworkEntry[]): readonly TableRule[] {
   const address = payload({ base: 1, offset: DESTINATION[family], length: lengthOf(family) }, R.B + 1);
   const ports = ["prerouting", "output"].flatMap((chain) => [
     {
@@ -59,9 +67,13 @@ export function machineRules(family: Family, networks: readonly NetworkEntry[]):
     expressions: [...within(LOOPBACK, DESTINATION), statements.returned()],
   };
   return [
-    ...(family === "v4" ? [loopback] : notLedOn({ incoming: "prerouting", own: "output" })),
+    ...(family === "v4" ? [loopback] : dnatExemptions({ incoming: "prerouting", own: "output" })),
     ...ports,
-    { chain: "forward", comment: "what was let through goes on", expressions: [...KNOWN, verdict(VERDICT.ACCEPT)] },
+    {
+      chain: "forward",
+      comment: "what was let through goes on",
+      expressions: [...ESTABLISHED, verdict(VERDICT.ACCEPT)],
+    },
     ...networks.flatMap((network) => networkRules(family, network)),
   ];
 }
@@ -75,7 +87,8 @@ function networkRules(family: Family, network: NetworkEntry): readonly TableRule
   const drop = verdict(VERDICT.DROP);
   const isMasqueraded = !network.internal && !isOff(network.options[OPTION.masquerade]);
   const rules: TableRule[] = tableRules({ bridge, family, subnet }).filter(
-    ({ chain, comment }) => chain !== "prerouting" && chain !== "output" && (isMasqueraded || comment !== WAY_OUT),
+    ({ chain, comment }) =>
+      chain !== "prerouting" && chain !== "output" && (isMasqueraded || comment !== MASQUERADE_COMMENT),
   );
   if (network.internal)
     rules.push({ chain: "forward", comment: "no way out", expressions: [...from, ...leaves, drop] });
@@ -89,8 +102,8 @@ function networkRules(family: Family, network: NetworkEntry): readonly TableRule
 }
 
 /** Recreates the table with no ports. */
-export function machineTable(family: Family, networks: readonly NetworkEntry[]): readonly Message[] {
-  const table = MACHINE_TABLES[family];
+export function localTable(family: Family, networks: readonly NetworkEntry[]): readonly Message[] {
+  const table = LOCAL_TABLES[family];
   const { data, key } = portMap(family);
   const { IPV4, IPV6 } = nftablesSets.TYPE;
   const withAddress = {
@@ -103,28 +116,28 @@ export function machineTable(family: Family, networks: readonly NetworkEntry[]):
     nftables.addMap(table, { name: "ports", key, data }),
     nftables.addMap(table, { name: "bound", key: withAddress, data }),
     ...Object.entries(CHAINS).map(([chain, base]) => nftables.addBaseChain({ ...table, chain }, base)),
-    ...machineRules(family, networks).map(asMessage(table)),
+    ...localRules(family, networks).map(asMessage(table)),
   ];
 }
 
 /** Maps each port to the container address of the same family. `addresses` have no prefix lengths. */
-export function leadsOf(ports: readonly BoundPort[], addresses: readonly string[]): readonly Lead[] {
-  return ports.flatMap(({ hostIp, port }): Lead[] => {
+export function portMappingsOf(ports: readonly BoundPort[], addresses: readonly string[]): readonly PortMapping[] {
+  return ports.flatMap(({ hostIp, port }): PortMapping[] => {
     const family = familyOf(hostIp);
     const address = addresses.find((each) => familyOf(each) === family);
     if (address === undefined) return [];
     const key = elementKey({ protocol: protocolName(port.protocol), port: port.publishedPort });
-    const data = placeBytes({ address, port: port.targetPort });
+    const data = dnatTargetBytes({ address, port: port.targetPort });
     if (isEverywhere(hostIp)) return [{ family, map: "ports", key, data }];
     return [{ family, map: "bound", key: Buffer.concat([key, ipBytes(hostIp)]), data }];
   });
 }
 
-export function leadMessages(action: "add" | "delete", mappings: readonly Lead[]): readonly Message[] {
+export function portMappingMessages(action: "add" | "delete", mappings: readonly PortMapping[]): readonly Message[] {
   const messages: Message[] = [];
   for (const family of ["v4", "v6"] as const)
     for (const map of MAPS) {
-      const name = { ...MACHINE_TABLES[family], map };
+      const name = { ...LOCAL_TABLES[family], map };
       const left = mappings.filter((mapping) => mapping.family === family && mapping.map === map);
       while (left.length > 0) {
         const part = left.splice(0, ELEMENTS_MAX);

@@ -1,7 +1,7 @@
 // The interface that the engine and the API use for the networks of standalone containers. It needs no cluster.
 
 import type { NetworkPlace, PublishedPort } from "../../../proto/gen/containers.ts";
-import type { ContainerWires, NetworkRequest, Reservation } from "../request.ts";
+import type { NetworkAttachRequest, NetworkRequest, Reservation } from "../request.ts";
 
 export interface NamedNetwork {
   readonly id: string;
@@ -56,11 +56,11 @@ export interface EngineNetworks {
     request: { readonly containerId: string; readonly network: NetworkRequest },
     signal: AbortSignal,
   ): Promise<Reservation>;
-  attach(wires: ContainerWires, signal: AbortSignal): Promise<void>;
+  attach(wires: NetworkAttachRequest, signal: AbortSignal): Promise<void>;
   /** Adopts a container that a previous daemon attached. */
-  resume(wires: ContainerWires, signal: AbortSignal): Promise<void>;
+  resume(wires: NetworkAttachRequest, signal: AbortSignal): Promise<void>;
   /** Changes a running container's attachments or name. Rolls back on failure. */
-  change(wires: ContainerWires, signal: AbortSignal): Promise<Reservation>;
+  change(wires: NetworkAttachRequest, signal: AbortSignal): Promise<Reservation>;
   withdraw(containerId: string, signal: AbortSignal): Promise<void>;
   detach(containerId: string, signal: AbortSignal): Promise<void>;
   /** Releases the resources of all other standalone containers. Tasks are not affected. */

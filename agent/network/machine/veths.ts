@@ -6,18 +6,18 @@ import { rtnetlink, rtnetlinkRouting } from "../../../native/index.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { ipBytes, toIpRange } from "../../../proto/base/ip.ts";
-import { GUEST_VETH } from "../bridge/guests.ts";
-import type { MeshSpace, Where } from "../mesh/mesh-space.ts";
-import { bare } from "../names/dns-names.ts";
+import { STANDALONE_VETH_PREFIX } from "../bridge/guests.ts";
+import type { NamespaceClient, NamespaceRef } from "../mesh/mesh-space.ts";
+import { stripPrefixLength } from "../names/dns-names.ts";
 import type { Message } from "../rule-parts.ts";
 import { settingsV6 } from "./bridges.ts";
-import { type Member, isBridged, waysOut } from "./members.ts";
+import { type Member, isBridged, defaultRoutesOf } from "./members.ts";
 import { OPTION, bridgeOf, isOff } from "./network.ts";
 
 export class Veths {
-  readonly #space: MeshSpace;
+  readonly #space: NamespaceClient;
 
-  constructor(space: MeshSpace) {
+  constructor(space: NamespaceClient) {
     this.#space = space;
   }
 
@@ -41,7 +41,7 @@ export class Veths {
       this.#space.set({ pid }, [announce, ...settingsV6(name, addresses.length > 1)]),
     ]);
     const own = addresses.map((each) =>
-      rtnetlink.addAddress({ index, address: bare(each), prefix: toIpRange(each).prefix }),
+      rtnetlink.addAddress({ index, address: stripPrefixLength(each), prefix: toIpRange(each).prefix }),
     );
     await this.#space.route({ pid }, [...own.slice(0, 1), rtnetlink.setUp(index), ...own.slice(1)]);
   }
@@ -52,7 +52,7 @@ export class Veths {
 
   /** Sets the container's default routes for these attachments. */
   async setDefaultRoutes(members: readonly Member[], pid: number): Promise<void> {
-    const routes = waysOut(members).map(({ via }) => ({ to: via.includes(":") ? "::/0" : "0.0.0.0/0", via }));
+    const routes = defaultRoutesOf(members).map(({ via }) => ({ to: via.includes(":") ? "::/0" : "0.0.0.0/0", via }));
     await this.#space.route({ pid }, routes.map(rtnetlinkRouting.putRoute));
   }
 
@@ -60,7 +60,7 @@ export class Veths {
   async repair(links: readonly rtnetlink.Link[], members: readonly Member[]): Promise<void> {
     const owners = new Map(members.filter(isBridged).map((member) => [vethOf(member), member]));
     const indexes = new Map(links.map(({ index, name }) => [name, index]));
-    const veths = links.filter(({ kind, name }) => kind === "veth" && name.startsWith(GUEST_VETH));
+    const veths = links.filter(({ kind, name }) => kind === "veth" && name.startsWith(STANDALONE_VETH_PREFIX));
     // Send all requests in this tick, before another container can reuse one of the names.
     const repairs = veths.map(async (link) => {
       const owner = owners.get(link.name);
@@ -83,7 +83,7 @@ export class Veths {
     return device || `eth${number}`;
   }
 
-  async #indexOf(where: Where, name: string): Promise<number> {
+  async #indexOf(where: NamespaceRef, name: string): Promise<number> {
     const [link] = rtnetlink.linksOf(await this.#space.list(where, rtnetlink.getLink(name)));
     return defined(link, "an interface in the kernel's reply").index;
   }
@@ -96,5 +96,5 @@ function portSettings(member: Member): readonly Message[] {
 }
 
 function vethOf({ addresses }: Member): string {
-  return `${GUEST_VETH}${ipBytes(bare(addresses[0] ?? "")).toString("hex")}`;
+  return `${STANDALONE_VETH_PREFIX}${ipBytes(stripPrefixLength(addresses[0] ?? "")).toString("hex")}`;
 }

@@ -1,18 +1,18 @@
 // Applies attachment changes to a standalone container's network namespace: veths, routes, interfaces on cluster
 // networks, its DNS server and its port forwarding.
 
-import { type Resolver, type Wiring, isEnclosed } from "../part.ts";
+import { type Resolver, type NetworkSandbox, isInternalOnly } from "../part.ts";
 import type { Resolvers } from "../names/resolvers.ts";
-import type { NodeNetworks } from "../node-networks.ts";
+import type { ClusterNetworks } from "../node-networks.ts";
 import type { Reservation } from "../request.ts";
 import type { Firewall, Published } from "./firewall.ts";
 import type { BoundPort } from "./host-ports.ts";
-import { type Member, type Members, hasNames, isBridged, waysOut } from "./members.ts";
+import { type Member, type Members, hasNames, isBridged, defaultRoutesOf } from "./members.ts";
 import { leaving } from "./places.ts";
 import type { Veths } from "./veths.ts";
 
 /** The network resources allocated to one container. */
-export interface Holding {
+export interface NetworkAllocation {
   /** The container ID. */
   readonly id: string;
   /** A process in its namespace, or 0 if it is not attached yet. */
@@ -24,63 +24,64 @@ export interface Holding {
   readonly shared?: Reservation;
 }
 
-export interface WiresOptions {
-  readonly node: NodeNetworks;
+export interface SandboxesOptions {
+  readonly node: ClusterNetworks;
   readonly members: Members;
   readonly veths: Veths;
   readonly firewall: Firewall;
   readonly resolvers: Resolvers;
 }
 
-export class Wires {
-  readonly #options: WiresOptions;
+export class Sandboxes {
+  readonly #options: SandboxesOptions;
 
-  constructor(options: WiresOptions) {
+  constructor(options: SandboxesOptions) {
     this.#options = options;
   }
 
-  async change(holding: Holding, had: readonly Member[], signal: AbortSignal): Promise<void> {
+  async change(holding: NetworkAllocation, had: readonly Member[], signal: AbortSignal): Promise<void> {
     const { firewall, node, veths } = this.#options;
     const { id, members, pid } = holding;
     const [gone, come] = [leaving({ from: had, to: members }), leaving({ from: members, to: had })];
     for (const member of come.filter(isBridged)) await veths.plug(member, pid);
     for (const member of gone.filter(isBridged)) await veths.unplug(member);
     // Routes that the container set itself are kept as long as its default route is unchanged.
-    if (JSON.stringify(waysOut(had)) !== JSON.stringify(waysOut(members))) await veths.setDefaultRoutes(members, pid);
-    if ([...gone, ...come].some(isShared)) await node.attachStandalone(wiringOf(holding), signal);
+    if (JSON.stringify(defaultRoutesOf(had)) !== JSON.stringify(defaultRoutesOf(members)))
+      await veths.setDefaultRoutes(members, pid);
+    if ([...gone, ...come].some(isClusterScoped)) await node.attachStandalone(sandboxOf(holding), signal);
     await this.#serveNames(holding);
     await firewall.publish(id, publishedBy(holding));
   }
 
   /** Restarts the features that need a running daemon. */
-  async resume(holding: Holding, signal: AbortSignal): Promise<void> {
+  async resume(holding: NetworkAllocation, signal: AbortSignal): Promise<void> {
     await this.#serveNames(holding);
-    if (holding.members.some(isShared)) await this.#options.node.resumeStandalone(wiringOf(holding), signal);
+    if (holding.members.some(isClusterScoped)) await this.#options.node.resumeStandalone(sandboxOf(holding), signal);
   }
 
   /** Cleans up after a container has exited. */
-  async end({ id, members, ports }: Holding, signal: AbortSignal): Promise<void> {
+  async end({ id, members, ports }: NetworkAllocation, signal: AbortSignal): Promise<void> {
     const { firewall, node, resolvers } = this.#options;
     resolvers.close(id);
     await firewall.publish(id, { ports, addresses: [] });
-    if (members.some(isShared)) await node.detach(id, signal);
+    if (members.some(isClusterScoped)) await node.detach(id, signal);
   }
 
   /** A container keeps its DNS server once it has one, because its processes may have read resolv.conf only once. */
-  async #serveNames(holding: Holding): Promise<void> {
+  async #serveNames(holding: NetworkAllocation): Promise<void> {
     const { resolvers } = this.#options;
     if (holding.members.some(hasNames) || resolvers.has(holding.id)) await resolvers.serve(this.#resolverOf(holding));
   }
 
-  #resolverOf({ dnsServers, id, members: own, pid }: Holding): Resolver {
+  #resolverOf({ dnsServers, id, members: own, pid }: NetworkAllocation): Resolver {
     const { members, node } = this.#options;
-    const local = own.filter((each) => hasNames(each) && !isShared(each));
+    const local = own.filter((each) => hasNames(each) && !isClusterScoped(each));
     return {
       containerId: id,
       title: `container ${id.slice(0, 12)}`,
       pid,
       dnsServers,
-      isEnclosed: own.length === 0 || isEnclosed(own.map(({ network }) => network)),
+      isEnclosed: own.length === 0 || isInternalOnly(own.map(({ network }) => network)),
       find: (name) => local.flatMap((each) => members.find(name, each) ?? [])[0] ?? node.resolverOf(id)?.find(name),
       reverse: (address) =>
         local.flatMap((each) => members.reverse(address, each) ?? [])[0] ?? node.resolverOf(id)?.reverse(address),
@@ -89,20 +90,20 @@ export class Wires {
   }
 }
 
-export function publishedBy({ members, ports }: Holding): Published {
-  return { ports, addresses: waysOut(members).map(({ address }) => address) };
+export function publishedBy({ members, ports }: NetworkAllocation): Published {
+  return { ports, addresses: defaultRoutesOf(members).map(({ address }) => address) };
 }
 
-export function isShared({ scope }: Member): boolean {
+export function isClusterScoped({ scope }: Member): boolean {
   return scope === "swarm";
 }
 
-function wiringOf({ dnsServers, id, members, pid }: Holding): Wiring {
+function sandboxOf({ dnsServers, id, members, pid }: NetworkAllocation): NetworkSandbox {
   return {
     containerId: id,
     taskId: id.slice(0, 12),
     pid,
-    attachments: members.filter(isShared),
+    attachments: members.filter(isClusterScoped),
     dnsServers,
     isStandalone: true,
   };

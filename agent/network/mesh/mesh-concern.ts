@@ -2,14 +2,14 @@
 // not on the ingress network. Pure.
 
 import type { NetworkTable, TableChanges } from "../part.ts";
-import { Seen } from "../table/seen.ts";
+import { ChangeTracker } from "../table/seen.ts";
 
-export class MeshConcern {
+export class MeshChangeFilter {
   readonly #seen = {
-    endpoints: new Seen("endpoints"),
-    networks: new Seen("networks"),
-    nodes: new Seen("nodes"),
-    services: new Seen("services"),
+    endpoints: new ChangeTracker("endpoints"),
+    networks: new ChangeTracker("networks"),
+    nodes: new ChangeTracker("nodes"),
+    services: new ChangeTracker("services"),
   };
 
   /** `changes` are those since the last call. */

@@ -20,7 +20,7 @@ import {
   localSets,
 } from "./mesh-ingress-rules.ts";
 import { MESH } from "./mesh-names.ts";
-import { type MeshPlan, bare } from "./mesh-plan.ts";
+import { type MeshPlan, stripPrefixLength } from "./mesh-plan.ts";
 import {
   HOST_TABLE,
   type HostOptions,
@@ -32,13 +32,13 @@ import {
   portRuleTexts,
 } from "./mesh-rules.ts";
 import { ruleText } from "../rule-parts.ts";
-import type { MeshSpace } from "./mesh-space.ts";
+import type { NamespaceClient } from "./mesh-space.ts";
 
-type Received = Awaited<ReturnType<MeshSpace["list"]>>;
+type Received = Awaited<ReturnType<NamespaceClient["list"]>>;
 type TableName = Parameters<typeof nftables.addTable>[0];
-type Place = "host" | "ingress";
+type MeshNamespace = "host" | "ingress";
 
-export interface MeshWanted {
+export interface DesiredMesh {
   readonly plan: MeshPlan;
   readonly devices: { readonly host: number; readonly ingress: number; readonly vxlan: number };
   readonly constants: MeshConstants;
@@ -53,9 +53,9 @@ export interface MeshWanted {
 const FAMILIES = [rtnetlink.AF.INET, rtnetlink.AF.INET6] as const;
 const MAIN_TABLE = 254;
 const UNREACHABLE = 7;
-const NAMES: Readonly<Record<Place, string>> = { host: "on this node", ingress: "in the ingress namespace" };
+const NAMES: Readonly<Record<MeshNamespace, string>> = { host: "on this node", ingress: "in the ingress namespace" };
 
-export async function meshDrift(space: MeshSpace, wanted: MeshWanted): Promise<string[]> {
+export async function meshDrift(space: NamespaceClient, wanted: DesiredMesh): Promise<string[]> {
   return [
     ...(await deviceDrift(space, wanted)),
     ...(await constantDrift(space, "host", wanted.constants.host)),
@@ -68,7 +68,7 @@ export async function meshDrift(space: MeshSpace, wanted: MeshWanted): Promise<s
   ];
 }
 
-async function deviceDrift(space: MeshSpace, { devices, mtu, vxlan }: MeshWanted): Promise<readonly string[]> {
+async function deviceDrift(space: NamespaceClient, { devices, mtu, vxlan }: DesiredMesh): Promise<readonly string[]> {
   const inside = await space.list("ingress", rtnetlink.dumpLinks());
   const links = {
     host: rtnetlink.linksOf(await space.list("host", rtnetlink.dumpLinks())),
@@ -90,7 +90,11 @@ async function deviceDrift(space: MeshSpace, { devices, mtu, vxlan }: MeshWanted
     .map(({ name }) => `the interface ${name}`);
 }
 
-async function constantDrift(space: MeshSpace, place: Place, wanted: SpaceConstants): Promise<readonly string[]> {
+async function constantDrift(
+  space: NamespaceClient,
+  place: MeshNamespace,
+  wanted: SpaceConstants,
+): Promise<readonly string[]> {
   const addresses = new Set<string>();
   const routes = new Set<string>();
   const rules = new Set<string>();
@@ -137,8 +141,8 @@ function routeText(route: {
   return `${route.to} via ${route.via ?? "nothing"} in ${route.table ?? MAIN_TABLE} type ${route.type}`;
 }
 
-async function entryDrift(space: MeshSpace, { devices, entries }: MeshWanted): Promise<readonly string[]> {
-  const known = await ofKernel(space, devices.vxlan);
+async function entryDrift(space: NamespaceClient, { devices, entries }: DesiredMesh): Promise<readonly string[]> {
+  const known = await readKernelEntries(space, devices.vxlan);
   return [
     ...[...entries.keys()].filter((text) => !known.has(text)),
     ...[...known.keys()].filter((text) => !entries.has(text)).map((text) => `${text} (stale)`),
@@ -146,7 +150,10 @@ async function entryDrift(space: MeshSpace, { devices, entries }: MeshWanted): P
 }
 
 /** Reads the kernel's entries for other nodes and their tasks, keyed by their text. */
-export async function ofKernel(space: MeshSpace, vxlan: number): Promise<ReadonlyMap<string, MeshEntry>> {
+export async function readKernelEntries(
+  space: NamespaceClient,
+  vxlan: number,
+): Promise<ReadonlyMap<string, MeshEntry>> {
   const entries: MeshEntry[] = [];
   for (const { index, mac, underlay } of rtnetlinkNeighbours.forwardsOf(
     await space.list("ingress", rtnetlinkNeighbours.dumpForwards()),
@@ -159,12 +166,12 @@ export async function ofKernel(space: MeshSpace, vxlan: number): Promise<Readonl
   for (const family of FAMILIES)
     for (const route of rtnetlinkRouting.routesOf(await space.list("ingress", rtnetlinkRouting.dumpRoutes(family))))
       if (route.index === vxlan && route.table === MAIN_TABLE && route.via !== undefined)
-        entries.push({ kind: "route", to: bare(route.to), via: route.via });
+        entries.push({ kind: "route", to: stripPrefixLength(route.to), via: route.via });
   return new Map(entries.map((entry) => [entryText(entry), entry]));
 }
 
-async function ruleDrift(space: MeshSpace, { plan, host, devices }: MeshWanted): Promise<readonly string[]> {
-  const wanted: readonly (readonly [Place, TableName, readonly string[], string])[] = [
+async function ruleDrift(space: NamespaceClient, { plan, host, devices }: DesiredMesh): Promise<readonly string[]> {
+  const wanted: readonly (readonly [MeshNamespace, TableName, readonly string[], string])[] = [
     ["host", HOST_TABLE, [...hostRules(host).map(ruleText), ...portRuleTexts(plan.ports)], "the rules on this node"],
     ["ingress", INGRESS_TABLE, ingressRules({ plan, devices }).map(ruleText), "the rules in the ingress namespace"],
     ["ingress", EGRESS_TABLE, egressRules(plan).map(ruleText), "the egress rule for other nodes"],
@@ -177,9 +184,9 @@ async function ruleDrift(space: MeshSpace, { plan, host, devices }: MeshWanted):
   return found;
 }
 
-async function setDrift(space: MeshSpace, { plan, local }: MeshWanted): Promise<readonly string[]> {
+async function setDrift(space: NamespaceClient, { plan, local }: DesiredMesh): Promise<readonly string[]> {
   const found: string[] = [];
-  const elements = (place: Place, name: SetName): Promise<Received> =>
+  const elements = (place: MeshNamespace, name: SetName): Promise<Received> =>
     space.nftList(place, nftables.dumpElements({ family: name.family, table: name.table, map: name.set }));
   const known = nftablesSets.verdictsOf(await elements("host", PORTS));
   if (!sameTexts(known.map(elementText), portElements(plan.ports).map(elementText))) found.push("the published ports");

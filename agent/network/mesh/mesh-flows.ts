@@ -3,7 +3,7 @@
 
 import type { conntrack } from "../../../native/index.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/port.ts";
-import { type Delivery, FLOW_PROTOCOLS, type Place, deliveriesOf } from "../flows/port-flows.ts";
+import { type Delivery, FLOW_PROTOCOLS, type AddressPort, deliveriesOf } from "../flows/port-flows.ts";
 import { subnetOf } from "./mesh-constants.ts";
 import { type MeshPlan, type MeshPort, addressTexts, portKey } from "./mesh-plan.ts";
 
@@ -53,7 +53,7 @@ function routesOf(plan: MeshPlan, protocol: number): string {
     .join();
 }
 
-function isBackend({ backends }: MeshPort, { address, port }: Place): boolean {
+function isBackend({ backends }: MeshPort, { address, port }: AddressPort): boolean {
   return backends.some((each) => each.port === port && (each.address.v4 === address || each.address.v6 === address));
 }
 

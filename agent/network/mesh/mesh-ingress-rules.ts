@@ -21,7 +21,7 @@ import {
   within,
 } from "../rule-parts.ts";
 import { MESH } from "./mesh-names.ts";
-import type { MeshPlan, Pair } from "./mesh-plan.ts";
+import type { MeshPlan, AddressPair } from "./mesh-plan.ts";
 
 type TableName = Parameters<typeof nftables.addTable>[0];
 
@@ -33,17 +33,17 @@ const { COMPARE, META, compare, conntrack, mask, meta, payload } = expressions;
 export const INGRESS_TABLE: TableName = { family: nftables.FAMILY.INET, table: "mesh" };
 export const EGRESS_TABLE: TableName = { family: nftablesSets.FAMILY_NETDEV, table: "mesh" };
 /** Addresses of this node's tasks. */
-export const LOCAL: Readonly<Record<keyof Pair, SetName>> = {
+export const LOCAL: Readonly<Record<keyof AddressPair, SetName>> = {
   v4: { ...INGRESS_TABLE, set: "local4" },
   v6: { ...INGRESS_TABLE, set: "local6" },
 };
 /** The subset that may reply but not open connections. */
-export const ENCLOSED: Readonly<Record<keyof Pair, SetName>> = {
+export const INTERNAL_ONLY: Readonly<Record<keyof AddressPair, SetName>> = {
   v4: { ...INGRESS_TABLE, set: "enclosed4" },
   v6: { ...INGRESS_TABLE, set: "enclosed6" },
 };
 export interface LocalTask {
-  readonly address: Pair;
+  readonly address: AddressPair;
   /** The task is attached only to internal networks. */
   readonly enclosed: boolean;
 }
@@ -74,12 +74,12 @@ export interface IngressOptions {
 export function ingressRules({ plan, devices }: IngressOptions): readonly TableRule[] {
   const families = familiesOf(plan);
   const cameBy = (index: number): TableRule["expressions"] => [meta(META.IIF, R.A), compare(R.A, hostU32(index))];
-  const toLocal = (family: keyof Pair): TableRule["expressions"] => [
+  const toLocal = (family: keyof AddressPair): TableRule["expressions"] => [
     ...ofFamily(family),
     payload({ base: 1, offset: DESTINATION[family], length: lengthOf(family) }, R.A),
     statements.inSet({ name: LOCAL[family].set, from: R.A }),
   ];
-  const isGone = (family: keyof Pair): TableRule["expressions"] => [
+  const isGone = (family: keyof AddressPair): TableRule["expressions"] => [
     ...[meta(META.L4PROTO, R.A), compare(R.A, Buffer.from([TCP]))],
     ...ofFamily(family),
     ...within(plan.subnets[family] ?? "", DESTINATION),
@@ -152,7 +152,7 @@ export function ingressRules({ plan, devices }: IngressOptions): readonly TableR
         ...[conntrack(CT.DIRECTION, R.A), compare(R.A, Buffer.from([DIRECTION.ORIGINAL]))],
         ...ofFamily(family),
         payload({ base: 1, offset: SOURCE[family], length: lengthOf(family) }, R.A),
-        statements.inSet({ name: ENCLOSED[family].set, from: R.A }),
+        statements.inSet({ name: INTERNAL_ONLY[family].set, from: R.A }),
         statements.reject("unreachable"),
       ],
     })),
@@ -175,7 +175,7 @@ export function ingressMessages(options: IngressOptions, local: readonly LocalTa
   return [
     ...dropTable(INGRESS_TABLE),
     nftables.addTable(INGRESS_TABLE),
-    ...[LOCAL, ENCLOSED].flatMap(({ v4, v6 }) => [
+    ...[LOCAL, INTERNAL_ONLY].flatMap(({ v4, v6 }) => [
       nftablesSets.addSet(v4, { type: TYPE.IPV4, length: 4 }),
       nftablesSets.addSet(v6, { type: TYPE.IPV6, length: 16 }),
     ]),
@@ -223,11 +223,11 @@ export function localSets(local: readonly LocalTask[]): readonly (readonly [SetN
   const enclosed = local.filter((each) => each.enclosed);
   return (["v4", "v6"] as const).flatMap((family) => [
     [LOCAL[family], keysOf(local, family)] as const,
-    [ENCLOSED[family], keysOf(enclosed, family)] as const,
+    [INTERNAL_ONLY[family], keysOf(enclosed, family)] as const,
   ]);
 }
 
-function keysOf(local: readonly LocalTask[], family: keyof Pair): readonly Buffer[] {
+function keysOf(local: readonly LocalTask[], family: keyof AddressPair): readonly Buffer[] {
   return local.flatMap(({ address }) => {
     const text = address[family];
     return text === undefined ? [] : [ipBytes(text)];

@@ -13,22 +13,22 @@ import {
 } from "../../../native/index.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { vxlanOverhead } from "../../../proto/model/network-driver.ts";
-import { keepHearingRouters } from "../bridge/host-v6.ts";
+import { keepAcceptingRouterAdvertisements } from "../bridge/host-v6.ts";
 import { type MeshVeth, MeshVeths } from "./mesh-veths.ts";
 import { type MeshConstants, constantsOf, hostSettings, ingressSettings } from "./mesh-constants.ts";
-import { meshDrift, ofKernel } from "./mesh-drift.ts";
+import { meshDrift, readKernelEntries } from "./mesh-drift.ts";
 import { type MeshEntry, entriesOf, entryChanges, entryText } from "./mesh-entries.ts";
 import { ingressMessages } from "./mesh-ingress-rules.ts";
 import { deleteFlows } from "../flows/flow-table.ts";
 import { changedProtocols, staleFlows } from "./mesh-flows.ts";
 import { MESH } from "./mesh-names.ts";
-import { type MeshPlan, type Pair } from "./mesh-plan.ts";
+import { type MeshPlan, type AddressPair } from "./mesh-plan.ts";
 import { HOST_TABLE, hostMessages, hostSets, portMessages } from "./mesh-rules.ts";
 import { type Message, dropTable } from "../rule-parts.ts";
-import { MeshSpace } from "./mesh-space.ts";
-import { keepOrder } from "../overlay/tunnel-receive.ts";
+import { NamespaceClient } from "./mesh-space.ts";
+import { disableGroOnVethUplink } from "../overlay/tunnel-receive.ts";
 import type { Tunnel } from "../part.ts";
-import { makeVxlanDevice } from "../overlay/vxlan-device.ts";
+import { createVxlanDevice } from "../overlay/vxlan-device.ts";
 
 export interface MeshKernelOptions {
   readonly worker: NetworkWorker;
@@ -50,7 +50,7 @@ const VETH_MAC = { host: "02:42:a9:fe:07:01", ingress: "02:42:a9:fe:07:02" } as 
 
 export class MeshKernel {
   readonly #options: MeshKernelOptions;
-  readonly #space: MeshSpace;
+  readonly #space: NamespaceClient;
   readonly #path: string;
   readonly #veths: MeshVeths;
   /** The applied plan and its interfaces. Undefined if the mesh is not built. */
@@ -61,7 +61,7 @@ export class MeshKernel {
   constructor(options: MeshKernelOptions) {
     this.#options = options;
     this.#path = join(options.dir, "ingress");
-    this.#space = new MeshSpace({ worker: options.worker, path: this.#path });
+    this.#space = new NamespaceClient({ worker: options.worker, path: this.#path });
     this.#veths = new MeshVeths(this.#space);
   }
 
@@ -102,7 +102,7 @@ export class MeshKernel {
     const mtu = this.#mtuOf(plan);
     const found = existsSync(this.#path) ? await this.#drift(built.devices, plan) : ["the ingress namespace"];
     if (found.length > 0) await this.#build(plan);
-    const isLocal = (address: Pair): boolean => !this.#isElsewhere(plan, address);
+    const isLocal = (address: AddressPair): boolean => !this.#isElsewhere(plan, address);
     const known = new Set(plan.addresses.map(({ v4 }) => v4));
     return [...found, ...(await this.#veths.repair({ mtu, isLocal, isKnown: ({ v4 }) => known.has(v4) }))];
   }
@@ -139,7 +139,7 @@ export class MeshKernel {
     this.#built = undefined;
     await this.#space.open();
     const devices = await this.#ensureDevices(plan);
-    await keepHearingRouters();
+    await keepAcceptingRouterAdvertisements();
     await this.#space.set("host", hostSettings());
     await this.#space.set("ingress", ingressSettings());
     const constants = constantsOf(plan, devices);
@@ -154,7 +154,7 @@ export class MeshKernel {
     }
     await this.#veths.adopt();
     await this.#space.nft("ingress", ingressMessages({ plan, devices }, this.#veths.all));
-    this.#entries = await ofKernel(this.#space, devices.vxlan);
+    this.#entries = await readKernelEntries(this.#space, devices.vxlan);
     await this.#writeEntries(devices, this.#wanted(plan));
     const { dataPath, bridge } = this.#options;
     await this.#space.nft("host", hostMessages({ plan, device: devices.host, dataPathPort: dataPath.port, bridge }));
@@ -203,7 +203,7 @@ export class MeshKernel {
   }
 
   /** Whether a remote task has taken over the address of a local task that is about to stop. */
-  #isElsewhere(plan: MeshPlan, address: Pair): boolean {
+  #isElsewhere(plan: MeshPlan, address: AddressPair): boolean {
     return plan.remotes.some((each) => each.serving && each.address.v4 === address.v4);
   }
 
@@ -241,7 +241,7 @@ export class MeshKernel {
     const isThere = known.some((each) => each.index === index && sameVxlan(each, wanted));
     if (!isThere) {
       await this.#space.drop("ingress", [rtnetlink.deleteLink(MESH.vxlan)]);
-      await makeVxlanDevice(this.#space, { network: "ingress", name: MESH.vxlan, mtu, ...wanted });
+      await createVxlanDevice(this.#space, { network: "ingress", name: MESH.vxlan, mtu, ...wanted });
     }
     outside = await this.#links("host");
     inside = await this.#links("ingress");
@@ -251,7 +251,7 @@ export class MeshKernel {
       vxlan: inside.get(MESH.vxlan)?.index ?? missing(MESH.vxlan),
     };
     const tunnel = { worker: this.#options.worker, path: this.#path, index: devices.vxlan, addr: wanted.local };
-    if (!isThere) await keepOrder(tunnel);
+    if (!isThere) await disableGroOnVethUplink(tunnel);
     await this.#space.route("host", [rtnetlinkLinks.setMtu({ index: devices.host, mtu })]);
     await this.#space.route(
       "ingress",

@@ -9,7 +9,7 @@ import type { NetworkTable } from "../part.ts";
 import { parseSubnet } from "../bridge/subnet.ts";
 
 /** Addresses without prefix lengths. `v6` is absent if the network has no IPv6. */
-export interface Pair {
+export interface AddressPair {
   readonly v4: string;
   readonly v6?: string;
 }
@@ -28,7 +28,7 @@ export interface MeshPeer {
 
 /** A task on another node. */
 export interface MeshRemote {
-  readonly address: Pair;
+  readonly address: AddressPair;
   readonly peer: MeshPeer;
   readonly serving: boolean;
 }
@@ -37,22 +37,22 @@ export interface MeshPort {
   readonly protocol: ProtocolName;
   readonly port: number;
   /** The backends in round-robin order. If there are none, clients are rejected immediately. */
-  readonly backends: readonly { readonly address: Pair; readonly port: number }[];
+  readonly backends: readonly { readonly address: AddressPair; readonly port: number }[];
   /** Local addresses on which a host process has bound the port. */
   readonly kept?: readonly string[];
 }
 
 export interface MeshPlan {
-  readonly self: { readonly address: Pair; readonly mac: string };
+  readonly self: { readonly address: AddressPair; readonly mac: string };
   /** In CIDR notation. */
-  readonly subnets: Pair;
+  readonly subnets: AddressPair;
   /** In bytes. */
   readonly mtu: number;
   readonly vni: number;
   readonly peers: readonly MeshPeer[];
   readonly remotes: readonly MeshRemote[];
   /** Addresses of all tasks on the network, on any node. */
-  readonly addresses: readonly Pair[];
+  readonly addresses: readonly AddressPair[];
   /** Sorted by port, then protocol. */
   readonly ports: readonly MeshPort[];
   /** The VNIs of all cluster networks that this node knows. */
@@ -101,7 +101,7 @@ export function planMesh(table: NetworkTable, nodeId: string): MeshPlan | undefi
 
 /** Strips IPv6 from a plan, for kernels that lack it. */
 export function withoutV6(plan: MeshPlan): MeshPlan {
-  const bareV4 = ({ v4 }: Pair): Pair => ({ v4 });
+  const bareV4 = ({ v4 }: AddressPair): AddressPair => ({ v4 });
   return {
     ...plan,
     self: { ...plan.self, address: bareV4(plan.self.address) },
@@ -122,7 +122,7 @@ export function addressTexts(plan: MeshPlan): readonly string[] {
 
 interface Placed {
   readonly entry: EndpointEntry;
-  readonly address: Pair;
+  readonly address: AddressPair;
 }
 
 type Backend = MeshPort["backends"][number];
@@ -168,7 +168,7 @@ export function isMeshPort(port: PortConfig): boolean {
 }
 
 /** Picks one address per family, keeping any prefix length. Returns undefined if there is no IPv4 address. */
-export function pairOf(texts: readonly string[]): Pair | undefined {
+export function pairOf(texts: readonly string[]): AddressPair | undefined {
   const [v4, v6] = [texts.find((text) => !text.includes(":")), texts.find((text) => text.includes(":"))];
   if (v4 === undefined) return undefined;
   return v6 === undefined ? { v4 } : { v4, v6: normal(v6) };
@@ -180,16 +180,16 @@ function normal(cidr: string): string {
   return [ipText(ipBytes(address)), ...prefix].join("/");
 }
 
-function addressOf(node: NodeEntry): Pair | undefined {
-  return pairOf(node.ingressAddresses.map(bare));
+function addressOf(node: NodeEntry): AddressPair | undefined {
+  return pairOf(node.ingressAddresses.map(stripPrefixLength));
 }
 
 /** Returns the addresses without prefix lengths. */
 export function addressesOn(entry: Pick<EndpointEntry, "addresses">, network: NetworkEntry): readonly string[] {
-  return entry.addresses.filter((each) => each.networkId === network.id).map((each) => bare(each.address));
+  return entry.addresses.filter((each) => each.networkId === network.id).map((each) => stripPrefixLength(each.address));
 }
 
-export function bare(address: string): string {
+export function stripPrefixLength(address: string): string {
   return address.replace(/\/.*$/, "");
 }
 

@@ -7,7 +7,7 @@ import { expressions, interfaceName, nftables, nftablesSets, statements, u16be }
 import { ipBytes } from "../../../proto/base/ip.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/port.ts";
 import { MESH } from "./mesh-names.ts";
-import { type MeshPlan, type MeshPort, type Pair, portKey } from "./mesh-plan.ts";
+import { type MeshPlan, type MeshPort, type AddressPair, portKey } from "./mesh-plan.ts";
 import {
   DESTINATION,
   type TableRule,
@@ -18,15 +18,15 @@ import {
   TO_OWN_PORT,
   TRANSLATED,
   type TableName,
-  UNASKED,
+  UNSOLICITED,
   asMessage,
   dropTable,
   elementKey,
   hostU32,
   lengthOf,
-  notLedOn,
+  dnatExemptions,
   ofFamily,
-  placeBytes,
+  dnatTargetBytes,
   ruleText,
   within,
 } from "../rule-parts.ts";
@@ -41,7 +41,7 @@ const { COMPARE, META, VERDICT, compare, conntrack, mask, meta, payload, verdict
 
 export const HOST_TABLE: TableName = { family: nftables.FAMILY.INET, table: "tsm" };
 export const PORTS: SetName = { ...HOST_TABLE, set: "ports" };
-const PEERS: Readonly<Record<keyof Pair, SetName>> = {
+const PEERS: Readonly<Record<keyof AddressPair, SetName>> = {
   v4: { ...HOST_TABLE, set: "peers4" },
   v6: { ...HOST_TABLE, set: "peers6" },
 };
@@ -78,7 +78,7 @@ export function hostRules({ plan, device, dataPathPort, bridge }: HostOptions): 
   const fromMesh = [meta(META.IIF, R.A), compare(R.A, hostU32(device))];
   const fromBridge = [meta(META.IIFNAME, R.A), compare(R.A, interfaceName(bridge))];
   const published = [...TO_OWN_PORT, statements.verdictOfMap({ name: PORTS.set, from: R.A })];
-  const foreign = (family: keyof Pair): TableRule => ({
+  const foreign = (family: keyof AddressPair): TableRule => ({
     chain: "input",
     comment: `encapsulated packets of the cluster's networks come from its nodes, ${family}`,
     expressions: [
@@ -96,7 +96,7 @@ export function hostRules({ plan, device, dataPathPort, bridge }: HostOptions): 
     ],
   });
   // Once masqueraded to the node's address, such packets would be accepted as overlay traffic.
-  const fromWithin = (family: keyof Pair): TableRule => ({
+  const fromWithin = (family: keyof AddressPair): TableRule => ({
     chain: "forward",
     comment: `no container speaks to the data path of nodes, ${family}`,
     expressions: [
@@ -155,9 +155,9 @@ export function hostRules({ plan, device, dataPathPort, bridge }: HostOptions): 
     {
       chain: "forward",
       comment: "to a task: published ports and answers only",
-      expressions: [...toMesh, ...UNASKED, verdict(VERDICT.DROP)],
+      expressions: [...toMesh, ...UNSOLICITED, verdict(VERDICT.DROP)],
     },
-    ...notLedOn({ incoming: "pre", own: "out" }),
+    ...dnatExemptions({ incoming: "pre", own: "out" }),
     { chain: "pre", comment: "published ports", expressions: published },
     { chain: "out", comment: "published ports, from this node", expressions: published },
     {
@@ -261,7 +261,7 @@ export function portRules(port: MeshPort): readonly PortRule[] {
     const isV4 = family === "v4";
     const backends = port.backends.flatMap(({ address, port: target }) => {
       const text = address[family];
-      return text === undefined ? [] : [placeBytes({ address: text, port: target })];
+      return text === undefined ? [] : [dnatTargetBytes({ address: text, port: target })];
     });
     if (backends.length === 0) return [];
     const map = {
@@ -329,7 +329,7 @@ function sameBackends(a: MeshPort, b: MeshPort): boolean {
   );
 }
 
-export function familiesOf(plan: MeshPlan): readonly (keyof Pair)[] {
+export function familiesOf(plan: MeshPlan): readonly (keyof AddressPair)[] {
   return plan.subnets.v6 === undefined ? ["v4"] : ["v4", "v6"];
 }
 

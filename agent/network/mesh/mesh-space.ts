@@ -9,24 +9,24 @@ type Answer = Awaited<ReturnType<NetworkWorker["run"]>>[number];
 type Settings = readonly (readonly [name: string, value: string])[];
 
 /** Selects a namespace: the host's, this client's pinned one ("ingress"), that of a process, or another pinned one. */
-export type Where = "host" | "ingress" | { readonly pid: number } | { readonly path: string };
+export type NamespaceRef = "host" | "ingress" | { readonly pid: number } | { readonly path: string };
 
 /** Messages per request, so that all of the kernel's replies fit in the socket buffer. */
 const MESSAGES_MAX = 1_000;
 const THERE = new Set(["EEXIST"]);
 const GONE = new Set(["ENOENT", "ESRCH", "ENODEV", "EADDRNOTAVAIL"]);
 
-export interface MeshSpaceOptions {
+export interface NamespaceClientOptions {
   readonly worker: NetworkWorker;
   /** Where the ingress namespace is pinned. */
   readonly path: string;
 }
 
-export class MeshSpace {
+export class NamespaceClient {
   readonly #worker: NetworkWorker;
   readonly #path: string;
 
-  constructor(options: MeshSpaceOptions) {
+  constructor(options: NamespaceClientOptions) {
     this.#worker = options.worker;
     this.#path = options.path;
   }
@@ -41,7 +41,7 @@ export class MeshSpace {
   }
 
   /** Writes sysctls and returns the names of those that changed. */
-  set(where: Where, settings: Settings): Promise<readonly string[]> {
+  set(where: NamespaceRef, settings: Settings): Promise<readonly string[]> {
     return this.#worker.act({ kind: "set", ...this.#place(where), settings });
   }
 
@@ -50,7 +50,7 @@ export class MeshSpace {
     await this.#worker.run([{ protocol: "route", into: this.#path, messages: [message] }]);
   }
 
-  async route(where: Where, messages: readonly Message[]): Promise<void> {
+  async route(where: NamespaceRef, messages: readonly Message[]): Promise<void> {
     for (let at = 0; at < messages.length; at += MESSAGES_MAX) {
       const part = messages.slice(at, at + MESSAGES_MAX);
       await this.#worker.run([{ protocol: "route", ...this.#place(where), messages: part }]);
@@ -58,38 +58,38 @@ export class MeshSpace {
   }
 
   /** Sends each message separately and ignores "already exists" errors. */
-  async ensure(where: Where, messages: readonly Message[]): Promise<void> {
+  async ensure(where: NamespaceRef, messages: readonly Message[]): Promise<void> {
     for (const message of messages) await allowing(THERE, this.route(where, [message]));
   }
 
   /** Sends each message separately and ignores "not found" errors. */
-  async drop(where: Where, messages: readonly Message[]): Promise<void> {
+  async drop(where: NamespaceRef, messages: readonly Message[]): Promise<void> {
     for (const message of messages) await allowing(GONE, this.route(where, [message]));
   }
 
   /** Sends the messages as one transaction. */
-  async nft(where: Where, messages: readonly Message[]): Promise<void> {
+  async nft(where: NamespaceRef, messages: readonly Message[]): Promise<void> {
     if (messages.length === 0) return;
     await this.#worker.run([{ protocol: "nftables", ...this.#place(where), messages: nftables.batch(messages) }]);
   }
 
-  async nftDrop(where: Where, messages: readonly Message[]): Promise<void> {
+  async nftDrop(where: NamespaceRef, messages: readonly Message[]): Promise<void> {
     await allowing(GONE, this.nft(where, messages));
   }
 
-  async list(where: Where, dump: Message): Promise<Answer> {
+  async list(where: NamespaceRef, dump: Message): Promise<Answer> {
     const [answer = []] = await this.#worker.run([{ protocol: "route", ...this.#place(where), messages: [dump] }]);
     return answer;
   }
 
   /** Returns an empty list if the table, chain or set does not exist. */
-  async nftList(where: Where, dump: Message): Promise<Answer> {
+  async nftList(where: NamespaceRef, dump: Message): Promise<Answer> {
     const job = { protocol: "nftables", ...this.#place(where), messages: [dump] } as const;
     const [answer = []] = (await allowing(GONE, this.#worker.run([job]))) ?? [];
     return answer;
   }
 
-  #place(where: Where): { readonly path?: string; readonly pid?: number } {
+  #place(where: NamespaceRef): { readonly path?: string; readonly pid?: number } {
     if (where === "host") return {};
     return where === "ingress" ? { path: this.#path } : where;
   }

@@ -12,12 +12,12 @@ import {
 } from "../../../native/index.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { ipText } from "../../../proto/base/ip.ts";
-import { ENCLOSED, type LocalTask, localMessages, localSets } from "./mesh-ingress-rules.ts";
+import { INTERNAL_ONLY, type LocalTask, localMessages, localSets } from "./mesh-ingress-rules.ts";
 import { MESH } from "./mesh-names.ts";
-import { type Pair, macOf } from "./mesh-plan.ts";
+import { type AddressPair, macOf } from "./mesh-plan.ts";
 import type { Message } from "../rule-parts.ts";
-import type { MeshSpace } from "./mesh-space.ts";
-import { hasEnded } from "../part.ts";
+import type { NamespaceClient } from "./mesh-space.ts";
+import { hasProcessExited } from "../part.ts";
 
 const LOOPBACK_INDEX = 1;
 const TYPE_UNICAST = 1;
@@ -38,10 +38,10 @@ export interface MeshVeth extends LocalTask {
 }
 
 export class MeshVeths {
-  readonly #space: MeshSpace;
+  readonly #space: NamespaceClient;
   readonly #veths: Map<string, MeshVeth> = new Map();
 
-  constructor(space: MeshSpace) {
+  constructor(space: NamespaceClient) {
     this.#space = space;
   }
 
@@ -49,7 +49,7 @@ export class MeshVeths {
     return [...this.#veths.values()];
   }
 
-  get addresses(): readonly Pair[] {
+  get addresses(): readonly AddressPair[] {
     return this.all.map(({ address }) => address);
   }
 
@@ -57,7 +57,7 @@ export class MeshVeths {
   async adopt(): Promise<void> {
     const links = rtnetlink.linksOf(await this.#space.list("ingress", rtnetlink.dumpLinks()));
     const routes = await this.#routes();
-    const { family, table, set } = ENCLOSED.v4;
+    const { family, table, set } = INTERNAL_ONLY.v4;
     const elements = await this.#space.nftList("ingress", nftables.dumpElements({ family, table, map: set }));
     const enclosed = new Set(nftables.elementsOf(elements).map(({ key }) => ipText(key)));
     for (const { name, index } of links) {
@@ -116,8 +116,8 @@ export class MeshVeths {
    */
   async repair(options: {
     readonly mtu: number;
-    readonly isLocal: (address: Pair) => boolean;
-    readonly isKnown: (address: Pair) => boolean;
+    readonly isLocal: (address: AddressPair) => boolean;
+    readonly isKnown: (address: AddressPair) => boolean;
   }): Promise<readonly string[]> {
     const found: string[] = [];
     const links = rtnetlink.linksOf(await this.#space.list("ingress", rtnetlink.dumpLinks()));
@@ -132,7 +132,7 @@ export class MeshVeths {
       }
       if (link === undefined) {
         // If the task has exited too, it will be detached soon.
-        if (pid === undefined || hasEnded(pid)) continue;
+        if (pid === undefined || hasProcessExited(pid)) continue;
         found.push(`the veth to ${address.v4}`);
         await this.plug({ ...veth, pid }, options.mtu);
         continue;
@@ -201,19 +201,19 @@ export class MeshVeths {
   }
 }
 
-function families(address: Pair): readonly (readonly ["v4" | "v6", string, string])[] {
+function families(address: AddressPair): readonly (readonly ["v4" | "v6", string, string])[] {
   const v4 = ["v4", address.v4, "/32"] as const;
   return address.v6 === undefined ? [v4] : [v4, ["v6", address.v6, "/128"]];
 }
 
-function taskAddresses(address: Pair, index: number): readonly Message[] {
+function taskAddresses(address: AddressPair, index: number): readonly Message[] {
   return families(address).map(([, text, prefix]) =>
     rtnetlink.addAddress({ index, address: text, prefix: Number(prefix.slice(1)) }),
   );
 }
 
 /** These default routes replace the default bridge's, because replies to mesh clients must not leave through it. */
-function taskRoutes(address: Pair, index: number): readonly Message[] {
+function taskRoutes(address: AddressPair, index: number): readonly Message[] {
   return families(address).flatMap(([family, source]) => {
     const via = MESH.gateway[family];
     return [
@@ -223,7 +223,7 @@ function taskRoutes(address: Pair, index: number): readonly Message[] {
   });
 }
 
-function nodeEntries(address: Pair, index: number): readonly Message[] {
+function nodeEntries(address: AddressPair, index: number): readonly Message[] {
   return families(address).flatMap(([, text, prefix]) => [
     rtnetlinkRouting.putRoute({ to: `${text}${prefix}`, index }),
     rtnetlinkNeighbours.putNeighbour({ index, address: text, mac: macOf(address.v4) }),

@@ -9,25 +9,34 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { PortConfig, PortConfig_Protocol } from "../../../proto/gen/specs.ts";
-import type { OwnPort } from "../../../proto/model/own-ports.ts";
+import type { ReservedPort } from "../../../proto/model/own-ports.ts";
 import { HostFirewall } from "../bridge/host-firewall.ts";
 import { LoopbackRelay } from "../bridge/loopback-relay.ts";
 import { type PortCounters, countedPort } from "../counters/port-counters.ts";
-import { MeshConcern } from "./mesh-concern.ts";
+import { MeshChangeFilter } from "./mesh-concern.ts";
 import { MeshKernel } from "./mesh-kernel.ts";
 import { MESH } from "./mesh-names.ts";
-import { type MeshPlan, type MeshPort, bare, isMeshPort, pairOf, planMesh, portKey, withoutV6 } from "./mesh-plan.ts";
 import {
-  type NetworkPart,
+  type MeshPlan,
+  type MeshPort,
+  stripPrefixLength,
+  isMeshPort,
+  pairOf,
+  planMesh,
+  portKey,
+  withoutV6,
+} from "./mesh-plan.ts";
+import {
+  type NetworkComponent,
   type NetworkTable,
   type TableChanges,
   type Tunnel,
-  type Wiring,
-  isEnclosed,
+  type NetworkSandbox,
+  isInternalOnly,
 } from "../part.ts";
-import { type ProgramPorts, isMissed, programPorts, withoutProgramPorts } from "./program-ports.ts";
+import { type PortConflicts, blocksRemoteClients, findPortConflicts, withoutPortConflicts } from "./program-ports.ts";
 import { PortClaims } from "../bridge/port-claims.ts";
-import { NO_SCTP, leadsSctp } from "../bridge/sctp.ts";
+import { NO_SCTP, supportsSctpNat } from "../bridge/sctp.ts";
 
 export interface MeshOptions {
   readonly worker: NetworkWorker;
@@ -39,7 +48,7 @@ export interface MeshOptions {
   /** The local VXLAN address and UDP port, and the path MTU. */
   readonly dataPath: { readonly addr: string; readonly port: number; readonly mtu: number };
   /** Ports reserved for the cluster on this node. */
-  readonly ownPorts: readonly Pick<OwnPort, "port" | "protocol" | "yields">[];
+  readonly ownPorts: readonly Pick<ReservedPort, "port" | "protocol" | "yields">[];
   /** If absent, traffic is not counted. */
   readonly counters?: PortCounters;
   /** The default bridge. Defaults to tsswarm0. */
@@ -56,7 +65,7 @@ const OWNER = "the mesh";
 /** The comment that identifies our rules in the host's chains. */
 const MARK = "tsswarm: published ports";
 
-export class Mesh implements NetworkPart {
+export class Mesh implements NetworkComponent {
   readonly name: string = "mesh";
   readonly #options: MeshOptions;
   readonly #kernel: MeshKernel;
@@ -67,10 +76,10 @@ export class Mesh implements NetworkPart {
   readonly #claimed: Map<string, PortConfig> = new Map();
   /** Claimed ports that a host process has bound. */
   readonly #taken: Map<string, MeshPort> = new Map();
-  #programs: ProgramPorts = new Map();
+  #programs: PortConflicts = new Map();
   /** The task ID of each attached container. */
   readonly #tasks: Map<string, string> = new Map();
-  readonly #concern = new MeshConcern();
+  readonly #concern = new MeshChangeFilter();
   /** Set while the last change has not been fully applied. */
   #isBehind = true;
   #warnedOfSctp = false;
@@ -92,7 +101,7 @@ export class Mesh implements NetworkPart {
     await this.#follow(plan, table);
   }
 
-  async attach(wiring: Wiring, table: NetworkTable, signal: AbortSignal): Promise<void> {
+  async attach(wiring: NetworkSandbox, table: NetworkTable, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
     const ingress = wiring.attachments.find(({ network }) => network.ingress);
     if (ingress === undefined) return;
@@ -103,7 +112,7 @@ export class Mesh implements NetworkPart {
         "this node has no address on the ingress network yet; the task will be retried",
       );
     if (!this.#kernel.isBuilt) await this.#follow(plan, table);
-    const address = pairOf(ingress.addresses.map(bare));
+    const address = pairOf(ingress.addresses.map(stripPrefixLength));
     if (address === undefined)
       throw new SwarmError("FailedPrecondition", `task ${wiring.taskId} has no IPv4 address in the ingress network`);
     this.#tasks.set(wiring.containerId, wiring.taskId);
@@ -111,7 +120,7 @@ export class Mesh implements NetworkPart {
       name: vethName(wiring.taskId),
       pid: wiring.pid,
       address: this.#hasV6 ? address : { v4: address.v4 },
-      enclosed: isEnclosed(wiring.attachments.map(({ network }) => network)),
+      enclosed: isInternalOnly(wiring.attachments.map(({ network }) => network)),
     });
   }
 
@@ -153,7 +162,7 @@ export class Mesh implements NetworkPart {
 
   programPorts(): readonly string[] {
     return [...this.#taken.values()]
-      .filter((port) => isMissed(this.#programs.get(portKey(port))))
+      .filter((port) => blocksRemoteClients(this.#programs.get(portKey(port))))
       .map(({ port, protocol }) => `${port}/${protocol}`);
   }
 
@@ -177,7 +186,7 @@ export class Mesh implements NetworkPart {
 
   /** Excludes the ports that host processes have bound. */
   #withoutConflicts(plan: MeshPlan): MeshPlan {
-    return { ...plan, ports: withoutProgramPorts(plan.ports, this.#programs) };
+    return { ...plan, ports: withoutPortConflicts(plan.ports, this.#programs) };
   }
 
   /** Excludes ports that the cluster needs for itself, and ports that this kernel cannot DNAT (logged once). */
@@ -185,7 +194,7 @@ export class Mesh implements NetworkPart {
     const own = new Set(this.#options.ownPorts.filter(({ yields }) => yields !== true).map(portKey));
     const plan = { ...whole, ports: whole.ports.filter((port) => !own.has(portKey(port))) };
     const sctp = plan.ports.filter(({ protocol }) => protocol === "sctp");
-    if (sctp.length === 0 || leadsSctp()) return plan;
+    if (sctp.length === 0 || supportsSctpNat()) return plan;
     if (!this.#warnedOfSctp)
       this.#options.logger.warn(NO_SCTP, { ports: sctp.map(({ port }) => `${port}/sctp`).join(", ") });
     this.#warnedOfSctp = true;
@@ -258,7 +267,7 @@ export class Mesh implements NetworkPart {
 
   async #readPrograms(): Promise<void> {
     const taken = [...this.#taken.values()];
-    this.#programs = taken.length === 0 ? new Map() : await programPorts(this.#options.worker, taken);
+    this.#programs = taken.length === 0 ? new Map() : await findPortConflicts(this.#options.worker, taken);
   }
 }
 

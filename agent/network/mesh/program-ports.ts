@@ -9,10 +9,10 @@ import { type MeshPort, portKey } from "./mesh-plan.ts";
 const EVERYWHERE = ["0.0.0.0", "::"];
 
 /** For each port, the addresses that the host process keeps, or "all". */
-export type ProgramPorts = ReadonlyMap<string, readonly string[] | "all">;
+export type PortConflicts = ReadonlyMap<string, readonly string[] | "all">;
 
 /** `taken` holds the ports that this daemon failed to bind. */
-export async function programPorts(worker: NetworkWorker, taken: readonly MeshPort[]): Promise<ProgramPorts> {
+export async function findPortConflicts(worker: NetworkWorker, taken: readonly MeshPort[]): Promise<PortConflicts> {
   const found = new Map<string, readonly string[] | "all">();
   for (const protocol of ["tcp", "udp"] as const) {
     const asked = taken.filter((port) => port.protocol === protocol);
@@ -38,12 +38,12 @@ function addressesOf(listeners: readonly Listener[], port: number): readonly str
 }
 
 /** Whether the conflict affects remote clients. A listener on loopback does not. */
-export function isMissed(kept: readonly string[] | "all" | undefined): boolean {
+export function blocksRemoteClients(kept: readonly string[] | "all" | undefined): boolean {
   return kept === "all" || (kept ?? []).some((address) => !/^(127\.|::1$)/.test(address));
 }
 
 /** Removes or restricts the ports that host processes have bound. */
-export function withoutProgramPorts(ports: readonly MeshPort[], programs: ProgramPorts): readonly MeshPort[] {
+export function withoutPortConflicts(ports: readonly MeshPort[], programs: PortConflicts): readonly MeshPort[] {
   if (programs.size === 0) return ports;
   return ports.flatMap((port) => {
     const kept = programs.get(portKey(port));

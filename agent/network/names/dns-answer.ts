@@ -86,7 +86,7 @@ export function response(query: DecodedPacket, rcode: number, answers: Answer[] 
  */
 export function encoded(packet: Packet, over: { readonly query: DecodedPacket; readonly udp: boolean }): Buffer {
   const bytes = encode(packet);
-  const room = roomOf(over.query);
+  const room = udpPayloadLimit(over.query);
   if (!over.udp || bytes.length <= room) return bytes;
   const answers = [...(packet.answers ?? [])];
   const cut = { ...packet, flags: (packet.flags ?? 0) | TRUNCATED_RESPONSE, answers };
@@ -95,7 +95,7 @@ export function encoded(packet: Packet, over: { readonly query: DecodedPacket; r
 }
 
 /** Returns the client's maximum UDP payload size in bytes. */
-export function roomOf(query: DecodedPacket): number {
+export function udpPayloadLimit(query: DecodedPacket): number {
   for (const extra of query.additionals ?? [])
     if (extra.type === "OPT") return Math.min(UDP_BYTES_MAX, Math.max(PLAIN_UDP_BYTES, extra.udpPayloadSize));
   return PLAIN_UDP_BYTES;

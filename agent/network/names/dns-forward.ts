@@ -14,7 +14,7 @@ import type { Random } from "../../../proto/base/random.ts";
 /** Timeout per server. Clients give up after five seconds. */
 const SERVER_MS_MAX = 2_000;
 const SERVERS_MAX = 3;
-const UNDER_WAY_MAX = 512;
+const IN_FLIGHT_MAX = 512;
 const CACHE_MAX = 2_000;
 const CACHE_MS_MAX = 30_000;
 const MISS_CACHE_MS = 2_000;
@@ -24,7 +24,7 @@ const TCP_BYTES_MAX = 65_535;
 /** Byte offsets of the flags (which end with the response code) and the answer count. */
 const [FLAGS_AT, ANSWERS_AT] = [2, 6];
 /** Response codes after which the next server is tried. */
-const PASSING: ReadonlySet<number> = new Set([RCODE.SERVER_FAILURE, RCODE.NOT_IMPLEMENTED, RCODE.REFUSED]);
+const RETRY_CODES: ReadonlySet<number> = new Set([RCODE.SERVER_FAILURE, RCODE.NOT_IMPLEMENTED, RCODE.REFUSED]);
 
 export interface ForwarderOptions {
   readonly clock: Clock;
@@ -34,18 +34,18 @@ export interface ForwarderOptions {
 }
 
 /** A network namespace to send queries from. */
-export interface AskedFrom {
+export interface QueryOrigin {
   /** Identifies the namespace, since the same address can be a different server in each. */
   readonly key: string;
   /** Opens a socket and returns its file descriptor, which is closed when the query ends. */
   readonly open: (socket: { readonly protocol: "udp" | "tcp"; readonly family: "v4" | "v6" }) => Promise<number>;
 }
 
-export interface AskedServers {
+export interface Upstreams {
   readonly servers: readonly string[];
   readonly udp: boolean;
   /** Defaults to the host namespace. */
-  readonly from?: AskedFrom;
+  readonly from?: QueryOrigin;
 }
 
 interface Cached {
@@ -53,9 +53,9 @@ interface Cached {
   readonly untilMs: number;
 }
 
-interface Asked {
+interface Upstream {
   readonly server: string;
-  readonly from: AskedFrom | undefined;
+  readonly from: QueryOrigin | undefined;
 }
 
 export class Forwarder {
@@ -73,14 +73,14 @@ export class Forwarder {
    * last such response. Rejects with Unavailable if none responds, and with ResourceExhausted if too many queries are
    * in flight.
    */
-  async ask(query: Buffer, to: AskedServers): Promise<Buffer> {
+  async ask(query: Buffer, to: Upstreams): Promise<Buffer> {
     const key = `${to.from?.key ?? ""} ${to.udp ? "udp" : "tcp"} ${to.servers.join()} ${query.subarray(2).toString("latin1").toLowerCase()}`;
     const cached = this.#recall(key);
     if (cached !== undefined) return withId(cached, query);
     let running = this.#underWay.get(key);
     if (running === undefined) {
-      if (this.#underWay.size >= UNDER_WAY_MAX)
-        throw new SwarmError("ResourceExhausted", `too many concurrent DNS queries (limit ${UNDER_WAY_MAX})`);
+      if (this.#underWay.size >= IN_FLIGHT_MAX)
+        throw new SwarmError("ResourceExhausted", `too many concurrent DNS queries (limit ${IN_FLIGHT_MAX})`);
       running = this.#askAll(query, to).finally(() => this.#underWay.delete(key));
       this.#underWay.set(key, running);
       running.then(
@@ -91,7 +91,7 @@ export class Forwarder {
     return withId(await running, query);
   }
 
-  async #askAll(query: Buffer, to: AskedServers): Promise<Buffer> {
+  async #askAll(query: Buffer, to: Upstreams): Promise<Buffer> {
     const { clock, random } = this.#options;
     let failure: unknown;
     let refusal: Buffer | undefined;
@@ -116,7 +116,7 @@ export class Forwarder {
     });
   }
 
-  async #overUdp(query: Buffer, { server, from }: Asked, signal: AbortSignal): Promise<Buffer> {
+  async #overUdp(query: Buffer, { server, from }: Upstream, signal: AbortSignal): Promise<Buffer> {
     const fd = from === undefined ? undefined : await openFrom(from, { protocol: "udp", server }, signal);
     const socket = createSocket(isIPv6(server) ? "udp6" : "udp4");
     if (fd !== undefined) socket.bind({ fd });
@@ -131,7 +131,7 @@ export class Forwarder {
     }).finally(() => socket.close());
   }
 
-  async #overTcp(query: Buffer, { server, from }: Asked, signal: AbortSignal): Promise<Buffer> {
+  async #overTcp(query: Buffer, { server, from }: Upstream, signal: AbortSignal): Promise<Buffer> {
     const fd = from === undefined ? undefined : await openFrom(from, { protocol: "tcp", server }, signal);
     const socket = new Socket(fd === undefined ? {} : { fd });
     socket.connect({ host: server, port: this.#options.port ?? DNS_PORT });
@@ -176,7 +176,7 @@ export class Forwarder {
 
 /** Closes a socket that opens after the query has timed out, which would otherwise leak. */
 async function openFrom(
-  from: AskedFrom,
+  from: QueryOrigin,
   { protocol, server }: { readonly protocol: "udp" | "tcp"; readonly server: string },
   signal: AbortSignal,
 ): Promise<number> {
@@ -196,7 +196,7 @@ export function framed(message: Buffer): Buffer {
 /** Whether the response is final, meaning not a failure, a refusal or a referral without an answer. */
 function isFinal(bytes: Buffer): boolean {
   const flags = bytes.readUInt16BE(FLAGS_AT);
-  if (PASSING.has(flags & RCODE_MASK)) return false;
+  if (RETRY_CODES.has(flags & RCODE_MASK)) return false;
   const knows = (flags & (AUTHORITATIVE_ANSWER | RECURSION_AVAILABLE | TRUNCATED_RESPONSE)) !== 0;
   return knows || (flags & RCODE_MASK) !== RCODE.NO_ERROR || bytes.readUInt16BE(ANSWERS_AT) > 0;
 }

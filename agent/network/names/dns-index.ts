@@ -2,10 +2,10 @@
 // instead of recomputing all names after every change. Pure.
 
 import type { EndpointEntry, ServiceEntry } from "../../../proto/gen/networks.ts";
-import { bare, fixedNames, namesOf, slotName } from "./dns-names.ts";
+import { stripPrefixLength, fixedNames, namesOf, slotName } from "./dns-names.ts";
 import { type NameRecord, type NetworkNames, findName } from "./network-names.ts";
 import type { NetworkTable, TableChanges } from "../part.ts";
-import { Seen } from "../table/seen.ts";
+import { ChangeTracker } from "../table/seen.ts";
 
 /** The limit on cached lookups. Every change clears the cache. */
 const ANSWERS_MAX = 10_000;
@@ -17,7 +17,7 @@ interface NamedNetwork {
 
 export class NameIndex {
   readonly #nodeId: string;
-  readonly #seen = { services: new Seen("services"), endpoints: new Seen("endpoints") };
+  readonly #seen = { services: new ChangeTracker("services"), endpoints: new ChangeTracker("endpoints") };
   /** IDs by lower-case name or by address. */
   readonly #services = new Groups();
   readonly #tasks = new Groups();
@@ -110,13 +110,19 @@ class Groups {
 function keysOfService(service: ServiceEntry | undefined): readonly string[] | undefined {
   if (service === undefined) return undefined;
   const names = [service, ...service.aliases].flatMap(({ name }) => [name, `tasks.${name}`]);
-  return [...names.map((name) => name.toLowerCase()), ...service.virtualAddresses.map(({ address }) => bare(address))];
+  return [
+    ...names.map((name) => name.toLowerCase()),
+    ...service.virtualAddresses.map(({ address }) => stripPrefixLength(address)),
+  ];
 }
 
 function keysOfTask(endpoint: EndpointEntry | undefined): readonly string[] | undefined {
   if (endpoint === undefined) return undefined;
   const names = [...fixedNames(endpoint), slotName(endpoint), endpoint.hostname].filter((name) => name !== "");
-  return [...names.map((name) => name.toLowerCase()), ...endpoint.addresses.map(({ address }) => bare(address))];
+  return [
+    ...names.map((name) => name.toLowerCase()),
+    ...endpoint.addresses.map(({ address }) => stripPrefixLength(address)),
+  ];
 }
 
 function chosen<T>(all: ReadonlyMap<string, T>, ids: ReadonlySet<string>): ReadonlyMap<string, T> {

@@ -4,7 +4,7 @@
 import { containerIdOf } from "../../../proto/base/container-id.ts";
 import type { EndpointEntry } from "../../../proto/gen/networks.ts";
 import { isHostName } from "../../../proto/model/host-name.ts";
-import { isReached } from "../overlay/overlay-plan.ts";
+import { isReachable } from "../overlay/overlay-plan.ts";
 import type { NetworkTable } from "../part.ts";
 import { NetworkNames } from "./network-names.ts";
 import { addService } from "./service-names.ts";
@@ -29,7 +29,7 @@ export function namesOf(whole: NetworkTable, nodeId: string): ReadonlyMap<string
 function reachedFrom(table: NetworkTable, nodeId: string): ReadonlyMap<string, EndpointEntry> {
   const isHere = (endpoint: EndpointEntry, networkId: string): boolean => {
     const network = table.networks.get(networkId);
-    return network === undefined || isReached(network, { endpoint, nodeId });
+    return network === undefined || isReachable(network, { endpoint, nodeId });
   };
   const entries = [...table.endpoints].map(([id, endpoint]) => {
     const addresses = endpoint.addresses.filter(({ networkId }) => isHere(endpoint, networkId));
@@ -45,7 +45,7 @@ function addEndpoint(names: ReadonlyMap<string, NetworkNames>, endpoint: Endpoin
   for (const place of endpoint.addresses) {
     const collector = names.get(place.networkId);
     if (collector === undefined) continue;
-    const address = bare(place.address);
+    const address = stripPrefixLength(place.address);
     collector.addReverse(address, endpoint.name);
     for (const name of fixed)
       collector.add(serviceId === "" ? "container" : "task", name, { addresses: [address], lasting: false });
@@ -79,6 +79,6 @@ function endpointsByService(table: NetworkTable): ReadonlyMap<string, readonly E
   return found;
 }
 
-export function bare(address: string): string {
+export function stripPrefixLength(address: string): string {
   return address.split("/", 1)[0] ?? address;
 }

@@ -9,7 +9,7 @@ import type { Logger } from "../../../proto/base/log.ts";
 import { framed } from "./dns-forward.ts";
 
 const CONNECTIONS_MAX = 32;
-const UNDER_WAY_MAX = 256;
+const IN_FLIGHT_MAX = 256;
 /** The idle timeout of TCP connections. */
 const IDLE_MS_MAX = 10_000;
 const QUERY_BYTES_MAX = 4_096;
@@ -55,7 +55,7 @@ export class DnsServer {
   }
 
   async #onMessage(query: Buffer, from: { readonly port: number; readonly address: string }): Promise<void> {
-    if (this.#underWay >= UNDER_WAY_MAX) return;
+    if (this.#underWay >= IN_FLIGHT_MAX) return;
     this.#underWay += 1;
     const bytes = await this.#options.answer(query, { udp: true });
     this.#underWay -= 1;

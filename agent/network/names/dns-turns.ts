@@ -7,7 +7,7 @@ import type { Random } from "../../../proto/base/random.ts";
 const QUESTIONS_MAX = 1_000;
 const FIRST_MAX = 1_000_000;
 
-export class Turns {
+export class AnswerRotation {
   readonly #random: Random;
   /** Least recently used first. */
   readonly #counts = new Map<string, number>();

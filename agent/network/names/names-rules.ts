@@ -6,7 +6,7 @@ import { ipBytes } from "../../../proto/base/ip.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/port.ts";
 import { type Message, PRIORITY, SOURCE, type TableRule, dropTable } from "../rule-parts.ts";
 
-export const NAMES_TABLE: Parameters<typeof nftables.addTable>[0] = {
+export const DNS_TABLE: Parameters<typeof nftables.addTable>[0] = {
   family: nftables.FAMILY.IPV4,
   table: "tsswarm-names",
 };
@@ -28,7 +28,7 @@ const QUOTED_PORT = { base: 2, offset: 8 + 20 + 2, length: 2 } as const;
 const DROP = 0;
 const UDP_COMMENT = /^udp names by port (\d+)$/;
 
-export function nameRules(ports: DnsPorts): readonly TableRule<Chain>[] {
+export function dnsRules(ports: DnsPorts): readonly TableRule<Chain>[] {
   const { compare, dnat, meta, payload, META } = expressions;
   const redirects = (["udp", "tcp"] as const).map((protocol) => ({
     chain: "output" as const,
@@ -72,14 +72,14 @@ export function udpPortOf(comments: readonly (string | undefined)[]): number | u
  * Returns one transaction that writes the whole table. `isNew` skips deleting the old table, which blocks in the
  * kernel.
  */
-export function nameMessages(ports: DnsPorts, isNew: boolean): readonly Message[] {
-  const chain = (name: Chain): Parameters<typeof nftables.addRule>[0] => ({ ...NAMES_TABLE, chain: name });
+export function dnsRuleMessages(ports: DnsPorts, isNew: boolean): readonly Message[] {
+  const chain = (name: Chain): Parameters<typeof nftables.addRule>[0] => ({ ...DNS_TABLE, chain: name });
   const { OUTPUT } = nftables.HOOK;
   return [
-    ...(isNew ? [] : dropTable(NAMES_TABLE)),
-    nftables.addTable(NAMES_TABLE),
+    ...(isNew ? [] : dropTable(DNS_TABLE)),
+    nftables.addTable(DNS_TABLE),
     nftables.addBaseChain(chain("output"), { type: "nat", hook: OUTPUT, priority: PRIORITY.DSTNAT }),
     nftables.addBaseChain(chain("errors"), { type: "filter", hook: OUTPUT, priority: PRIORITY.FILTER }),
-    ...nameRules(ports).map((rule) => nftables.addRule(chain(rule.chain), rule)),
+    ...dnsRules(ports).map((rule) => nftables.addRule(chain(rule.chain), rule)),
   ];
 }

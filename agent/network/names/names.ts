@@ -1,19 +1,19 @@
 // Service discovery on cluster networks. Each container's DNS server answers from the current network table.
 
 import {
-  type NetworkPart,
+  type NetworkComponent,
   type NetworkTable,
   type Resolver,
   type TableChanges,
-  type Wiring,
-  isEnclosed,
+  type NetworkSandbox,
+  isInternalOnly,
 } from "../part.ts";
 import { NO_CHANGES } from "../table/seen.ts";
 import { NameIndex } from "./dns-index.ts";
-import { bare } from "./dns-names.ts";
+import { stripPrefixLength } from "./dns-names.ts";
 import { Resolvers, type ResolversOptions } from "./resolvers.ts";
 
-export interface NamesOptions extends ResolversOptions {
+export interface ClusterDnsOptions extends ResolversOptions {
   readonly nodeId: string;
   /**
    * Installs a container's load-balancing rules for these virtual IPs. If absent, the rules do not depend on DNS
@@ -22,13 +22,13 @@ export interface NamesOptions extends ResolversOptions {
   readonly lead?: (containerId: string, addresses: readonly string[]) => Promise<void>;
 }
 
-export class NamesPart implements NetworkPart {
+export class ClusterDns implements NetworkComponent {
   readonly name = "names";
-  readonly #options: NamesOptions;
+  readonly #options: ClusterDnsOptions;
   readonly #resolvers: Resolvers;
   readonly #index: NameIndex;
 
-  constructor(options: NamesOptions) {
+  constructor(options: ClusterDnsOptions) {
     this.#options = options;
     this.#resolvers = new Resolvers(options);
     this.#index = new NameIndex(options.nodeId);
@@ -38,7 +38,7 @@ export class NamesPart implements NetworkPart {
     return this.apply(table, NO_CHANGES);
   }
 
-  async attach(wiring: Wiring, table: NetworkTable, signal: AbortSignal): Promise<void> {
+  async attach(wiring: NetworkSandbox, table: NetworkTable, signal: AbortSignal): Promise<void> {
     this.#index.follow(table, NO_CHANGES);
     if (wiring.isStandalone === true || wiring.attachments.every(({ network }) => network.ingress)) return;
     await this.detach(wiring.containerId);
@@ -65,15 +65,15 @@ export class NamesPart implements NetworkPart {
     return Promise.resolve();
   }
 
-  resolver({ attachments, containerId, dnsServers, pid, taskId }: Wiring): Resolver {
+  resolver({ attachments, containerId, dnsServers, pid, taskId }: NetworkSandbox): Resolver {
     const networks = attachments.flatMap(({ network }) => (network.ingress ? [] : [network]));
-    const own = attachments.flatMap(({ addresses }) => addresses.map(bare));
+    const own = attachments.flatMap(({ addresses }) => addresses.map(stripPrefixLength));
     return {
       containerId,
       title: `task ${taskId}`,
       pid,
       dnsServers,
-      isEnclosed: isEnclosed(networks),
+      isEnclosed: isInternalOnly(networks),
       find: (name) => this.#index.find(name, networks, own),
       reverse: (address) => this.#index.reverse(address, networks),
       lead: async (addresses) => this.#options.lead?.(containerId, addresses),

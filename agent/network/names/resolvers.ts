@@ -2,18 +2,18 @@
 // container's configured servers, or else to the host's.
 
 import { type DecodedPacket, decode, encode } from "dns-packet";
-import { type Resolver, hasEnded } from "../part.ts";
+import { type Resolver, hasProcessExited } from "../part.ts";
 import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { type NetworkWorker, nftables } from "../../../native/index.ts";
 import { RCODE, answer, encoded, response } from "./dns-answer.ts";
-import { type AskedFrom, Forwarder } from "./dns-forward.ts";
-import { DNS_ADDRESS, type DnsPorts, NAMES_TABLE, nameMessages, nameRules, udpPortOf } from "./names-rules.ts";
+import { type QueryOrigin, Forwarder } from "./dns-forward.ts";
+import { DNS_ADDRESS, type DnsPorts, DNS_TABLE, dnsRuleMessages, dnsRules, udpPortOf } from "./names-rules.ts";
 import { DnsServer } from "./dns-server.ts";
-import { Turns } from "./dns-turns.ts";
-import { InTurn } from "../in-turn.ts";
+import { AnswerRotation } from "./dns-turns.ts";
+import { RoundRobinBatches } from "../in-turn.ts";
 
 export interface ResolversOptions {
   readonly worker: NetworkWorker;
@@ -25,9 +25,9 @@ export interface ResolversOptions {
 }
 
 /** The context of one query. */
-interface Asker {
+interface QueryContext {
   readonly resolver: Resolver;
-  readonly turns: Turns;
+  readonly turns: AnswerRotation;
   readonly udp: boolean;
 }
 
@@ -41,7 +41,7 @@ export class Resolvers {
   readonly #options: ResolversOptions;
   readonly #forwarder: Forwarder;
   readonly #served = new Map<string, Served>();
-  readonly #checked = new InTurn(this.#served);
+  readonly #checked = new RoundRobinBatches(this.#served);
 
   constructor(options: ResolversOptions) {
     this.#options = options;
@@ -64,7 +64,7 @@ export class Resolvers {
     const comments = await this.#comments(pid);
     const udpPort = udpPortOf(comments);
     const opened = await this.#options.worker.openSockets({ pid, address: DNS_ADDRESS, udpPort });
-    const turns = new Turns(this.#options.random);
+    const turns = new AnswerRotation(this.#options.random);
     const server = new DnsServer({
       udpFd: opened.udpFd,
       tcpFd: opened.tcpFd,
@@ -96,7 +96,7 @@ export class Resolvers {
     this.#served.clear();
   }
 
-  async #answer(bytes: Buffer, from: Asker): Promise<Buffer | undefined> {
+  async #answer(bytes: Buffer, from: QueryContext): Promise<Buffer | undefined> {
     let query: DecodedPacket;
     try {
       query = decode(bytes);
@@ -124,11 +124,14 @@ export class Resolvers {
    * A container's own servers are queried from its namespace, since they may be reachable only on its networks. The
    * host's servers are queried from the host, and never for a container without external access.
    */
-  async #forward(bytes: Buffer, { query, udp, resolver }: Asker & { readonly query: DecodedPacket }): Promise<Buffer> {
+  async #forward(
+    bytes: Buffer,
+    { query, udp, resolver }: QueryContext & { readonly query: DecodedPacket },
+  ): Promise<Buffer> {
     const { containerId, dnsServers, isEnclosed, pid } = resolver;
     const own = dnsServers.filter((server) => server !== DNS_ADDRESS);
     if (own.length > 0) {
-      const open: AskedFrom["open"] = (socket) => this.#options.worker.openCall({ pid, ...socket });
+      const open: QueryOrigin["open"] = (socket) => this.#options.worker.openCall({ pid, ...socket });
       return this.#forwarder.ask(bytes, { servers: own, udp, from: { key: containerId, open } });
     }
     const servers = await this.#options.machineServers();
@@ -143,24 +146,24 @@ export class Resolvers {
       await this.#redirect(served);
       return true;
     } catch (error) {
-      if (hasEnded(served.resolver.pid)) return false;
+      if (hasProcessExited(served.resolver.pid)) return false;
       throw error;
     }
   }
 
   async #redirect({ ports, resolver }: Served, isNew = false): Promise<void> {
-    const messages = nftables.batch(nameMessages(ports, isNew));
+    const messages = nftables.batch(dnsRuleMessages(ports, isNew));
     await this.#options.worker.run([{ protocol: "nftables", pid: resolver.pid, messages }]);
   }
 
   async #isRedirected({ ports, resolver }: Served): Promise<boolean> {
     const comments = await this.#comments(resolver.pid);
-    return nameRules(ports).every(({ comment }) => comments.includes(comment));
+    return dnsRules(ports).every(({ comment }) => comments.includes(comment));
   }
 
   /** Returns the comments of the existing rules, or none if the table is missing. */
   async #comments(pid: number): Promise<readonly (string | undefined)[]> {
-    const messages = [nftables.dumpRules(NAMES_TABLE)];
+    const messages = [nftables.dumpRules(DNS_TABLE)];
     try {
       const [list = []] = await this.#options.worker.run([{ protocol: "nftables", pid, messages }]);
       return nftables.rulesOf(list).map(({ comment }) => comment);

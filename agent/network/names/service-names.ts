@@ -3,7 +3,7 @@
 
 import type { EndpointEntry, ServiceEntry } from "../../../proto/gen/networks.ts";
 import { EndpointSpec_Mode } from "../../../proto/gen/specs.ts";
-import { bare } from "../mesh/mesh-plan.ts";
+import { stripPrefixLength } from "../mesh/mesh-plan.ts";
 import type { NetworkNames, Served } from "./network-names.ts";
 
 export interface ServiceTasks {
@@ -30,10 +30,10 @@ export function addService(names: ReadonlyMap<string, NetworkNames>, tasks: Serv
 function addOnNetwork(collector: NetworkNames, id: string, { service, endpoints, everywhere }: ServiceTasks): void {
   const onNetwork = ({ networkId }: { readonly networkId: string }): boolean => networkId === id;
   const addressesOf = ({ addresses }: EndpointEntry): readonly string[] =>
-    addresses.filter(onNetwork).map(({ address }) => bare(address));
+    addresses.filter(onNetwork).map(({ address }) => stripPrefixLength(address));
   const namesOf = ({ aliases }: Pick<ServiceEntry, "aliases">): readonly string[] =>
     [service, ...aliases.filter(onNetwork)].map(({ name }) => name.toLowerCase());
-  const virtual = service.virtualAddresses.filter(onNetwork).map(({ address }) => bare(address));
+  const virtual = service.virtualAddresses.filter(onNetwork).map(({ address }) => stripPrefixLength(address));
   const isVirtual = service.mode === EndpointSpec_Mode.VIP && virtual.length > 0;
   const isLeaving = service.leavingNetworkIds.includes(id);
   // Clients on both networks switch once half of the tasks have moved, well before the last task here stops.

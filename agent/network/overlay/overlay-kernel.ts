@@ -7,12 +7,12 @@ import { type NetworkWorker, rtnetlink, rtnetlinkLinks, rtnetlinkNeighbours } fr
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { vxlanOverhead } from "../../../proto/model/network-driver.ts";
 import { sameVxlan } from "../mesh/mesh-kernel.ts";
-import { LeftDevices } from "../device/left-devices.ts";
-import { MeshSpace } from "../mesh/mesh-space.ts";
-import { plugDevice, speaks, unplugFromBridge } from "../device/plug.ts";
+import { LeftoverDevices } from "../device/left-devices.ts";
+import { NamespaceClient } from "../mesh/mesh-space.ts";
+import { ensureInterface, isFamilySupported, deleteBridgeVeth } from "../device/plug.ts";
 import { type OverlayDevice, type OverlayEntry, type OverlayPlan, overlayText } from "./overlay-plan.ts";
-import { keepOrder } from "./tunnel-receive.ts";
-import { makeVxlanDevice } from "./vxlan-device.ts";
+import { disableGroOnVethUplink } from "./tunnel-receive.ts";
+import { createVxlanDevice } from "./vxlan-device.ts";
 
 export interface OverlayKernelOptions {
   readonly worker: NetworkWorker;
@@ -34,8 +34,8 @@ const VXLAN_MAC = "02:42:00:00:00:01";
 
 export class OverlayKernel {
   readonly #options: OverlayKernelOptions;
-  readonly #space: MeshSpace;
-  readonly #left: LeftDevices;
+  readonly #space: NamespaceClient;
+  readonly #left: LeftoverDevices;
   /** The VXLAN device's index. Undefined until it is set up. */
   #index: number | undefined;
   #entries: Map<string, OverlayEntry> = new Map();
@@ -47,8 +47,8 @@ export class OverlayKernel {
   constructor(options: OverlayKernelOptions) {
     this.#options = options;
     this.#isBridged = options.hasMacvlan === false;
-    this.#space = new MeshSpace(options);
-    this.#left = new LeftDevices(this.#space, "ingress");
+    this.#space = new NamespaceClient(options);
+    this.#left = new LeftoverDevices(this.#space, "ingress");
   }
 
   /** Brings the kernel in line with the plan. Returns a description of each repair, or none on first setup. */
@@ -110,7 +110,7 @@ export class OverlayKernel {
     if (!this.#isBridged)
       try {
         const index = this.#index ?? 0;
-        return await plugDevice(this.#space, {
+        return await ensureInterface(this.#space, {
           ...request,
           under: { ...under, kind: "device", index, left: this.#left },
         });
@@ -119,7 +119,7 @@ export class OverlayKernel {
         this.#isBridged = true;
       }
     const index = await this.#ensureBridge(plan);
-    return plugDevice(this.#space, { ...request, under: { ...under, kind: "bridge", index } });
+    return ensureInterface(this.#space, { ...request, under: { ...under, kind: "bridge", index } });
   }
 
   /** Records the namespace of a running container's interface, for `unplug`. */
@@ -130,7 +130,7 @@ export class OverlayKernel {
   /** Deletes an exited container's interface if it exists, even if something still holds its namespace. */
   async unplug({ mac }: OverlayDevice): Promise<void> {
     if (!existsSync(this.#options.path)) return;
-    if (this.#isBridged) await unplugFromBridge(this.#space, { where: "ingress", mac });
+    if (this.#isBridged) await deleteBridgeVeth(this.#space, { where: "ingress", mac });
     else await this.#left.remove(mac);
   }
 
@@ -155,7 +155,7 @@ export class OverlayKernel {
     let made = false;
     if (known === undefined || !sameVxlan(known, wanted)) {
       await this.#space.drop("ingress", [rtnetlink.deleteLink(VXLAN)]);
-      await makeVxlanDevice(this.#space, { network: plan.name, name: VXLAN, mtu, ...wanted, proxy: true });
+      await createVxlanDevice(this.#space, { network: plan.name, name: VXLAN, mtu, ...wanted, proxy: true });
       made = true;
     }
     const {
@@ -166,7 +166,7 @@ export class OverlayKernel {
       .linksOf(await this.#space.list("ingress", rtnetlink.dumpLinks()))
       .find(({ name }) => name === VXLAN) ?? missingDevice(plan.name);
     if (has !== mtu) await this.#space.route("ingress", [rtnetlinkLinks.setMtu({ index, mtu })]);
-    if (made) await keepOrder({ ...this.#options, index, addr });
+    if (made) await disableGroOnVethUplink({ ...this.#options, index, addr });
     if (!up) await this.#space.route("ingress", [rtnetlink.setUp(index)]);
     this.#index = index;
     if (rtnetlink.linksOf(list).some(({ name }) => name === BRIDGE)) this.#isBridged = true;
@@ -217,7 +217,7 @@ export class OverlayKernel {
 /** Returns undefined if the entry is not in the plan or the kernel lacks its address family. */
 function wantedEntry({ entries }: OverlayPlan, text: string): OverlayEntry | undefined {
   const entry = entries.get(text);
-  return entry?.kind === "neighbour" && !speaks(entry.address) ? undefined : entry;
+  return entry?.kind === "neighbour" && !isFamilySupported(entry.address) ? undefined : entry;
 }
 
 function adding(entry: OverlayEntry, index: number): Message {

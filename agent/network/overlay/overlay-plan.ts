@@ -4,8 +4,8 @@
 import { parseAddress, printAddress } from "../../../proto/base/ip.ts";
 import type { EndpointEntry, NetworkEntry } from "../../../proto/gen/networks.ts";
 import { BRIDGE_DRIVER, OVERLAY_DRIVER, isDirect } from "../../../proto/model/network-driver.ts";
-import { type Pair, addressesOn, bare, macOf, pairOf } from "../mesh/mesh-plan.ts";
-import type { NetworkTable, WiredNetwork } from "../part.ts";
+import { type AddressPair, addressesOn, stripPrefixLength, macOf, pairOf } from "../mesh/mesh-plan.ts";
+import type { NetworkTable, AttachedNetwork } from "../part.ts";
 
 /** A VXLAN device's entry for a remote container: an FDB entry (MAC to node) or a neighbour entry (address to MAC). */
 export type OverlayEntry =
@@ -38,7 +38,7 @@ export function isOverlay(network: NetworkEntry): boolean {
 }
 
 /** Whether containers on this node can reach the endpoint on the network. */
-export function isReached(
+export function isReachable(
   network: NetworkEntry,
   of: { readonly endpoint: EndpointEntry; readonly nodeId: string },
 ): boolean {
@@ -52,7 +52,7 @@ export function entriesOf(
 ): ReadonlyMap<string, OverlayEntry> {
   const { network, nodeId, table } = on;
   const underlay = parseAddress(table.nodes.get(endpoint.nodeId)?.dataPathAddr ?? "");
-  if (endpoint.nodeId === nodeId || underlay === undefined || !isReached(network, { endpoint, nodeId }))
+  if (endpoint.nodeId === nodeId || underlay === undefined || !isReachable(network, { endpoint, nodeId }))
     return new Map();
   const pair = pairOf(addressesOn(endpoint, network));
   if (pair === undefined) return new Map();
@@ -63,8 +63,8 @@ export function entriesOf(
 }
 
 /** Returns undefined if there is no IPv4 address to derive the MAC from. */
-export function deviceOf({ network, addresses }: WiredNetwork): OverlayDevice | undefined {
-  const pair = pairOf(addresses.map(bare));
+export function deviceOf({ network, addresses }: AttachedNetwork): OverlayDevice | undefined {
+  const pair = pairOf(addresses.map(stripPrefixLength));
   if (pair === undefined) return undefined;
   const subnets = pairOf(network.subnets) ?? { v4: "" };
   const placed = textsOf(pair).map((address) => {
@@ -81,6 +81,6 @@ export function overlayText(entry: OverlayEntry): string {
     : `neighbour ${entry.address} is ${entry.mac}`;
 }
 
-export function textsOf({ v4, v6 }: Pair): readonly string[] {
+export function textsOf({ v4, v6 }: AddressPair): readonly string[] {
   return v6 === undefined ? [v4] : [v4, v6];
 }

@@ -4,7 +4,7 @@
 import type { EndpointEntry, NetworkEntry } from "../../../proto/gen/networks.ts";
 import { type OverlayEntry, type OverlayPlan, entriesOf, isOverlay } from "./overlay-plan.ts";
 import type { NetworkTable, TableChanges } from "../part.ts";
-import { NO_CHANGES, Seen } from "../table/seen.ts";
+import { NO_CHANGES, ChangeTracker } from "../table/seen.ts";
 
 interface Planned {
   readonly network: NetworkEntry;
@@ -16,9 +16,13 @@ interface Planned {
   changed: Set<string> | undefined;
 }
 
-export class OverlayPlans {
+export class OverlayPlanner {
   readonly #nodeId: string;
-  readonly #seen = { endpoints: new Seen("endpoints"), networks: new Seen("networks"), nodes: new Seen("nodes") };
+  readonly #seen = {
+    endpoints: new ChangeTracker("endpoints"),
+    networks: new ChangeTracker("networks"),
+    nodes: new ChangeTracker("nodes"),
+  };
   readonly #planned = new Map<string, Planned>();
   /** The network IDs of each local task. */
   readonly #own = new Map<string, readonly string[]>();

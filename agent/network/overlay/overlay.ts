@@ -7,16 +7,16 @@ import { join } from "node:path";
 import type { NetworkWorker } from "../../../native/index.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { OverlayKernel } from "./overlay-kernel.ts";
-import { InTurn } from "../in-turn.ts";
+import { RoundRobinBatches } from "../in-turn.ts";
 import { deviceOf, isOverlay } from "./overlay-plan.ts";
-import { OverlayPlans } from "./overlay-plans.ts";
+import { OverlayPlanner } from "./overlay-plans.ts";
 import {
-  type NetworkPart,
+  type NetworkComponent,
   type NetworkTable,
   type TableChanges,
-  type WiredNetwork,
-  type Wiring,
-  hasEnded,
+  type AttachedNetwork,
+  type NetworkSandbox,
+  hasProcessExited,
 } from "../part.ts";
 
 export interface OverlayOptions {
@@ -35,18 +35,18 @@ const PIN = "overlay-";
 /** Errnos for a namespace whose process has exited. Its container will be detached soon. */
 const ENDED = new Set(["ENOENT", "ESRCH"]);
 
-export class Overlay implements NetworkPart {
+export class Overlay implements NetworkComponent {
   readonly name = "overlay";
   readonly #options: OverlayOptions;
   /** Keyed by network ID. */
   readonly #kernels: Map<string, OverlayKernel> = new Map();
-  readonly #attached: Map<string, Wiring> = new Map();
-  readonly #checked = new InTurn(this.#attached);
-  readonly #plans: OverlayPlans;
+  readonly #attached: Map<string, NetworkSandbox> = new Map();
+  readonly #checked = new RoundRobinBatches(this.#attached);
+  readonly #plans: OverlayPlanner;
 
   constructor(options: OverlayOptions) {
     this.#options = options;
-    this.#plans = new OverlayPlans(options.nodeId);
+    this.#plans = new OverlayPlanner(options.nodeId);
   }
 
   /** Keeps the networks of tasks that a previous daemon attached. */
@@ -58,7 +58,7 @@ export class Overlay implements NetworkPart {
     await this.#follow(table, signal);
   }
 
-  async attach(wiring: Wiring, table: NetworkTable, signal: AbortSignal): Promise<void> {
+  async attach(wiring: NetworkSandbox, table: NetworkTable, signal: AbortSignal): Promise<void> {
     const attachments = wiring.attachments.filter(({ network }) => isOverlay(network));
     if (attachments.length === 0) return;
     this.#attached.set(wiring.containerId, { ...wiring, attachments });
@@ -123,7 +123,7 @@ export class Overlay implements NetworkPart {
     }
   }
 
-  async #plug(attachment: WiredNetwork, pid: number): Promise<readonly string[]> {
+  async #plug(attachment: AttachedNetwork, pid: number): Promise<readonly string[]> {
     const { network } = attachment;
     const device = deviceOf(attachment);
     if (device === undefined)
@@ -134,11 +134,11 @@ export class Overlay implements NetworkPart {
     return kernel.plug(device, { pid, plan });
   }
 
-  async #repairAttachment(attachment: WiredNetwork, pid: number): Promise<readonly string[]> {
+  async #repairAttachment(attachment: AttachedNetwork, pid: number): Promise<readonly string[]> {
     try {
       return await this.#plug(attachment, pid);
     } catch (error) {
-      if (isSwarmError(error) && (ENDED.has(error.details["errno"] ?? "") || hasEnded(pid))) return [];
+      if (isSwarmError(error) && (ENDED.has(error.details["errno"] ?? "") || hasProcessExited(pid))) return [];
       throw error;
     }
   }

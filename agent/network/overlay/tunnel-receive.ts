@@ -21,7 +21,7 @@ export interface TunnelDevice {
  * single-segment packets bypass GRO while larger ones go through it, and TCP treats the reordering as loss. On other
  * uplinks all packets take the same path and may benefit. Does nothing if the kernel cannot change the feature.
  */
-export async function keepOrder({ worker, path, index, addr }: TunnelDevice): Promise<void> {
+export async function disableGroOnVethUplink({ worker, path, index, addr }: TunnelDevice): Promise<void> {
   const [links = [], addresses = []] = await worker.run([
     { protocol: "route", messages: [rtnetlink.dumpLinks()] },
     {

@@ -6,15 +6,15 @@ import { join } from "node:path";
 
 import { rtnetlink, rtnetlinkLinks } from "../../../native/index.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
-import type { MeshSpace, Where } from "../mesh/mesh-space.ts";
+import type { NamespaceClient, NamespaceRef } from "../mesh/mesh-space.ts";
 
 /** Where Docker pins its network namespaces, each named after its network. */
 const DOCKER = "/run/docker/netns";
 const NAMESPACES_MAX = 1_000;
 
 /** Creates the device in the pinned namespace. Throws AlreadyExists naming the device that has the VNI. */
-export async function makeVxlanDevice(
-  space: MeshSpace,
+export async function createVxlanDevice(
+  space: NamespaceClient,
   { network, ...device }: rtnetlinkLinks.VxlanOptions & { readonly network: string },
 ): Promise<void> {
   try {
@@ -36,10 +36,10 @@ export async function makeVxlanDevice(
 }
 
 async function holderOf(
-  space: MeshSpace,
+  space: NamespaceClient,
   { port, vni }: Pick<rtnetlinkLinks.VxlanOptions, "port" | "vni">,
 ): Promise<string | undefined> {
-  const find = async (where: Where): Promise<string | undefined> => {
+  const find = async (where: NamespaceRef): Promise<string | undefined> => {
     const list = await space.list(where, rtnetlink.dumpLinks());
     const known = rtnetlinkLinks.vxlansOf(list).find((each) => each.vni === vni && each.port === port);
     return rtnetlink.linksOf(list).find(({ index }) => index === known?.index)?.name;

@@ -5,7 +5,7 @@ import { type NetworkWorker, ethtool, rtnetlink, rtnetlinkRouting } from "../../
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { printCidr } from "../../../proto/base/ip.ts";
 import type { DataPath } from "../../../proto/gen/objects.ts";
-import { type PathEnds, PathMeter, type PathMeterOptions } from "./path-meter.ts";
+import { type PathEnds, PathMtuMeter, type PathMtuMeterOptions } from "./path-meter.ts";
 import { PATH_MTU_MIN } from "./path-search.ts";
 import { routesOf } from "../bridge/subnet.ts";
 
@@ -26,20 +26,20 @@ export interface NodeAddress {
   readonly dataPathAddr: string;
 }
 
-export interface DataPathQuestion extends NodeAddress {
+export interface DataPathQuery extends NodeAddress {
   /** The data path addresses of the other nodes. */
   readonly peers: readonly string[];
 }
 
 export class DataPaths {
   readonly #worker: NetworkWorker;
-  readonly #meter: PathMeter;
+  readonly #meter: PathMtuMeter;
   /** The lowest MTUs seen. They are kept because the kernel expires a learned path MTU after a few minutes. */
   #narrowest: { readonly device: number; readonly path: number } = { device: 0, path: 0 };
 
-  constructor(options: PathMeterOptions) {
+  constructor(options: PathMtuMeterOptions) {
     this.#worker = options.worker;
-    this.#meter = new PathMeter(options);
+    this.#meter = new PathMtuMeter(options);
   }
 
   /** Stops measuring. */
@@ -51,7 +51,7 @@ export class DataPaths {
    * The reported MTU is that of the interface with the data path address, lowered by any route MTU, learned path MTU or
    * background measurement. It is 0 if no interface has the address, as behind NAT.
    */
-  async describe(of: DataPathQuestion): Promise<DataPath> {
+  async describe(of: DataPathQuery): Promise<DataPath> {
     const addr = of.dataPathAddr === "" ? of.advertised : of.dataPathAddr;
     const [linkList = [], addressList = []] = await this.#worker.run([
       { protocol: "route", messages: [rtnetlink.dumpLinks()] },

@@ -8,12 +8,12 @@ import { abortable } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
-import { Slots } from "../../../proto/base/slots.ts";
+import { Semaphore } from "../../../proto/base/slots.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { headerBytes } from "./probe-packet.ts";
-import { searchPath } from "./path-search.ts";
+import { searchPathMtu } from "./path-search.ts";
 
-export interface PathMeterOptions {
+export interface PathMtuMeterOptions {
   readonly worker: NetworkWorker;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -44,7 +44,7 @@ interface Measured {
 
 const ANSWER_MS_MAX = 1_000;
 /** Once the round-trip time is known, the timeout is this multiple of it, and at least ANSWER_MS_MIN. */
-const PATIENCE = 4;
+const RTT_MULTIPLIER = 4;
 const ANSWER_MS_MIN = 250;
 /** Kernels limit "port unreachable" errors to one per second after an initial burst. */
 const PAUSE_MS = 1_100;
@@ -53,16 +53,16 @@ const AGAIN_MS = 3_600_000;
 /** The retry interval after an inconclusive measurement. */
 const AGAIN_SOON_MS = 300_000;
 
-export class PathMeter {
-  readonly #options: PathMeterOptions;
+export class PathMtuMeter {
+  readonly #options: PathMtuMeterOptions;
   /** Results by peer, all for the same source address and interface MTU. */
   readonly #measured = new Map<string, Measured>();
-  readonly #lanes = new Slots(TOGETHER_MAX);
+  readonly #lanes = new Semaphore(TOGETHER_MAX);
   readonly #going = new Set<string>();
   #over = new AbortController();
   #basis = "";
 
-  constructor(options: PathMeterOptions) {
+  constructor(options: PathMtuMeterOptions) {
     this.#options = options;
   }
 
@@ -113,12 +113,12 @@ export class PathMeter {
     const { clock, logger } = this.#options;
     let answered = false;
     let waitMs = ANSWER_MS_MAX;
-    const bytes = await searchPath(async (size) => {
+    const bytes = await searchPathMtu(async (size) => {
       if (answered) await clock.sleep(PAUSE_MS, path.signal);
       const startedMs = clock.monotonicMs();
       answered = await this.#crosses(path, { bytes: size, waitMs });
       const tookMs = clock.monotonicMs() - startedMs;
-      if (answered) waitMs = Math.min(ANSWER_MS_MAX, Math.max(ANSWER_MS_MIN, tookMs * PATIENCE));
+      if (answered) waitMs = Math.min(ANSWER_MS_MAX, Math.max(ANSWER_MS_MIN, tookMs * RTT_MULTIPLIER));
       return answered;
     }, full);
     if (bytes !== undefined && bytes < full)

@@ -13,7 +13,7 @@ const TRIES = 3;
  * Returns the largest size that arrives, up to `full` bytes. Returns undefined if minimum-size packets are lost too, or
  * if the path changed during the search.
  */
-export async function searchPath(tryPacket: TryPacket, full: number): Promise<number | undefined> {
+export async function searchPathMtu(tryPacket: TryPacket, full: number): Promise<number | undefined> {
   const crosses = async (bytes: number): Promise<boolean> => {
     for (let tries = 0; tries < TRIES; tries += 1) if (await tryPacket(bytes)) return true;
     return false;

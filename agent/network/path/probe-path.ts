@@ -6,16 +6,16 @@ import { abortable } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { HostProbe, PathProbe, ProbeTarget } from "../../../proto/gen/streams.ts";
 import { bytesMin, sizesBetween } from "./probe-packet.ts";
-import type { ProbeAnswer, ProbeQuestion } from "./probe-socket.ts";
+import type { ProbeReply, ProbeRequest } from "./probe-socket.ts";
 
-export interface Asking {
-  ask(question: ProbeQuestion): Promise<ProbeAnswer>;
+export interface ProbeSender {
+  ask(question: ProbeRequest): Promise<ProbeReply>;
 }
 
 /** The timeout for each attempt with a small packet. */
 const TRIES_MS = [400, 600, 1_000] as const;
 /** Once the round-trip time is known, the timeout is this multiple of it, within the limits below. */
-const PATIENCE = 4;
+const RTT_MULTIPLIER = 4;
 const LARGE_MS_MIN = 100;
 const LARGE_MS_MAX = 600;
 const LARGE_TRIES = 2;
@@ -27,18 +27,18 @@ const NARROWED_MAX = 5;
 const CONNECT_MS_MAX = 3_000;
 
 /** Error messages by errno. */
-const WORDS: Readonly<Record<string, string>> = {
+const ERRNO_MESSAGES: Readonly<Record<string, string>> = {
   ECONNREFUSED: "connection refused",
   EHOSTUNREACH: "no route to host",
   ENETUNREACH: "network is unreachable",
   ETIMEDOUT: "timed out",
 };
 
-type Where = Pick<ProbeQuestion, "address" | "port">;
+type Where = Pick<ProbeRequest, "address" | "port">;
 
 export async function probePath(
   target: ProbeTarget,
-  over: { readonly direct: Asking; readonly tunnel: Asking | undefined; readonly tunnelMtu: number },
+  over: { readonly direct: ProbeSender; readonly tunnel: ProbeSender | undefined; readonly tunnelMtu: number },
 ): Promise<PathProbe> {
   const [direct, tunnel] = await Promise.all([
     probeDirect(target, over.direct),
@@ -52,24 +52,24 @@ export async function probePath(
     tunnelRttUs: microseconds(tunnel.rttMs),
     mtu: direct.mtu,
     tunnelFull: tunnel.full,
-    error: direct.refused === undefined ? "" : refusal(direct.refused),
+    error: direct.refused === undefined ? "" : sendErrorText(direct.refused),
   };
 }
 
 async function probeDirect(
   { addr, port, bytes }: ProbeTarget,
-  asking: Asking,
+  asking: ProbeSender,
 ): Promise<{ readonly rttMs?: number; readonly mtu: number; readonly refused?: string }> {
   const where = { address: addr, port };
   const small = await askSmall(asking, where);
   if (small.kind === "refused") return { mtu: 0, refused: small.code };
   if (small.kind === "silent") return { mtu: 0 };
-  return { rttMs: small.ms, mtu: await largest(asking, where, { rttMs: small.ms, bytes }) };
+  return { rttMs: small.ms, mtu: await largestPacketSize(asking, where, { rttMs: small.ms, bytes }) };
 }
 
 async function probeTunnel(
   { tunnelAddr, tunnelPort }: ProbeTarget,
-  { asking, mtu }: { readonly asking: Asking; readonly mtu: number },
+  { asking, mtu }: { readonly asking: ProbeSender; readonly mtu: number },
 ): Promise<{ readonly rttMs: number | undefined; readonly full: boolean }> {
   const where = { address: tunnelAddr, port: tunnelPort };
   const small = await askSmall(asking, where);
@@ -77,9 +77,9 @@ async function probeTunnel(
   return { rttMs: small.ms, full: await passes(asking, where, { rttMs: small.ms, bytes: mtu }) };
 }
 
-async function askSmall(asking: Asking, where: Where): Promise<ProbeAnswer> {
+async function askSmall(asking: ProbeSender, where: Where): Promise<ProbeReply> {
   const bytes = bytesMin(where.address);
-  let answer: ProbeAnswer = { kind: "silent" };
+  let answer: ProbeReply = { kind: "silent" };
   for (const timeoutMs of TRIES_MS) {
     answer = await asking.ask({ ...where, bytes, timeoutMs });
     if (answer.kind === "answered") break;
@@ -88,15 +88,15 @@ async function askSmall(asking: Asking, where: Where): Promise<ProbeAnswer> {
   // The first probe is slow because both ends are cold.
   let { ms } = answer;
   for (let again = 0; again < LATENCY_TRIES; again += 1) {
-    const other = await asking.ask({ ...where, bytes, timeoutMs: patience(ms) });
+    const other = await asking.ask({ ...where, bytes, timeoutMs: probeTimeoutMs(ms) });
     if (other.kind === "answered") ms = Math.min(ms, other.ms);
   }
   return { kind: "answered", ms };
 }
 
 /** Returns the largest packet size that gets a reply, up to `bytes`. */
-export async function largest(
-  asking: Asking,
+export async function largestPacketSize(
+  asking: ProbeSender,
   where: Where,
   { rttMs, bytes }: { readonly rttMs: number; readonly bytes: number },
 ): Promise<number> {
@@ -116,11 +116,11 @@ export async function largest(
 }
 
 async function passes(
-  asking: Asking,
+  asking: ProbeSender,
   where: Where,
   { rttMs, bytes }: { readonly rttMs: number; readonly bytes: number },
 ): Promise<boolean> {
-  const timeoutMs = patience(rttMs);
+  const timeoutMs = probeTimeoutMs(rttMs);
   for (let tries = 0; tries < LARGE_TRIES; tries += 1) {
     const answer = await asking.ask({ ...where, bytes, timeoutMs });
     if (answer.kind === "answered") return true;
@@ -139,7 +139,11 @@ export async function probeHost(addr: string, clock: Clock, signal: AbortSignal)
     cancel = clock.after(CONNECT_MS_MAX, () => resolve({ addr, error: silence, answered: false }));
     socket.once("connect", () => resolve({ addr, error: "", answered: true }));
     socket.once("error", ({ code = "", message }: NodeJS.ErrnoException) =>
-      resolve({ addr, error: WORDS[code] ?? message, answered: code === "ECONNREFUSED" || code === "ECONNRESET" }),
+      resolve({
+        addr,
+        error: ERRNO_MESSAGES[code] ?? message,
+        answered: code === "ECONNREFUSED" || code === "ECONNRESET",
+      }),
     );
   });
   try {
@@ -150,14 +154,14 @@ export async function probeHost(addr: string, clock: Clock, signal: AbortSignal)
   }
 }
 
-function refusal(code: string): string {
+function sendErrorText(code: string): string {
   const words =
-    code === "EPERM" ? "blocked by the sender's firewall" : (WORDS[code] ?? "rejected by the sender's kernel");
+    code === "EPERM" ? "blocked by the sender's firewall" : (ERRNO_MESSAGES[code] ?? "rejected by the sender's kernel");
   return `${words}: ${code}`;
 }
 
-function patience(rttMs: number): number {
-  return Math.min(LARGE_MS_MAX, Math.max(LARGE_MS_MIN, rttMs * PATIENCE));
+function probeTimeoutMs(rttMs: number): number {
+  return Math.min(LARGE_MS_MAX, Math.max(LARGE_MS_MIN, rttMs * RTT_MULTIPLIER));
 }
 
 function microseconds(ms: number | undefined): number | undefined {

@@ -16,13 +16,13 @@ export interface ProbeSocketOptions {
   readonly clock: Clock;
 }
 
-export type ProbeAnswer =
+export type ProbeReply =
   | { readonly kind: "answered"; readonly ms: number }
   | { readonly kind: "silent" }
   /** The kernel failed to send it. */
   | { readonly kind: "refused"; readonly code: string };
 
-export interface ProbeQuestion {
+export interface ProbeRequest {
   readonly address: string;
   readonly port: number;
   /** The packet size, including headers. */
@@ -35,7 +35,7 @@ export class ProbeSocket {
   readonly #socket: Socket;
   readonly #heard = new Set<number>();
   /** Keyed by sequence number. */
-  readonly #waiting = new Map<number, (answer: ProbeAnswer) => void>();
+  readonly #waiting = new Map<number, (answer: ProbeReply) => void>();
   #sequence = 0;
 
   constructor(options: ProbeSocketOptions) {
@@ -52,13 +52,13 @@ export class ProbeSocket {
     return this.#heard;
   }
 
-  async ask(question: ProbeQuestion): Promise<ProbeAnswer> {
+  async ask(question: ProbeRequest): Promise<ProbeReply> {
     const { address, bytes, port, timeoutMs } = question;
     const { clock, number, token } = this.#options;
     const sequence = (this.#sequence += 1);
     const content = encodeProbe({ kind: "question", number, sequence }, { token, address, bytes });
     const startedMs = clock.monotonicMs();
-    const answer = await new Promise<ProbeAnswer>((resolve) => {
+    const answer = await new Promise<ProbeReply>((resolve) => {
       const cancel = clock.after(timeoutMs, () => resolve({ kind: "silent" }));
       this.#waiting.set(sequence, (found) => {
         cancel();

@@ -15,10 +15,10 @@ export interface ProberOptions {
   readonly worker: NetworkWorker;
   readonly clock: Clock;
   /** Returns this node's current network state. `tunnel` is undefined while there is none. */
-  readonly facts: () => Promise<ProbeFacts>;
+  readonly facts: () => Promise<ProbeNodeInfo>;
 }
 
-export interface ProbeFacts {
+export interface ProbeNodeInfo {
   readonly ready: Omit<ProbeReady, "port" | "tunnelPort">;
   readonly tunnel: Tunnel | undefined;
 }
@@ -39,7 +39,7 @@ interface Ends {
 }
 
 interface Run {
-  readonly facts: ProbeFacts;
+  readonly facts: ProbeNodeInfo;
   readonly direct: Ends;
   readonly tunnel: Ends | undefined;
 }

@@ -4,40 +4,40 @@ import { SwarmError, errorText } from "../../../proto/base/errors.ts";
 import type { NodeEntry } from "../../../proto/gen/networks.ts";
 import type { DataPath } from "../../../proto/gen/objects.ts";
 import { isDirect } from "../../../proto/model/network-driver.ts";
-import type { NetworkPart, NetworkTable } from "../part.ts";
+import type { NetworkComponent, NetworkTable } from "../part.ts";
 import { DataPaths, type NodeAddress } from "./data-path.ts";
-import type { PathMeterOptions } from "./path-meter.ts";
-import { type ProbeFacts, Prober } from "./prober.ts";
+import type { PathMtuMeterOptions } from "./path-meter.ts";
+import { type ProbeNodeInfo, Prober } from "./prober.ts";
 
 /** The delay between learning of nodes and measuring their paths, so that new nodes are batched. */
 const MEASURE_MS = 1_000;
 /** How many recent repairs are kept for display. */
 const LAST_REPAIRS_MAX = 5;
 
-export interface SurveyedNode {
+export interface DiagnosedNode {
   /** Undefined outside a cluster. */
   readonly id: string | undefined;
   readonly address: NodeAddress;
   /** Undefined until this node appears in the table. */
   readonly self: NodeEntry | undefined;
   readonly table: NetworkTable;
-  readonly parts: readonly NetworkPart[];
+  readonly parts: readonly NetworkComponent[];
 }
 
-export interface SurveyOptions extends PathMeterOptions {
-  readonly node: () => SurveyedNode;
+export interface NetworkDiagnosticsOptions extends PathMtuMeterOptions {
+  readonly node: () => DiagnosedNode;
 }
 
-export class Survey {
+export class NetworkDiagnostics {
   readonly prober: Prober;
-  readonly #options: SurveyOptions;
+  readonly #options: NetworkDiagnosticsOptions;
   readonly #paths: DataPaths;
   /** Undefined if no measurement is scheduled. */
   #stopMeasuring: (() => void) | undefined;
   #repairs = 0;
   readonly #lastRepairs: string[] = [];
 
-  constructor(options: SurveyOptions) {
+  constructor(options: NetworkDiagnosticsOptions) {
     this.#options = options;
     this.#paths = new DataPaths(options);
     this.prober = new Prober({ ...options, facts: () => this.#probeFacts() });
@@ -71,7 +71,7 @@ export class Survey {
     });
   }
 
-  async #probeFacts(): Promise<ProbeFacts> {
+  async #probeFacts(): Promise<ProbeNodeInfo> {
     const { parts, self, table } = this.#options.node();
     const path = await this.dataPath();
     if (self === undefined || path === undefined)

@@ -21,7 +21,7 @@ export interface Difference<Entry> {
   readonly after: Entry | undefined;
 }
 
-export class Seen<Kind extends keyof NetworkTable> {
+export class ChangeTracker<Kind extends keyof NetworkTable> {
   readonly #kind: Kind;
   readonly #entries = new Map<string, Value<Kind>>();
   /** The map seen in the last call. */

@@ -17,7 +17,7 @@ import {
 export type QueueKind = (typeof statements.QUEUE_KINDS)[number];
 
 /** The queue number, which is the same in every container's namespace. */
-export const ASK_QUEUE = 4_711;
+export const LOOKUP_QUEUE = 4_711;
 const { COMPARE, compare, conntrack, mask, payload } = expressions;
 const STATE_NEW = hostU32(8);
 const IS_NEW: readonly Expression[] = [
@@ -26,7 +26,7 @@ const IS_NEW: readonly Expression[] = [
   compare(R.A, hostU32(0), COMPARE.NEQ),
 ];
 
-export interface AskRules {
+export interface QueueRuleOptions {
   readonly queue: QueueKind;
   /** In CIDR notation. */
   readonly subnets: readonly string[];
@@ -35,7 +35,7 @@ export interface AskRules {
   readonly near: { readonly v4: string; readonly v6: string };
 }
 
-export function askRules({ queue, subnets, gone, near }: AskRules): readonly TableRule[] {
+export function queueRules({ queue, subnets, gone, near }: QueueRuleOptions): readonly TableRule[] {
   return subnets.flatMap((subnet) => {
     const family = subnet.includes(":") ? "v6" : "v4";
     const unknown = (offset: typeof SOURCE | typeof DESTINATION): readonly Expression[] => [
@@ -46,7 +46,7 @@ export function askRules({ queue, subnets, gone, near }: AskRules): readonly Tab
       statements.inSet({ name: gone[family], from: R.A, not: true }),
       statements.inSet({ name: near[family], from: R.A, not: true }),
     ];
-    const told = statements.queue(queue, ASK_QUEUE);
+    const told = statements.queue(queue, LOOKUP_QUEUE);
     return [
       { chain: "ask", comment: `ask what is new in ${subnet}`, expressions: [...unknown(DESTINATION), told] },
       {

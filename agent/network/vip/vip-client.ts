@@ -2,32 +2,32 @@
 // so its namespace holds nothing for the thousands of other addresses on its networks.
 
 import { ipText } from "../../../proto/base/ip.ts";
-import { Slots } from "../../../proto/base/slots.ts";
+import { Semaphore } from "../../../proto/base/slots.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/port.ts";
-import type { Meaning } from "../direct/directory.ts";
+import type { AddressTarget } from "../direct/directory.ts";
 import { deadConnections, staleFlows } from "./vip-flows.ts";
 import {
-  type LeadChange,
-  type Leads,
+  type VipChange,
+  type VipTargets,
   VIP_TABLE,
   type VipFrame,
-  leadMessages,
+  vipChangeMessages,
   vipKeys,
   vipMessages,
   vipTexts,
 } from "./vip-rules.ts";
-import type { VipSpace } from "./vip-space.ts";
+import type { VipNamespace } from "./vip-space.ts";
 
 /** The limit on tracked task addresses per container. The removal of further tasks is not propagated to it. */
 const TASKS_MAX = 20_000;
 const NEVER = new AbortController().signal;
 
 export interface VipClientOptions {
-  readonly space: VipSpace;
+  readonly space: VipNamespace;
   /** The round-robin offset of this container's first connection to a service. */
   readonly turn: number;
   /** Returns the current target of an address on its networks. */
-  readonly meaningOf: (address: string) => Meaning | undefined;
+  readonly meaningOf: (address: string) => AddressTarget | undefined;
   /** Called when the container starts or stops tracking an address. */
   readonly onKnown: (address: string, knows: boolean) => void;
 }
@@ -35,13 +35,13 @@ export interface VipClientOptions {
 export class VipClient {
   readonly #options: VipClientOptions;
   /** The targets that were written to the namespace. */
-  readonly #known = new Map<string, Meaning>();
+  readonly #known = new Map<string, AddressTarget>();
   /** Addresses whose target may have changed. */
   readonly #stale = new Set<string>();
   /** Task addresses whose packets should no longer be queued. */
   readonly #met = new Set<string>();
   /** Serializes changes. */
-  readonly #turn = new Slots(1);
+  readonly #turn = new Semaphore(1);
   /** Set while changes already recorded in `#known` are being written to the kernel. */
   #isWriting = false;
   /** The container has sent to an unassigned address. Such a flow stays untranslated when a service gets the address. */
@@ -108,7 +108,7 @@ export class VipClient {
     if (changes.length === 0) return;
     this.#isWriting = true;
     try {
-      const messages = leadMessages(changes, this.#options.turn);
+      const messages = vipChangeMessages(changes, this.#options.turn);
       // If something to be changed is missing from the kernel, recreate everything.
       if (messages.length > 0 && !(await this.#options.space.send(messages))) await this.#write();
       if (changes.some((change) => losesTasks(change) || this.#mayFollowFlows(change))) await this.#forget(changes);
@@ -120,8 +120,8 @@ export class VipClient {
   }
 
   /** Returns the pending changes and records them as written. */
-  #changes(): readonly LeadChange[] {
-    const changes: LeadChange[] = [];
+  #changes(): readonly VipChange[] {
+    const changes: VipChange[] = [];
     const change = (address: string): void => {
       const [before, after] = [this.#known.get(address), this.#options.meaningOf(address)];
       if (before === after && !this.#met.has(address)) return;
@@ -138,7 +138,7 @@ export class VipClient {
     return changes;
   }
 
-  #note(address: string, meaning: Meaning | undefined): void {
+  #note(address: string, meaning: AddressTarget | undefined): void {
     if (meaning === undefined) {
       if (this.#known.delete(address)) this.#options.onKnown(address, false);
       return;
@@ -175,18 +175,18 @@ export class VipClient {
     return true;
   }
 
-  #targets(): Leads {
+  #targets(): VipTargets {
     return new Map([...this.#known].flatMap(([address, each]) => (each.kind === "task" ? [] : [[address, each]])));
   }
 
   /** Whether a new service address may have flows already. Usually it has none: the first packet waits for the rules. */
-  #mayFollowFlows({ before, after }: LeadChange): boolean {
+  #mayFollowFlows({ before, after }: VipChange): boolean {
     if (after?.kind !== "service" || before?.kind === "service") return false;
     return before !== undefined || this.#hasSentToUnassigned || this.#frame.queue === undefined;
   }
 
   /** Deletes the UDP flows that reach no serving task. */
-  async #forget(changes: readonly LeadChange[]): Promise<void> {
+  async #forget(changes: readonly VipChange[]): Promise<void> {
     const removed = new Set(changes.flatMap(({ address, before }) => (before?.kind === "service" ? address : [])));
     const { space } = this.#options;
     const known = await space.connections(PROTOCOL_NUMBER.udp);
@@ -207,7 +207,7 @@ export class VipClient {
 /**
  * Recovers the addresses that a container used under the previous daemon, from its sets and its tracked connections.
  */
-export async function metBefore(space: VipSpace): Promise<readonly string[]> {
+export async function recoverUsedAddresses(space: VipNamespace): Promise<readonly string[]> {
   const rules = await space.rules(VIP_TABLE);
   if (rules.size === 0) return [];
   // Without queue rules, the table is from a version that gave every container all addresses.
@@ -221,7 +221,7 @@ export async function metBefore(space: VipSpace): Promise<readonly string[]> {
 }
 
 /** Whether a change can leave UDP flows pointing at a task that no longer serves. */
-function losesTasks({ before, after }: LeadChange): boolean {
+function losesTasks({ before, after }: VipChange): boolean {
   if (before?.kind !== "service") return false;
   const now = new Set(after?.kind === "service" ? after.backends : []);
   return before.backends.some((each) => !now.has(each));

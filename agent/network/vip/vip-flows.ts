@@ -3,7 +3,7 @@
 
 import type { conntrack } from "../../../native/index.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/port.ts";
-import type { Meaning } from "../direct/directory.ts";
+import type { AddressTarget } from "../direct/directory.ts";
 
 /**
  * The UDP flows to delete, so that their next packet is translated again: those to a service that reach none of its serving
@@ -11,7 +11,7 @@ import type { Meaning } from "../direct/directory.ts";
  */
 export function staleFlows(
   connections: readonly conntrack.Connection[],
-  meanings: ReadonlyMap<string, Meaning>,
+  meanings: ReadonlyMap<string, AddressTarget>,
   removed: ReadonlySet<string> = new Set(),
 ): readonly conntrack.Connection[] {
   return connections.filter(({ original, reply }) => {

@@ -5,11 +5,11 @@ import { createHash } from "node:crypto";
 import { expressions, nftables, nftablesSets, statements } from "../../../native/index.ts";
 import { ipBytes } from "../../../proto/base/ip.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/port.ts";
-import type { Meaning } from "../direct/directory.ts";
+import type { AddressTarget } from "../direct/directory.ts";
 import { rotated } from "../mesh/mesh-plan.ts";
 import { DESTINATION, type TableRule, type Message, PRIORITY, R, asMessage, dropTable } from "../rule-parts.ts";
 import { hostU32, lengthOf, ofFamily } from "../rule-parts.ts";
-import { type QueueKind, askRules } from "./vip-ask-rules.ts";
+import { type QueueKind, queueRules } from "./vip-ask-rules.ts";
 
 type SetName = Parameters<typeof nftablesSets.addSet>[0];
 
@@ -24,7 +24,7 @@ export const VIP_TABLE: Parameters<typeof nftables.addTable>[0] = {
 const FAMILIES = ["v4", "v6"] as const;
 type Family = (typeof FAMILIES)[number];
 /** Maps virtual IPs to their chains. */
-const LEADS: Readonly<Record<Family, SetName>> = {
+const VIP_MAPS: Readonly<Record<Family, SetName>> = {
   v4: { ...VIP_TABLE, set: "leads4" },
   v6: { ...VIP_TABLE, set: "leads6" },
 };
@@ -46,7 +46,7 @@ const NEAR_MAX = 65_535;
 const FIRST_MAP_ID = 1_000;
 
 /** The services and removed tasks that a container's namespace has rules for, by address. */
-export type Leads = ReadonlyMap<string, Exclude<Meaning, { readonly kind: "task" }>>;
+export type VipTargets = ReadonlyMap<string, Exclude<AddressTarget, { readonly kind: "task" }>>;
 
 export interface VipFrame {
   /** The subnets (CIDR) of the container's networks. */
@@ -64,7 +64,7 @@ function frameRules({ queue, subnets }: VipFrame): readonly TableRule[] {
       {
         chain: "lead",
         comment: `to a service, ${family}`,
-        expressions: [...to, statements.verdictOfMap({ name: LEADS[family].set, from: R.A })],
+        expressions: [...to, statements.verdictOfMap({ name: VIP_MAPS[family].set, from: R.A })],
       },
       {
         chain: "refuse",
@@ -85,7 +85,7 @@ function frameRules({ queue, subnets }: VipFrame): readonly TableRule[] {
   });
   if (queue === undefined) return rules;
   const sets = { gone: setsOf(GONE), near: setsOf(NEAR) };
-  return [...rules, ...askRules({ queue, subnets, ...sets })];
+  return [...rules, ...queueRules({ queue, subnets, ...sets })];
 }
 
 function setsOf(names: Readonly<Record<Family, SetName>>): Readonly<Record<Family, string>> {
@@ -93,12 +93,12 @@ function setsOf(names: Readonly<Record<Family, SetName>>): Readonly<Record<Famil
 }
 
 /**
- * Returns one transaction that recreates the table. See leadMessages for `turn`. `isBare` means that no table exists
+ * Returns one transaction that recreates the table. See vipChangeMessages for `turn`. `isBare` means that no table exists
  * yet.
  */
 export function vipMessages(
   frame: VipFrame,
-  { leads, turn, isBare = false }: { readonly leads: Leads; readonly turn: number; readonly isBare?: boolean },
+  { leads, turn, isBare = false }: { readonly leads: VipTargets; readonly turn: number; readonly isBare?: boolean },
 ): readonly Message[] {
   const { HOOK } = nftables;
   const chain = (name: string): Parameters<typeof nftables.addBaseChain>[0] => ({ ...VIP_TABLE, chain: name });
@@ -107,7 +107,7 @@ export function vipMessages(
     ...(isBare ? [] : dropTable(VIP_TABLE)),
     nftables.addTable(VIP_TABLE),
     ...FAMILIES.flatMap((family) => [
-      nftablesSets.addVerdictMap(LEADS[family], keys[family]),
+      nftablesSets.addVerdictMap(VIP_MAPS[family], keys[family]),
       nftablesSets.addSet(GONE[family], keys[family]),
       nftablesSets.addCache(NEAR[family], { ...keys[family], forMs: NEAR_MS, max: NEAR_MAX }),
     ]),
@@ -117,24 +117,24 @@ export function vipMessages(
     nftables.addBaseChain(chain("refuse"), { type: "filter", hook: HOOK.OUTPUT, priority: PRIORITY.FILTER }),
     nftables.addBaseChain(chain("hear"), { type: "filter", hook: HOOK.INPUT, priority: PRIORITY.FILTER }),
     ...frameRules(frame).map(asMessage(VIP_TABLE)),
-    ...leadMessages(
+    ...vipChangeMessages(
       [...leads].map(([address, after]) => ({ address, before: undefined, after })),
       turn,
     ),
   ];
 }
 
-export interface LeadChange {
+export interface VipChange {
   readonly address: string;
-  readonly before: Meaning | undefined;
-  readonly after: Meaning | undefined;
+  readonly before: AddressTarget | undefined;
+  readonly after: AddressTarget | undefined;
 }
 
 /**
  * Returns one transaction that applies the changes. `turn` offsets the round-robin order, so that containers do not all
  * send their first connection to the same task.
  */
-export function leadMessages(changes: readonly LeadChange[], turn: number): readonly Message[] {
+export function vipChangeMessages(changes: readonly VipChange[], turn: number): readonly Message[] {
   const messages: Message[] = [];
   let id = FIRST_MAP_ID;
   for (const { address, before, after } of changes) {
@@ -144,47 +144,47 @@ export function leadMessages(changes: readonly LeadChange[], turn: number): read
     const chain = { ...VIP_TABLE, chain: name };
     const [was, is] = [before?.kind === "service", after?.kind === "service"];
     if (was && !is) {
-      messages.push(...nftablesSets.deleteKeys(LEADS[family], key));
+      messages.push(...nftablesSets.deleteKeys(VIP_MAPS[family], key));
       messages.push(nftablesSets.flushChain(chain), nftablesSets.deleteChain(chain));
     }
     if (after?.kind === "service") {
       const { backends } = after;
       messages.push(was ? nftablesSets.flushChain(chain) : nftablesSets.addChain(chain));
       id += 1;
-      if (backends.length > 0) messages.push(...turnMessages({ address, backends: rotated(backends, turn), id }));
-      if (!was) messages.push(...nftablesSets.addVerdicts(LEADS[family], [{ key: ipBytes(address), chain: name }]));
+      if (backends.length > 0) messages.push(...roundRobinMessages({ address, backends: rotated(backends, turn), id }));
+      if (!was) messages.push(...nftablesSets.addVerdicts(VIP_MAPS[family], [{ key: ipBytes(address), chain: name }]));
     }
-    if (isNobody(before) && !isNobody(after)) messages.push(...nftablesSets.deleteKeys(GONE[family], key));
-    if (!isNobody(before) && isNobody(after)) messages.push(...nftablesSets.addKeys(GONE[family], key));
+    if (isRejected(before) && !isRejected(after)) messages.push(...nftablesSets.deleteKeys(GONE[family], key));
+    if (!isRejected(before) && isRejected(after)) messages.push(...nftablesSets.addKeys(GONE[family], key));
     if (after?.kind === "task") messages.push(...nftablesSets.addKeys(NEAR[family], key));
   }
   return messages;
 }
 
 /** Returns the desired keys of each set and map, in hex. */
-export function vipKeys(leads: Leads): readonly (readonly [SetName, ReadonlySet<string>])[] {
+export function vipKeys(leads: VipTargets): readonly (readonly [SetName, ReadonlySet<string>])[] {
   const hex = (addresses: readonly string[], family: Family): ReadonlySet<string> =>
     new Set(addresses.filter((each) => familyOf(each) === family).map((each) => ipBytes(each).toString("hex")));
   const all = [...leads.keys()];
   const services = all.filter((address) => leads.get(address)?.kind === "service");
   return FAMILIES.flatMap((family) => [
-    [LEADS[family], hex(services, family)] as const,
+    [VIP_MAPS[family], hex(services, family)] as const,
     [GONE[family], hex(all, family)] as const,
   ]);
 }
 
 /** Returns the identity (chain and comment) of each rule. */
-export function vipTexts(frame: VipFrame, leads: Leads): readonly string[] {
+export function vipTexts(frame: VipFrame, leads: VipTargets): readonly string[] {
   const texts = frameRules(frame).map(({ chain, comment }) => `${chain}: ${comment}`);
   const turns = [...leads].flatMap(([address, meaning]) =>
     meaning.kind === "service" && meaning.backends.length > 0
-      ? [`${chainOf(address)}: ${turnText(meaning.backends)}`]
+      ? [`${chainOf(address)}: ${roundRobinComment(meaning.backends)}`]
       : [],
   );
   return [...texts, ...turns];
 }
 
-function turnMessages(lead: {
+function roundRobinMessages(lead: {
   readonly address: string;
   readonly backends: readonly string[];
   readonly id: number;
@@ -199,7 +199,7 @@ function turnMessages(lead: {
   };
   const rule: TableRule = {
     chain: chainOf(address),
-    comment: turnText([...backends].sort()),
+    comment: roundRobinComment([...backends].sort()),
     expressions: [
       ...ofFamily(familyOf(address)),
       statements.numberIncrement(backends.length, R.A),
@@ -215,11 +215,11 @@ function turnMessages(lead: {
 }
 
 /** Whether untranslated packets to the address are rejected. */
-function isNobody(meaning: Meaning | undefined): boolean {
+function isRejected(meaning: AddressTarget | undefined): boolean {
   return meaning?.kind === "service" || meaning?.kind === "gone";
 }
 
-function turnText(backends: readonly string[]): string {
+function roundRobinComment(backends: readonly string[]): string {
   const digest = createHash("sha256").update(backends.join()).digest("hex").slice(0, 16);
   return `${backends.length} tasks by turns, ${digest}`;
 }

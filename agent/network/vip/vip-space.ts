@@ -11,7 +11,7 @@ import {
   rtnetlink,
 } from "../../../native/index.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
-import { hasEnded } from "../part.ts";
+import { hasProcessExited } from "../part.ts";
 
 type Messages = NetworkJob["messages"];
 type Answer = Awaited<ReturnType<NetworkWorker["run"]>>[number];
@@ -19,7 +19,7 @@ type Answer = Awaited<ReturnType<NetworkWorker["run"]>>[number];
 /** Errnos for a missing namespace or object, or for an unsupported kernel feature. */
 const GONE: ReadonlySet<string> = new Set(["ENOENT", "ESRCH", "EOPNOTSUPP"]);
 
-export class VipSpace {
+export class VipNamespace {
   readonly #worker: NetworkWorker;
   readonly #pid: number;
 
@@ -29,7 +29,7 @@ export class VipSpace {
   }
 
   get hasEnded(): boolean {
-    return hasEnded(this.#pid);
+    return hasProcessExited(this.#pid);
   }
 
   /** Sends one transaction. Returns false if something that it depends on is missing. */

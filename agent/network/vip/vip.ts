@@ -6,16 +6,16 @@ import { type NetworkWorker, PacketListener, type QueuedPacket, nftables, statem
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { covers, parseAddress, parseCidr } from "../../../proto/base/ip.ts";
 import { isDirectEntry } from "../direct/direct-plan.ts";
-import { Directory, type Meaning } from "../direct/directory.ts";
-import { InTurn } from "../in-turn.ts";
+import { AddressDirectory, type AddressTarget } from "../direct/directory.ts";
+import { RoundRobinBatches } from "../in-turn.ts";
 import { isMacvlan } from "../device/macvlan.ts";
 import { isOverlay } from "../overlay/overlay-plan.ts";
-import type { NetworkPart, NetworkTable, TableChanges, WiredNetwork, Wiring } from "../part.ts";
+import type { NetworkComponent, NetworkTable, TableChanges, AttachedNetwork, NetworkSandbox } from "../part.ts";
 import { NO_CHANGES } from "../table/seen.ts";
-import { ASK_QUEUE, type QueueKind } from "./vip-ask-rules.ts";
-import { VipClient, metBefore } from "./vip-client.ts";
+import { LOOKUP_QUEUE, type QueueKind } from "./vip-ask-rules.ts";
+import { VipClient, recoverUsedAddresses } from "./vip-client.ts";
 import { VIP_TABLE } from "./vip-rules.ts";
-import { VipSpace } from "./vip-space.ts";
+import { VipNamespace } from "./vip-space.ts";
 
 export interface VirtualAddressesOptions {
   readonly worker: NetworkWorker;
@@ -24,9 +24,9 @@ export interface VirtualAddressesOptions {
   readonly hasQueue?: boolean;
 }
 
-interface Led {
-  readonly wiring: Wiring;
-  readonly space: VipSpace;
+interface AttachedContainer {
+  readonly wiring: NetworkSandbox;
+  readonly space: VipNamespace;
   readonly client: VipClient;
   /** Stops listening for its queued packets. */
   stopListening: (() => void) | undefined;
@@ -36,17 +36,17 @@ interface Led {
 const TURN_DIGITS = 6;
 /** Errnos that netlink returns if the kernel lacks nfnetlink_queue. */
 const NO_QUEUES: ReadonlySet<string> = new Set(["EINVAL", "EOPNOTSUPP", "ENOENT"]);
-const HOST: Meaning = { kind: "task" };
+const HOST: AddressTarget = { kind: "task" };
 
-export class VirtualAddresses implements NetworkPart {
+export class VirtualAddresses implements NetworkComponent {
   readonly name = "virtual addresses";
   readonly #options: VirtualAddressesOptions;
-  readonly #directory: Directory;
+  readonly #directory: AddressDirectory;
   readonly #listener: PacketListener;
-  readonly #containers = new Map<string, Led>();
+  readonly #containers = new Map<string, AttachedContainer>();
   /** The containers that track each address. */
-  readonly #knowing = new Map<string, Set<Led>>();
-  readonly #checked = new InTurn<string, Led>(this.#containers);
+  readonly #knowing = new Map<string, Set<AttachedContainer>>();
+  readonly #checked = new RoundRobinBatches<string, AttachedContainer>(this.#containers);
   /**
    * The queue mechanisms that the kernel may support, best first. If there are none, every container gets rules for
    * every service.
@@ -55,7 +55,7 @@ export class VirtualAddresses implements NetworkPart {
 
   constructor(options: VirtualAddressesOptions) {
     this.#options = options;
-    this.#directory = new Directory(options.nodeId);
+    this.#directory = new AddressDirectory(options.nodeId);
     this.#listener = new PacketListener(options.worker);
     this.#queues = options.hasQueue === false ? [] : statements.QUEUE_KINDS;
   }
@@ -67,7 +67,7 @@ export class VirtualAddresses implements NetworkPart {
     return Promise.resolve();
   }
 
-  async attach(wiring: Wiring, table: NetworkTable, signal: AbortSignal): Promise<void> {
+  async attach(wiring: NetworkSandbox, table: NetworkTable, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
     const attachments = wiring.attachments.filter(({ network }) =>
       [isOverlay, isDirectEntry, isMacvlan].some((each) => each(network)),
@@ -76,7 +76,7 @@ export class VirtualAddresses implements NetworkPart {
     await this.#follow(table, NO_CHANGES);
     const { containerId } = wiring;
     const container = this.#containers.get(containerId) ?? this.#make({ ...wiring, attachments });
-    const before = this.#containers.has(containerId) ? [] : await metBefore(container.space);
+    const before = this.#containers.has(containerId) ? [] : await recoverUsedAddresses(container.space);
     this.#containers.set(containerId, container);
     await this.#begin(container, before);
   }
@@ -115,32 +115,32 @@ export class VirtualAddresses implements NetworkPart {
     }
   }
 
-  #make(wiring: Wiring): Led {
-    const space = new VipSpace({ worker: this.#options.worker, pid: wiring.pid });
+  #make(wiring: NetworkSandbox): AttachedContainer {
+    const space = new VipNamespace({ worker: this.#options.worker, pid: wiring.pid });
     const client: VipClient = new VipClient({
       space,
       turn: turnOf(wiring.containerId),
       meaningOf: (address) => this.#meaningFor(wiring.attachments, address),
       onKnown: (address, knows) => this.#note(container, { address, knows }),
     });
-    const container: Led = { wiring, space, client, stopListening: undefined };
+    const container: AttachedContainer = { wiring, space, client, stopListening: undefined };
     return container;
   }
 
-  #leave(container: Led): void {
+  #leave(container: AttachedContainer): void {
     container.stopListening?.();
     this.#containers.delete(container.wiring.containerId);
     for (const address of container.client.addresses) this.#note(container, { address, knows: false });
   }
 
-  #note(container: Led, { address, knows }: { readonly address: string; readonly knows: boolean }): void {
-    const knowing = this.#knowing.get(address) ?? new Set<Led>();
+  #note(container: AttachedContainer, { address, knows }: { readonly address: string; readonly knows: boolean }): void {
+    const knowing = this.#knowing.get(address) ?? new Set<AttachedContainer>();
     if (knows) this.#knowing.set(address, knowing.add(container));
     else if (knowing.delete(container) && knowing.size === 0) this.#knowing.delete(address);
   }
 
   /** Installs the rules with the best queue mechanism that the kernel supports, which is detected once. */
-  async #begin(container: Led, before: readonly string[]): Promise<void> {
+  async #begin(container: AttachedContainer, before: readonly string[]): Promise<void> {
     const { attachments, taskId } = container.wiring;
     const subnets = attachments.flatMap(({ network }) => network.subnets);
     if (this.#queues.length > 0 && !(await this.#listen(container))) this.#queues = [];
@@ -157,11 +157,11 @@ export class VirtualAddresses implements NetworkPart {
   }
 
   /** Returns whether the kernel supports packet queues. */
-  async #listen(container: Led): Promise<boolean> {
+  async #listen(container: AttachedContainer): Promise<boolean> {
     if (container.stopListening !== undefined) return true;
     const { pid } = container.wiring;
     try {
-      container.stopListening = await this.#listener.listen({ pid, queue: ASK_QUEUE }, (packet) =>
+      container.stopListening = await this.#listener.listen({ pid, queue: LOOKUP_QUEUE }, (packet) =>
         this.#onPacket(container, packet),
       );
       return true;
@@ -173,7 +173,7 @@ export class VirtualAddresses implements NetworkPart {
   }
 
   /** Holds a packet to a service until its rules are installed. Other packets are only recorded. */
-  #onPacket({ client }: Led, { destination, isOwn, source }: QueuedPacket): Promise<void> | undefined {
+  #onPacket({ client }: AttachedContainer, { destination, isOwn, source }: QueuedPacket): Promise<void> | undefined {
     if (!isOwn) {
       client.heard(source);
       return undefined;
@@ -184,7 +184,7 @@ export class VirtualAddresses implements NetworkPart {
   }
 
   async #follow(table: NetworkTable, changes: TableChanges): Promise<void> {
-    const changed = new Map<Led, Set<string>>();
+    const changed = new Map<AttachedContainer, Set<string>>();
     for (const [networkId, addresses] of this.#directory.follow(table, changes)) {
       const everybody = this.#queues.length > 0 ? [] : [...this.#containers.values()];
       for (const address of addresses)
@@ -198,7 +198,7 @@ export class VirtualAddresses implements NetworkPart {
   }
 
   /** A macvlan network has hosts other than tasks, so an unknown address there is treated as a live host. */
-  #meaningFor(attachments: readonly WiredNetwork[], address: string): Meaning | undefined {
+  #meaningFor(attachments: readonly AttachedNetwork[], address: string): AddressTarget | undefined {
     for (const { network } of attachments) {
       const meaning = this.#directory.meaningOf(network.id, address);
       if (meaning !== undefined) return meaning;

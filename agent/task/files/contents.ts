@@ -3,11 +3,11 @@
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { FileVersion } from "../../../proto/gen/objects.ts";
 import type { FileReference } from "../../../proto/gen/specs.ts";
-import { type TemplateSources, fillInFile } from "../../../proto/model/file-template.ts";
-import { FILE_MODE, FILE_NOUNS, targetPath, versionId } from "../../../proto/model/files.ts";
-import type { WholeTask } from "../../../proto/model/objects.ts";
-import { type NodeFacts, factsOf } from "../../../proto/model/task-facts.ts";
-import { filledIn } from "../fill-in.ts";
+import { type TemplateSources, renderFileTemplate } from "../../../proto/model/file-template.ts";
+import { FILE_MODE, FILE_KIND_NAMES, targetPath, versionId } from "../../../proto/model/files.ts";
+import type { NormalizedTask } from "../../../proto/model/objects.ts";
+import { type TemplateNode, templateContextOf } from "../../../proto/model/task-facts.ts";
+import { expandTask } from "../fill-in.ts";
 
 export interface TaskFile {
   /** The path in the container. */
@@ -19,8 +19,12 @@ export interface TaskFile {
 }
 
 /** Throws InvalidArgument if a template cannot be expanded. */
-export function filesOf(task: WholeTask, versions: readonly FileVersion[], node: NodeFacts): readonly TaskFile[] {
-  const { container } = filledIn(task, node).spec;
+export function filesOf(
+  task: NormalizedTask,
+  versions: readonly FileVersion[],
+  node: TemplateNode,
+): readonly TaskFile[] {
+  const { container } = expandTask(task, node).spec;
   const byId = new Map(versions.map((version) => [version.id, version]));
   const versionOf = (reference: FileReference): FileVersion => {
     const version = byId.get(versionId(reference));
@@ -28,14 +32,14 @@ export function filesOf(task: WholeTask, versions: readonly FileVersion[], node:
     return version;
   };
   const sources: TemplateSources = {
-    facts: factsOf(task, node),
+    facts: templateContextOf(task, node),
     env: container.env,
     byTarget: (noun, target) => {
       const reference = container[`${noun}s`].find((each) => each.target === target);
       return reference && versionOf(reference).data;
     },
   };
-  return FILE_NOUNS.flatMap((noun) =>
+  return FILE_KIND_NAMES.flatMap((noun) =>
     container[`${noun}s`].map((reference) => {
       const { gid, mode = FILE_MODE, name, uid } = reference;
       const { data, templateDriver } = versionOf(reference);
@@ -44,7 +48,7 @@ export function filesOf(task: WholeTask, versions: readonly FileVersion[], node:
         uid: Number(uid),
         gid: Number(gid),
         mode,
-        data: templateDriver === "" ? data : fillInFile({ noun, name, data }, sources),
+        data: templateDriver === "" ? data : renderFileTemplate({ noun, name, data }, sources),
       };
     }),
   );

@@ -5,13 +5,13 @@
 import { existsSync } from "node:fs";
 import { chmod, chown, mkdir, readdir, rmdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { detachMemory, mountMemory } from "../../../native/index.ts";
-import { Slots } from "../../../proto/base/slots.ts";
+import { detachTmpfs, mountPrivateTmpfs } from "../../../native/index.ts";
+import { Semaphore } from "../../../proto/base/slots.ts";
 import { Mount, Mount_Type } from "../../../proto/gen/specs.ts";
-import { referencesOf } from "../../../proto/model/files.ts";
-import type { WholeTask } from "../../../proto/model/objects.ts";
+import { fileReferences } from "../../../proto/model/files.ts";
+import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import type { ContainerRequest } from "../../container/request.ts";
-import type { TaskParts } from "../parts.ts";
+import type { TaskDeps } from "../parts.ts";
 import { requestOf } from "../request.ts";
 import { type TaskFile, filesOf } from "./contents.ts";
 import { FileSource } from "./source.ts";
@@ -27,31 +27,31 @@ interface Making<T> {
 
 export class TaskFiles {
   readonly source: FileSource;
-  readonly #parts: TaskParts;
-  readonly #slots = new Slots(TASKS_MAX);
+  readonly #parts: TaskDeps;
+  readonly #slots = new Semaphore(TASKS_MAX);
 
-  constructor(parts: TaskParts) {
+  constructor(parts: TaskDeps) {
     this.#parts = parts;
     this.source = new FileSource(parts.clock);
   }
 
   /** Calls `make` with a request that includes the files as bind mounts. Their sources exist until `make` settles. */
-  async provide<T>(task: WholeTask, { make, say }: Making<T>, signal: AbortSignal): Promise<T> {
+  async provide<T>(task: NormalizedTask, { make, say }: Making<T>, signal: AbortSignal): Promise<T> {
     const { node, runDir } = this.#parts;
     const request = requestOf(task, node);
     const { id, spec } = request;
-    if (referencesOf(spec).length === 0) return make(request);
+    if (fileReferences(spec).length === 0) return make(request);
     return this.#slots.run(async () => {
       const files = filesOf(task, await this.source.fetch(task.id, say, signal), node);
       const dir = join(runDir, `${PREFIX}${id}`);
       await mkdir(dir, { recursive: true, mode: 0o700 });
       try {
-        mountMemory(dir);
+        mountPrivateTmpfs(dir);
         const mounts = [...spec.mounts];
-        for (const [index, file] of files.entries()) mounts.push(await written(join(dir, String(index)), file));
+        for (const [index, file] of files.entries()) mounts.push(await writeTaskFile(join(dir, String(index)), file));
         return await make({ ...request, spec: { ...spec, mounts } });
       } finally {
-        await takeAway(dir);
+        await removeTmpfs(dir);
       }
     }, signal);
   }
@@ -60,11 +60,11 @@ export class TaskFiles {
   async sweep(): Promise<void> {
     const { runDir } = this.#parts;
     if (!existsSync(runDir)) return;
-    for (const name of await readdir(runDir)) if (name.startsWith(PREFIX)) await takeAway(join(runDir, name));
+    for (const name of await readdir(runDir)) if (name.startsWith(PREFIX)) await removeTmpfs(join(runDir, name));
   }
 }
 
-async function written(source: string, { data, gid, mode, path, uid }: TaskFile): Promise<Mount> {
+async function writeTaskFile(source: string, { data, gid, mode, path, uid }: TaskFile): Promise<Mount> {
   await writeFile(source, data);
   await chown(source, uid, gid);
   await chmod(source, mode);
@@ -72,7 +72,7 @@ async function written(source: string, { data, gid, mode, path, uid }: TaskFile)
 }
 
 /** Removing the directory also unmounts it in containers that have bind-mounted a parent directory in the meantime. */
-async function takeAway(dir: string): Promise<void> {
-  detachMemory(dir);
+async function removeTmpfs(dir: string): Promise<void> {
+  detachTmpfs(dir);
   await rmdir(dir);
 }

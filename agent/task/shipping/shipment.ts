@@ -5,11 +5,11 @@ import { join } from "node:path";
 import { LogReader, type NumberedLine, tryWatch } from "../../../native/index.ts";
 import { errorText } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
-import { Notice } from "../../../proto/base/notice.ts";
-import { Slots } from "../../../proto/base/slots.ts";
-import { type ArchiveWriter, newestIn, untilArchived } from "../../../proto/model/archive-use.ts";
+import { Notifier } from "../../../proto/base/notice.ts";
+import { Semaphore } from "../../../proto/base/slots.ts";
+import { type RedisWriter, newestRecord, retryWithRedis } from "../../../proto/model/archive-use.ts";
 import {
-  archivedLine,
+  lineFromRecord,
   hourOf,
   lineRecord,
   lineSeries,
@@ -19,10 +19,10 @@ import {
 import { LOG_FILE } from "../../container/files.ts";
 import { type Cursor, readCursor, writeCursor } from "./cursor.ts";
 
-export interface ShipmentParts extends ArchiveWriter {
+export interface ShipmentDeps extends RedisWriter {
   readonly logger: Logger;
   /** Limits concurrent writes across the node's tasks. */
-  readonly turns: Slots;
+  readonly turns: Semaphore;
 }
 
 const BATCH_LINES = 500;
@@ -33,17 +33,17 @@ const BYTES_PER_MS = 4_096;
 const GATHER_MS = 200;
 
 export class Shipment {
-  readonly #parts: ShipmentParts;
+  readonly #parts: ShipmentDeps;
   #dir: string;
   #cursor: Cursor;
   #isEnded = false;
   /** The hour in which the task was last added to its service's listing. */
   #listedHour: number | undefined;
-  readonly #more = new Notice();
+  readonly #more = new Notifier();
   /** Held while the directory is in use, so that `moveTo` cannot change it. */
-  readonly #dirLock = new Slots(1);
+  readonly #dirLock = new Semaphore(1);
 
-  constructor(parts: ShipmentParts, dir: string, cursor: Cursor) {
+  constructor(parts: ShipmentDeps, dir: string, cursor: Cursor) {
     this.#parts = parts;
     this.#dir = dir;
     this.#cursor = cursor;
@@ -78,7 +78,7 @@ export class Shipment {
     this.#cursor = (await this.#dirLock.run(() => readCursor(this.#dir), signal)) ?? this.#cursor;
     if (this.#cursor.isDone) return;
     await this.#save(signal);
-    await untilArchived(this.#parts, () => this.#catchUp(signal), signal);
+    await retryWithRedis(this.#parts, () => this.#catchUp(signal), signal);
     const path = (): string => join(this.#dir, LOG_FILE);
     const reader = new LogReader({ follow: true, tail: undefined, sinceMs: 0, stdout: true, stderr: true }, path);
     try {
@@ -89,16 +89,16 @@ export class Shipment {
     }
     const { atMs, line } = this.#cursor;
     // List the task again, in case Redis was emptied within the hour.
-    if (line > 0) await untilArchived(this.#parts, () => this.#list(atMs, signal), signal);
+    if (line > 0) await retryWithRedis(this.#parts, () => this.#list(atMs, signal), signal);
     this.#cursor = { ...this.#cursor, isDone: true };
     await this.#save(signal);
   }
 
   /** An earlier daemon may have sent more lines than its cursor recorded. */
   async #catchUp(signal: AbortSignal): Promise<void> {
-    const last = await newestIn(this.#parts.archive, lineSeries(this.#cursor.task.id), signal);
+    const last = await newestRecord(this.#parts.archive, lineSeries(this.#cursor.task.id), signal);
     if (last === undefined) return;
-    const line = archivedLine(last).number;
+    const line = lineFromRecord(last).number;
     if (line > this.#cursor.line) this.#cursor = { ...this.#cursor, line, atMs: last.atMs };
   }
 
@@ -144,7 +144,7 @@ export class Shipment {
       this.#cursor = { ...this.#cursor, line: lines.at(-1)?.number ?? 0, atMs };
       if (restMs > 0) await clock.sleep(restMs, signal);
     };
-    await untilArchived(this.#parts, () => turns.run(turn, signal), signal);
+    await retryWithRedis(this.#parts, () => turns.run(turn, signal), signal);
   }
 
   async #list(atMs: number, signal: AbortSignal): Promise<void> {

@@ -6,16 +6,16 @@ import { existsSync } from "node:fs";
 import { link, mkdir, readdir, rm, stat } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { resumeLog } from "../../../native/index.ts";
-import { childOf } from "../../../proto/base/abort.ts";
+import { childSignal } from "../../../proto/base/abort.ts";
 import { AssertionError } from "../../../proto/base/assert.ts";
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
-import { Slots } from "../../../proto/base/slots.ts";
+import { Semaphore } from "../../../proto/base/slots.ts";
 import type { LoggedTask } from "../../../proto/model/archived-logs.ts";
 import { LOG_FILE } from "../../container/files.ts";
 import { type Cursor, readCursor } from "./cursor.ts";
-import { Shipment, type ShipmentParts } from "./shipment.ts";
+import { Shipment, type ShipmentDeps } from "./shipment.ts";
 
-export interface LogShipperOptions extends Omit<ShipmentParts, "turns"> {
+export interface LogShipperOptions extends Omit<ShipmentDeps, "turns"> {
   readonly spoolDir: string;
   /** Aborts when the daemon stops. */
   readonly signal: AbortSignal;
@@ -32,14 +32,14 @@ const SPOOL_LOGS_MAX = 1_000;
 const SPOOL_BYTES_MAX = 268_435_456;
 
 export class LogShipper {
-  readonly #parts: LogShipperOptions & ShipmentParts;
+  readonly #parts: LogShipperOptions & ShipmentDeps;
   /** Keyed by the container's directory. */
   readonly #followed = new Map<string, Running>();
   /** Keyed by spool directory, oldest first. */
   readonly #spooled = new Map<string, Running & { readonly bytes: number }>();
 
   constructor(options: LogShipperOptions) {
-    this.#parts = { ...options, turns: new Slots(WRITES_MAX) };
+    this.#parts = { ...options, turns: new Semaphore(WRITES_MAX) };
   }
 
   /** Resumes the logs that an earlier daemon left in the spool. */
@@ -103,7 +103,7 @@ export class LogShipper {
 
   #start(dir: string, cursor: Cursor): Running {
     const shipment = new Shipment(this.#parts, dir, cursor);
-    const child = childOf(this.#parts.signal);
+    const child = childSignal(this.#parts.signal);
     const over = shipment
       .run(child.signal)
       .catch((error: unknown) => (child.signal.aborted ? undefined : this.#failed(dir, error)))

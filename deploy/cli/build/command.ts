@@ -11,7 +11,7 @@ import { envOf, labelsOf } from "../options.ts";
 import type { BuildFlags } from "./options.ts";
 import { progressMode } from "./progress/display.ts";
 import { solve } from "./solve.ts";
-import { type Output, outputOf, parted, readSecret } from "./values.ts";
+import { type Output, outputOf, splitCommas, readSecret } from "./values.ts";
 
 export async function build(context: Context, path: string, flags: BuildFlags): Promise<void> {
   try {
@@ -58,7 +58,7 @@ function jobOf(flags: BuildFlags, env: Context["env"]): Omit<BuildJob, "context"
     labels: labelsOf(flags.label),
     contexts: labelsOf(buildContext),
     secrets: new Map(secret.map((text) => readSecret(text, env))),
-    noCache: flags.cache === false || parted(flags.noCacheFilter),
+    noCache: flags.cache === false || splitCommas(flags.noCacheFilter),
   };
 }
 

@@ -3,7 +3,7 @@
 import { type Command, Option } from "commander";
 import { parseBytes } from "../../../proto/base/units.ts";
 import type { Context } from "../context.ts";
-import { addAbsentFlags, collect } from "../options.ts";
+import { addUnsupportedFlags, collect } from "../options.ts";
 import type { BuildFlags } from "./options.ts";
 
 /** Accepted for existing scripts. They request the default behavior. */
@@ -50,7 +50,7 @@ export function addBuild(command: Command, context: Context): void {
     .option("--ulimit <ulimit>", "Ulimit options", collect)
     .action(async (path: string, flags: BuildFlags) => (await import("./command.ts")).build(context, path, flags));
   for (const form of WITHOUT_EFFECT) command.addOption(new Option(form).hideHelp());
-  addAbsentFlags(command, {
+  addUnsupportedFlags(command, {
     "--annotation <list>": "use --label",
     "--attest <list>": "attestations are not supported",
     "--builder <string>": "builds always run in the local daemon",

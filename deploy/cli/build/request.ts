@@ -7,7 +7,7 @@ import { parseImageReference } from "../../../proto/model/image-reference.ts";
 import { asObject, configPath, readConfig } from "../../credentials/config-file.ts";
 import { extraHost } from "../container/flags/networks.ts";
 import { type Context, warn } from "../context.ts";
-import { type Output, cacheOptions, parted } from "./values.ts";
+import { type Output, cacheOptions, splitCommas } from "./values.ts";
 
 type Texts = Record<string, string>;
 
@@ -15,12 +15,12 @@ type Texts = Record<string, string>;
 export async function requestOf(context: Context, job: BuildJob, output: Output): Promise<SolveRequest> {
   const { SOURCE_DATE_EPOCH, DOCKER_DEFAULT_PLATFORM } = context.env;
   const options = {
-    ...said({
+    ...nonEmpty({
       target: job.target,
       platform: job.platform?.join(",") ?? DOCKER_DEFAULT_PLATFORM,
       "image-resolve-mode": job.pull === true ? "pull" : "local",
       "force-network-mode": job.network,
-      "add-hosts": parted(job.addHost).map(hostOf).join(","),
+      "add-hosts": splitCommas(job.addHost).map(hostOf).join(","),
       "shm-size": job.shmSize?.toString(),
       "cgroup-parent": job.cgroupParent,
       ulimit: job.ulimit?.join(","),
@@ -28,7 +28,7 @@ export async function requestOf(context: Context, job: BuildJob, output: Output)
       requestid: output.kind === "check" ? "frontend.lint" : "",
     }),
     ...(job.noCache === true ? { "no-cache": "" } : {}),
-    ...prefixed("build-arg:", { ...(await proxies(context)), ...said({ SOURCE_DATE_EPOCH }), ...job.args }),
+    ...prefixed("build-arg:", { ...(await proxies(context)), ...nonEmpty({ SOURCE_DATE_EPOCH }), ...job.args }),
     ...prefixed("label:", job.labels),
   };
   return {
@@ -37,13 +37,13 @@ export async function requestOf(context: Context, job: BuildJob, output: Output)
     options,
     exporters: exportersOf(job, output),
     cache: { imports: cacheOptions(job.cacheFrom, "--cache-from"), exports: cacheOptions(job.cacheTo, "--cache-to") },
-    entitlements: [...parted(job.allow), ...(job.network === "host" ? ["network.host"] : [])],
+    entitlements: [...splitCommas(job.allow), ...(job.network === "host" ? ["network.host"] : [])],
   };
 }
 
 function exportersOf({ tags }: BuildJob, { kind }: Output): readonly TypedOption[] {
   if (kind === "folder" || kind === "archive") return [{ type: "tar", attributes: {} }];
-  return kind === "image" ? [{ type: "moby", attributes: said({ name: tags.map(checkedTag).join(",") }) }] : [];
+  return kind === "image" ? [{ type: "moby", attributes: nonEmpty({ name: tags.map(checkedTag).join(",") }) }] : [];
 }
 
 function checkedTag(tag: string): string {
@@ -78,7 +78,7 @@ async function proxies(context: Context): Promise<Texts> {
   return found;
 }
 
-function said(all: Readonly<Record<string, string | undefined>>): Texts {
+function nonEmpty(all: Readonly<Record<string, string | undefined>>): Texts {
   return Object.fromEntries(Object.entries(all).flatMap(([key, value = ""]) => (value === "" ? [] : [[key, value]])));
 }
 

@@ -3,14 +3,14 @@
 import { mkdirSync, realpathSync } from "node:fs";
 import { invalid } from "../../../proto/base/errors.ts";
 import { SESSION } from "../../../proto/buildkit/methods.ts";
-import { sendFolder } from "../../../proto/buildkit/send-folder.ts";
+import { sendDirectory } from "../../../proto/buildkit/send-folder.ts";
 import { type Handler, streaming, unary } from "../../../proto/buildkit/server.ts";
 import { GrpcError, STATUS } from "../../../proto/buildkit/status.ts";
 import type { Chunk } from "../../../proto/gen/buildkit.ts";
 import { registryOf } from "../../credentials/registry-name.ts";
 import { saveArchive } from "../archive-file.ts";
 import type { Context } from "../context.ts";
-import { storedLogin } from "../registry/stored-login.ts";
+import { storedCredentials } from "../registry/stored-login.ts";
 import type { Sources } from "./files/sources.ts";
 import { type Output } from "./values.ts";
 
@@ -22,21 +22,25 @@ export function sessionHandlers(
   return [
     streaming(SESSION.readFolder, async (call) => {
       const [name = ""] = call.metadata("dir-name");
-      const list = offered(sources.folders.get(name), `context ${name}`);
-      await sendFolder(
+      const list = requireProvided(sources.folders.get(name), `context ${name}`);
+      await sendDirectory(
         call,
         list({ paths: call.metadata("followpaths"), excludes: call.metadata("exclude-patterns") }),
       );
     }),
     streaming(SESSION.readArchive, async (call) => {
-      for await (const data of offered(sources.archive, "an archive")) {
+      for await (const data of requireProvided(sources.archive, "an archive")) {
         call.signal.throwIfAborted();
         await call.send({ data });
       }
     }),
-    unary(SESSION.secret, ({ name }) => ({ data: offered(secrets.get(name), `secret ${name}`) })),
+    unary(SESSION.secret, ({ name }) => ({ data: requireProvided(secrets.get(name), `secret ${name}`) })),
     unary(SESSION.credentials, async ({ name }) => {
-      const { username = "", password = "", identityToken = "" } = (await storedLogin(context, registryOf(name))) ?? {};
+      const {
+        username = "",
+        password = "",
+        identityToken = "",
+      } = (await storedCredentials(context, registryOf(name))) ?? {};
       return identityToken === "" ? { username, secret: password } : { username: "", secret: identityToken };
     }),
   ];
@@ -56,7 +60,7 @@ export function outputHandlers(context: Context, output: Output): readonly Handl
   return [handler];
 }
 
-export function offered<T>(value: T | undefined, what: string): T {
+export function requireProvided<T>(value: T | undefined, what: string): T {
   if (value === undefined) throw new GrpcError(STATUS.notFound, `${what} was not given to this build`);
   return value;
 }

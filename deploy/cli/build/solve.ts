@@ -22,7 +22,7 @@ import type { Output } from "./values.ts";
 /** The progress stream ends with the build, unless the build was rejected before it started. */
 const LAST_PROGRESS_MS = 5_000;
 
-export interface Built {
+export interface BuildResult {
   /** Empty if the output is not an image. */
   readonly imageId: string;
   readonly exported: Readonly<Record<string, string>>;
@@ -34,7 +34,7 @@ export async function solve(
   context: Context,
   job: BuildJob,
   { mode, output }: { readonly mode: Mode; readonly output: Output },
-): Promise<Built> {
+): Promise<BuildResult> {
   using held = new DisposableStack();
   const request = await requestOf(context, job, output);
   const sources = await openSources(context, job);
@@ -65,7 +65,7 @@ async function follow(
   request: SolveRequest,
   display: Display,
   signal: AbortSignal,
-): Promise<Built> {
+): Promise<BuildResult> {
   const watch = async (): Promise<void> => {
     for await (const update of client.stream(CONTROL.status, { name: request.ref }, { signal }))
       await display.show(update);

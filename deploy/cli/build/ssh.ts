@@ -13,8 +13,8 @@ import { SESSION } from "../../../proto/buildkit/methods.ts";
 import { type Handler, streaming, unary } from "../../../proto/buildkit/server.ts";
 import type { Context } from "../context.ts";
 import { labelsOf } from "../options.ts";
-import { bytesOf, offered } from "./session.ts";
-import { parted } from "./values.ts";
+import { bytesOf, requireProvided } from "./session.ts";
+import { splitCommas } from "./values.ts";
 
 /** The script stops the agent when its stdin closes, which also happens if the CLI is killed. */
 const HOLD_KEYS = 'ssh-add -q "$@" </dev/null && echo "$SSH_AUTH_SOCK" && read _; kill "$SSH_AGENT_PID"';
@@ -27,7 +27,7 @@ export async function sshHandlers(
 ): Promise<readonly Handler[]> {
   const sockets = new Map<string, string>();
   for (const [id, written] of Object.entries(labelsOf(given))) {
-    const paths = parted([written || (context.env["SSH_AUTH_SOCK"] ?? "")]).map((path) => resolve(path));
+    const paths = splitCommas([written || (context.env["SSH_AUTH_SOCK"] ?? "")]).map((path) => resolve(path));
     const [first] = paths;
     if (first === undefined)
       throw invalid(`invalid empty ssh agent socket: make sure SSH_AUTH_SOCK is set, or use --ssh ${id}=KEYFILE`);
@@ -35,7 +35,7 @@ export async function sshHandlers(
     if (found === undefined) throw invalid(`--ssh ${id}: ${first} does not exist`);
     sockets.set(id, found.isSocket() && paths.length === 1 ? first : await agentWith(context, paths, held));
   }
-  const socketOf = (id = ""): string => offered(sockets.get(id || "default"), `--ssh ${id}`);
+  const socketOf = (id = ""): string => requireProvided(sockets.get(id || "default"), `--ssh ${id}`);
   return [
     unary(SESSION.checkAgent, ({ name }) => {
       socketOf(name);

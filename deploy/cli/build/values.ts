@@ -1,7 +1,7 @@
 // Parses the values of --secret, --cache-from, --cache-to and --output. They are KEY=VALUE lists, and most have a short
 // form.
 
-import { csvFields } from "../../../proto/base/csv.ts";
+import { parseCsvFields } from "../../../proto/base/csv.ts";
 import { invalid } from "../../../proto/base/errors.ts";
 import type { TypedOption } from "../../../proto/gen/buildkit.ts";
 import type { Context } from "../context.ts";
@@ -20,7 +20,7 @@ function attributesOf(
   text: string,
   { flag, keys }: { readonly flag: string; readonly keys?: readonly string[] },
 ): Record<string, string> {
-  const pairs = csvFields(text).map(({ key, value }) => {
+  const pairs = parseCsvFields(text).map(({ key, value }) => {
     if (value === undefined) throw invalid(`invalid ${flag}: each of its fields must be a key=value pair`);
     if (keys?.includes(key) === false)
       throw invalid(`unexpected key '${key}' in ${flag}: must be one of ${keys.join(", ")}`);
@@ -44,7 +44,7 @@ export function readSecret(text: string, shell: Context["env"]): readonly [strin
 
 export function cacheOptions(given: readonly string[] | undefined, flag: string): readonly TypedOption[] {
   return (given ?? []).flatMap((text): readonly TypedOption[] => {
-    if (!text.includes("=")) return parted([text]).map((ref) => ({ type: "registry", attributes: { ref } }));
+    if (!text.includes("=")) return splitCommas([text]).map((ref) => ({ type: "registry", attributes: { ref } }));
     const { type, ...attributes } = attributesOf(text, { flag });
     if (type === undefined) throw invalid(`${flag} needs a type: use type=registry,ref=NAME`);
     return [{ type, attributes }];
@@ -73,10 +73,10 @@ export function outputOf([text, ...more]: readonly string[] = []): Output {
     throw invalid(
       `--output ${text} is not supported: use local, tar, image, registry or cacheonly, or \`tsswarm save\` to write an image to a file`,
     );
-  return { kind: "image", tags: parted([name]), pushes: type === "registry" || push === "true" };
+  return { kind: "image", tags: splitCommas([name]), pushes: type === "registry" || push === "true" };
 }
 
 /** Flattens the values of a repeated or comma-separated flag. */
-export function parted(given: readonly string[] = []): readonly string[] {
+export function splitCommas(given: readonly string[] = []): readonly string[] {
   return given.flatMap((text) => text.split(",")).filter((text) => text !== "");
 }

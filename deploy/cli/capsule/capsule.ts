@@ -56,12 +56,14 @@ export function addCapsule(command: Command, context: Context): void {
 }
 
 async function listCapsules(context: Context, flags: ListFlags): Promise<void> {
-  const found = await readCapsules(context, { ...wantedBy(flags.filter), withLog: false });
+  const found = await readCapsules(context, { ...parseCapsuleFilters(flags.filter), withLog: false });
   const rows = found.map((each) => rowOf(each, { nowMs: context.now(), cut: flags.trunc !== false }));
   context.stdout.write(formatList({ rows, columns: COLUMNS, id: "ID" }, flags));
 }
 
-function wantedBy(filter: readonly string[] | undefined): Pick<CapsulesRequest, "task" | "service" | "nodeRef"> {
+function parseCapsuleFilters(
+  filter: readonly string[] | undefined,
+): Pick<CapsulesRequest, "task" | "service" | "nodeRef"> {
   const wanted = { task: "", service: "", nodeRef: "" };
   for (const { key, values } of filtersOf(filter)) {
     const [value = ""] = values;

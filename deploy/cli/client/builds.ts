@@ -3,13 +3,13 @@
 import type { Socket } from "node:net";
 import type { Filter } from "../../../proto/gen/control.ts";
 import type { BuildCacheRecord, Responses } from "../../docker/responses.ts";
-import type { EngineClient } from "../engine/client.ts";
+import type { HttpTransport } from "../engine/client.ts";
 import { filtersQuery } from "./query.ts";
 
 export class BuildClient {
-  readonly #http: EngineClient;
+  readonly #http: HttpTransport;
 
-  constructor(http: EngineClient) {
+  constructor(http: HttpTransport) {
     this.#http = http;
   }
 

@@ -10,7 +10,7 @@ import type {
   PathStat,
   Responses,
 } from "../../docker/responses.ts";
-import type { Call, EngineClient } from "../engine/client.ts";
+import type { Call, HttpTransport } from "../engine/client.ts";
 import { type Hijacked, hijacked } from "../engine/hijacked.ts";
 import { daemonError } from "./errors.ts";
 import { type TimeRange, containerRef, filtersQuery } from "./query.ts";
@@ -30,9 +30,9 @@ export interface TerminalSize {
 }
 
 export class ContainerClient {
-  readonly #http: EngineClient;
+  readonly #http: HttpTransport;
 
-  constructor(http: EngineClient) {
+  constructor(http: HttpTransport) {
     this.#http = http;
   }
 

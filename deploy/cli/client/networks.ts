@@ -5,9 +5,9 @@ import { invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Filter } from "../../../proto/gen/control.ts";
 import type { NetworkSpec } from "../../../proto/gen/specs.ts";
 import { HOST_DRIVER, NULL_DRIVER } from "../../../proto/model/network-driver.ts";
-import { wholeNetwork } from "../../../proto/model/objects.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
-import { type ListedNetwork, networkFactsJson, networkJson } from "../../docker/network.ts";
+import { normalizeNetwork } from "../../../proto/model/objects.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
+import { type ListedNetwork, networkMetadataJson, networkJson } from "../../docker/network.ts";
 import type { Json } from "../../docker/json.ts";
 import { filtersQuery } from "./query.ts";
 import { type Transports, httpIfServed, isManager } from "./transports.ts";
@@ -116,8 +116,8 @@ export async function listClusterNetworks(
   { control, signal }: Pick<Transports, "control" | "signal">,
   filters: readonly Filter[],
 ): Promise<readonly ListedNetwork[]> {
-  const { networks } = await gather((await control()).listNetworks({ filters }, { signal }));
-  return networks.map((network) => networkFactsJson(wholeNetwork(network)));
+  const { networks } = await collectPages((await control()).listNetworks({ filters }, { signal }));
+  return networks.map((network) => networkMetadataJson(normalizeNetwork(network)));
 }
 
 function on(ref: string): { readonly ref: string } {

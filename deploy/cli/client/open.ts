@@ -1,6 +1,6 @@
 // Opens the client for the daemon that -H or TSSWARM_HOST names. Nothing connects until the first call.
 
-import { childOf } from "../../../proto/base/abort.ts";
+import { childSignal } from "../../../proto/base/abort.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { Connection } from "../connection.ts";
 import { type DaemonClient, createDaemonClient } from "./client.ts";
@@ -37,11 +37,11 @@ export function openClient(
     (connection ??= import("../connection.ts").then(({ openConnection }) =>
       openConnection(socketPath(target), target.env["SUDO_USER"]),
     ));
-  const calls = childOf(signal);
+  const calls = childSignal(signal);
   const client = createDaemonClient({
     local: async () => (await connect()).local,
     control: async () => (await connect()).control,
-    http: async () => (await import("../engine/open.ts")).openEngine(socketPath(target), calls.signal),
+    http: async () => (await import("../engine/open.ts")).openHttpTransport(socketPath(target), calls.signal),
     signal: calls.signal,
   });
   const close = (): void => {

@@ -2,7 +2,7 @@
 
 import { invalid } from "../../../proto/base/errors.ts";
 import type { Filter } from "../../../proto/gen/control.ts";
-import { valuesOf } from "../../../proto/model/filters.ts";
+import { filterValues } from "../../../proto/model/filters.ts";
 
 /** Bounds in seconds since 1970. */
 export type TimeRange = Readonly<Record<"since" | "until", string | undefined>>;
@@ -17,5 +17,5 @@ export function containerRef(given: string): string {
 export function filtersQuery(filters: readonly Filter[] = []): string | undefined {
   return filters.length === 0
     ? undefined
-    : JSON.stringify(Object.fromEntries(filters.map(({ key }) => [key, valuesOf(filters, key)])));
+    : JSON.stringify(Object.fromEntries(filters.map(({ key }) => [key, filterValues(filters, key)])));
 }

@@ -4,7 +4,7 @@ import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { ControlService } from "../../../proto/gen/control.ts";
 import type { LocalService } from "../../../proto/gen/local.ts";
 import type { Client } from "../../../proto/rpc/methods.ts";
-import type { EngineClient } from "../engine/client.ts";
+import type { HttpTransport } from "../engine/client.ts";
 
 export interface Transports {
   /** The API of this node's daemon. */
@@ -12,13 +12,13 @@ export interface Transports {
   /** The cluster's API, which only a manager serves. */
   readonly control: () => Promise<Client<typeof ControlService>>;
   /** Docker's API of the same daemon. */
-  readonly http: () => Promise<EngineClient>;
+  readonly http: () => Promise<HttpTransport>;
   /** Cancels all calls. */
   readonly signal: AbortSignal;
 }
 
 /** Returns undefined for a 0.1.0 daemon, which has no HTTP API and so no standalone containers, local networks or build cache. */
-export async function httpIfServed(transports: Transports): Promise<EngineClient | undefined> {
+export async function httpIfServed(transports: Transports): Promise<HttpTransport | undefined> {
   try {
     const http = await transports.http();
     await http.send("HEAD /_ping");

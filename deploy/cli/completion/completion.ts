@@ -1,7 +1,7 @@
 // `tsswarm completion`: prints shell completion scripts and answers their queries.
 
 import type { Command } from "commander";
-import type { Noun } from "../command-types.ts";
+import type { TopLevelCommand } from "../command-types.ts";
 import { type Context, print } from "../context.ts";
 import { namesOf } from "./names.ts";
 import { SHELLS } from "./scripts.ts";
@@ -17,7 +17,7 @@ export function addCompletion(command: Command, context: Context): void {
 
 /** `words` is the line being typed, without the program name. */
 export async function printSuggestions(
-  { program, nouns }: { readonly program: Command; readonly nouns: readonly Noun[] },
+  { program, nouns }: { readonly program: Command; readonly nouns: readonly TopLevelCommand[] },
   words: readonly string[],
   context: Context,
 ): Promise<void> {

@@ -4,44 +4,46 @@ import { abortable } from "../../../proto/base/abort.ts";
 import { FileKind } from "../../../proto/gen/files.ts";
 import { STACK_LABEL } from "../../../proto/model/stack.ts";
 import { taskName } from "../../../proto/model/task-name.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import type { Context } from "../context.ts";
 
 /** Short, because the user is waiting at the prompt. */
-const PATIENCE_MS = 1_000;
+const TIMEOUT_MS = 1_000;
 const NAMES_MAX = 1_000;
 
-type Ask = (context: Context, signal: AbortSignal) => Promise<readonly (string | undefined)[]>;
+type NameQuery = (context: Context, signal: AbortSignal) => Promise<readonly (string | undefined)[]>;
 
 const ALL = { filters: [] };
 
-function fileNames(kind: FileKind): Ask {
+function fileNames(kind: FileKind): NameQuery {
   return async (context, signal) => {
-    const { files } = await gather((await context.control()).listFiles({ ...ALL, kind, withData: false }, { signal }));
+    const { files } = await collectPages(
+      (await context.control()).listFiles({ ...ALL, kind, withData: false }, { signal }),
+    );
     return files.map(({ file }) => file?.spec?.name);
   };
 }
 
-const KINDS: Readonly<Record<string, Ask>> = {
+const KINDS: Readonly<Record<string, NameQuery>> = {
   container: async (context, signal) => {
     const listing = (await context.containers()).list({ all: true });
     return (await abortable(listing, signal)).map(({ Names }) => Names[0]?.slice(1));
   },
   service: async (context, signal) => {
-    const { services } = await gather((await context.control()).listServices(ALL, { signal }));
+    const { services } = await collectPages((await context.control()).listServices(ALL, { signal }));
     return services.map(({ service }) => service?.spec?.name);
   },
   stack: async (context, signal) => {
-    const { services } = await gather((await context.control()).listServices(ALL, { signal }));
+    const { services } = await collectPages((await context.control()).listServices(ALL, { signal }));
     return services.map(({ service }) => service?.spec?.labels[STACK_LABEL]);
   },
   task: async (context, signal) => {
     const filters = [{ key: "desired-state", values: ["running"] }];
-    const { tasks } = await gather((await context.control()).listTasks({ filters }, { signal }));
+    const { tasks } = await collectPages((await context.control()).listTasks({ filters }, { signal }));
     return tasks.map(taskName);
   },
   node: async (context, signal) => {
-    const { nodes } = await gather((await context.control()).listNodes(ALL, { signal }));
+    const { nodes } = await collectPages((await context.control()).listNodes(ALL, { signal }));
     return nodes.map(({ description }) => description?.hostname);
   },
   network: async (context, signal) => {
@@ -51,7 +53,7 @@ const KINDS: Readonly<Record<string, Ask>> = {
   secret: fileNames(FileKind.SECRET),
   config: fileNames(FileKind.CONFIG),
   volume: async (context, signal) => {
-    const { volumes } = await gather((await context.local()).listVolumes(ALL, { signal }));
+    const { volumes } = await collectPages((await context.local()).listVolumes(ALL, { signal }));
     return volumes.map(({ name }) => name);
   },
   image: async (context, signal) => {
@@ -64,7 +66,7 @@ const KINDS: Readonly<Record<string, Ask>> = {
 export async function namesOf(context: Context, kind: string): Promise<readonly string[]> {
   const ask = Object.hasOwn(KINDS, kind) ? KINDS[kind] : undefined;
   if (ask === undefined) return [];
-  const signal = AbortSignal.any([context.signal, AbortSignal.timeout(PATIENCE_MS)]);
+  const signal = AbortSignal.any([context.signal, AbortSignal.timeout(TIMEOUT_MS)]);
   // An error message would only disturb the user's typing.
   const names = await ask(context, signal).catch(() => []);
   const known = names.filter((name) => name !== undefined && name !== "") as readonly string[];

@@ -11,7 +11,7 @@ export interface Suggestion {
   readonly about: string;
 }
 
-export interface Surroundings {
+export interface SuggestDeps {
   /** Loads a top-level command's definition. */
   readonly load: (noun: Command) => Promise<void>;
   /** Returns the names of all objects of a kind, such as "service", or none for an unknown kind. */
@@ -19,7 +19,7 @@ export interface Surroundings {
 }
 
 /** The parser's state at the start of the last word. */
-interface Place {
+interface Position {
   readonly command: Command;
   /** The number of arguments before it. */
   readonly args: number;
@@ -32,7 +32,7 @@ interface Place {
 export async function suggest(
   program: Command,
   words: readonly string[],
-  surroundings: Surroundings,
+  surroundings: SuggestDeps,
 ): Promise<readonly Suggestion[]> {
   const typed = words.at(-1) ?? "";
   const place = await follow(program, words.slice(0, -1), surroundings);
@@ -42,7 +42,11 @@ export async function suggest(
 }
 
 /** Returns undefined for an unknown subcommand. */
-async function follow(program: Command, words: readonly string[], { load }: Surroundings): Promise<Place | undefined> {
+async function follow(
+  program: Command,
+  words: readonly string[],
+  { load }: SuggestDeps,
+): Promise<Position | undefined> {
   let [command, args, onlyArguments] = [program, 0, false];
   let flag: Option | undefined;
   for (const word of words) {
@@ -77,9 +81,9 @@ function flagWithoutValue(command: Command, word: string): Option | undefined {
 }
 
 async function suggestionsAt(
-  { args, command, flag, onlyArguments }: Place,
+  { args, command, flag, onlyArguments }: Position,
   typed: string,
-  { namesOf }: Surroundings,
+  { namesOf }: SuggestDeps,
 ): Promise<readonly Suggestion[]> {
   if (flag !== undefined) return valuesOf(flag, namesOf);
   if (!onlyArguments && typed.startsWith("-")) {
@@ -105,7 +109,7 @@ function flagsOf(command: Command): readonly Suggestion[] {
   return [...flags, { word: "--help", about: "Print usage" }];
 }
 
-async function valuesOf(option: Option, namesOf: Surroundings["namesOf"]): Promise<readonly Suggestion[]> {
+async function valuesOf(option: Option, namesOf: SuggestDeps["namesOf"]): Promise<readonly Suggestion[]> {
   if (option.argChoices !== undefined) return option.argChoices.map((word) => ({ word, about: "" }));
   const [, type = ""] = /[<[](.+?)[>\]]/.exec(option.flags) ?? [];
   // A flag of Docker's type "list", such as --network, may name the kind of its values.
@@ -117,7 +121,7 @@ async function valuesOf(option: Option, namesOf: Surroundings["namesOf"]): Promi
  * For "service" or "service|task", suggests the names of such objects. For "(worker|manager)", suggests the listed
  * words.
  */
-async function named(name: string, namesOf: Surroundings["namesOf"]): Promise<readonly Suggestion[]> {
+async function named(name: string, namesOf: SuggestDeps["namesOf"]): Promise<readonly Suggestion[]> {
   const parts = name.replace(/[()]|\.\.\.$|=.*$/g, "").split("|");
   if (name.startsWith("(")) return parts.map((word) => ({ word, about: "" }));
   const found = await Promise.all(parts.map((part) => namesOf(part.toLowerCase())));

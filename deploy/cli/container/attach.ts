@@ -7,10 +7,10 @@ import { DetachKeys } from "../../docker/detach-keys.ts";
 import type { ContainerDetails } from "../../docker/responses.ts";
 import type { Hijacked } from "../client/containers.ts";
 import type { Context } from "../context.ts";
-import { addSwitch, readableBy } from "../options.ts";
+import { addSwitch, validatedBy } from "../options.ts";
 import { checkTerminal } from "../terminal.ts";
 import type { Streams } from "./flags/request.ts";
-import { hold } from "./session.ts";
+import { runSession } from "./session.ts";
 
 export interface AttachFlags {
   readonly detachKeys?: string;
@@ -33,7 +33,7 @@ export function addDetachKeys(command: Command): Command {
   return command.option(
     "--detach-keys <string>",
     help,
-    readableBy((text) => DetachKeys.of(text)),
+    validatedBy((text) => DetachKeys.of(text)),
   );
 }
 
@@ -50,13 +50,13 @@ export function addAttach(command: Command, context: Context): void {
     .option("--no-stdin", "Do not attach STDIN")
     .action(async (ref: string, flags: AttachFlags & { stdin: boolean }) => {
       const details = await (await context.containers()).inspect(ref);
-      const hindrance = hindranceOf(details.State);
+      const hindrance = attachBlocker(details.State);
       if (hindrance !== undefined) throw new SwarmError("FailedPrecondition", `cannot attach to a ${hindrance}`);
-      await attend(context, { ...flags, ...attachmentTo(details, flags), starts: false });
+      await attachAndWait(context, { ...flags, ...attachmentTo(details, flags), starts: false });
     });
 }
 
-function hindranceOf({ Paused, Restarting, Running }: ContainerDetails["State"]): string | undefined {
+function attachBlocker({ Paused, Restarting, Running }: ContainerDetails["State"]): string | undefined {
   if (!Running) return "stopped container, start it first";
   if (Paused) return "paused container, unpause it first";
   return Restarting ? "restarting container, wait until it is running" : undefined;
@@ -70,7 +70,7 @@ export function attachmentTo(
   return { id: Id, streams, tty: Config.Tty, autoRemove: HostConfig.AutoRemove };
 }
 
-export async function attend(context: Context, attachment: Attachment): Promise<void> {
+export async function attachAndWait(context: Context, attachment: Attachment): Promise<void> {
   const { detachKeys, id, starts, streams, tty } = attachment;
   checkTerminal(context, { tty, stdin: streams.stdin });
   const containers = await context.containers();
@@ -81,7 +81,7 @@ export async function attend(context: Context, attachment: Attachment): Promise<
   if (attachment.sigProxy !== false && (starts || !tty))
     // Signaling an exited container fails, and its exit code is about to arrive.
     context.takeSignals((signal) => void containers.changeState(id, "kill", { signal }).catch(() => undefined));
-  const outcome = await hold(context, {
+  const outcome = await runSession(context, {
     connection,
     resize: (size) => containers.resize(id, size),
     tty,

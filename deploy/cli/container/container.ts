@@ -1,12 +1,12 @@
 // `tsswarm container`: the subcommands for this node's containers.
 
-import type { AddVerbs } from "../command-types.ts";
+import type { DefineCommand } from "../command-types.ts";
 import { addContainerInspect } from "./inspect.ts";
 import { addPrune } from "./prune.ts";
-import { CONTAINER_VERBS } from "./verbs.ts";
+import { CONTAINER_COMMANDS } from "./verbs.ts";
 
-export async function loadContainer(): Promise<AddVerbs> {
-  const verbs = await Promise.all(CONTAINER_VERBS.map(async (verb) => ({ ...verb, add: await verb.load() })));
+export async function loadContainer(): Promise<DefineCommand> {
+  const verbs = await Promise.all(CONTAINER_COMMANDS.map(async (verb) => ({ ...verb, add: await verb.load() })));
   return (command, context) => {
     for (const { add, description, is } of verbs) {
       const [name = "", ...aliases] = is.map((path) => path.slice("container ".length));

@@ -5,8 +5,8 @@ import type { Command } from "commander";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import { type Context, print, warn } from "../context.ts";
 import { pullImage } from "../image/pull.ts";
-import { namedImage } from "../image/transfer.ts";
-import { type CreateFlags, type Wanted, addCreateFlags, createRequest } from "./flags/request.ts";
+import { parseImageArgument } from "../image/transfer.ts";
+import { type CreateFlags, type CreateArguments, addCreateFlags, createRequest } from "./flags/request.ts";
 
 export function addCreate(command: Command, context: Context): void {
   addCreateFlags(command).action(async (image: string, words: readonly string[], flags: CreateFlags) =>
@@ -15,7 +15,7 @@ export function addCreate(command: Command, context: Context): void {
 }
 
 /** Returns the container's ID. */
-export async function createContainer(context: Context, wanted: Wanted): Promise<string> {
+export async function createContainer(context: Context, wanted: CreateArguments): Promise<string> {
   const { cidfile = "" } = wanted.flags;
   if (cidfile === "") return create(context, wanted);
   await writeFile(cidfile, "", { flag: "wx" }).catch((error: unknown) => {
@@ -36,7 +36,7 @@ export async function createContainer(context: Context, wanted: Wanted): Promise
   }
 }
 
-async function create(context: Context, wanted: Wanted): Promise<string> {
+async function create(context: Context, wanted: CreateArguments): Promise<string> {
   const { flags, image } = wanted;
   const body = createRequest(context, wanted);
   const containers = (await context.containers()).patient();
@@ -57,7 +57,7 @@ async function create(context: Context, wanted: Wanted): Promise<string> {
 }
 
 /** Progress goes to stderr, because stdout carries the container's output. */
-async function pull(context: Context, { flags, image }: Wanted): Promise<void> {
-  const { domain } = namedImage(context, image, { ...flags, quiet: true });
+async function pull(context: Context, { flags, image }: CreateArguments): Promise<void> {
+  const { domain } = parseImageArgument(context, image, { ...flags, quiet: true });
   await pullImage({ ...context, stdout: context.stderr }, { text: image, domain }, flags);
 }

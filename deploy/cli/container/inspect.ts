@@ -8,8 +8,8 @@ import type { Context } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP } from "../options.ts";
 
-const OF_MACHINE: readonly ObjectKind[] = ["container", "image", "network", "volume"];
-const OF_CLUSTER: readonly ObjectKind[] = ["service", "task", "node", "secret", "config"];
+const LOCAL_KINDS: readonly ObjectKind[] = ["container", "image", "network", "volume"];
+const CLUSTER_KINDS: readonly ObjectKind[] = ["service", "task", "node", "secret", "config"];
 
 interface InspectFlags {
   readonly format?: string;
@@ -27,7 +27,7 @@ export function addInspect(command: Command, context: Context): void {
   addFlags(command)
     .argument("<NAME|ID...>")
     .addOption(
-      new Option("--type <string>", "Only inspect objects of this type").choices([...OF_MACHINE, ...OF_CLUSTER]),
+      new Option("--type <string>", "Only inspect objects of this type").choices([...LOCAL_KINDS, ...CLUSTER_KINDS]),
     )
     .action((refs: readonly string[], flags: InspectFlags) => inspect(context, refs, flags));
 }
@@ -47,7 +47,7 @@ type Described = Readonly<Record<string, Json>>;
 
 async function find(context: Context, ref: string, { size = false, type }: InspectFlags): Promise<Described> {
   const system = await context.system();
-  for await (const kind of type === undefined ? kindsHere(context) : [type]) {
+  for await (const kind of type === undefined ? availableKinds(context) : [type]) {
     try {
       return await system.inspect(kind, ref, { size });
     } catch (error) {
@@ -59,9 +59,9 @@ async function find(context: Context, ref: string, { size = false, type }: Inspe
   throw new SwarmError("NotFound", `No such object: ${ref}`);
 }
 
-async function* kindsHere(context: Context): AsyncGenerator<ObjectKind> {
-  yield* OF_MACHINE;
-  if (await (await context.system()).isManager()) yield* OF_CLUSTER;
+async function* availableKinds(context: Context): AsyncGenerator<ObjectKind> {
+  yield* LOCAL_KINDS;
+  if (await (await context.system()).isManager()) yield* CLUSTER_KINDS;
 }
 
 /** Docker's templates accept `.ID` for `.Id`. The alias is hidden from JSON output. */

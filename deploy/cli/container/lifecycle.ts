@@ -2,7 +2,7 @@
 
 import { type Command, Option } from "commander";
 import { isSwarmError, invalid } from "../../../proto/base/errors.ts";
-import { Slots } from "../../../proto/base/slots.ts";
+import { Semaphore } from "../../../proto/base/slots.ts";
 import type { StateChange, StopOptions } from "../client/containers.ts";
 import { type Context, print, warn } from "../context.ts";
 import { forEachRef } from "../refs.ts";
@@ -10,15 +10,15 @@ import { addFieldFlags, fieldsOf, integer } from "./flags/field.ts";
 import { LIMIT_FLAGS } from "./flags/limits.ts";
 
 /** Each container may take ten seconds to stop. */
-const AT_ONCE_MAX = 50;
+const CONCURRENCY_MAX = 50;
 
 /** Runs `act` concurrently and prints the results in argument order. */
-async function sideBySide(
+async function runConcurrently(
   context: Context,
   refs: readonly string[],
   act: (ref: string) => Promise<string>,
 ): Promise<void> {
-  const slots = new Slots(AT_ONCE_MAX);
+  const slots = new Semaphore(CONCURRENCY_MAX);
   const outcomes = refs.map((ref) => slots.run(() => act(ref), context.signal));
   // Each failure is reported below, in order.
   void Promise.allSettled(outcomes);
@@ -38,7 +38,7 @@ export async function changeEach(
   };
   if (change === "start" || change === "restart")
     await forEachRef(context, refs, async (ref) => print(context, await act(ref)));
-  else await sideBySide(context, refs, act);
+  else await runConcurrently(context, refs, act);
 }
 
 /** `stop` and `restart`. */
@@ -80,7 +80,7 @@ export function addUpdate(command: Command, context: Context): void {
       if (Object.keys(flags).length === 0) throw invalid("you must provide one or more flags when using this command");
       const body = fieldsOf(LIMIT_FLAGS, flags);
       const containers = await context.containers();
-      await sideBySide(context, refs, async (ref) => {
+      await runConcurrently(context, refs, async (ref) => {
         for (const warning of await containers.update(ref, body)) warn(context, `WARNING: ${warning}`);
         return `${ref}\n`;
       });
@@ -94,7 +94,7 @@ export function addRm(command: Command, context: Context): void {
     .option("-v, --volumes", "Also remove the container's anonymous volumes")
     .action(async (refs: readonly string[], { force, volumes }: { force?: boolean; volumes?: boolean }) => {
       const containers = await context.containers();
-      await sideBySide(context, refs, async (ref) => {
+      await runConcurrently(context, refs, async (ref) => {
         try {
           await containers.remove(ref, { force, volumes });
           return `${ref}\n`;
@@ -116,6 +116,6 @@ export function addRename(command: Command, context: Context): void {
 export function addWait(command: Command, context: Context): void {
   command.argument("<container...>").action(async (refs: readonly string[]) => {
     const containers = await context.containers();
-    await sideBySide(context, refs, async (ref) => `${await (await containers.wait(ref)).exitCode()}\n`);
+    await runConcurrently(context, refs, async (ref) => `${await (await containers.wait(ref)).exitCode()}\n`);
   });
 }

@@ -1,11 +1,11 @@
 // `tsswarm logs` and `tsswarm container diff`.
 
 import type { Command } from "commander";
-import { plainLine } from "../../../proto/base/plain-text.ts";
+import { sanitizeLine } from "../../../proto/base/plain-text.ts";
 import { type Context, print } from "../context.ts";
 import { showOutput } from "../engine/output.ts";
 import { type Period, periodQuery } from "../engine/query.ts";
-import { readableBy } from "../options.ts";
+import { validatedBy } from "../options.ts";
 import { integer } from "./flags/field.ts";
 
 export function addLogs(command: Command, context: Context): void {
@@ -17,7 +17,7 @@ export function addLogs(command: Command, context: Context): void {
     .option(
       "-n, --tail <string>",
       "Number of lines to show from the end",
-      readableBy((text) => text === "all" || integer(-1)(text)),
+      validatedBy((text) => text === "all" || integer(-1)(text)),
       "all",
     )
     .option("-t, --timestamps", "Show timestamps")
@@ -37,5 +37,5 @@ export function addDiff(command: Command, context: Context): void {
 
 export async function showChangedFiles(context: Context, ref: string): Promise<void> {
   const changes = await (await context.containers()).changes(ref);
-  for (const { Kind, Path } of changes) print(context, `${"CAD".charAt(Kind)} ${plainLine(Path)}`);
+  for (const { Kind, Path } of changes) print(context, `${"CAD".charAt(Kind)} ${sanitizeLine(Path)}`);
 }

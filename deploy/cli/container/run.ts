@@ -4,9 +4,9 @@ import type { Command } from "commander";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import { type Context, failureText, print, warn } from "../context.ts";
 import { checkTerminal } from "../terminal.ts";
-import { type AttachFlags, addAttachFlags, addDetachKeys, attachmentTo, attend } from "./attach.ts";
+import { type AttachFlags, addAttachFlags, addDetachKeys, attachmentTo, attachAndWait } from "./attach.ts";
 import { createContainer } from "./create.ts";
-import { type CreateFlags, type Wanted, addCreateFlags, streamsOf } from "./flags/request.ts";
+import { type CreateFlags, type CreateArguments, addCreateFlags, streamsOf } from "./flags/request.ts";
 import { changeEach } from "./lifecycle.ts";
 
 export function addRun(command: Command, context: Context): void {
@@ -24,7 +24,7 @@ export function addRun(command: Command, context: Context): void {
     });
 }
 
-async function run(context: Context, wanted: Wanted & { readonly flags: AttachFlags }): Promise<void> {
+async function run(context: Context, wanted: CreateArguments & { readonly flags: AttachFlags }): Promise<void> {
   const { flags } = wanted;
   const streams = streamsOf(flags);
   const id = await createContainer(context, wanted);
@@ -37,7 +37,7 @@ async function run(context: Context, wanted: Wanted & { readonly flags: AttachFl
     );
   if (flags.detach === true) await containers.changeState(id, "start");
   else
-    await attend(context, {
+    await attachAndWait(context, {
       ...flags,
       id,
       streams,
@@ -66,6 +66,6 @@ export function addStart(command: Command, context: Context): void {
       if (refs.length > 1)
         throw new SwarmError("InvalidArgument", "you cannot start and attach multiple containers at once");
       const details = await (await context.containers()).inspect(refs[0] ?? "");
-      return attend(context, { ...flags, ...attachmentTo(details, { stdin }), starts: true });
+      return attachAndWait(context, { ...flags, ...attachmentTo(details, { stdin }), starts: true });
     });
 }

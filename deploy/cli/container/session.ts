@@ -14,7 +14,7 @@ export interface Session {
   readonly detachKeys: string | undefined;
 }
 
-export async function hold(context: Context, session: Session): Promise<"ended" | "detached"> {
+export async function runSession(context: Context, session: Session): Promise<"ended" | "detached"> {
   const { connection, stdin, tty } = session;
   const resize = (): void => {
     // Resizing fails if the process has just exited.

@@ -27,7 +27,7 @@ const VERSION = "/v1.51";
 const FINISH_MS = 10_000;
 const CODES: Readonly<Record<number, ErrorCode>> = { 400: "InvalidArgument", 404: "NotFound" };
 
-export class EngineClient {
+export class HttpTransport {
   readonly #socketPath: string;
   readonly #signal: AbortSignal;
 
@@ -38,10 +38,10 @@ export class EngineClient {
   }
 
   /** For calls whose outcome must be known: they get a few seconds to finish after Ctrl-C. */
-  patient(): EngineClient {
+  patient(): HttpTransport {
     const late = new AbortController();
     void aborted(this.#signal).then(() => setTimeout(() => late.abort(this.#signal.reason), FINISH_MS).unref());
-    return new EngineClient(this.#socketPath, late.signal);
+    return new HttpTransport(this.#socketPath, late.signal);
   }
 
   /** Returns the response's JSON. */

@@ -4,12 +4,12 @@ import { accessSync } from "node:fs";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { apiSocketOf } from "../../../proto/base/socket-links.ts";
 import { cannotConnect } from "../client/errors.ts";
-import { EngineClient } from "./client.ts";
+import { HttpTransport } from "./client.ts";
 
 /** Throws Unavailable. */
-export function openEngine(socket: string, signal: AbortSignal): EngineClient {
+export function openHttpTransport(socket: string, signal: AbortSignal): HttpTransport {
   const path = apiSocketOf(socket);
-  if (path !== undefined) return new EngineClient(path, signal);
+  if (path !== undefined) return new HttpTransport(path, signal);
   try {
     accessSync(socket);
   } catch (error) {

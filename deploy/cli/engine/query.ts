@@ -1,6 +1,6 @@
 // Converts the --since and --until flags to the timestamps that the client takes.
 
-import { parseMoment } from "../../../proto/base/moment.ts";
+import { parseTimestamp } from "../../../proto/base/moment.ts";
 
 export interface Period {
   readonly since?: string;
@@ -11,7 +11,7 @@ export interface Period {
 export function periodQuery(period: Period, nowMs: number): Readonly<Record<keyof Period, string | undefined>> {
   const seconds = (name: keyof Period): string | undefined => {
     const text = period[name] ?? "";
-    return text === "" ? undefined : (parseMoment(text, { name, nowMs }) / 1_000).toFixed(3);
+    return text === "" ? undefined : (parseTimestamp(text, { name, nowMs }) / 1_000).toFixed(3);
   };
   return { since: seconds("since"), until: seconds("until") };
 }

@@ -28,12 +28,12 @@ export function addExec(command: Command, context: Context): void {
     .argument("[arg...]")
     .action(async (ref: string, program: string, args: readonly string[], flags: ExecFlags) => {
       checkTerminal(context, { tty: flags.tty === true, stdin: flags.interactive === true && flags.detach !== true });
-      const { id, exec } = await meantBy(context, ref);
+      const { id, exec } = await resolveTarget(context, ref);
       await exec(context, { id, argv: [program, ...args], flags });
     });
 }
 
-async function meantBy(
+async function resolveTarget(
   context: Context,
   ref: string,
 ): Promise<{ readonly id: string; readonly exec: typeof execInTask }> {

@@ -1,7 +1,7 @@
 // Runs a command in a container on this node.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
-import { hold } from "../container/session.ts";
+import { runSession } from "../container/session.ts";
 import type { Context } from "../context.ts";
 import { variablesOf } from "../options.ts";
 import { consoleSize } from "../terminal.ts";
@@ -27,7 +27,7 @@ export async function execInContainer(context: Context, { argv, flags, id }: Exe
   const execId = await containers.createExec(id, body);
   if (detach) return containers.startDetachedExec(execId, start);
   const connection = await containers.startExec(execId, start);
-  const outcome = await hold(context, {
+  const outcome = await runSession(context, {
     connection,
     resize: (size) => containers.resizeExec(execId, size),
     tty,

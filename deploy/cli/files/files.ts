@@ -1,14 +1,14 @@
 // `tsswarm secret` and `tsswarm config`, which have the same subcommands.
 
 import type { Command } from "commander";
-import { FILE_BYTES_MAX, FILE_KINDS, type FileNoun } from "../../../proto/model/files.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import { FILE_BYTES_MAX, FILE_KINDS, type FileKindName } from "../../../proto/model/files.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import { NO_DRIVERS, fileJson } from "../../docker/files.ts";
-import type { AddVerbs } from "../command-types.ts";
+import type { DefineCommand } from "../command-types.ts";
 import { type Context, print } from "../context.ts";
 import { type ListOptions, formatList } from "../format/list.ts";
 import { inspectObjects } from "../inspect.ts";
-import { FORMAT_HELP, addAbsentFlags, collect, collectFilter, filtersOf, labelsOf } from "../options.ts";
+import { FORMAT_HELP, addUnsupportedFlags, collect, collectFilter, filtersOf, labelsOf } from "../options.ts";
 import { forEachRef } from "../refs.ts";
 import { readContent } from "./content.ts";
 import { type SetOptions, setFile } from "./set.ts";
@@ -19,14 +19,14 @@ interface CreateOptions {
   readonly templateDriver?: string;
 }
 
-export function fileVerbs(noun: FileNoun): AddVerbs {
+export function fileCommands(noun: FileKindName): DefineCommand {
   return (command, context) => {
     addWrites(command, context, noun);
     addReads(command, context, noun);
   };
 }
 
-function addWrites(command: Command, context: Context, noun: FileNoun): void {
+function addWrites(command: Command, context: Context, noun: FileKindName): void {
   const { signal } = context;
   const kind = FILE_KINDS[noun];
   const read = (path?: string): Promise<Buffer> =>
@@ -43,7 +43,7 @@ function addWrites(command: Command, context: Context, noun: FileNoun): void {
       const request = { kind, spec: { name, labels: labelsOf(label), templateDriver }, data: await read(path) };
       print(context, (await (await context.control()).createFile(request, { signal })).id);
     });
-  if (noun === "secret") addAbsentFlags(create, { "-d, --driver <string>": NO_DRIVERS });
+  if (noun === "secret") addUnsupportedFlags(create, { "-d, --driver <string>": NO_DRIVERS });
 
   command
     .command("set")
@@ -70,7 +70,7 @@ function addWrites(command: Command, context: Context, noun: FileNoun): void {
     });
 }
 
-function addReads(command: Command, context: Context, noun: FileNoun): void {
+function addReads(command: Command, context: Context, noun: FileKindName): void {
   const { signal } = context;
   const kind = FILE_KINDS[noun];
 
@@ -83,7 +83,7 @@ function addReads(command: Command, context: Context, noun: FileNoun): void {
     .option("-q, --quiet", "Only display IDs")
     .action(async (options: ListOptions & { filter?: readonly string[] }) => {
       const request = { kind, filters: filtersOf(options.filter), withData: false };
-      const { files } = await gather((await context.control()).listFiles(request, { signal }));
+      const { files } = await collectPages((await context.control()).listFiles(request, { signal }));
       const rows = files.map((details) => fileRow(noun, details, context.now()));
       context.stdout.write(formatList({ rows, columns: columnsOf(noun), id: "ID" }, options));
     });

@@ -2,9 +2,9 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { isSwarmError } from "../../../proto/base/errors.ts";
-import { Slots } from "../../../proto/base/slots.ts";
+import { Semaphore } from "../../../proto/base/slots.ts";
 import type { FileRequest, SetFileRequest } from "../../../proto/gen/files.ts";
-import { wholeFile, wholeService } from "../../../proto/model/objects.ts";
+import { normalizeFile, normalizeService } from "../../../proto/model/objects.ts";
 import { isJob } from "../../../proto/model/service-mode.ts";
 import { type Context, failureText, print, warn } from "../context.ts";
 import { converge } from "../service/progress.ts";
@@ -21,14 +21,14 @@ const WATCHES_MAX = 32;
 export async function setFile(context: Context, request: SetFileRequest, options: SetOptions): Promise<void> {
   const { signal } = context;
   const { file, serviceIds, unchanged } = await (await context.control()).setFile(request, { signal });
-  const { current, id, spec } = wholeFile(file);
+  const { current, id, spec } = normalizeFile(file);
   const { length } = serviceIds;
   const updates = length === 0 ? "" : `; updating ${length} service${length === 1 ? "" : "s"}`;
   print(context, `${spec.name} ${unchanged ? "is unchanged" : "is now"} at version ${current}${updates}`);
   if (length === 0) return;
   await untilInSpecs(context, { kind: request.kind, ref: id });
   if (options.detach === true) return;
-  const watches = new Slots(WATCHES_MAX);
+  const watches = new Semaphore(WATCHES_MAX);
   const shown = { quiet: options.quiet === true, isAlone: length === 1 };
   await Promise.all(serviceIds.map((serviceId) => watches.run(() => waitFor(context, serviceId, shown), signal)));
 }
@@ -40,7 +40,7 @@ export async function setFile(context: Context, request: SetFileRequest, options
 async function untilInSpecs(context: Context, request: FileRequest): Promise<void> {
   const { signal } = context;
   const control = await context.control();
-  while (wholeFile((await control.getFile(request, { signal })).file).toUpdate.length > 0) await sleep(POLL_MS);
+  while (normalizeFile((await control.getFile(request, { signal })).file).toUpdate.length > 0) await sleep(POLL_MS);
 }
 
 async function waitFor(
@@ -51,7 +51,7 @@ async function waitFor(
   const { signal } = context;
   let name = serviceId;
   try {
-    const { spec, updateStatus } = wholeService(
+    const { spec, updateStatus } = normalizeService(
       await (await context.control()).getService({ ref: serviceId }, { signal }),
     );
     name = spec.name;

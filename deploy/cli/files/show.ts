@@ -1,22 +1,22 @@
 // Formats secrets and configs for `ls` and `inspect --pretty`.
 
-import { plainText } from "../../../proto/base/plain-text.ts";
+import { sanitizeText } from "../../../proto/base/plain-text.ts";
 import { humanDuration } from "../../../proto/base/units.ts";
 import type { FileDetails, VersionUse } from "../../../proto/gen/files.ts";
-import type { FileNoun } from "../../../proto/model/files.ts";
-import { wholeFile } from "../../../proto/model/objects.ts";
+import type { FileKindName } from "../../../proto/model/files.ts";
+import { normalizeFile } from "../../../proto/model/objects.ts";
 import { isoTime } from "../../docker/json.ts";
 import { labelTexts } from "../format/labels.ts";
 import type { Columns, Row } from "../format/list.ts";
 import { pretty } from "../format/pretty.ts";
 
-export function columnsOf(noun: FileNoun): Columns {
+export function columnsOf(noun: FileKindName): Columns {
   const driver: Columns = noun === "secret" ? [["DRIVER", "Driver"]] : [];
   return [["ID", "ID"], ["NAME", "Name"], ...driver, ["CREATED", "CreatedAt"], ["UPDATED", "UpdatedAt"]];
 }
 
-export function fileRow(noun: FileNoun, { file }: FileDetails, nowMs: number): Row {
-  const { id, meta, spec } = wholeFile(file);
+export function fileRow(noun: FileKindName, { file }: FileDetails, nowMs: number): Row {
+  const { id, meta, spec } = normalizeFile(file);
   return {
     CreatedAt: `${humanDuration(nowMs - meta.createdAtMs)} ago`,
     ...(noun === "secret" ? { Driver: "" } : {}),
@@ -28,7 +28,7 @@ export function fileRow(noun: FileNoun, { file }: FileDetails, nowMs: number): R
 }
 
 export function prettyFile({ data, file, isEmpty, versions }: FileDetails): string {
-  const { current, id, meta, spec } = wholeFile(file);
+  const { current, id, meta, spec } = normalizeFile(file);
   const versionText = ({ createdAtMs, number, services }: VersionUse): string =>
     `${number}${number === current ? " (current)" : ""}, of ${isoTime(createdAtMs)}${services.length === 0 ? "" : `: ${services.join(", ")}`}`;
   const facts = pretty([
@@ -43,5 +43,5 @@ export function prettyFile({ data, file, isEmpty, versions }: FileDetails): stri
   ]);
   return data.length === 0
     ? facts
-    : `${facts}Data:\n${plainText(Buffer.from(data).toString().replaceAll("\r\n", "\n"))}`;
+    : `${facts}Data:\n${sanitizeText(Buffer.from(data).toString().replaceAll("\r\n", "\n"))}`;
 }

@@ -1,6 +1,6 @@
 // Formats `inspect --pretty` output: names with values or indented groups. Empty values are omitted.
 
-import { plainText } from "../../../proto/base/plain-text.ts";
+import { sanitizeText } from "../../../proto/base/plain-text.ts";
 
 export type Section = readonly [name: string, value: string | readonly string[] | readonly Section[]];
 
@@ -12,9 +12,10 @@ export function pretty(sections: readonly Section[], indent = ""): string {
 
 function section(name: string, value: Section[1], indent: string): string {
   if (typeof value === "string")
-    return value === "" ? "" : `${`${indent}${name}:`.padEnd(COLUMN)} ${plainText(value)}\n`;
+    return value === "" ? "" : `${`${indent}${name}:`.padEnd(COLUMN)} ${sanitizeText(value)}\n`;
   if (value.length === 0) return "";
-  if (isLines(value)) return `${indent}${name}:\n${value.map((line) => `${indent} - ${plainText(line)}\n`).join("")}`;
+  if (isLines(value))
+    return `${indent}${name}:\n${value.map((line) => `${indent} - ${sanitizeText(line)}\n`).join("")}`;
   const inner = pretty(value, `${indent} `);
   return inner === "" ? "" : `${indent}${name}:\n${inner}`;
 }

@@ -1,13 +1,13 @@
 // Formats tables like Docker. A column is as wide as its longest cell plus three spaces, and at least ten characters.
 
-import { plainLine } from "../../../proto/base/plain-text.ts";
+import { sanitizeLine } from "../../../proto/base/plain-text.ts";
 
 const COLUMN_MIN = 10;
 const PADDING = 3;
 
 /** The last cell of a line is not padded. */
 export function table(cells: readonly (readonly string[])[]): string {
-  const lines = cells.map((line) => line.map(plainLine));
+  const lines = cells.map((line) => line.map(sanitizeLine));
   const columns = Math.max(0, ...lines.map((line) => line.length));
   const widths = Array.from({ length: columns }, (_, column) =>
     Math.max(COLUMN_MIN, ...lines.map((line) => displayWidth(line[column] ?? "") + PADDING)),

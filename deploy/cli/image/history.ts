@@ -6,7 +6,7 @@ import type { ImageStep } from "../../../proto/gen/local.ts";
 import type { Context } from "../context.ts";
 import { ellipsis } from "../format/ellipsis.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
-import { FORMAT_HELP, addAbsentFlags, addSwitch } from "../options.ts";
+import { FORMAT_HELP, addUnsupportedFlags, addSwitch } from "../options.ts";
 import { ONE_PLATFORM } from "./platform.ts";
 
 interface HistoryOptions {
@@ -28,7 +28,7 @@ export function addHistory(command: Command, context: Context): void {
     .option("--no-trunc", "Don't truncate output")
     .option("-q, --quiet", "Only show image IDs");
   addSwitch(command, { flag: "-H, --human", help: "Print sizes and dates in human readable format (default true)" });
-  addAbsentFlags(command, { "--platform <string>": ONE_PLATFORM });
+  addUnsupportedFlags(command, { "--platform <string>": ONE_PLATFORM });
   command.action(async (ref: string, options: HistoryOptions) => {
     const { steps } = await (await context.local()).imageHistory({ ref }, { signal: context.signal });
     const isHuman = options.human !== false;

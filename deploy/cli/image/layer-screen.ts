@@ -1,7 +1,7 @@
 // Displays transfer progress per layer like Docker. A terminal of any size is redrawn in place, and other outputs get a
 // line per status change.
 
-import { plainLine } from "../../../proto/base/plain-text.ts";
+import { sanitizeLine } from "../../../proto/base/plain-text.ts";
 import type { ImageProgress } from "../../../proto/gen/local.ts";
 import { progressText } from "../../docker/image-progress.ts";
 import type { Context } from "../context.ts";
@@ -26,14 +26,14 @@ export class LayerScreen {
   show(step: ImageProgress): void {
     if (step.layer === "") {
       this.end();
-      this.#context.stdout.write(`${plainLine(step.status)}\n`);
+      this.#context.stdout.write(`${sanitizeLine(step.status)}\n`);
       return;
     }
     const isNew = this.#layers.get(step.layer)?.status !== step.status;
     this.#layers.set(step.layer, step);
     if (this.#context.stdout.isTTY !== true) {
       if (isNew && step.doneBytes === 0 && step.totalBytes === 0)
-        this.#context.stdout.write(`${plainLine(`${step.layer}: ${step.status}`)}\n`);
+        this.#context.stdout.write(`${sanitizeLine(`${step.layer}: ${step.status}`)}\n`);
     } else if (isNew || this.#context.now() - this.#drawnAtMs >= PAUSE_MS) {
       this.#draw(this.#fitting());
     }
@@ -76,5 +76,5 @@ export class LayerScreen {
 
 function lineOf(step: ImageProgress, columns: number): string {
   const progress = progressText(step, { withBar: columns > BAR_COLUMNS_MIN });
-  return plainLine(`${step.layer}: ${step.status}${progress === "" ? "" : ` ${progress}`}`);
+  return sanitizeLine(`${step.layer}: ${step.status}${progress === "" ? "" : ` ${progress}`}`);
 }

@@ -9,7 +9,7 @@ import { ImageProgress, type ImageUpload } from "../../../proto/gen/local.ts";
 import { CHUNK_BYTES, imageUpload } from "../../../proto/rpc/image-upload.ts";
 import { DEMO_IMAGE } from "../../demo-image/shipped.ts";
 import { type Context, print } from "../context.ts";
-import { addAbsentFlags, collect } from "../options.ts";
+import { addUnsupportedFlags, collect } from "../options.ts";
 import { LayerScreen } from "./layer-screen.ts";
 import { ONE_PLATFORM } from "./platform.ts";
 
@@ -34,10 +34,10 @@ export function addLoad(command: Command, context: Context): void {
       const upload = await uploadOf(context, { file, header: { reference: "", changes: [], message: "" } });
       const screen = new LayerScreen(context);
       const shown = context.stdout.isTTY === true && options.quiet !== true ? options.input : undefined;
-      const sent = shown === undefined ? upload : shownUpload(upload, { path: shown, screen });
+      const sent = shown === undefined ? upload : withUploadProgress(upload, { path: shown, screen });
       await showProgress(screen, local.loadImage(sent, { signal }), options.quiet === true);
     });
-  addAbsentFlags(command, { "--platform <string>": ONE_PLATFORM });
+  addUnsupportedFlags(command, { "--platform <string>": ONE_PLATFORM });
 }
 
 export function addImport(command: Command, context: Context): void {
@@ -58,7 +58,7 @@ export function addImport(command: Command, context: Context): void {
       const upload = await uploadOf(context, { file: file === "-" ? undefined : file, header });
       await showProgress(new LayerScreen(context), local.importImage(upload, { signal }), false);
     });
-  addAbsentFlags(command, { "--platform <string>": "imported images always have this host's platform" });
+  addUnsupportedFlags(command, { "--platform <string>": "imported images always have this host's platform" });
 }
 
 /** Checks the file first, so that a problem with it is not reported as a daemon error. */
@@ -83,7 +83,7 @@ async function* uploadParts(
 }
 
 /** Displays upload progress, because the daemon reports nothing until an image is complete. */
-async function* shownUpload(
+async function* withUploadProgress(
   upload: AsyncIterable<ImageUpload>,
   { path, screen }: { readonly path: string; readonly screen: LayerScreen },
 ): AsyncGenerator<ImageUpload> {

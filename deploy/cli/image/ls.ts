@@ -6,7 +6,7 @@ import type { Image } from "../../../proto/gen/local.ts";
 import { selectImages } from "../../../proto/model/image-filter.ts";
 import { type Context, warn } from "../context.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
-import { FORMAT_HELP, addAbsentFlags, collectFilter, filtersOf } from "../options.ts";
+import { FORMAT_HELP, addUnsupportedFlags, collectFilter, filtersOf } from "../options.ts";
 
 interface LsOptions {
   readonly all?: boolean;
@@ -28,7 +28,7 @@ const OTHERS: Columns = [
   ["SIZE", "Size"],
 ];
 /** A user who types `images ls` means `image ls`. */
-const VERBS: ReadonlySet<string> = new Set([
+const IMAGE_SUBCOMMANDS: ReadonlySet<string> = new Set([
   "history",
   "import",
   "inspect",
@@ -58,7 +58,7 @@ export function addLs(command: Command, context: Context): void {
     .option("--no-trunc", "Don't truncate output")
     .option("-q, --quiet", "Only show image IDs")
     .action((name: string | undefined, options: LsOptions) => listImages(context, name, options));
-  addAbsentFlags(command, { "--tree": "a node stores each image for only one platform" });
+  addUnsupportedFlags(command, { "--tree": "a node stores each image for only one platform" });
 }
 
 async function listImages(context: Context, name: string | undefined, options: LsOptions): Promise<void> {
@@ -71,7 +71,7 @@ async function listImages(context: Context, name: string | undefined, options: L
   const rows = shown.flatMap((image) => imageRows(image, { now, truncate: options.trunc, withDigests }));
   const digests: Columns = options.digests === true ? [["DIGEST", "Digest"]] : [];
   stdout.write(formatList({ rows, columns: [...REPOSITORY_AND_TAG, ...digests, ...OTHERS], id: "ID" }, options));
-  if (rows.length === 0 && name !== undefined && VERBS.has(name))
+  if (rows.length === 0 && name !== undefined && IMAGE_SUBCOMMANDS.has(name))
     warn(context, `No images found matching "${name}": did you mean "tsswarm image ${name}"?`);
 }
 

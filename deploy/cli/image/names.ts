@@ -6,7 +6,7 @@ import type { Image } from "../../../proto/gen/local.ts";
 import { noSuchImage } from "../../../proto/model/no-such-image.ts";
 import { type Context, failureText, print, warn } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
-import { FORMAT_HELP, addAbsentFlags } from "../options.ts";
+import { FORMAT_HELP, addUnsupportedFlags } from "../options.ts";
 import { forEachRef } from "../refs.ts";
 import { imageJson } from "../../docker/image.ts";
 import { ONE_PLATFORM } from "./platform.ts";
@@ -30,7 +30,7 @@ export function addInspect(command: Command, context: Context): void {
         pretty: undefined,
       });
     });
-  addAbsentFlags(command, { "--platform <string>": ONE_PLATFORM });
+  addUnsupportedFlags(command, { "--platform <string>": ONE_PLATFORM });
 }
 
 export function addTag(command: Command, context: Context): void {
@@ -63,5 +63,5 @@ export function addRm(command: Command, context: Context): void {
         }
       });
     });
-  addAbsentFlags(command, { "--platform <string>": ONE_PLATFORM });
+  addUnsupportedFlags(command, { "--platform <string>": ONE_PLATFORM });
 }

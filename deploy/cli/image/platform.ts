@@ -16,7 +16,7 @@ export function checkPlatform(text: string): void {
 }
 
 /** Throws NotFound if a local image has a different platform. */
-export async function mustBeFor(
+export async function requirePlatform(
   context: Context,
   platform: string | undefined,
   refs: readonly string[],

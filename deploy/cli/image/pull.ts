@@ -3,20 +3,20 @@
 import type { Command } from "commander";
 import { fullReference } from "../../../proto/model/image-reference.ts";
 import { type Context, print } from "../context.ts";
-import { readableBy } from "../options.ts";
-import { storedLogin } from "../registry/stored-login.ts";
+import { validatedBy } from "../options.ts";
+import { storedCredentials } from "../registry/stored-login.ts";
 import { checkPlatform } from "./platform.ts";
-import { type TransferOptions, addContentTrust, namedImage, showTransfer } from "./transfer.ts";
+import { type TransferOptions, addContentTrust, parseImageArgument, showTransfer } from "./transfer.ts";
 
 export function addPull(command: Command, context: Context): void {
   command
     .description("Download an image from a registry")
     .argument("<NAME[:TAG|@DIGEST]>")
     .option("-a, --all-tags", "Download all tagged images in the repository")
-    .option("--platform <string>", "Set platform if server is multi-platform capable", readableBy(checkPlatform))
+    .option("--platform <string>", "Set platform if server is multi-platform capable", validatedBy(checkPlatform))
     .option("-q, --quiet", "Suppress verbose output")
     .action(async (text: string, options: TransferOptions) => {
-      const name = namedImage(context, text, options);
+      const name = parseImageArgument(context, text, options);
       await pullImage(context, { text, domain: name.domain }, options);
       print(context, fullReference(name));
     });
@@ -28,7 +28,7 @@ export async function pullImage(
   { text, domain }: { readonly text: string; readonly domain: string },
   options: TransferOptions,
 ): Promise<void> {
-  const login = await storedLogin(context, domain);
+  const login = await storedCredentials(context, domain);
   const local = await context.local();
   const { allTags = false, quiet = false } = options;
   // "linux" alone selects nothing, because no other OS is supported.

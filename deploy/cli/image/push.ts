@@ -3,18 +3,18 @@
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { Context } from "../context.ts";
-import { collect, readableBy } from "../options.ts";
-import { storedLogin } from "../registry/stored-login.ts";
-import { checkPlatform, mustBeFor } from "./platform.ts";
+import { collect, validatedBy } from "../options.ts";
+import { storedCredentials } from "../registry/stored-login.ts";
+import { checkPlatform, requirePlatform } from "./platform.ts";
 import { pushToNodes } from "./to-nodes.ts";
-import { type TransferOptions, addContentTrust, namedImage, showTransfer } from "./transfer.ts";
+import { type TransferOptions, addContentTrust, parseImageArgument, showTransfer } from "./transfer.ts";
 
 export function addPush(command: Command, context: Context): void {
   command
     .description("Upload an image to a registry")
     .argument("<NAME[:TAG]>")
     .option("-a, --all-tags", "Push all tags of an image to the repository")
-    .option("--platform <string>", "Push only if the local image has this platform", readableBy(checkPlatform))
+    .option("--platform <string>", "Push only if the local image has this platform", validatedBy(checkPlatform))
     .option("-q, --quiet", "Suppress verbose output")
     .option("--to-nodes", "Copy the image to other cluster nodes instead of a registry")
     .option("--node <node>", "Target node for --to-nodes (default all nodes that are up)", collect)
@@ -31,11 +31,11 @@ export function addPush(command: Command, context: Context): void {
 }
 
 export async function pushImage(context: Context, text: string, options: TransferOptions): Promise<void> {
-  const name = namedImage(context, text, options);
+  const name = parseImageArgument(context, text, options);
   if (name.digest !== undefined) throw new SwarmError("InvalidArgument", "cannot push a digest reference");
   const { allTags = false, platform, quiet = false } = options;
-  await mustBeFor(context, platform, [text]);
-  const login = await storedLogin(context, name.domain);
+  await requirePlatform(context, platform, [text]);
+  const login = await storedCredentials(context, name.domain);
   const steps = (await context.local()).pushImage({ reference: text, login, allTags }, { signal: context.signal });
   await showTransfer(context, steps, { isQuiet: quiet, name: quiet ? name : undefined });
 }

@@ -24,7 +24,7 @@ export function addContentTrust(command: Command): void {
  * Throws FailedPrecondition if the user asked for signature verification, so that an unverified image is not mistaken
  * for a verified one.
  */
-function refuseContentTrust({ env }: Context, { disableContentTrust }: TransferOptions): void {
+function rejectContentTrust({ env }: Context, { disableContentTrust }: TransferOptions): void {
   const isWanted =
     disableContentTrust === undefined ? /^(1|t|true)$/i.test(env["DOCKER_CONTENT_TRUST"] ?? "") : !disableContentTrust;
   if (isWanted)
@@ -35,8 +35,8 @@ function refuseContentTrust({ env }: Context, { disableContentTrust }: TransferO
 }
 
 /** Parses an image name, and prints the default tag if it has none. Throws InvalidArgument. */
-export function namedImage(context: Context, text: string, options: TransferOptions): ImageReference {
-  refuseContentTrust(context, options);
+export function parseImageArgument(context: Context, text: string, options: TransferOptions): ImageReference {
+  rejectContentTrust(context, options);
   const reference = parseImageReference(text);
   const isBare = reference.digest === undefined && !text.slice(text.lastIndexOf("/") + 1).includes(":");
   if (options.allTags === true && !isBare)

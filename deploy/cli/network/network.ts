@@ -5,10 +5,10 @@ import { isSwarmError } from "../../../proto/base/errors.ts";
 import { type Context, print } from "../context.ts";
 import { FORMAT_HELP, collect, collectFilter } from "../options.ts";
 import { forEachRef } from "../refs.ts";
-import { detachable } from "../service/options.ts";
+import { addDetachFlag } from "../service/options.ts";
 import { type ConnectOptions, connect, disconnect } from "./connect.ts";
 import { type CreateOptions, createNetwork } from "./create.ts";
-import { type DoctorFlags, examineNetworks } from "./doctor.ts";
+import { type DoctorFlags, diagnoseNetworks } from "./doctor.ts";
 import { type InspectOptions, inspectNetworks } from "./inspect.ts";
 import { listNetworks } from "./ls.ts";
 import { pruneNetworks } from "./prune.ts";
@@ -92,9 +92,9 @@ export function addNetwork(command: Command, context: Context): void {
     .description("Check connectivity between all nodes and report problems")
     .option("--format <format>", "Format output: 'table' or 'json'", "table")
     .option("--verbose", "Show every path between nodes")
-    .action((options: DoctorFlags) => examineNetworks(context, options));
+    .action((options: DoctorFlags) => diagnoseNetworks(context, options));
 
-  detachable(command.command("connect").description("Connect a service or a container to a network"))
+  addDetachFlag(command.command("connect").description("Connect a service or a container to a network"))
     .argument("<network>")
     .argument("<service>")
     .option("--alias <alias>", "Add network-scoped alias", collect)
@@ -107,7 +107,7 @@ export function addNetwork(command: Command, context: Context): void {
       connect(context, { network, target }, options),
     );
 
-  detachable(command.command("disconnect").description("Disconnect a service or a container from a network"))
+  addDetachFlag(command.command("disconnect").description("Disconnect a service or a container from a network"))
     .argument("<network>")
     .argument("<service>")
     .option("-f, --force", "No effect (accepted for Docker compatibility)")

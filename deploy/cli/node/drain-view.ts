@@ -1,10 +1,10 @@
 // Computes the remaining work of a drain and what blocks it. Pure.
 
 import { DRAIN_CAUSE, VOLUME_CAUSE } from "../../../proto/model/move-plan.ts";
-import type { WholeTask } from "../../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { taskName } from "../../../proto/model/task-name.ts";
-import { TaskState, isEnded, wantsToRun } from "../../../proto/model/task-state.ts";
-import { volumeObstacleOf } from "../../../proto/model/volume-wait.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task-state.ts";
+import { volumeErrorOf } from "../../../proto/model/volume-wait.ts";
 
 /** After this many consecutive failures, a replacement task is not expected to start. */
 const FAILURES_MAX = 3;
@@ -25,33 +25,38 @@ export interface DrainView {
 
 /** A task on a drained node and its replacement. */
 interface Move {
-  readonly task: WholeTask;
-  readonly successor: WholeTask | undefined;
+  readonly task: NormalizedTask;
+  readonly successor: NormalizedTask | undefined;
 }
 
 /** `names` maps the IDs of the drained nodes to display names. */
-export function drainView(names: ReadonlyMap<string, string>, tasks: readonly WholeTask[], force = false): DrainView {
-  const isThere = ({ nodeId, status }: WholeTask): boolean => names.has(nodeId) && status.state >= TaskState.ASSIGNED;
+export function drainView(
+  names: ReadonlyMap<string, string>,
+  tasks: readonly NormalizedTask[],
+  force = false,
+): DrainView {
+  const isThere = ({ nodeId, status }: NormalizedTask): boolean =>
+    names.has(nodeId) && status.state >= TaskState.ASSIGNED;
   const slots = Map.groupBy(
     tasks.toSorted((a, b) => a.generation - b.generation),
     ({ nodeId, serviceId, slot }) => `${serviceId}.${slot === 0 ? nodeId : slot}`,
   );
   const moves = [...slots.values()].flatMap((slot) => movesOf(slot, { isThere, force }));
-  const stuckServices = new Set(moves.filter(isHopeless).map(({ task }) => task.serviceId));
+  const stuckServices = new Set(moves.filter(isStuckMove).map(({ task }) => task.serviceId));
   const blocked = moves.flatMap((move) => {
     const { nodeId, status } = move.task;
     const reason = reasonOf(move);
-    const where = `${isEnded(status.state) ? "stopped " : ""}on ${names.get(nodeId) ?? nodeId}`;
+    const where = `${isTerminal(status.state) ? "stopped " : ""}on ${names.get(nodeId) ?? nodeId}`;
     return reason === "" ? [] : `${taskName(move.task)} ${where}: ${reason}`;
   });
-  const stopped = moves.filter(({ task }) => isEnded(task.status.state)).map(({ task }) => taskName(task));
+  const stopped = moves.filter(({ task }) => isTerminal(task.status.state)).map(({ task }) => taskName(task));
   return {
     left: moves.length - stopped.length,
     stopped: stopped.sort(),
     blocked: blocked.sort(),
     isStuck:
       moves.length > 0 &&
-      moves.every((move) => isHopeless(move) || (waitsForOthers(move) && stuckServices.has(move.task.serviceId))),
+      moves.every((move) => isStuckMove(move) || (waitsForOthers(move) && stuckServices.has(move.task.serviceId))),
     progress: moves
       .flatMap(({ successor, task }) => [
         task.id,
@@ -65,11 +70,11 @@ export function drainView(names: ReadonlyMap<string, string>, tasks: readonly Wh
 
 /** `slot` holds one slot's tasks, oldest first. */
 function movesOf(
-  slot: readonly WholeTask[],
-  { force, isThere }: { readonly force: boolean; readonly isThere: (task: WholeTask) => boolean },
+  slot: readonly NormalizedTask[],
+  { force, isThere }: { readonly force: boolean; readonly isThere: (task: NormalizedTask) => boolean },
 ): readonly Move[] {
   const current = slot.findLast(({ desiredState }) => wantsToRun(desiredState));
-  const left = slot.filter((task) => isThere(task) && !isEnded(task.status.state));
+  const left = slot.filter((task) => isThere(task) && !isTerminal(task.status.state));
   if (left.length > 0) return left.map((task) => ({ task, successor: current === task ? undefined : current }));
   if (current === undefined || current.status.state === TaskState.RUNNING) return [];
   const task = slot.findLast((each) => each !== current && each.runningAtMs > 0);
@@ -79,13 +84,13 @@ function movesOf(
   const wasMoved = force
     ? task.status.state === TaskState.SHUTDOWN
     : slot.some(({ cause, generation }) => generation > task.generation && MOVE_CAUSES.includes(cause));
-  return wasMoved || volumeObstacleOf(current) !== undefined ? [{ task, successor: current }] : [];
+  return wasMoved || volumeErrorOf(current) !== undefined ? [{ task, successor: current }] : [];
 }
 
-function isHopeless({ successor, task }: Move): boolean {
-  const isStopping = !wantsToRun(task.desiredState) && !isEnded(task.status.state);
+function isStuckMove({ successor, task }: Move): boolean {
+  const isStopping = !wantsToRun(task.desiredState) && !isTerminal(task.status.state);
   if (successor === undefined || isStopping) return false;
-  if (volumeObstacleOf(successor) !== undefined || successor.quickFailures >= FAILURES_MAX) return true;
+  if (volumeErrorOf(successor) !== undefined || successor.quickFailures >= FAILURES_MAX) return true;
   return successor.status.state < TaskState.ASSIGNED && successor.status.error.startsWith("no suitable node");
 }
 
@@ -96,7 +101,7 @@ function waitsForOthers({ successor, task }: Move): boolean {
 /** Returns an empty string if the move is not blocked. */
 function reasonOf(move: Move): string {
   const { successor, task } = move;
-  if (!wantsToRun(task.desiredState) && !isEnded(task.status.state)) return "";
+  if (!wantsToRun(task.desiredState) && !isTerminal(task.status.state)) return "";
   if (successor !== undefined && successor.status.error !== "") return successor.status.error;
   if (successor !== undefined && successor.quickFailures > 0)
     return `its replacements keep failing: see "tsswarm why ${taskName(task)}"`;

@@ -2,8 +2,8 @@
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { StoreChange_Action, type WatchMessage } from "../../../proto/gen/control.ts";
-import { type WholeTask, wholeTask } from "../../../proto/model/objects.ts";
-import { isEnded } from "../../../proto/model/task-state.ts";
+import { type NormalizedTask, normalizeTask } from "../../../proto/model/objects.ts";
+import { isTerminal } from "../../../proto/model/task-state.ts";
 import { type Context, warn } from "../context.ts";
 import { Screen, raceTimer } from "../screen.ts";
 import { type DrainView, drainView } from "./drain-view.ts";
@@ -29,7 +29,7 @@ export async function untilDrained(
   { force }: { readonly force: boolean },
 ): Promise<void> {
   const screen = new Screen(context);
-  const tasks = new Map<string, WholeTask>();
+  const tasks = new Map<string, NormalizedTask>();
   const control = await context.control();
   const watching = new AbortController();
   const signal = AbortSignal.any([context.signal, watching.signal]);
@@ -45,7 +45,7 @@ export async function untilDrained(
       if (arrived?.done === true)
         throw new SwarmError("Unavailable", "the daemon ended the watch; use `tsswarm node ps` to check progress");
       if (arrived !== undefined) {
-        take(tasks, arrived.value, names);
+        applyChanges(tasks, arrived.value, names);
         // An empty message marks the end of the initial tasks.
         hasAll ||= arrived.value.changes.length === 0;
         next = messages.next();
@@ -77,11 +77,15 @@ export async function untilDrained(
  * Retains ended tasks of drained nodes after they are pruned from the task history, so that their replacements are
  * still awaited.
  */
-function take(tasks: Map<string, WholeTask>, { changes }: WatchMessage, names: ReadonlyMap<string, string>): void {
+function applyChanges(
+  tasks: Map<string, NormalizedTask>,
+  { changes }: WatchMessage,
+  names: ReadonlyMap<string, string>,
+): void {
   for (const { action, object } of changes) {
     if (object?.$case !== "task") continue;
-    const task = wholeTask(object.value);
-    const isRemembered = names.has(task.nodeId) && isEnded(task.status.state);
+    const task = normalizeTask(object.value);
+    const isRemembered = names.has(task.nodeId) && isTerminal(task.status.state);
     if (action === StoreChange_Action.REMOVE && !isRemembered) tasks.delete(task.id);
     else tasks.set(task.id, task);
   }

@@ -1,12 +1,12 @@
 // `tsswarm node ls`.
 
 import { shortList } from "../../../proto/base/short-list.ts";
-import { type WholeNode, wholeNode } from "../../../proto/model/objects.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import { type NormalizedNode, normalizeNode } from "../../../proto/model/objects.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import { availabilityName, managerStatusName, nodeStateName } from "../../docker/objects.ts";
-import { warnOfProgramPorts } from "../service/program-ports.ts";
+import { warnOfPortConflicts } from "../service/program-ports.ts";
 import { type Context, warn } from "../context.ts";
-import { capital } from "../format/capital.ts";
+import { capitalize } from "../format/capital.ts";
 import { labelTexts } from "../format/labels.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
 import { filtersOf } from "../options.ts";
@@ -29,20 +29,20 @@ export async function listNodes(
 ): Promise<void> {
   const { signal } = context;
   const control = await context.control();
-  const { nodes, programPorts, warnings } = await gather(
+  const { nodes, programPorts, warnings } = await collectPages(
     control.listNodes({ filters: filtersOf(options.filter) }, { signal }),
   );
   const info = await (await context.local()).info({}, { signal });
   const rows = nodes
-    .map(wholeNode)
+    .map(normalizeNode)
     .sort((a, b) => (a.description.hostname < b.description.hostname ? -1 : 1))
     .map((node) => nodeRow(node, info.nodeId));
   context.stdout.write(formatList({ rows, columns: COLUMNS, id: "ID" }, options));
-  for (const warning of [...warnings, ...fullDisks(nodes.map(wholeNode))]) warn(context, `WARNING: ${warning}`);
-  warnOfProgramPorts(context, programPorts);
+  for (const warning of [...warnings, ...fullDisks(nodes.map(normalizeNode))]) warn(context, `WARNING: ${warning}`);
+  warnOfPortConflicts(context, programPorts);
 }
 
-function fullDisks(nodes: readonly WholeNode[]): readonly string[] {
+function fullDisks(nodes: readonly NormalizedNode[]): readonly string[] {
   const full = nodes.filter(({ description }) => description.diskNearlyFull).map((node) => node.description.hostname);
   if (full.length === 0) return [];
   return [
@@ -50,13 +50,13 @@ function fullDisks(nodes: readonly WholeNode[]): readonly string[] {
   ];
 }
 
-function nodeRow(node: WholeNode, selfId: string): Row {
+function nodeRow(node: NormalizedNode, selfId: string): Row {
   return {
     ID: node.id,
     Self: node.id === selfId,
     Hostname: node.description.hostname,
-    Status: capital(nodeStateName(node.status.state)),
-    Availability: capital(availabilityName(node.spec.availability)),
+    Status: capitalize(nodeStateName(node.status.state)),
+    Availability: capitalize(availabilityName(node.spec.availability)),
     ManagerStatus: managerStatusName(node.managerStatus),
     // The cluster's root certificate is never rotated, so every node certificate has the current root.
     TLSStatus: node.certExpiresAtMs === 0 ? "Unknown" : "Ready",

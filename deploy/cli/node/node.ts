@@ -1,7 +1,7 @@
 // `tsswarm node`: defines the subcommands and their flags.
 
 import type { Command } from "commander";
-import { wholeNode } from "../../../proto/model/objects.ts";
+import { normalizeNode } from "../../../proto/model/objects.ts";
 import { nodeJson } from "../../docker/objects.ts";
 import { type Context, print, warn } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
@@ -45,7 +45,7 @@ export function addNode(command: Command, context: Context): void {
       await inspectObjects(context, {
         refs,
         format: options.format,
-        get: async (ref) => wholeNode(await control.getNode({ ref: await nodeRef(context, ref) }, { signal })),
+        get: async (ref) => normalizeNode(await control.getNode({ ref: await nodeRef(context, ref) }, { signal })),
         json: nodeJson,
         pretty: options.pretty === true ? prettyNode : undefined,
       });

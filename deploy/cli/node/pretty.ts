@@ -2,13 +2,13 @@
 
 import { printBytes } from "../../../proto/base/units.ts";
 import { printResource } from "../../../proto/model/generic-resource.ts";
-import type { WholeNode } from "../../../proto/model/objects.ts";
+import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { availabilityName, managerStatusName, nodeStateName, roleName } from "../../docker/objects.ts";
-import { capital } from "../format/capital.ts";
+import { capitalize } from "../format/capital.ts";
 import { labelTexts } from "../format/labels.ts";
 import { type Section, pretty } from "../format/pretty.ts";
 
-export function prettyNode(node: WholeNode): string {
+export function prettyNode(node: NormalizedNode): string {
   const { description, managerStatus } = node;
   const sections: readonly Section[] = [
     ["ID", node.id],
@@ -20,9 +20,9 @@ export function prettyNode(node: WholeNode): string {
     [
       "Status",
       [
-        ["State", capital(nodeStateName(node.status.state))],
+        ["State", capitalize(nodeStateName(node.status.state))],
         ["Message", node.status.message],
-        ["Availability", capital(availabilityName(node.spec.availability))],
+        ["Availability", capitalize(availabilityName(node.spec.availability))],
         ["Address", node.status.addr],
       ],
     ],

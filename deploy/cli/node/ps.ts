@@ -5,7 +5,7 @@ import { filtersOf } from "../options.ts";
 import { forEachRef } from "../refs.ts";
 import { type TaskListOptions, printTasks } from "../service/tasks.ts";
 import { nodeRef } from "./ref.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 
 export async function listNodeTasks(
   context: Context,
@@ -20,6 +20,6 @@ export async function listNodeTasks(
   });
   if (ids.length === 0) return;
   const filters = [...filtersOf(options.filter), { key: "node", values: ids }];
-  const { tasks } = await gather(control.listTasks({ filters }, { signal }));
+  const { tasks } = await collectPages(control.listTasks({ filters }, { signal }));
   await printTasks(context, tasks, options);
 }

@@ -5,7 +5,7 @@ import { type Context, print } from "../context.ts";
 import { forEachRef } from "../refs.ts";
 import { changeNode } from "./change.ts";
 
-const WORDS = {
+const ROLE_CHANGES = {
   manager: {
     role: NodeRole.MANAGER,
     already: (ref: string) => `Node ${ref} is already a manager.`,
@@ -24,7 +24,7 @@ export async function changeRoles(
   refs: readonly string[],
   wanted: "manager" | "worker",
 ): Promise<void> {
-  const { already, done, role } = WORDS[wanted];
+  const { already, done, role } = ROLE_CHANGES[wanted];
   await forEachRef(context, refs, async (ref) => {
     const { isChanged } = await changeNode(context, ref, ({ spec }) => (spec.role === role ? undefined : { role }));
     print(context, isChanged ? done(ref) : already(ref));

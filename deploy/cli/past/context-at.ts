@@ -1,17 +1,17 @@
 // Builds the context overrides for --at, which send Control calls through ReadPast.
 
-import { printMoment } from "../../../proto/base/moment.ts";
+import { printTimestamp } from "../../../proto/base/moment.ts";
 import { ControlService } from "../../../proto/gen/control.ts";
 import { InfoResponse, type LocalService } from "../../../proto/gen/local.ts";
 import type { CallOptions, Client, Method } from "../../../proto/rpc/methods.ts";
 import type { Context } from "../context.ts";
-import { pastMoment, tellSource } from "./source.ts";
+import { parsePastTime, printHistoryNotice } from "./source.ts";
 
 export async function contextAt(present: Context, at: string): Promise<Pick<Context, "control" | "local" | "now">> {
-  const atMs = pastMoment(at, { name: "at", nowMs: present.now() });
+  const atMs = parsePastTime(at, { name: "at", nowMs: present.now() });
   const local = await present.local();
   const source = await local.openPast({ atMs }, { signal: present.signal });
-  tellSource(present, source, `As of ${printMoment(atMs)}`);
+  printHistoryNotice(present, source, `As of ${printTimestamp(atMs)}`);
   // Commands call Info for the node's ID, and the real call would wait for a leader.
   const info = InfoResponse.create({ nodeId: source.nodeId, isManager: true });
   return {

@@ -1,7 +1,7 @@
 // Formats one object of `tsswarm diff --since` as text or JSON.
 
-import { printMoment } from "../../../proto/base/moment.ts";
-import { plainLine } from "../../../proto/base/plain-text.ts";
+import { printTimestamp } from "../../../proto/base/moment.ts";
+import { sanitizeLine } from "../../../proto/base/plain-text.ts";
 import type { ObjectDiff, ObjectEdit, TaskTurnover } from "../../../proto/gen/past.ts";
 
 export function diffText({ change, earlierEdits, edits, fields, name, tasks, type }: ObjectDiff): string {
@@ -11,11 +11,11 @@ export function diffText({ change, earlierEdits, edits, fields, name, tasks, typ
     ...edits.map(editText),
     ...(tasks === undefined ? [] : [tasksText(tasks)]),
   ];
-  return [`${type} ${name}: ${change}`, ...details].map(plainLine).join("\n  ");
+  return [`${type} ${name}: ${change}`, ...details].map(sanitizeLine).join("\n  ");
 }
 
 function editText({ action, atMs, by, paths }: ObjectEdit): string {
-  return `${printMoment(atMs)} ${action}d${by === "" ? "" : ` by ${by}`}${paths.length === 0 ? "" : `: ${paths.join(", ")}`}`;
+  return `${printTimestamp(atMs)} ${action}d${by === "" ? "" : ` by ${by}`}${paths.length === 0 ? "" : `: ${paths.join(", ")}`}`;
 }
 
 function tasksText({ created, failed, runningAfter, runningBefore }: TaskTurnover): string {

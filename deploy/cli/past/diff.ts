@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
-import { MOMENT_EXAMPLES, printMoment, printReach } from "../../../proto/base/moment.ts";
+import { TIMESTAMP_EXAMPLES, printTimestamp, printEarliestTimestamp } from "../../../proto/base/moment.ts";
 import { compileTemplate } from "../../../proto/base/template.ts";
 import type { ObjectDiff } from "../../../proto/gen/past.ts";
 import { showChangedFiles } from "../container/look.ts";
@@ -11,7 +11,7 @@ import type { Period } from "../engine/query.ts";
 import { UsageError } from "../usage.ts";
 import { diffJson, diffText } from "./diff-view.ts";
 import { gapText } from "./reach.ts";
-import { pastMoment, tellSource } from "./source.ts";
+import { parsePastTime, printHistoryNotice } from "./source.ts";
 
 interface Flags extends Period {
   readonly format?: string;
@@ -21,7 +21,7 @@ export function addDiff(command: Command, context: Context): void {
   command
     .argument("[container]")
     .option("--format <string>", "Format the cluster's changes using a Go template, or 'json'")
-    .option("--since <string>", `Show what changed in the cluster since a time (${MOMENT_EXAMPLES})`)
+    .option("--since <string>", `Show what changed in the cluster since a time (${TIMESTAMP_EXAMPLES})`)
     .option("--until <string>", "Compare with this time instead of the present")
     .action((ref: string | undefined, flags: Flags) => {
       if (ref !== undefined && Object.keys(flags).length === 0) return showChangedFiles(context, ref);
@@ -32,22 +32,22 @@ export function addDiff(command: Command, context: Context): void {
 
 async function showChanges(context: Context, since: string, { format, until }: Flags): Promise<void> {
   const nowMs = context.now();
-  const sinceMs = pastMoment(since, { name: "since", nowMs });
-  const untilMs = until === undefined ? undefined : pastMoment(until, { name: "until", nowMs });
+  const sinceMs = parsePastTime(since, { name: "since", nowMs });
+  const untilMs = until === undefined ? undefined : parsePastTime(until, { name: "until", nowMs });
   const endMs = untilMs ?? nowMs;
   if (endMs < sinceMs)
     throw new SwarmError(
       "InvalidArgument",
-      `--until (${printMoment(endMs)}) is before --since (${printMoment(sinceMs)})`,
+      `--until (${printTimestamp(endMs)}) is before --since (${printTimestamp(sinceMs)})`,
     );
   const show = formatOf(format);
   const local = await context.local();
   for await (const { objects, source } of local.diffPast({ sinceMs, untilMs }, { signal: context.signal })) {
     if (source !== undefined) {
       const { fromMs = 0, gaps = [] } = source.reach ?? {};
-      const period = `from ${sinceMs < fromMs ? printReach(fromMs) : printMoment(sinceMs)} to ${printMoment(endMs)}`;
-      tellSource(context, source, `${objects.length === 0 ? "No changes" : "Changes"} ${period}`);
-      if (sinceMs < fromMs) warn(context, `WARNING: history does not reach back to ${printMoment(sinceMs)}`);
+      const period = `from ${sinceMs < fromMs ? printEarliestTimestamp(fromMs) : printTimestamp(sinceMs)} to ${printTimestamp(endMs)}`;
+      printHistoryNotice(context, source, `${objects.length === 0 ? "No changes" : "Changes"} ${period}`);
+      if (sinceMs < fromMs) warn(context, `WARNING: history does not reach back to ${printTimestamp(sinceMs)}`);
       for (const gap of gaps.filter((each) => each.toMs > sinceMs && each.fromMs < endMs))
         warn(context, `WARNING: history has a gap from ${gapText(gap)}: edits made in that period are not listed`);
     }

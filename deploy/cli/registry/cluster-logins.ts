@@ -5,12 +5,12 @@ import { isSwarmError } from "../../../proto/base/errors.ts";
 import { humanDuration } from "../../../proto/base/units.ts";
 import type { RegistryLogin } from "../../../proto/gen/specs.ts";
 import { registryOfImage } from "../../../proto/model/image-reference.ts";
-import { wholeRegistryCredential } from "../../../proto/model/objects.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
-import { offerLogins } from "../../../proto/rpc/service-logins.ts";
+import { normalizeRegistryCredential } from "../../../proto/model/objects.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
+import { offerCredentials } from "../../../proto/rpc/service-logins.ts";
 import { type Context, warn } from "../context.ts";
 import { type Columns, formatList } from "../format/list.ts";
-import { storedLogin } from "./stored-login.ts";
+import { storedCredentials } from "./stored-login.ts";
 
 const COLUMNS: Columns = [
   ["REGISTRY", "Registry"],
@@ -18,12 +18,12 @@ const COLUMNS: Columns = [
   ["UPDATED", "Updated"],
 ];
 
-export async function keepInCluster(context: Context, login: RegistryLogin): Promise<void> {
+export async function storeClusterCredentials(context: Context, login: RegistryLogin): Promise<void> {
   const control = await context.control();
   await control.setRegistryLogin({ login }, { signal: context.signal });
 }
 
-export async function forgetInCluster(context: Context, registry: string): Promise<void> {
+export async function removeClusterCredentials(context: Context, registry: string): Promise<void> {
   const control = await context.control();
   try {
     await control.removeRegistryLogin({ ref: registry }, { signal: context.signal });
@@ -37,21 +37,24 @@ export async function forgetInCluster(context: Context, registry: string): Promi
  * Returns the user's credentials for the images' registries, to send with the request. Without any, nodes pull
  * anonymously, as in Docker.
  */
-export async function loginsToSend(context: Context, images: readonly string[]): Promise<readonly RegistryLogin[]> {
+export async function credentialsToSend(
+  context: Context,
+  images: readonly string[],
+): Promise<readonly RegistryLogin[]> {
   const found: RegistryLogin[] = [];
   for (const registry of new Set(images.map(registryOfImage))) {
-    const login = registry === undefined ? undefined : await storedLogin(context, registry);
+    const login = registry === undefined ? undefined : await storedCredentials(context, registry);
     if (login !== undefined) found.push(login);
   }
-  const { logins, warnings } = await offerLogins(await context.control(), found, { signal: context.signal });
+  const { logins, warnings } = await offerCredentials(await context.control(), found, { signal: context.signal });
   for (const warning of warnings) warn(context, warning);
   return logins;
 }
 
-export async function listClusterLogins(context: Context): Promise<void> {
+export async function listClusterCredentials(context: Context): Promise<void> {
   const control = await context.control();
-  const { credentials } = await gather(control.listRegistryLogins({ filters: [] }, { signal: context.signal }));
-  const rows = credentials.map(wholeRegistryCredential).map(({ meta, spec }) => ({
+  const { credentials } = await collectPages(control.listRegistryLogins({ filters: [] }, { signal: context.signal }));
+  const rows = credentials.map(normalizeRegistryCredential).map(({ meta, spec }) => ({
     Registry: spec.registry,
     Username: spec.username,
     Updated: `${humanDuration(context.now() - meta.updatedAtMs)} ago`,

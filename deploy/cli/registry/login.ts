@@ -4,12 +4,12 @@ import type { Command } from "commander";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import { RegistryLogin } from "../../../proto/gen/specs.ts";
 import { configPath } from "../../credentials/config-file.ts";
-import { keepLogin } from "../../credentials/credentials.ts";
+import { storeCredentials } from "../../credentials/credentials.ts";
 import { registryOf } from "../../credentials/registry-name.ts";
 import { type Context, print, warn } from "../context.ts";
-import { keepInCluster, listClusterLogins } from "./cluster-logins.ts";
-import { typedLine } from "./prompt.ts";
-import { credentialsOf, storedLogin, warnOfEnvironment } from "./stored-login.ts";
+import { storeClusterCredentials, listClusterCredentials } from "./cluster-logins.ts";
+import { promptLine } from "./prompt.ts";
+import { credentialStoreOptions, storedCredentials, warnOfEnvironment } from "./stored-login.ts";
 
 interface LoginOptions {
   readonly username?: string;
@@ -34,7 +34,7 @@ export function addLogin(command: Command, context: Context): void {
     .option("--password-stdin", "Take the Password or Personal Access Token (PAT) from stdin")
     .option("-u, --username <string>", "Username")
     .action((server: string | undefined, options: LoginOptions) =>
-      options.list === true ? listClusterLogins(context) : logIn(context, registryOf(server ?? ""), options),
+      options.list === true ? listClusterCredentials(context) : logIn(context, registryOf(server ?? ""), options),
     );
 }
 
@@ -45,12 +45,12 @@ async function logIn(context: Context, registry: string, options: LoginOptions):
   const password = options.passwordStdin === true ? await piped(context) : options.password;
   warnOfEnvironment(context);
   const isBare = options.username === undefined && password === undefined;
-  const before = isBare ? await storedLogin(context, registry) : undefined;
+  const before = isBare ? await storedCredentials(context, registry) : undefined;
   const forCluster = options.cluster === true;
-  if (before === undefined || !(await isStillGood(context, before, { forCluster }))) {
+  if (before === undefined || !(await tryStoredCredentials(context, before, { forCluster }))) {
     const { username } = options;
-    const login = await asked(context, { registry, username, password, before: before?.username });
-    await checkAndKeep(context, login, { forCluster });
+    const login = await promptForCredentials(context, { registry, username, password, before: before?.username });
+    await verifyAndStore(context, login, { forCluster });
   }
   print(context, "Login Succeeded");
 }
@@ -86,11 +86,11 @@ async function piped({ stdin }: Context): Promise<string> {
 }
 
 /** Tries the stored credentials. Returns false if the registry rejects them, so that the user is prompted. */
-async function isStillGood(context: Context, login: RegistryLogin, whose: Whose): Promise<boolean> {
+async function tryStoredCredentials(context: Context, login: RegistryLogin, whose: LoginScope): Promise<boolean> {
   const who = login.username === "" ? "" : ` [Username: ${login.username}]`;
   warn(context, `Authenticating with existing credentials...${who}`);
   try {
-    await checkAndKeep(context, login, whose);
+    await verifyAndStore(context, login, whose);
     return true;
   } catch (error) {
     if (!isSwarmError(error, "Unauthenticated", "PermissionDenied")) throw error;
@@ -99,7 +99,7 @@ async function isStillGood(context: Context, login: RegistryLogin, whose: Whose)
   }
 }
 
-interface Asking {
+interface PromptDefaults {
   readonly registry: string;
   readonly username: string | undefined;
   readonly password: string | undefined;
@@ -107,7 +107,7 @@ interface Asking {
   readonly before: string | undefined;
 }
 
-async function asked(context: Context, asking: Asking): Promise<RegistryLogin> {
+async function promptForCredentials(context: Context, asking: PromptDefaults): Promise<RegistryLogin> {
   const { before = "", registry } = asking;
   let { password = "", username = "" } = asking;
   if ((username === "" || password === "") && context.stdin.isTTY !== true)
@@ -117,28 +117,28 @@ async function asked(context: Context, asking: Asking): Promise<RegistryLogin> {
     );
   if (username === "") {
     if (registry === HUB) print(context, HUB_HINT);
-    const typed = await typedLine(context, before === "" ? "Username: " : `Username (${before}): `, {
+    const typed = await promptLine(context, before === "" ? "Username: " : `Username (${before}): `, {
       isHidden: false,
     });
     username = typed.trim() || before;
     if (username === "") throw new SwarmError("InvalidArgument", "username is required");
   }
-  if (password === "") password = await typedLine(context, "Password: ", { isHidden: true });
+  if (password === "") password = await promptLine(context, "Password: ", { isHidden: true });
   if (password === "") throw new SwarmError("InvalidArgument", "password is required");
   return RegistryLogin.create({ registry, username, password });
 }
 
-interface Whose {
+interface LoginScope {
   readonly forCluster: boolean;
 }
 
-async function checkAndKeep(context: Context, login: RegistryLogin, { forCluster }: Whose): Promise<void> {
+async function verifyAndStore(context: Context, login: RegistryLogin, { forCluster }: LoginScope): Promise<void> {
   const local = await context.local();
   const { identityToken } = await local.checkLogin({ login }, { signal: context.signal });
   const lasting = identityToken === "" ? login : { ...login, password: "", identityToken };
   // This comes first, so that nothing is stored locally if the cluster rejects it.
-  if (forCluster) await keepInCluster(context, lasting);
-  const kept = await keepLogin(lasting, credentialsOf(context));
+  if (forCluster) await storeClusterCredentials(context, lasting);
+  const kept = await storeCredentials(lasting, credentialStoreOptions(context));
   if (kept.kind === "file" && lasting.password !== "")
     warn(
       context,

@@ -1,11 +1,11 @@
 // `tsswarm logout`: removes a registry's stored credentials.
 
 import type { Command } from "commander";
-import { forgetLogin } from "../../credentials/credentials.ts";
+import { removeCredentials } from "../../credentials/credentials.ts";
 import { keyOf, registryOf } from "../../credentials/registry-name.ts";
 import { type Context, print } from "../context.ts";
-import { forgetInCluster } from "./cluster-logins.ts";
-import { credentialsOf, warnOfEnvironment } from "./stored-login.ts";
+import { removeClusterCredentials } from "./cluster-logins.ts";
+import { credentialStoreOptions, warnOfEnvironment } from "./stored-login.ts";
 
 export function addLogout(command: Command, context: Context): void {
   command
@@ -15,8 +15,8 @@ export function addLogout(command: Command, context: Context): void {
     .action(async (server: string | undefined, options: { readonly cluster?: boolean }) => {
       const registry = registryOf(server ?? "");
       warnOfEnvironment(context);
-      if (options.cluster === true) await forgetInCluster(context, registry);
+      if (options.cluster === true) await removeClusterCredentials(context, registry);
       print(context, `Removing login credentials for ${keyOf(registry)}`);
-      await forgetLogin(registry, credentialsOf(context));
+      await removeCredentials(registry, credentialStoreOptions(context));
     });
 }

@@ -10,7 +10,7 @@ const ENDS: ReadonlySet<string> = new Set(["\n", "\r", "\u0004", INTERRUPT]);
 const ERASE: ReadonlySet<string> = new Set(["\b", "\u007f"]);
 
 /** Returns the text up to the end of the line or input. Rejects with Cancelled if interrupted. */
-export function typedLine(
+export function promptLine(
   context: Context,
   question: string,
   { isHidden }: { readonly isHidden: boolean },

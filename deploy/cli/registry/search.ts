@@ -8,8 +8,8 @@ import { SEARCH_FILTERS, searchedHost } from "../../docker/image-requests.ts";
 import type { Context } from "../context.ts";
 import { ellipsis } from "../format/ellipsis.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
-import { FORMAT_HELP, collectFilter, filtersOf, readableBy, wholeNumber } from "../options.ts";
-import { storedLogin } from "./stored-login.ts";
+import { FORMAT_HELP, collectFilter, filtersOf, validatedBy, parseIntegerFlag } from "../options.ts";
+import { storedCredentials } from "./stored-login.ts";
 
 interface SearchOptions {
   readonly filter?: readonly string[];
@@ -27,7 +27,7 @@ const COLUMNS: Columns = [
 const DESCRIPTION_MAX = 45;
 const LIMIT_MAX = 100;
 
-const limit = (text: string): number => wholeNumber(text, { flag: "--limit", min: 0, max: LIMIT_MAX });
+const limit = (text: string): number => parseIntegerFlag(text, { flag: "--limit", min: 0, max: LIMIT_MAX });
 
 export function addSearch(command: Command, context: Context): void {
   command
@@ -35,14 +35,14 @@ export function addSearch(command: Command, context: Context): void {
     .argument("<TERM>", "Part of an image name. Prefix it with REGISTRY/ to search that registry")
     .option("-f, --filter <filter>", "Filter output based on conditions provided (is-official, stars)", collectFilter)
     .option("--format <string>", FORMAT_HELP)
-    .option("--limit <int>", "Max number of search results", readableBy(limit))
+    .option("--limit <int>", "Max number of search results", validatedBy(limit))
     .option("--no-trunc", "Don't truncate output")
     .action((term: string, options: SearchOptions) => search(context, term, options));
 }
 
 async function search(context: Context, term: string, options: SearchOptions): Promise<void> {
   const fits = compileFilters(filtersOf(options.filter), SEARCH_FILTERS);
-  const login = await storedLogin(context, registryOf(searchedHost(term)));
+  const login = await storedCredentials(context, registryOf(searchedHost(term)));
   const request = { term, limit: options.limit === undefined ? 0 : limit(options.limit), login };
   const { repositories } = await (await context.local()).searchImages(request, { signal: context.signal });
   const found = [...repositories].filter(fits).sort((a, b) => b.stars - a.stars);

@@ -2,22 +2,22 @@
 
 import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import type { RegistryLogin } from "../../../proto/gen/specs.ts";
-import { type Surroundings, loginFor } from "../../credentials/credentials.ts";
+import { type CredentialContext, readCredentials } from "../../credentials/credentials.ts";
 import { type Context, warn } from "../context.ts";
 
 /** A credential helper may prompt for a password. */
 const HELPER_MS = 120_000;
 
-export function credentialsOf({ env, signal }: Context): Surroundings {
+export function credentialStoreOptions({ env, signal }: Context): CredentialContext {
   return { env, signal, helperMs: HELPER_MS };
 }
 
 /**
  * Returns undefined for anonymous access. Unreadable credentials only cause a warning, because many images are public.
  */
-export async function storedLogin(context: Context, registry: string): Promise<RegistryLogin | undefined> {
+export async function storedCredentials(context: Context, registry: string): Promise<RegistryLogin | undefined> {
   try {
-    return await loginFor(registry, credentialsOf(context));
+    return await readCredentials(registry, credentialStoreOptions(context));
   } catch (error) {
     if (!isSwarmError(error, "FailedPrecondition")) throw error;
     warn(context, `WARNING: continuing without credentials for ${registry}: ${errorText(error)}`);

@@ -1,12 +1,12 @@
 // Updates a service based on its current spec, and retries if another client updates it first.
 
 import { type UpdateServiceResponse, UpdateServiceRequest } from "../../../proto/gen/control.ts";
-import { type WholeService, wholeService } from "../../../proto/model/objects.ts";
+import { type NormalizedService, normalizeService } from "../../../proto/model/objects.ts";
 import type { Context } from "../context.ts";
-import { onNewest } from "../on-newest.ts";
+import { retryOnConflict } from "../on-newest.ts";
 
 type Change = (
-  service: WholeService,
+  service: NormalizedService,
 ) => Promise<
   Partial<Pick<UpdateServiceRequest, "spec" | "rollbackTo" | "canary" | "imageResolved" | "imageVolumes" | "login">>
 >;
@@ -15,8 +15,8 @@ type Change = (
 export async function changeService(context: Context, ref: string, change: Change): Promise<UpdateServiceResponse> {
   const { signal } = context;
   const control = await context.control();
-  return onNewest(async () => {
-    const service = wholeService(await control.getService({ ref }, { signal }));
+  return retryOnConflict(async () => {
+    const service = normalizeService(await control.getService({ ref }, { signal }));
     const { id, meta } = service;
     return control.updateService(
       { ...UpdateServiceRequest.create({ id, version: meta.version, knowsFiles: true }), ...(await change(service)) },

@@ -3,15 +3,15 @@
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { systemRandom } from "../../../proto/base/random.ts";
 import { ContainerSpec, ServiceSpec, TaskSpec } from "../../../proto/gen/specs.ts";
-import { type WholeServiceSpec, wholeServiceSpec } from "../../../proto/model/objects.ts";
+import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { randomName } from "../../../proto/model/random-name.ts";
-import { withPinned } from "../../../proto/model/service-image.ts";
+import { withPinnedImage } from "../../../proto/model/service-image.ts";
 import { type Context, print, warn } from "../context.ts";
-import { loginsToSend } from "../registry/cluster-logins.ts";
+import { credentialsToSend } from "../registry/cluster-logins.ts";
 import { checkVolumePolicyKnown } from "../volume-policy.ts";
-import type { Given } from "./flag-types.ts";
+import type { FlagValues } from "./flag-types.ts";
 import { withSupportedLogs } from "./flags-container.ts";
-import { modeNamed } from "./flags-mode.ts";
+import { parseServiceMode } from "./flags-mode.ts";
 import { applyFlags } from "./flags.ts";
 import { applyListFlags } from "./list-flags.ts";
 import { imageVolumesOf, pinnedImage } from "./pinned-image.ts";
@@ -22,15 +22,15 @@ import { converge } from "./progress.ts";
 export function createSpec(request: {
   readonly image: string;
   readonly args: readonly string[];
-  readonly given: Given;
+  readonly given: FlagValues;
   readonly shell: Context["env"];
-}): WholeServiceSpec {
+}): NormalizedServiceSpec {
   const { image, args, given, shell } = request;
   const { mode, name } = given;
-  const bare = wholeServiceSpec(
+  const bare = normalizeServiceSpec(
     ServiceSpec.create({
       name: typeof name === "string" ? name : randomName(systemRandom),
-      mode: modeNamed(typeof mode === "string" ? mode : "replicated"),
+      mode: parseServiceMode(typeof mode === "string" ? mode : "replicated"),
       task: TaskSpec.create({ container: ContainerSpec.create({ image, args }) }),
     }),
   );
@@ -39,7 +39,7 @@ export function createSpec(request: {
 
 export async function createService(
   context: Context,
-  request: { readonly image: string; readonly args: readonly string[]; readonly given: Given },
+  request: { readonly image: string; readonly args: readonly string[]; readonly given: FlagValues },
 ): Promise<void> {
   const { given } = request;
   if (given["name"] === "")
@@ -48,10 +48,10 @@ export async function createService(
   for (const warning of ignored) warn(context, warning);
   await checkVolumePolicyKnown(context, [bare]);
   const pinned = await pinnedImage(context, { image: request.image, given });
-  const spec = withPinned(bare, pinned);
+  const spec = withPinnedImage(bare, pinned);
   const imageVolumes = await imageVolumesOf(context, spec, pinned);
   if (given["plan"] === true) return showPlan(context, { id: "", spec, imageVolumes });
-  const [login] = given["withRegistryAuth"] === true ? await loginsToSend(context, [request.image]) : [];
+  const [login] = given["withRegistryAuth"] === true ? await credentialsToSend(context, [request.image]) : [];
   const control = await context.control();
   const { service, warnings } = await control.createService({ spec, imageVolumes, login }, { signal: context.signal });
   for (const warning of warnings) warn(context, warning);

@@ -1,13 +1,13 @@
 // Types for the flags of `service create` and `service update`.
 
-import type { WholeServiceSpec } from "../../../proto/model/objects.ts";
+import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 
 /** The parsed flags, as commander returns them: values by camel-cased long name. */
-export type Given = Readonly<Record<string, unknown>>;
+export type FlagValues = Readonly<Record<string, unknown>>;
 
-export type Verb = "create" | "update";
+export type FlagCommand = "create" | "update";
 
-export type Shell = Readonly<Record<string, string | undefined>>;
+export type ShellEnv = Readonly<Record<string, string | undefined>>;
 
 /** A flag that sets one value. Without a `<value>` it is a switch, whose value is "true" or "false". */
 export interface Flag {
@@ -16,7 +16,7 @@ export interface Flag {
   readonly help: string;
   /** The values offered by shell completion. */
   readonly choices?: readonly string[] | undefined;
-  readonly set: (spec: WholeServiceSpec, value: string) => WholeServiceSpec;
+  readonly set: (spec: NormalizedServiceSpec, value: string) => NormalizedServiceSpec;
 }
 
 /** A repeatable flag: `--env` at create, `--env-add` and `--env-rm` at update. */
@@ -30,9 +30,9 @@ export interface ListFlag<T = unknown> {
   readonly removedBy?: string;
   /** The value's type in the help. Default: "list". */
   readonly type?: string;
-  parse(text: string, shell: Shell): readonly T[];
-  get(spec: WholeServiceSpec): readonly T[];
-  set(spec: WholeServiceSpec, items: readonly T[]): WholeServiceSpec;
+  parse(text: string, shell: ShellEnv): readonly T[];
+  get(spec: NormalizedServiceSpec): readonly T[];
+  set(spec: NormalizedServiceSpec, items: readonly T[]): NormalizedServiceSpec;
   /** An item replaces an earlier one with the same key. */
   key(item: T): string;
   /** Whether the value of the -rm flag refers to the item. By default, the value is compared with the key. */

@@ -1,10 +1,10 @@
 // `--cap-add` and `--cap-drop`. In an update, each also undoes an earlier use of the other, as in Docker.
 
 import type { Command } from "commander";
-import type { WholeTaskSpec } from "../../../proto/model/objects.ts";
+import type { NormalizedTaskSpec } from "../../../proto/model/objects.ts";
 import { collect } from "../options.ts";
 
-type Capabilities = Pick<WholeTaskSpec["container"], "capabilityAdd" | "capabilityDrop">;
+type Capabilities = Pick<NormalizedTaskSpec["container"], "capabilityAdd" | "capabilityDrop">;
 
 /** Clears the list of added or dropped capabilities. */
 const RESET = "RESET";

@@ -10,10 +10,10 @@ import { HEALTH } from "../../../proto/fields/health.ts";
 import { LIMITS } from "../../../proto/fields/resources.ts";
 import { rangeOf } from "../../../proto/fields/values.ts";
 import { serviceLogConfig } from "../../../proto/model/log-driver.ts";
-import type { WholeServiceSpec } from "../../../proto/model/objects.ts";
+import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { withMemoryLimit } from "../../../proto/model/swap.ts";
-import { addAbsentFlags } from "../options.ts";
-import type { Flag, Given } from "./flag-types.ts";
+import { addUnsupportedFlags } from "../options.ts";
+import type { Flag, FlagValues } from "./flag-types.ts";
 
 export const SECURITY_OPT: Flag = {
   flag: "--security-opt <string>",
@@ -69,9 +69,9 @@ export const LIMIT_PIDS: Flag = {
 
 /** Drops the unsupported log settings. Without a log flag the stored ones stay: a newer version may have set them. */
 export function withSupportedLogs(
-  spec: WholeServiceSpec,
-  given: Given,
-): { readonly spec: WholeServiceSpec; readonly warnings: readonly string[] } {
+  spec: NormalizedServiceSpec,
+  given: FlagValues,
+): { readonly spec: NormalizedServiceSpec; readonly warnings: readonly string[] } {
   if (given["logDriver"] === undefined && given["logOpt"] === undefined) return { spec, warnings: [] };
   const { config, ignored } = serviceLogConfig(spec.task.container);
   return { spec: CONTAINER.set(spec, config), warnings: ignored.map(({ warning }) => warning) };
@@ -80,7 +80,7 @@ export function withSupportedLogs(
 const NO_WINDOWS = "are only for Windows containers, and all nodes run Linux";
 
 /** Docker's flags that tsswarm does not support, with the reason. */
-const ABSENT: Readonly<Record<string, string>> = {
+const UNSUPPORTED_FLAGS: Readonly<Record<string, string>> = {
   "--credential-spec <value>": `credential specs ${NO_WINDOWS}`,
   "--isolation <value>": `isolation modes ${NO_WINDOWS}`,
 };
@@ -92,11 +92,14 @@ export function addContainerFlags(command: Command): Command {
   command.addOption(new Option("--resolve-image").hideHelp());
   command.option("--no-resolve-image", "Do not query the registry to resolve image digest and supported platforms");
   command.option("--with-registry-auth", "Send registry credentials to the nodes");
-  return addAbsentFlags(command, ABSENT);
+  return addUnsupportedFlags(command, UNSUPPORTED_FLAGS);
 }
 
 /** Applies `--no-healthcheck`. Throws InvalidArgument if it is combined with a --health-* flag. */
-export function withoutHealth(spec: WholeServiceSpec, given: Readonly<Record<string, unknown>>): WholeServiceSpec {
+export function withoutHealth(
+  spec: NormalizedServiceSpec,
+  given: Readonly<Record<string, unknown>>,
+): NormalizedServiceSpec {
   if (given["healthcheck"] !== false) return spec;
   if (Object.keys(given).some((name) => name.startsWith("health") && name !== "healthcheck"))
     throw new SwarmError("InvalidArgument", "--no-healthcheck conflicts with --health-* options");

@@ -1,13 +1,13 @@
 // `--secret` and `--config` of a service: NAME, or source=NAME,target=PATH,uid=N,gid=N,mode=0440.
 
-import { csvFields } from "../../../proto/base/csv.ts";
+import { parseCsvFields } from "../../../proto/base/csv.ts";
 import { invalid } from "../../../proto/base/errors.ts";
 import { CONTAINER } from "../../../proto/fields/container.ts";
 import { FileReference } from "../../../proto/gen/specs.ts";
-import { type FileNoun, targetPath } from "../../../proto/model/files.ts";
+import { type FileKindName, targetPath } from "../../../proto/model/files.ts";
 import type { ListFlag } from "./flag-types.ts";
 
-export function fileFlag(noun: FileNoun): ListFlag<FileReference> {
+export function fileFlag(noun: FileKindName): ListFlag<FileReference> {
   return {
     name: noun,
     type: noun,
@@ -25,7 +25,7 @@ export function fileFlag(noun: FileNoun): ListFlag<FileReference> {
 
 /** Throws InvalidArgument. */
 export function parseFileReference(text: string): FileReference {
-  const fields = /[=,]/.test(text) ? csvFields(text) : [{ key: "source", value: text }];
+  const fields = /[=,]/.test(text) ? parseCsvFields(text) : [{ key: "source", value: text }];
   let reference = FileReference.create();
   for (const { key, value } of fields) {
     if (value === undefined) throw invalid(`invalid field '${key}' must be a key=value pair`);

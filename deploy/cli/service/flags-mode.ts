@@ -4,17 +4,17 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 import { parseInteger } from "../../../proto/base/integer.ts";
 import { MODE } from "../../../proto/fields/mode.ts";
 import { rangeOf } from "../../../proto/fields/values.ts";
-import type { WholeServiceSpec } from "../../../proto/model/objects.ts";
+import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { SERVICE_MODES } from "../../../proto/model/service-mode.ts";
 import type { Flag } from "./flag-types.ts";
 
-type Mode = WholeServiceSpec["mode"];
+type Mode = NormalizedServiceSpec["mode"];
 
 export const MODE_FLAG = "--mode <string>";
 export const MODE_HELP = 'Service mode ("replicated", "global", "replicated-job", "global-job") (default "replicated")';
 
 /** Parses `--mode`. Replicated modes start with one task. Throws InvalidArgument. */
-export function modeNamed(name: string): Mode {
+export function parseServiceMode(name: string): Mode {
   switch (name) {
     case "replicated":
       return { $case: "replicated", value: { replicas: 1 } };

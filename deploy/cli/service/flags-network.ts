@@ -1,12 +1,12 @@
 // The --network flag of services, and the mapping between network names and IDs.
 
-import { csvFields } from "../../../proto/base/csv.ts";
+import { parseCsvFields } from "../../../proto/base/csv.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { NetworkAttachmentConfig } from "../../../proto/gen/specs.ts";
-import type { WholeServiceSpec } from "../../../proto/model/objects.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import type { Context } from "../context.ts";
-import type { Given, ListFlag } from "./flag-types.ts";
+import type { FlagValues, ListFlag } from "./flag-types.ts";
 
 export const NETWORKS: ListFlag<NetworkAttachmentConfig> = {
   name: "network",
@@ -23,7 +23,7 @@ export const NETWORKS: ListFlag<NetworkAttachmentConfig> = {
 export function parseNetwork(text: string): NetworkAttachmentConfig {
   if (!text.includes("=")) return NetworkAttachmentConfig.create({ target: text });
   const place = { target: "", aliases: [] as string[], addresses: [] as string[] };
-  for (const { key, value = "" } of csvFields(text)) {
+  for (const { key, value = "" } of parseCsvFields(text)) {
     switch (key) {
       case "name":
         place.target = value;
@@ -50,7 +50,7 @@ export function parseNetwork(text: string): NetworkAttachmentConfig {
 }
 
 /** Resolves the values of --network-rm to IDs, because services store IDs and users type names. */
-export async function withNetworkIds(context: Context, given: Given): Promise<Given> {
+export async function withNetworkIds(context: Context, given: FlagValues): Promise<FlagValues> {
   const { networkRm } = given;
   if (!Array.isArray(networkRm)) return given;
   const control = await context.control();
@@ -62,9 +62,11 @@ export async function withNetworkIds(context: Context, given: Given): Promise<Gi
 }
 
 /** Returns a function that replaces the network IDs in a spec with names. */
-export async function networkNaming(context: Context): Promise<(spec: WholeServiceSpec) => WholeServiceSpec> {
+export async function networkNameResolver(
+  context: Context,
+): Promise<(spec: NormalizedServiceSpec) => NormalizedServiceSpec> {
   const control = await context.control();
-  const { networks } = await gather(control.listNetworks({ filters: [] }, { signal: context.signal }));
+  const { networks } = await collectPages(control.listNetworks({ filters: [] }, { signal: context.signal }));
   const names = new Map(networks.map(({ id, spec }) => [id, spec?.name]));
   return (spec) => {
     const places = spec.task.networks.map((place) => ({ ...place, target: names.get(place.target) ?? place.target }));

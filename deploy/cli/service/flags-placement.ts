@@ -5,7 +5,7 @@ import { PLACEMENT } from "../../../proto/fields/placement.ts";
 import { RESERVATIONS } from "../../../proto/fields/resources.ts";
 import type { GenericResource, PlacementPreference } from "../../../proto/gen/specs.ts";
 import { parseSpread } from "../../../proto/model/constraint.ts";
-import { parseAskedResource } from "../../../proto/model/generic-resource.ts";
+import { parseRequestedResource } from "../../../proto/model/generic-resource.ts";
 import type { ListFlag } from "./flag-types.ts";
 
 /** Parses "spread=node.labels.zone". */
@@ -50,7 +50,7 @@ export const GENERIC_RESOURCES: ListFlag<GenericResource> = {
   name: "generic-resource",
   help: "User-defined resources to reserve (KIND=COUNT)",
   one: "a generic resource",
-  parse: (text) => [parseAskedResource(text)],
+  parse: (text) => [parseRequestedResource(text)],
   get: (spec) => spec.task.reservations.generic,
   set: (spec, generic) => RESERVATIONS.set(spec, { generic }),
   key: ({ kind }) => kind,

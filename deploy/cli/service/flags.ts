@@ -7,10 +7,10 @@ import { CONTAINER } from "../../../proto/fields/container.ts";
 import type { Sections } from "../../../proto/fields/sections.ts";
 import type { CustomKey } from "../../../proto/fields/table.ts";
 import { ContainerSpec, ServiceSpec, TaskSpec } from "../../../proto/gen/specs.ts";
-import { type WholeServiceSpec, wholeServiceSpec } from "../../../proto/model/objects.ts";
+import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { splitWords } from "../../../proto/parse/words.ts";
 import { addSwitch } from "../options.ts";
-import type { Flag, Given, ListFlag, Verb } from "./flag-types.ts";
+import type { Flag, FlagValues, ListFlag, FlagCommand } from "./flag-types.ts";
 import {
   HEALTH_CMD,
   LIMIT_MEMORY,
@@ -23,7 +23,7 @@ import {
 } from "./flags-container.ts";
 import { fileFlag } from "./flags-files.ts";
 import { ENV, HOSTS, MOUNTS, PORTS, ULIMITS } from "./flags-lists.ts";
-import { REPLICAS, modeNamed } from "./flags-mode.ts";
+import { REPLICAS, parseServiceMode } from "./flags-mode.ts";
 import { NETWORKS } from "./flags-network.ts";
 import { CONSTRAINTS, GENERIC_RESOURCES, PREFERENCES } from "./flags-placement.ts";
 import { PLAIN_FLAGS } from "./plain-flags.ts";
@@ -78,7 +78,7 @@ const FLAGS = [
 const VALUE_FLAGS = FLAGS.filter((flag) => "flag" in flag);
 export const LIST_FLAGS: readonly ListFlag[] = FLAGS.filter((flag) => "parse" in flag);
 
-export function addFlags(command: Command, verb: Verb): Command {
+export function addFlags(command: Command, verb: FlagCommand): Command {
   for (const { choices, flag, help, set } of VALUE_FLAGS) {
     const option = new Option(flag, verb === "create" ? help : withoutDefault(help));
     if (choices !== undefined) option.choices(choices);
@@ -93,14 +93,17 @@ function withoutDefault(help: string): string {
   return help.replace(/ \(default [^ )]+\)$/, "");
 }
 
-const ANY_SERVICE = wholeServiceSpec(
-  ServiceSpec.create({ mode: modeNamed("replicated"), task: TaskSpec.create({ container: ContainerSpec.create() }) }),
+const SAMPLE_SPEC = normalizeServiceSpec(
+  ServiceSpec.create({
+    mode: parseServiceMode("replicated"),
+    task: TaskSpec.create({ container: ContainerSpec.create() }),
+  }),
 );
 
 /** Validates a value against a sample spec, so that errors are reported before any request. Throws InvalidArgument. */
 function checked(value: string, set: Flag["set"]): string {
   try {
-    set(ANY_SERVICE, value);
+    set(SAMPLE_SPEC, value);
   } catch (error) {
     // FailedPrecondition depends on the actual service, so it is checked later.
     if (!isSwarmError(error, "FailedPrecondition")) throw error;
@@ -109,7 +112,7 @@ function checked(value: string, set: Flag["set"]): string {
 }
 
 /** Applies the single-value flags to the spec. Throws InvalidArgument, naming the value. */
-export function applyFlags(spec: WholeServiceSpec, given: Given): WholeServiceSpec {
+export function applyFlags(spec: NormalizedServiceSpec, given: FlagValues): NormalizedServiceSpec {
   let changed = spec;
   for (const { flag, set } of VALUE_FLAGS) {
     const value = given[new Option(flag).attributeName()];

@@ -2,15 +2,19 @@
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { humanDuration } from "../../../proto/base/units.ts";
-import { type WholeRevision, type WholeServiceSpec, wholeRevision } from "../../../proto/model/objects.ts";
-import { imageTitle } from "../../../proto/model/service-image.ts";
+import {
+  type NormalizedRevision,
+  type NormalizedServiceSpec,
+  normalizeRevision,
+} from "../../../proto/model/objects.ts";
+import { shortImageName } from "../../../proto/model/service-image.ts";
 import { completionsOf, replicasOf } from "../../../proto/model/service-mode.ts";
 import { specDifferences } from "../../../proto/model/spec-diff.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, print } from "../context.ts";
 import { type Columns, type ListOptions, formatList } from "../format/list.ts";
-import { wholeNumber } from "../options.ts";
-import { networkNaming } from "./flags-network.ts";
+import { parseIntegerFlag } from "../options.ts";
+import { networkNameResolver } from "./flags-network.ts";
 
 const COLUMNS: Columns = [
   ["REVISION", "Revision"],
@@ -30,7 +34,7 @@ export async function serviceHistory(context: Context, ref: string, options: Lis
     CreatedAt: new Date(revision.meta.createdAtMs).toISOString(),
     Author: revision.author,
     Action: revision.action,
-    Image: imageTitle(revision.spec.task.container),
+    Image: shortImageName(revision.spec.task.container),
     Replicas: String(replicasOf(revision.spec) ?? completionsOf(revision.spec) ?? ""),
   }));
   context.stdout.write(formatList({ rows, columns: COLUMNS, id: "Revision" }, options));
@@ -41,28 +45,28 @@ export async function serviceDiff(context: Context, ref: string, numbers: readon
   const revisions = await revisionsOf(context, ref);
   const [newest, before] = revisions;
   const [from = before?.number, to = newest?.number] = numbers.map((text) =>
-    wholeNumber(text, { flag: "the revision", min: 1, max: REVISION_MAX }),
+    parseIntegerFlag(text, { flag: "the revision", min: 1, max: REVISION_MAX }),
   );
   if (from === undefined || to === undefined)
     throw new SwarmError("FailedPrecondition", `service ${ref} has only one revision, so there is nothing to compare`);
-  const named = await networkNaming(context);
-  const specOf = (number: number): WholeServiceSpec => named(find(revisions, { ref, number }).spec);
+  const named = await networkNameResolver(context);
+  const specOf = (number: number): NormalizedServiceSpec => named(find(revisions, { ref, number }).spec);
   const lines = specDifferences(specOf(from), specOf(to));
   if (lines.length === 0) print(context, `revisions ${from} and ${to} are the same`);
   for (const line of lines) print(context, line);
 }
 
 /** Newest first. */
-async function revisionsOf(context: Context, ref: string): Promise<readonly WholeRevision[]> {
+async function revisionsOf(context: Context, ref: string): Promise<readonly NormalizedRevision[]> {
   const control = await context.control();
-  const { revisions } = await gather(control.listRevisions({ ref }, { signal: context.signal }));
-  return revisions.map(wholeRevision);
+  const { revisions } = await collectPages(control.listRevisions({ ref }, { signal: context.signal }));
+  return revisions.map(normalizeRevision);
 }
 
 function find(
-  revisions: readonly WholeRevision[],
+  revisions: readonly NormalizedRevision[],
   wanted: { readonly ref: string; readonly number: number },
-): WholeRevision {
+): NormalizedRevision {
   const found = revisions.find(({ number }) => number === wanted.number);
   if (found !== undefined) return found;
   const there = revisions.map(({ number }) => number).join(", ");

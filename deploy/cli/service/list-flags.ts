@@ -2,9 +2,9 @@
 
 import { type Command, Option } from "commander";
 import { CONTAINER } from "../../../proto/fields/container.ts";
-import type { WholeServiceSpec } from "../../../proto/model/objects.ts";
+import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { collect, envFile } from "../options.ts";
-import type { Given, ListFlag, Shell, Verb } from "./flag-types.ts";
+import type { FlagValues, ListFlag, ShellEnv, FlagCommand } from "./flag-types.ts";
 import { addCapabilityFlags, changedCapabilities } from "./flags-capability.ts";
 import { ENV } from "./flags-lists.ts";
 import { LIST_FLAGS } from "./flags.ts";
@@ -12,29 +12,33 @@ import { LIST_FLAGS } from "./flags.ts";
 interface ListChange {
   readonly add: readonly string[];
   readonly remove: readonly string[];
-  readonly shell: Shell;
+  readonly shell: ShellEnv;
 }
 
 /** The items that a value of the -rm flag refers to. */
-function named(flag: ListFlag, items: readonly unknown[], text: string): readonly unknown[] {
+function matchingItems(flag: ListFlag, items: readonly unknown[], text: string): readonly unknown[] {
   const found = items.filter((item) => flag.matches?.(item, text) ?? flag.key(item) === text);
   return found.length > 0 ? found : items.filter((item) => flag.matchesElse?.(item, text) === true);
 }
 
-function applyList(flag: ListFlag, spec: WholeServiceSpec, { add, remove, shell }: ListChange): WholeServiceSpec {
+function applyList(
+  flag: ListFlag,
+  spec: NormalizedServiceSpec,
+  { add, remove, shell }: ListChange,
+): NormalizedServiceSpec {
   if (add.length === 0 && remove.length === 0) return spec;
   const before = flag.get(spec);
-  const removed = new Set(remove.flatMap((text) => named(flag, before, text)));
+  const removed = new Set(remove.flatMap((text) => matchingItems(flag, before, text)));
   const items = [...before.filter((item) => !removed.has(item)), ...add.flatMap((text) => flag.parse(text, shell))];
   return flag.set(spec, [...new Map(items.map((item) => [flag.key(item), item])).values()]);
 }
 
-export function addListFlags(command: Command, verb: Verb): Command {
+export function addListFlags(command: Command, verb: FlagCommand): Command {
   for (const list of LIST_FLAGS) {
     const { help, name, one: thing, removedBy, short, type = "list" } = list;
     const add = (flag: string, text: string): unknown =>
       command.addOption(
-        new Option(`${flag} <${type}>`, text).argParser(gathering((value) => void list.parse(value, {}))),
+        new Option(`${flag} <${type}>`, text).argParser(collectChecked((value) => void list.parse(value, {}))),
       );
     if (verb === "create") add(`${short === undefined ? "" : `${short}, `}--${name}`, help);
     else if (name === "log-opt") add(`--${name}`, help);
@@ -42,7 +46,7 @@ export function addListFlags(command: Command, verb: Verb): Command {
       add(`--${name}-add`, `Add or update ${thing}`);
       const text = `Remove ${thing}${removedBy === undefined ? "" : ` by ${removedBy}`}`;
       command.addOption(
-        new Option(`--${name}-rm <list>`, text).argParser(gathering((value) => list.checkRemoval?.(value))),
+        new Option(`--${name}-rm <list>`, text).argParser(collectChecked((value) => list.checkRemoval?.(value))),
       );
     }
   }
@@ -51,7 +55,7 @@ export function addListFlags(command: Command, verb: Verb): Command {
 }
 
 /** Like `collect`, but checks each value first. */
-function gathering(check: (text: string) => void): typeof collect {
+function collectChecked(check: (text: string) => void): typeof collect {
   return (value, previous) => {
     check(value);
     return collect(value, previous);
@@ -59,7 +63,7 @@ function gathering(check: (text: string) => void): typeof collect {
 }
 
 /** Applies the repeatable flags to the spec. Throws InvalidArgument. */
-export function applyListFlags(spec: WholeServiceSpec, given: Given, shell: Shell): WholeServiceSpec {
+export function applyListFlags(spec: NormalizedServiceSpec, given: FlagValues, shell: ShellEnv): NormalizedServiceSpec {
   const fromFiles = strings(given["envFile"]).flatMap((path) => envFile(path, shell));
   const start = applyList(ENV, spec, { add: fromFiles, remove: [], shell });
   const changed = LIST_FLAGS.reduce((before, flag) => {
@@ -73,10 +77,10 @@ export function applyListFlags(spec: WholeServiceSpec, given: Given, shell: Shel
 }
 
 /** Returns a warning for each value of a -rm flag that matches nothing in the spec. */
-export function missingRemovals(spec: WholeServiceSpec, given: Given): readonly string[] {
+export function missingRemovals(spec: NormalizedServiceSpec, given: FlagValues): readonly string[] {
   return LIST_FLAGS.flatMap((flag) =>
     strings(given[`${camel(flag.name)}Rm`])
-      .filter((text) => named(flag, flag.get(spec), text).length === 0)
+      .filter((text) => matchingItems(flag, flag.get(spec), text).length === 0)
       .map((text) => `--${flag.name}-rm ${text}: not found in service ${spec.name}, nothing was removed`),
   );
 }

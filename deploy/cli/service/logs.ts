@@ -1,15 +1,15 @@
 // `tsswarm service logs`: prints the log lines of all tasks, each prefixed with its task and node.
 
-import { parseMoment } from "../../../proto/base/moment.ts";
-import { nanoTime } from "../../../proto/base/nano-time.ts";
-import { plainLine } from "../../../proto/base/plain-text.ts";
+import { parseTimestamp } from "../../../proto/base/moment.ts";
+import { printLogTimestamp } from "../../../proto/base/nano-time.ts";
+import { sanitizeLine } from "../../../proto/base/plain-text.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import type { TaskLogLine } from "../../../proto/gen/control.ts";
-import { wholeNode } from "../../../proto/model/objects.ts";
+import { normalizeNode } from "../../../proto/model/objects.ts";
 import { taskName } from "../../../proto/model/task-name.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, warn } from "../context.ts";
-import { wholeNumber } from "../options.ts";
+import { parseIntegerFlag } from "../options.ts";
 import { type JoinedLine, JoinedLines } from "../../docker/swarm/joined-lines.ts";
 import { SHORT_ID } from "./ls.ts";
 
@@ -35,8 +35,8 @@ export async function showLogs(context: Context, ref: string, flags: LogsFlags):
     {
       ...target,
       follow: flags.follow === true,
-      tail: flags.tail === "all" ? undefined : wholeNumber(flags.tail, { flag: "--tail", min: 0, max: TAIL_MAX }),
-      sinceMs: flags.since === undefined ? 0 : parseMoment(flags.since, { name: "since", nowMs: context.now() }),
+      tail: flags.tail === "all" ? undefined : parseIntegerFlag(flags.tail, { flag: "--tail", min: 0, max: TAIL_MAX }),
+      sinceMs: flags.since === undefined ? 0 : parseTimestamp(flags.since, { name: "since", nowMs: context.now() }),
       stdout: true,
       stderr: true,
     },
@@ -105,16 +105,16 @@ async function labeller(
   const { serviceRef, taskRefs } = target;
   const filters = [serviceRef === "" ? { key: "id", values: [...taskRefs] } : { key: "service", values: [serviceRef] }];
   const look = async (): Promise<void> => {
-    const { tasks } = await gather(control.listTasks({ filters }, { signal }));
-    const { nodes } = await gather(control.listNodes({ filters: [] }, { signal }));
+    const { tasks } = await collectPages(control.listTasks({ filters }, { signal }));
+    const { nodes } = await collectPages(control.listNodes({ filters: [] }, { signal }));
     for (const task of tasks) taskNames.set(task.id, taskName(task));
-    for (const node of nodes.map(wholeNode)) hostnames.set(node.id, node.description.hostname);
+    for (const node of nodes.map(normalizeNode)) hostnames.set(node.id, node.description.hostname);
   };
   let width = 0;
   return async ({ taskId, nodeId, origin }) => {
     if (origin !== undefined && !taskNames.has(taskId)) {
-      taskNames.set(taskId, plainLine(taskName({ ...origin, nodeId })));
-      hostnames.set(nodeId, plainLine(origin.nodeName));
+      taskNames.set(taskId, sanitizeLine(taskName({ ...origin, nodeId })));
+      hostnames.set(nodeId, sanitizeLine(origin.nodeName));
     }
     if (flags.resolve && !taskNames.has(taskId)) {
       await look();
@@ -136,7 +136,7 @@ async function write(
   entry: { readonly line: JoinedLine; readonly flags: LogsFlags; readonly label: string },
 ): Promise<void> {
   const { first, data, isTerminated } = entry.line;
-  const stamp = entry.flags.timestamps === true ? `${nanoTime(first.line?.atUs ?? 0)} ` : "";
+  const stamp = entry.flags.timestamps === true ? `${printLogTimestamp(first.line?.atUs ?? 0)} ` : "";
   const before = entry.label + stamp;
   // Without a newline, an unterminated line would run into the next prefix.
   const end = isTerminated || before !== "" ? "\n" : "";

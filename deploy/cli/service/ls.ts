@@ -2,11 +2,11 @@
 
 import type { ServiceWithCounts } from "../../../proto/gen/control.ts";
 import { type PortConfig, PortConfig_PublishMode } from "../../../proto/gen/specs.ts";
-import { wholeService } from "../../../proto/model/objects.ts";
+import { normalizeService } from "../../../proto/model/objects.ts";
 import { completionsOf, isJob, modeOf } from "../../../proto/model/service-mode.ts";
-import { imageTitle } from "../../../proto/model/service-image.ts";
-import { portsInForce, protocolName } from "../../../proto/model/port.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import { shortImageName } from "../../../proto/model/service-image.ts";
+import { effectivePorts, protocolName } from "../../../proto/model/port.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import type { Context } from "../context.ts";
 import { type Columns, type ListOptions, type Row, formatList } from "../format/list.ts";
 import { filtersOf } from "../options.ts";
@@ -28,7 +28,7 @@ export async function listServices(
   options: { readonly filter?: readonly string[]; readonly format?: string; readonly quiet?: boolean },
 ): Promise<void> {
   const control = await context.control();
-  const { services } = await gather(
+  const { services } = await collectPages(
     control.listServices({ filters: filtersOf(options.filter) }, { signal: context.signal }),
   );
   printServices(context, services, options);
@@ -37,7 +37,7 @@ export async function listServices(
 export function printServices(context: Context, services: readonly ServiceWithCounts[], options: ListOptions): void {
   const rows: Row[] = services.flatMap(({ service, runningTasks, desiredTasks, completedTasks }) => {
     if (service === undefined) return [];
-    const { id, spec } = wholeService(service);
+    const { id, spec } = normalizeService(service);
     const { maxReplicasPerNode: perNode } = spec.task.placement;
     const running = `${runningTasks}/${desiredTasks}`;
     const most = perNode > 0 ? ` (max ${perNode} per node)` : "";
@@ -47,8 +47,8 @@ export function printServices(context: Context, services: readonly ServiceWithCo
       Name: spec.name,
       Mode: modeOf(spec).replace("-", " "),
       Replicas: `${running}${isJob(spec) ? done : most}`,
-      Image: imageTitle(spec.task.container),
-      Ports: portsInForce(service).map(portText).join(","),
+      Image: shortImageName(spec.task.container),
+      Ports: effectivePorts(service).map(portText).join(","),
     };
   });
   rows.sort((a, b) => ((a["Name"] ?? "") < (b["Name"] ?? "") ? -1 : 1));

@@ -3,7 +3,7 @@
 import { parseBytes } from "../../../proto/base/units.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { Mount, Mount_Type } from "../../../proto/gen/specs.ts";
-import { csvFields } from "../../../proto/base/csv.ts";
+import { parseCsvFields } from "../../../proto/base/csv.ts";
 
 type Draft = { -readonly [K in keyof Mount]: Mount[K] };
 
@@ -44,19 +44,20 @@ const FIELDS: Readonly<Record<string, Setter>> = {
 /** The default type is volume. Throws InvalidArgument, naming the field, its value and the valid values. */
 export function parseMount(text: string): Mount {
   const draft: Draft = { ...Mount.create(), type: Mount_Type.VOLUME };
-  const fields = csvFields(text);
+  const fields = parseCsvFields(text);
   for (const field of fields) {
     const set = Object.hasOwn(FIELDS, field.key) ? FIELDS[field.key] : undefined;
     if (set === undefined)
-      throw refused(text, `unexpected key '${field.key}'; valid keys are ${Object.keys(FIELDS).join(", ")}`);
+      throw invalidMount(text, `unexpected key '${field.key}'; valid keys are ${Object.keys(FIELDS).join(", ")}`);
     set(draft, field);
   }
-  if (draft.target === "") throw refused(text, "target is required");
-  if (draft.type === Mount_Type.BIND && draft.source === "") throw refused(text, "a bind mount requires a source");
-  if (draft.type === Mount_Type.TMPFS && draft.source !== "") throw refused(text, "a tmpfs mount cannot have a source");
+  if (draft.target === "") throw invalidMount(text, "target is required");
+  if (draft.type === Mount_Type.BIND && draft.source === "") throw invalidMount(text, "a bind mount requires a source");
+  if (draft.type === Mount_Type.TMPFS && draft.source !== "")
+    throw invalidMount(text, "a tmpfs mount cannot have a source");
   for (const [name, type] of Object.entries(TYPES))
     if (draft.type !== type && fields.some(({ key }) => key.startsWith(`${name}-`)))
-      throw refused(text, `cannot mix '${name}-*' options with mount type '${nameOf(draft.type)}'`);
+      throw invalidMount(text, `cannot mix '${name}-*' options with mount type '${nameOf(draft.type)}'`);
   return draft;
 }
 
@@ -91,6 +92,6 @@ function octal(value: string): number {
   return Number.parseInt(value, 8);
 }
 
-function refused(text: string, reason: string): SwarmError {
+function invalidMount(text: string, reason: string): SwarmError {
   return new SwarmError("InvalidArgument", `invalid mount "${text}": ${reason}`);
 }

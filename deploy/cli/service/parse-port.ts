@@ -3,7 +3,7 @@
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { PortConfig, PortConfig_Protocol, PortConfig_PublishMode } from "../../../proto/gen/specs.ts";
 import { protocolName } from "../../../proto/model/port.ts";
-import { csvFields } from "../../../proto/base/csv.ts";
+import { parseCsvFields } from "../../../proto/base/csv.ts";
 import { expandPortRange } from "../../../proto/parse/port-range.ts";
 
 /**
@@ -17,7 +17,8 @@ export function parsePublish(text: string): readonly PortConfig[] {
 /** Normalizes a value of --publish-rm, such as "80" or "53/udp", to PORT/PROTOCOL. Throws InvalidArgument. */
 export function parseTarget(text: string): string {
   const [, port = "", protocol = "tcp"] = /^(\d+)(?:\/(\w+))?$/.exec(text) ?? [];
-  if (port === "") throw refused(text, "it must be the target port, TARGET[/PROTOCOL], for example 80 or 53/udp");
+  if (port === "")
+    throw invalidPublish(text, "it must be the target port, TARGET[/PROTOCOL], for example 80 or 53/udp");
   return `${portNumber(port, text)}/${protocolName(protocolOf(protocol, text))}`;
 }
 
@@ -28,7 +29,7 @@ function longForm(text: string): PortConfig {
     published: 0,
     mode: PortConfig_PublishMode.INGRESS as PortConfig_PublishMode,
   };
-  for (const { key, value = "" } of csvFields(text)) {
+  for (const { key, value = "" } of parseCsvFields(text)) {
     switch (key) {
       case "protocol":
         port.protocol = protocolOf(value, text);
@@ -43,10 +44,10 @@ function longForm(text: string): PortConfig {
         port.published = value === "0" ? 0 : portNumber(value, text);
         break;
       default:
-        throw refused(text, `invalid field key ${key}; valid keys are target, published, protocol and mode`);
+        throw invalidPublish(text, `invalid field key ${key}; valid keys are target, published, protocol and mode`);
     }
   }
-  if (port.target === 0) throw refused(text, "missing mandatory field target");
+  if (port.target === 0) throw invalidPublish(text, "missing mandatory field target");
   return PortConfig.create({
     protocol: port.protocol,
     targetPort: port.target,
@@ -57,17 +58,17 @@ function longForm(text: string): PortConfig {
 
 function shortForm(text: string): readonly PortConfig[] {
   if (/^(\[.*\]|[\d.]+):\d*:/.test(text))
-    throw refused(text, "a listen address is not supported: ports are published on all addresses of a node");
+    throw invalidPublish(text, "a listen address is not supported: ports are published on all addresses of a node");
   const match = /^(?:(\d*(?:-\d+)?):)?(\d+(?:-\d+)?)(?:\/(\w+))?$/.exec(text);
   if (match === null)
-    throw refused(text, "it must be PUBLISHED:TARGET[/PROTOCOL] or target=PORT,published=PORT,mode=host");
+    throw invalidPublish(text, "it must be PUBLISHED:TARGET[/PROTOCOL] or target=PORT,published=PORT,mode=host");
   const [, publishedText = "", targetText = "", protocolText = "tcp"] = match;
   const protocol = protocolOf(protocolText, text);
   const targets = portRange(targetText, text);
   const isAnyPort = /^0*(-|$)/.test(publishedText);
   const published = isAnyPort ? targets.map(() => 0) : portRange(publishedText, text);
   if (targets.length > 1 && published.length !== targets.length)
-    throw refused(text, "the two ranges must have the same length");
+    throw invalidPublish(text, "the two ranges must have the same length");
   return published.map((publishedPort, index) =>
     PortConfig.create({
       protocol,
@@ -82,7 +83,7 @@ function portRange(range: string, text: string): readonly number[] {
   const ports = expandPortRange(range);
   if ((ports[0] ?? 0) > 0) return ports;
   for (const port of range.split("-")) portNumber(port, text);
-  throw refused(text, `invalid range ${range}: the end is lower than the start`);
+  throw invalidPublish(text, `invalid range ${range}: the end is lower than the start`);
 }
 
 function protocolOf(value: string, text: string): PortConfig_Protocol {
@@ -94,7 +95,7 @@ function protocolOf(value: string, text: string): PortConfig_Protocol {
     case "sctp":
       return PortConfig_Protocol.SCTP;
     default:
-      throw refused(text, `invalid protocol value '${value}'; valid values are tcp, udp and sctp`);
+      throw invalidPublish(text, `invalid protocol value '${value}'; valid values are tcp, udp and sctp`);
   }
 }
 
@@ -105,17 +106,17 @@ function modeOf(value: string, text: string): PortConfig_PublishMode {
     case "host":
       return PortConfig_PublishMode.HOST;
     default:
-      throw refused(text, `invalid publish mode value '${value}'; valid values are ingress and host`);
+      throw invalidPublish(text, `invalid publish mode value '${value}'; valid values are ingress and host`);
   }
 }
 
 function portNumber(value: string, text: string): number {
   const port = Number(value);
   if (!/^\d+$/.test(value) || port < 1 || port > 65_535)
-    throw refused(text, `invalid port ${value}: it must be from 1 to 65535`);
+    throw invalidPublish(text, `invalid port ${value}: it must be from 1 to 65535`);
   return port;
 }
 
-function refused(text: string, reason: string): SwarmError {
+function invalidPublish(text: string, reason: string): SwarmError {
   return new SwarmError("InvalidArgument", `invalid publish "${text}": ${reason}`);
 }

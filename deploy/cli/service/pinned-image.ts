@@ -4,12 +4,12 @@ import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import type { ResolveImageRequest, ResolveImageResponse } from "../../../proto/gen/local.ts";
 import type { ImageVolumes, ServiceSpec } from "../../../proto/gen/specs.ts";
 import { parseImageReference, tagOfImage } from "../../../proto/model/image-reference.ts";
-import type { WholeService } from "../../../proto/model/objects.ts";
+import type { NormalizedService } from "../../../proto/model/objects.ts";
 import { pinnedImageOf } from "../../../proto/model/service-image.ts";
 import { VOLUMES_LOOKUP_MS, type VolumesLookup, lookUpImageVolumes } from "../../../proto/rpc/image-volumes.ts";
 import { type Context, warn } from "../context.ts";
-import { storedLogin } from "../registry/stored-login.ts";
-import type { Given } from "./flag-types.ts";
+import { storedCredentials } from "../registry/stored-login.ts";
+import type { FlagValues } from "./flag-types.ts";
 
 /** An empty digest means that each node resolves the name itself. */
 export type Pinned = Omit<ResolveImageResponse, "warning">;
@@ -34,15 +34,23 @@ export async function lookUpImage(context: Context, request: ResolveImageRequest
 /** `service` is the service being updated, if any. Throws InvalidArgument for an invalid name. */
 export async function pinnedImage(
   context: Context,
-  { image, given, service }: { readonly image: string; readonly given: Given; readonly service?: WholeService },
+  {
+    image,
+    given,
+    service,
+  }: { readonly image: string; readonly given: FlagValues; readonly service?: NormalizedService },
 ): Promise<Pinned> {
   if (given["resolveImage"] === false || image === "") return UNPINNED;
-  const login = await storedLogin(context, parseImageReference(image).domain);
+  const login = await storedCredentials(context, parseImageReference(image).domain);
   return lookUpImage(context, { reference: image, login, current: service && pinnedImageOf(service) });
 }
 
 /** The image that an update pins the service to, or undefined if it keeps its current image. */
-export async function newlyPinned(context: Context, service: WholeService, given: Given): Promise<Pinned | undefined> {
+export async function newlyPinned(
+  context: Context,
+  service: NormalizedService,
+  given: FlagValues,
+): Promise<Pinned | undefined> {
   const { image } = given;
   if (image === "") throw new SwarmError("InvalidArgument", "--image must not be empty");
   if (typeof image === "string") return pinnedImage(context, { image, given, service });
@@ -65,9 +73,9 @@ export async function imageVolumesOf(
   spec: ServiceSpec | undefined,
   pinned?: Pinned,
 ): Promise<ImageVolumes | undefined> {
-  return pinned?.volumes ?? askForVolumes(context, { container: spec?.task?.container });
+  return pinned?.volumes ?? requestImageVolumes(context, { container: spec?.task?.container });
 }
 
-export async function askForVolumes(context: Context, lookup: VolumesLookup): Promise<ImageVolumes | undefined> {
+export async function requestImageVolumes(context: Context, lookup: VolumesLookup): Promise<ImageVolumes | undefined> {
   return lookUpImageVolumes(await context.local(), lookup, { signal: context.signal, timeoutMs: VOLUMES_LOOKUP_MS });
 }

@@ -7,8 +7,8 @@ import {
   type PlannedTask,
   PlannedTask_Action,
 } from "../../../proto/gen/control.ts";
-import { wholeNode } from "../../../proto/model/objects.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import { normalizeNode } from "../../../proto/model/objects.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, print, warn } from "../context.ts";
 import { table } from "../format/table.ts";
 
@@ -29,8 +29,8 @@ export async function showPlan(context: Context, change: PlanServiceRequest): Pr
 
 export async function printPlan(context: Context, plan: PlanServiceResponse): Promise<void> {
   const control = await context.control();
-  const { nodes } = await gather(control.listNodes({ filters: [] }, { signal: context.signal }));
-  const names = new Map(nodes.map(wholeNode).map(({ id, description }) => [id, description.hostname]));
+  const { nodes } = await collectPages(control.listNodes({ filters: [] }, { signal: context.signal }));
+  const names = new Map(nodes.map(normalizeNode).map(({ id, description }) => [id, description.hostname]));
   for (const warning of plan.warnings) warn(context, warning);
   print(
     context,
@@ -47,7 +47,7 @@ export function planText({ differences, tasks }: PlanServiceResponse, nameOf: (n
   const rows = tasks.map((task) => [
     ACTIONS[task.action].sign,
     task.name,
-    placeText(task, nameOf),
+    nodeText(task, nameOf),
     ...(task.error === "" ? [] : [task.error]),
   ]);
   const placed = rows.length === 0 ? "" : `\n${table([["", "TASK", "NODE", "WHY NOT"], ...rows])}`;
@@ -55,7 +55,7 @@ export function planText({ differences, tasks }: PlanServiceResponse, nameOf: (n
   return `${changes.map((line) => `${line}\n`).join("")}${placed}\n${summary} Nothing was changed.\n`;
 }
 
-function placeText({ action, nodeId, newNodeId }: PlannedTask, nameOf: (nodeId: string) => string): string {
+function nodeText({ action, nodeId, newNodeId }: PlannedTask, nameOf: (nodeId: string) => string): string {
   const [before, after] = [nodeId, newNodeId].map((id) => (id === "" ? "nowhere" : nameOf(id)));
   if (action === PlannedTask_Action.CREATE) return after ?? "";
   if (action === PlannedTask_Action.REMOVE || before === after) return before ?? "";

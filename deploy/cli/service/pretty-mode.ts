@@ -1,7 +1,7 @@
 // The lines of `service inspect --pretty` for a service's mode and a job's status.
 
 import { humanDuration } from "../../../proto/base/units.ts";
-import type { WholeService } from "../../../proto/model/objects.ts";
+import type { NormalizedService } from "../../../proto/model/objects.ts";
 import {
   type ServiceMode,
   completionsOf,
@@ -21,7 +21,7 @@ const NAMES: Readonly<Record<ServiceMode, string>> = {
   "global-job": "Global Job",
 };
 
-export function modeSections({ spec, jobStatus }: WholeService, nowMs: number): readonly Section[] {
+export function modeSections({ spec, jobStatus }: NormalizedService, nowMs: number): readonly Section[] {
   const schedule = scheduleOf(spec);
   const number = (value: number | undefined): string => (value === undefined ? "" : String(value));
   // As in Docker, the mode is printed next to the heading and its settings below.

@@ -10,17 +10,17 @@ import { TASK } from "../../../proto/fields/service.ts";
 import { typeOf } from "../../../proto/fields/values.ts";
 import { type ContainerSpec, type Mount, Mount_Type } from "../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
-import { referenceTexts } from "../../../proto/model/files.ts";
+import { describeFileReferences } from "../../../proto/model/files.ts";
 import { printResource } from "../../../proto/model/generic-resource.ts";
-import type { WholeServiceSpec } from "../../../proto/model/objects.ts";
-import { imageText } from "../../../proto/model/service-image.ts";
+import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { imageWithDigest } from "../../../proto/model/service-image.ts";
 import { restartPolicyOf } from "../../../proto/model/service-mode.ts";
 import { swapOf } from "../../../proto/model/swap.ts";
 import { labelTexts } from "../format/labels.ts";
 import type { Section } from "../format/pretty.ts";
 import { type FieldLines, fieldLines, ordered } from "./pretty-fields.ts";
 
-export function taskLines(spec: WholeServiceSpec): FieldLines {
+export function taskLines(spec: NormalizedServiceSpec): FieldLines {
   const { container, limits, networks, placement, reservations } = spec.task;
   const restart = restartPolicyOf(spec);
   const restartLines = fieldLines(RESTART, restart, {
@@ -50,13 +50,13 @@ function containerSections(container: ContainerSpec): readonly Section[] {
   const { healthcheck = HEALTH.empty, logDriver, logOptions } = container;
   const health = fieldLines(HEALTH, healthcheck, { test: [["Test", healthcheck.test.join(" ")]] });
   const lines = fieldLines(CONTAINER, container, {
-    image: [["Image", imageText(container)]],
+    image: [["Image", imageWithDigest(container)]],
     labels: [["Labels", labelTexts(container.labels)]],
     command: [["Command", container.command.join(" ")]],
     args: [["Args", container.args.join(" ")]],
     mounts: [["Mounts", container.mounts.map(mountText)]],
-    secrets: [["Secrets", referenceTexts(container, "secret")]],
-    configs: [["Configs", referenceTexts(container, "config")]],
+    secrets: [["Secrets", describeFileReferences(container, "secret")]],
+    configs: [["Configs", describeFileReferences(container, "config")]],
     healthcheck: [["Healthcheck", ordered(health)]],
     logDriver: [["Log driver", [logDriver, ...labelTexts(logOptions)].filter((word) => word !== "").join(" ")]],
   });

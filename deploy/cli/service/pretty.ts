@@ -8,12 +8,12 @@ import { UPDATE } from "../../../proto/fields/update.ts";
 import { typeOf } from "../../../proto/fields/values.ts";
 import { UpdateStatus_State } from "../../../proto/gen/objects.ts";
 import { type ClusterSpec, PortConfig_PublishMode, type UpdateConfig } from "../../../proto/gen/specs.ts";
-import { type InForce, inForce } from "../../../proto/model/in-force.ts";
-import type { WholeService, WholeServiceSpec } from "../../../proto/model/objects.ts";
-import { portsInForce, protocolName } from "../../../proto/model/port.ts";
+import { type EffectivePolicy, effectivePolicy } from "../../../proto/model/in-force.ts";
+import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { effectivePorts, protocolName } from "../../../proto/model/port.ts";
 import { isGlobal, isJob } from "../../../proto/model/service-mode.ts";
 import { storageKindOf } from "../../../proto/model/storage.ts";
-import { failureActionName, orderWord, planOf, updateStateName } from "../../../proto/model/update-plan.ts";
+import { failureActionName, orderWord, updatePlanOf, updateStateName } from "../../../proto/model/update-plan.ts";
 import { setsVolumePolicy } from "../../../proto/model/volume-policy.ts";
 import { labelTexts } from "../format/labels.ts";
 import { type Section, pretty } from "../format/pretty.ts";
@@ -21,10 +21,10 @@ import { fieldLines, ordered } from "./pretty-fields.ts";
 import { modeSections } from "./pretty-mode.ts";
 import { taskLines } from "./pretty-task.ts";
 
-export function prettyService(service: WholeService, nowMs: number, cluster?: ClusterSpec): string {
+export function prettyService(service: NormalizedService, nowMs: number, cluster?: ClusterSpec): string {
   const { spec } = service;
   const { rebalance } = spec;
-  const real = inForce(spec, cluster);
+  const real = effectivePolicy(spec, cluster);
   const update = updateSections(UPDATE, spec.update, ["Update order", real.updateOrder]);
   const rollback = updateSections(ROLLBACK, spec.rollback, ["Rollback order", real.rollbackOrder]);
   const lines = fieldLines(SERVICE, spec, {
@@ -47,7 +47,7 @@ export function prettyService(service: WholeService, nowMs: number, cluster?: Cl
   return pretty([["ID", service.id], ...ordered({ ...lines, ...taskLines(spec) }, order)]);
 }
 
-function updateStatusSections({ updateStatus }: WholeService, nowMs: number): readonly Section[] {
+function updateStatusSections({ updateStatus }: NormalizedService, nowMs: number): readonly Section[] {
   if (updateStatus === undefined || updateStatus.state === UpdateStatus_State.UNKNOWN) return [];
   const { completedAtMs, message, reason, startedAtMs, state } = updateStatus;
   const status: readonly Section[] = [
@@ -60,9 +60,9 @@ function updateStatusSections({ updateStatus }: WholeService, nowMs: number): re
   return [["UpdateStatus", status]];
 }
 
-function endpointSections(service: WholeService): readonly Section[] {
+function endpointSections(service: NormalizedService): readonly Section[] {
   const { endpoint } = service.spec;
-  const ports = portsInForce(service).map(
+  const ports = effectivePorts(service).map(
     (port) =>
       `PublishedPort = ${port.publishedPort}, Protocol = ${protocolName(port.protocol)}, TargetPort = ${port.targetPort}, PublishMode = ${port.publishMode === PortConfig_PublishMode.HOST ? "host" : "ingress"}`,
   );
@@ -75,7 +75,7 @@ function endpointSections(service: WholeService): readonly Section[] {
 }
 
 /** Nothing for a service that stores no data and sets no policy. */
-function volumePolicyText(spec: WholeServiceSpec, real: InForce): string {
+function volumePolicyText(spec: NormalizedServiceSpec, real: EffectivePolicy): string {
   const volumePolicy = real.volumePolicy ?? "";
   if (setsVolumePolicy(spec)) return volumePolicy;
   const hasData = spec.task.container.mounts.some((mount) => storageKindOf(mount) !== "none");
@@ -88,7 +88,7 @@ function updateSections(
   config: UpdateConfig,
   [orderName, order = ""]: readonly [string, string | undefined],
 ): readonly Section[] {
-  const plan = planOf(config);
+  const plan = updatePlanOf(config);
   const asked = orderWord(plan);
   const deadline = plan.progressDeadlineMs === Infinity ? "none" : printDuration(plan.progressDeadlineMs);
   return ordered(

@@ -2,10 +2,10 @@
 
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { ProgramPort } from "../../../proto/gen/control.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, warn } from "../context.ts";
 
-export function warnOfProgramPorts(context: Context, ports: readonly ProgramPort[]): void {
+export function warnOfPortConflicts(context: Context, ports: readonly ProgramPort[]): void {
   for (const { nodes, port, serviceName } of ports)
     warn(
       context,
@@ -14,14 +14,14 @@ export function warnOfProgramPorts(context: Context, ports: readonly ProgramPort
 }
 
 /** Prints the warnings for these services. The command has already succeeded, so a failed query is ignored. */
-export async function warnOfServices(context: Context, serviceIds: ReadonlySet<string>): Promise<void> {
+export async function checkPortConflicts(context: Context, serviceIds: ReadonlySet<string>): Promise<void> {
   const control = await context.control();
-  const nodes = gather(control.listNodes({ filters: [] }, { signal: context.signal }));
+  const nodes = collectPages(control.listNodes({ filters: [] }, { signal: context.signal }));
   const { programPorts } = await nodes.catch((error: unknown) => {
     if (isSwarmError(error)) return { programPorts: [] };
     throw error;
   });
-  warnOfProgramPorts(
+  warnOfPortConflicts(
     context,
     programPorts.filter(({ serviceId }) => serviceIds.has(serviceId)),
   );

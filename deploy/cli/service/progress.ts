@@ -3,15 +3,20 @@
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { StoreChange_Action } from "../../../proto/gen/control.ts";
 import type { UpdateStatus } from "../../../proto/gen/objects.ts";
-import { type WholeService, type WholeTask, wholeService, wholeTask } from "../../../proto/model/objects.ts";
+import {
+  type NormalizedService,
+  type NormalizedTask,
+  normalizeService,
+  normalizeTask,
+} from "../../../proto/model/objects.ts";
 import { currentPlan, isRollback } from "../../../proto/model/update-plan.ts";
-import { volumeObstacleOf, volumeWarningOf } from "../../../proto/model/volume-wait.ts";
+import { volumeErrorOf, volumeWarningOf } from "../../../proto/model/volume-wait.ts";
 import { type Context, print, warn } from "../context.ts";
 import { Screen, raceTimer } from "../screen.ts";
-import { picture } from "./convergence.ts";
-import type { Picture, Slot } from "./picture.ts";
-import { warnOfServices } from "./program-ports.ts";
-import { type SteadyMessage, steadyWatch } from "./steady-watch.ts";
+import { serviceProgress } from "./convergence.ts";
+import type { ProgressView, SlotProgress } from "./picture.ts";
+import { checkPortConflicts } from "./program-ports.ts";
+import { type WatchUpdate, reconnectingWatch } from "./steady-watch.ts";
 import { volumeNotes } from "./volume-notes.ts";
 
 /** The wait fails if nothing changes for this long while no update is in progress. */
@@ -40,7 +45,7 @@ export async function converge(context: Context, options: ConvergeOptions): Prom
   try {
     const failure = await watchUntilStable(context, options, screen);
     if (failure === undefined) {
-      await warnOfServices(context, new Set([options.serviceId]));
+      await checkPortConflicts(context, new Set([options.serviceId]));
       return;
     }
     throw new SwarmError("FailedPrecondition", failure);
@@ -60,10 +65,10 @@ async function watchUntilStable(
   screen: Screen | undefined,
 ): Promise<string | undefined> {
   const { serviceId } = options;
-  const state = new Tracked({ ...options, sinceMs: context.now() });
+  const state = new ServiceTracker({ ...options, sinceMs: context.now() });
   const watching = new AbortController();
   const signal = AbortSignal.any([context.signal, watching.signal]);
-  const messages = steadyWatch({ ...context, signal }, serviceId);
+  const messages = reconnectingWatch({ ...context, signal }, serviceId);
   let next = messages.next();
   let changedAt = context.now();
   let stableSince: number | undefined;
@@ -99,7 +104,7 @@ async function watchUntilStable(
         screen?.show(linesOf(view, [`canary: ${outcome.message}`]));
         return undefined;
       }
-      const obstacles = volumeNotes(state.tasks(), volumeObstacleOf);
+      const obstacles = volumeNotes(state.tasks(), volumeErrorOf);
       blockedSince = obstacles.length === 0 ? undefined : (blockedSince ?? context.now());
       if (blockedSince !== undefined && context.now() - blockedSince >= BLOCKED_MS) return blockedReason(obstacles);
       if (outcome.kind === "waiting") {
@@ -131,18 +136,18 @@ function blockedReason(obstacles: readonly string[]): string {
   return ["service did not converge: the change is saved, but tasks are waiting for their data", ...lines].join("\n");
 }
 
-function stalledReason(view: Picture): string {
+function stalledReason(view: ProgressView): string {
   const stuck = view.slots.find((slot) => slot.done < 1);
   const where = stuck === undefined ? "" : `; ${stuck.label}: ${stuck.text}`;
   return `service did not converge: ${view.countText}, and nothing changed for ${STALLED_MS / 1000} s${where}; run \`tsswarm why\` for details`;
 }
 
 /** Tracks the service and its tasks from watch events. */
-class Tracked {
+class ServiceTracker {
   removed = false;
   readonly #options: ConvergeOptions & { readonly sinceMs: number };
-  readonly #tasks: Map<string, WholeTask> = new Map<string, WholeTask>();
-  #service: WholeService | undefined;
+  readonly #tasks: Map<string, NormalizedTask> = new Map<string, NormalizedTask>();
+  #service: NormalizedService | undefined;
   #rolledBack: string | undefined;
 
   constructor(options: ConvergeOptions & { readonly sinceMs: number }) {
@@ -159,29 +164,29 @@ class Tracked {
     return this.#rolledBack;
   }
 
-  take({ message, isSnapshot }: SteadyMessage): void {
+  take({ message, isSnapshot }: WatchUpdate): void {
     if (isSnapshot) this.#tasks.clear();
     for (const { action, object } of message.changes) {
       const gone = action === StoreChange_Action.REMOVE;
       if (object?.$case === "service") {
-        this.#service = wholeService(object.value);
+        this.#service = normalizeService(object.value);
         this.removed ||= gone || this.#service.pendingDelete;
         this.#noteRollback(this.#service.updateStatus);
       } else if (object?.$case === "task") {
         if (gone) this.#tasks.delete(object.value.id);
-        else this.#tasks.set(object.value.id, wholeTask(object.value));
+        else this.#tasks.set(object.value.id, normalizeTask(object.value));
       }
     }
   }
 
-  tasks(): Iterable<WholeTask> {
+  tasks(): Iterable<NormalizedTask> {
     return this.#tasks.values();
   }
 
-  view(): Picture | undefined {
+  view(): ProgressView | undefined {
     return this.#service === undefined
       ? undefined
-      : picture(this.#service, [...this.#tasks.values()], this.#options.sinceMs);
+      : serviceProgress(this.#service, [...this.#tasks.values()], this.#options.sinceMs);
   }
 
   #noteRollback(status: UpdateStatus | undefined): void {
@@ -191,12 +196,12 @@ class Tracked {
   }
 }
 
-function linesOf(view: Picture, notes: readonly string[]): readonly string[] {
+function linesOf(view: ProgressView, notes: readonly string[]): readonly string[] {
   const bars = view.wanted > BARS_MAX ? [] : view.slots.map(barLine);
   return [...view.summary, ...bars, ...notes];
 }
 
-function barLine(slot: Slot): string {
+function barLine(slot: SlotProgress): string {
   const label = `${slot.label}: ${slot.text.padEnd(9)}`;
   if (slot.done === 0) return label.trimEnd();
   const filled = Math.round(slot.done * BAR_WIDTH);

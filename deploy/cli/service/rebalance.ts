@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import { type Context, print, warn } from "../context.ts";
 import { table } from "../format/table.ts";
-import { wholeNumber } from "../options.ts";
+import { parseIntegerFlag } from "../options.ts";
 
 export function addRebalance(command: Command, context: Context): void {
   command
@@ -11,7 +11,7 @@ export function addRebalance(command: Command, context: Context): void {
     .description("Spread running tasks evenly across nodes, starting each replacement first")
     .argument("[service...]", "Services to rebalance (default all)")
     .option("--max-moves <uint>", "Maximum number of tasks to move (default 100)", (text: string) =>
-      wholeNumber(text, { flag: "--max-moves", min: 1, max: 1_000 }),
+      parseIntegerFlag(text, { flag: "--max-moves", min: 1, max: 1_000 }),
     )
     .option("--dry-run", "Show the moves without applying them")
     .action(async (refs: readonly string[], options: { maxMoves?: number; dryRun?: boolean }) => {

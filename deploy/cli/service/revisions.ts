@@ -3,9 +3,9 @@
 import type { Command } from "commander";
 import type { Context } from "../context.ts";
 import type { ListOptions } from "../format/list.ts";
-import { FORMAT_HELP, wholeNumber } from "../options.ts";
+import { FORMAT_HELP, parseIntegerFlag } from "../options.ts";
 import { serviceDiff, serviceHistory } from "./history.ts";
-import { detachable, quietable } from "./options.ts";
+import { addDetachFlag, addQuietFlag } from "./options.ts";
 import { rollbackService } from "./rollback.ts";
 
 export function addRevisions(command: Command, context: Context): void {
@@ -31,12 +31,12 @@ export function addRevisions(command: Command, context: Context): void {
       ),
     );
 
-  quietable(detachable(command.command("rollback").description("Revert changes to a service's configuration")))
+  addQuietFlag(addDetachFlag(command.command("rollback").description("Revert changes to a service's configuration")))
     .option("--to <uint>", "Revision to roll back to (default: the previous one)")
     .argument("<service>")
     .action((ref: string, options: { to?: string; detach?: boolean; quiet?: boolean }) =>
       rollbackService(context, ref, {
-        to: options.to === undefined ? 0 : wholeNumber(options.to, { flag: "--to", min: 1, max: 4_294_967_295 }),
+        to: options.to === undefined ? 0 : parseIntegerFlag(options.to, { flag: "--to", min: 1, max: 4_294_967_295 }),
         detach: options.detach === true,
         quiet: options.quiet === true,
       }),

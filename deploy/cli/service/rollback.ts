@@ -2,7 +2,7 @@
 
 import type { Service } from "../../../proto/gen/objects.ts";
 import type { ServiceSpec } from "../../../proto/gen/specs.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, print, warn } from "../context.ts";
 import { changeService } from "./change.ts";
 import { imageVolumesOf } from "./pinned-image.ts";
@@ -23,7 +23,7 @@ export async function rollbackService(context: Context, ref: string, options: Ro
   for (const warning of warnings) warn(context, warning);
   print(context, ref);
   if (options.detach) return;
-  await converge(context, { ...waitFor(service), quiet: options.quiet, isRollback: true });
+  await converge(context, { ...convergeTarget(service), quiet: options.quiet, isRollback: true });
 }
 
 async function earlierSpec(
@@ -33,11 +33,14 @@ async function earlierSpec(
 ): Promise<ServiceSpec | undefined> {
   if (to === 0) return previousSpec;
   const control = await context.control();
-  const { revisions } = await gather(control.listRevisions({ ref: id }, { signal: context.signal }));
+  const { revisions } = await collectPages(control.listRevisions({ ref: id }, { signal: context.signal }));
   return revisions.find(({ number }) => number === to)?.spec;
 }
 
 /** The options for waiting on a change. An update that started before the change is not attributed to it. */
-export function waitFor(service: Service | undefined): { readonly serviceId: string; readonly updateBeforeMs: number } {
+export function convergeTarget(service: Service | undefined): {
+  readonly serviceId: string;
+  readonly updateBeforeMs: number;
+} {
   return { serviceId: service?.id ?? "", updateBeforeMs: service?.updateStatus?.startedAtMs ?? 0 };
 }

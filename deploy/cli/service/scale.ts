@@ -2,28 +2,28 @@
 
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { type Context, failureText, print, warn } from "../context.ts";
-import { wholeNumber } from "../options.ts";
+import { parseIntegerFlag } from "../options.ts";
 import { changeService } from "./change.ts";
 import { withReplicas } from "./flags-mode.ts";
 import { imageVolumesOf } from "./pinned-image.ts";
 import { converge } from "./progress.ts";
-import { waitFor } from "./rollback.ts";
+import { convergeTarget } from "./rollback.ts";
 
-interface Wanted {
+interface ScaleRequest {
   readonly ref: string;
   readonly replicas: number;
 }
 
-const REFUSAL = "scale can only be used with replicated or replicated-job mode";
+const WRONG_MODE = "scale can only be used with replicated or replicated-job mode";
 
 /** Parses "web=3". Throws InvalidArgument. */
-export function parseScale(text: string): Wanted {
+export function parseScale(text: string): ScaleRequest {
   const at = text.indexOf("=");
   if (at <= 0)
     throw new SwarmError("InvalidArgument", `invalid scale specifier '${text}': it must be SERVICE=REPLICAS`);
   const ref = text.slice(0, at);
   const flag = `the replicas of ${ref}`;
-  return { ref, replicas: wholeNumber(text.slice(at + 1), { flag, min: 0, max: 4_294_967_295 }) };
+  return { ref, replicas: parseIntegerFlag(text.slice(at + 1), { flag, min: 0, max: 4_294_967_295 }) };
 }
 
 /** If one service cannot be scaled, the others are still scaled. */
@@ -32,17 +32,17 @@ export async function scaleServices(
   pairs: readonly string[],
   options: { readonly detach?: boolean },
 ): Promise<void> {
-  const scaled: ReturnType<typeof waitFor>[] = [];
+  const scaled: ReturnType<typeof convergeTarget>[] = [];
   for (const { ref, replicas } of pairs.map(parseScale)) {
     try {
       const { service, warnings } = await changeService(context, ref, async ({ spec }) => ({
-        spec: { ...spec, mode: withReplicas(spec.mode, replicas, REFUSAL) },
+        spec: { ...spec, mode: withReplicas(spec.mode, replicas, WRONG_MODE) },
         imageVolumes: replicas === 1 ? await imageVolumesOf(context, spec) : undefined,
       }));
       // A service with one replica uses its data exclusively, which can cause warnings.
       if (replicas === 1) for (const warning of warnings) warn(context, `${ref}: ${warning}`);
       print(context, `${ref} scaled to ${replicas}`);
-      scaled.push(waitFor(service));
+      scaled.push(convergeTarget(service));
     } catch (error) {
       if (!isSwarmError(error) || error.code === "Unavailable" || error.code === "Cancelled") throw error;
       warn(context, `${ref}: ${failureText(error)}`);

@@ -2,10 +2,10 @@
 
 import type { Command } from "commander";
 import type { Filter } from "../../../proto/gen/control.ts";
-import { type WholeService, wholeService } from "../../../proto/model/objects.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
-import { inForceJson, serviceJson } from "../../docker/objects.ts";
-import { extended } from "../../docker/swarm/api-json.ts";
+import { type NormalizedService, normalizeService } from "../../../proto/model/objects.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
+import { effectiveSettingsJson, serviceJson } from "../../docker/objects.ts";
+import { mergeJson } from "../../docker/swarm/api-json.ts";
 import { type Context, print } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
 import { nodeRef } from "../node/ref.ts";
@@ -14,38 +14,41 @@ import { forEachRef } from "../refs.ts";
 import { addStats } from "../stats/flags.ts";
 import { clusterSettings } from "../system/settings.ts";
 import { createService } from "./create.ts";
-import type { Given } from "./flag-types.ts";
+import type { FlagValues } from "./flag-types.ts";
 import { addFlags } from "./flags.ts";
-import { networkNaming } from "./flags-network.ts";
+import { networkNameResolver } from "./flags-network.ts";
 import { MODE_FLAG, MODE_HELP } from "./flags-mode.ts";
 import { addListFlags } from "./list-flags.ts";
 import { type LogsFlags, showLogs } from "./logs.ts";
 import { listServices } from "./ls.ts";
-import { detachable } from "./options.ts";
+import { addDetachFlag } from "./options.ts";
 import { prettyService } from "./pretty.ts";
 import { PLAN_HELP } from "./plan.ts";
 import { addRebalance } from "./rebalance.ts";
 import { addRevisions } from "./revisions.ts";
 import { scaleServices } from "./scale.ts";
-import { addSteering } from "./steer.ts";
+import { addUpdateControl } from "./steer.ts";
 import { type TaskListOptions, printTasks } from "./tasks.ts";
 import { updateService } from "./update.ts";
 
 export function addService(command: Command, context: Context): void {
   const { signal } = context;
 
-  addListFlags(addFlags(detachable(command.command("create").description("Create a new service")), "create"), "create")
+  addListFlags(
+    addFlags(addDetachFlag(command.command("create").description("Create a new service")), "create"),
+    "create",
+  )
     .option("--name <string>", "Service name")
     .option(MODE_FLAG, MODE_HELP)
     .option("--plan", PLAN_HELP)
     .option("-q, --quiet", "Suppress progress output")
     .argument("<image>")
     .argument("[command...]")
-    .action((image: string, args: readonly string[], options: Given) =>
+    .action((image: string, args: readonly string[], options: FlagValues) =>
       createService(context, { image, args, given: options }),
     );
 
-  addListFlags(addFlags(detachable(command.command("update").description("Update a service")), "update"), "update")
+  addListFlags(addFlags(addDetachFlag(command.command("update").description("Update a service")), "update"), "update")
     .option("--image <string>", "Service image tag")
     .option("--args <command>", "Service command args")
     .option("--force", "Force update even if no changes require it")
@@ -54,7 +57,7 @@ export function addService(command: Command, context: Context): void {
     .option("--canary <uint>", "Update only this many tasks, then wait for `service promote`")
     .option("-q, --quiet", "Suppress progress output")
     .argument("<service>")
-    .action((ref: string, options: Given) => updateService(context, ref, options));
+    .action((ref: string, options: FlagValues) => updateService(context, ref, options));
 
   command
     .command("ls")
@@ -95,7 +98,7 @@ export function addService(command: Command, context: Context): void {
           key,
           values: key === "node" ? await Promise.all(values.map((ref) => nodeRef(context, ref))) : values,
         });
-      const { tasks } = await gather(control.listTasks({ filters }, { signal }));
+      const { tasks } = await collectPages(control.listTasks({ filters }, { signal }));
       await printTasks(context, tasks, options);
     });
 
@@ -107,13 +110,13 @@ export function addService(command: Command, context: Context): void {
     .argument("<service...>")
     .action(async (refs: readonly string[], options: { format?: string; pretty?: boolean }) => {
       const control = await context.control();
-      const named = options.pretty === true ? await networkNaming(context) : undefined;
+      const named = options.pretty === true ? await networkNameResolver(context) : undefined;
       const cluster = await clusterSettings(context);
-      await inspectObjects<WholeService>(context, {
+      await inspectObjects<NormalizedService>(context, {
         refs,
         format: options.format,
-        get: async (ref) => wholeService(await control.getService({ ref }, { signal })),
-        json: (service) => extended(serviceJson(service), inForceJson(service, cluster)),
+        get: async (ref) => normalizeService(await control.getService({ ref }, { signal })),
+        json: (service) => mergeJson(serviceJson(service), effectiveSettingsJson(service, cluster)),
         pretty:
           named === undefined
             ? undefined
@@ -121,7 +124,7 @@ export function addService(command: Command, context: Context): void {
       });
     });
 
-  detachable(command.command("scale").description("Scale one or multiple replicated services"))
+  addDetachFlag(command.command("scale").description("Scale one or multiple replicated services"))
     .argument("<service=replicas...>")
     .action(async (pairs: readonly string[], options: { detach?: boolean }) => scaleServices(context, pairs, options));
 
@@ -146,7 +149,7 @@ export function addService(command: Command, context: Context): void {
     .action((ref: string, options: LogsFlags) => showLogs(context, ref, options));
 
   addRevisions(command, context);
-  addSteering(command, context);
+  addUpdateControl(command, context);
   addRebalance(command, context);
 
   command

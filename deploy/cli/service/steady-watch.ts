@@ -6,20 +6,20 @@ import type { WatchMessage } from "../../../proto/gen/control.ts";
 import type { Context } from "../context.ts";
 
 /** Long enough for an election or a daemon restart. */
-const PATIENCE_MS = 30_000;
-const PAUSE_MS = 250;
+const RECONNECT_TIMEOUT_MS = 30_000;
+const RETRY_DELAY_MS = 250;
 
-export interface SteadyMessage {
+export interface WatchUpdate {
   readonly message: WatchMessage;
   /** This message starts a new snapshot, so earlier state must be discarded. */
   readonly isSnapshot: boolean;
 }
 
 /** Throws NotFound if the service was removed while the watch was disconnected. */
-export async function* steadyWatch(
+export async function* reconnectingWatch(
   context: Pick<Context, "control" | "signal" | "now">,
   serviceId: string,
-): AsyncGenerator<SteadyMessage> {
+): AsyncGenerator<WatchUpdate> {
   const { signal } = context;
   const control = await context.control();
   let lostAt: number | undefined;
@@ -36,8 +36,8 @@ export async function* steadyWatch(
       return;
     } catch (error) {
       lostAt ??= context.now();
-      if (!isSwarmError(error, "Unavailable") || context.now() - lostAt >= PATIENCE_MS) throw error;
-      await sleep(PAUSE_MS, undefined, { signal });
+      if (!isSwarmError(error, "Unavailable") || context.now() - lostAt >= RECONNECT_TIMEOUT_MS) throw error;
+      await sleep(RETRY_DELAY_MS, undefined, { signal });
     }
   }
 }

@@ -3,15 +3,15 @@
 import type { Command } from "commander";
 import { SteerUpdateRequest_Action } from "../../../proto/gen/control.ts";
 import { type Context, print } from "../context.ts";
-import { detachable, quietable } from "./options.ts";
+import { addDetachFlag, addQuietFlag } from "./options.ts";
 import { converge } from "./progress.ts";
 
-interface Waiting {
+interface WaitOptions {
   readonly detach?: boolean;
   readonly quiet?: boolean;
 }
 
-export function addSteering(command: Command, context: Context): void {
+export function addUpdateControl(command: Command, context: Context): void {
   const { PAUSE, PROMOTE, RESUME } = SteerUpdateRequest_Action;
 
   command
@@ -22,13 +22,13 @@ export function addSteering(command: Command, context: Context): void {
       await steer(context, ref, PAUSE);
     });
 
-  quietable(detachable(command.command("resume").description("Resume a paused service update")))
+  addQuietFlag(addDetachFlag(command.command("resume").description("Resume a paused service update")))
     .argument("<service>")
-    .action(async (ref: string, options: Waiting) => wait(context, await steer(context, ref, RESUME), options));
+    .action(async (ref: string, options: WaitOptions) => wait(context, await steer(context, ref, RESUME), options));
 
-  quietable(detachable(command.command("promote").description("Promote a canary and update the remaining tasks")))
+  addQuietFlag(addDetachFlag(command.command("promote").description("Promote a canary and update the remaining tasks")))
     .argument("<service>")
-    .action(async (ref: string, options: Waiting) => wait(context, await steer(context, ref, PROMOTE), options));
+    .action(async (ref: string, options: WaitOptions) => wait(context, await steer(context, ref, PROMOTE), options));
 }
 
 /** Returns the service ID. */
@@ -39,7 +39,7 @@ async function steer(context: Context, ref: string, action: SteerUpdateRequest_A
   return id;
 }
 
-async function wait(context: Context, serviceId: string, options: Waiting): Promise<void> {
+async function wait(context: Context, serviceId: string, options: WaitOptions): Promise<void> {
   if (options.detach === true) return;
   await converge(context, { serviceId, quiet: options.quiet === true });
 }

@@ -2,24 +2,24 @@
 
 import { humanDuration } from "../../../proto/base/units.ts";
 import { NodeStatus_State, type Task } from "../../../proto/gen/objects.ts";
-import { awaitedUntil } from "../../../proto/model/disconnect.ts";
+import { disconnectDeadline } from "../../../proto/model/disconnect.ts";
 import {
-  type WholeNode,
-  type WholeServiceSpec,
-  type WholeTask,
-  wholeNode,
-  wholeService,
-  wholeTask,
+  type NormalizedNode,
+  type NormalizedServiceSpec,
+  type NormalizedTask,
+  normalizeNode,
+  normalizeService,
+  normalizeTask,
 } from "../../../proto/model/objects.ts";
 import { isPulling } from "../../../proto/model/pulling.ts";
-import { imageText, imageTitle } from "../../../proto/model/service-image.ts";
+import { imageWithDigest, shortImageName } from "../../../proto/model/service-image.ts";
 import { taskName } from "../../../proto/model/task-name.ts";
-import { isEnded, taskStateName, wantsToRun } from "../../../proto/model/task-state.ts";
-import { volumeObstacleOf, volumeWarningOf } from "../../../proto/model/volume-wait.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import { isTerminal, taskStateName, wantsToRun } from "../../../proto/model/task-state.ts";
+import { volumeErrorOf, volumeWarningOf } from "../../../proto/model/volume-wait.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, warn } from "../context.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
-import { warnOfProgramPorts } from "./program-ports.ts";
+import { warnOfPortConflicts } from "./program-ports.ts";
 import { SHORT_ID, portText } from "./ls.ts";
 import { volumeNotes } from "./volume-notes.ts";
 
@@ -50,10 +50,10 @@ export const FILTER_VALUES_MAX = 256;
 
 export async function printTasks(context: Context, tasks: readonly Task[], options: TaskListOptions): Promise<void> {
   const control = await context.control();
-  const { nodes, programPorts } = await gather(control.listNodes({ filters: [] }, { signal: context.signal }));
-  const known = new Map(nodes.map(wholeNode).map((node) => [node.id, node]));
-  const sorted = tasks.map(wholeTask).sort(inOrder);
-  const lost = new Map(sorted.flatMap((task) => lostWith(task, known)));
+  const { nodes, programPorts } = await collectPages(control.listNodes({ filters: [] }, { signal: context.signal }));
+  const known = new Map(nodes.map(normalizeNode).map((node) => [node.id, node]));
+  const sorted = tasks.map(normalizeTask).sort(inOrder);
+  const lost = new Map(sorted.flatMap((task) => withDownNode(task, known)));
   const policies = await policiesOf(context, [...lost.keys()]);
   const rows = sorted.map((task, index) =>
     taskRow(task, {
@@ -69,11 +69,11 @@ export async function printTasks(context: Context, tasks: readonly Task[], optio
   );
   context.stdout.write(formatList({ rows, columns: COLUMNS, id: "ID" }, options));
   if (options.quiet !== true && options.trunc !== false)
-    for (const note of volumeNotes(sorted, (task) => volumeObstacleOf(task) ?? volumeWarningOf(task)))
+    for (const note of volumeNotes(sorted, (task) => volumeErrorOf(task) ?? volumeWarningOf(task)))
       warn(context, `WARNING: ${note}`);
   const services = new Set(tasks.map(({ serviceId }) => serviceId));
   if (options.quiet !== true)
-    warnOfProgramPorts(
+    warnOfPortConflicts(
       context,
       programPorts.filter(({ serviceId }) => services.has(serviceId)),
     );
@@ -81,67 +81,67 @@ export async function printTasks(context: Context, tasks: readonly Task[], optio
 
 /** Returns IDs instead of names if `nodes` is undefined. */
 function namesOf(
-  task: WholeTask,
-  nodes: ReadonlyMap<string, WholeNode> | undefined,
+  task: NormalizedTask,
+  nodes: ReadonlyMap<string, NormalizedNode> | undefined,
 ): { readonly name: string; readonly node: string } {
   if (nodes === undefined) return { name: taskName({ ...task, serviceName: task.serviceId }), node: task.nodeId };
   return { name: taskName(task), node: nodes.get(task.nodeId)?.description.hostname ?? task.nodeId };
 }
 
 /** Pairs the task with its node if the task should be running and the node is down. */
-function lostWith(
-  task: WholeTask,
-  nodes: ReadonlyMap<string, WholeNode>,
-): readonly (readonly [WholeTask, WholeNode])[] {
+function withDownNode(
+  task: NormalizedTask,
+  nodes: ReadonlyMap<string, NormalizedNode>,
+): readonly (readonly [NormalizedTask, NormalizedNode])[] {
   const node = nodes.get(task.nodeId);
   const isLost = node?.status.state === NodeStatus_State.DOWN && wantsToRun(task.desiredState);
-  return isLost && !isEnded(task.status.state) ? [[task, node]] : [];
+  return isLost && !isTerminal(task.status.state) ? [[task, node]] : [];
 }
 
 /** The specs of the tasks' services, by service ID. */
 async function policiesOf(
   context: Context,
-  tasks: readonly WholeTask[],
-): Promise<ReadonlyMap<string, WholeServiceSpec>> {
+  tasks: readonly NormalizedTask[],
+): Promise<ReadonlyMap<string, NormalizedServiceSpec>> {
   if (tasks.length === 0) return new Map();
   const control = await context.control();
   const ids = [...new Set(tasks.map(({ serviceId }) => serviceId))];
   const filters = ids.length > FILTER_VALUES_MAX ? [] : [{ key: "id", values: ids }];
-  const { services } = await gather(control.listServices({ filters }, { signal: context.signal }));
+  const { services } = await collectPages(control.listServices({ filters }, { signal: context.signal }));
   return new Map(
     services.flatMap(({ service }) =>
-      service === undefined ? [] : [[service.id, wholeService(service).spec] as const],
+      service === undefined ? [] : [[service.id, normalizeService(service).spec] as const],
     ),
   );
 }
 
 /** The ERROR column for a task whose node is down: says whether and when the task will be replaced. */
 export function disconnectNote(
-  node: Pick<WholeNode, "status"> | undefined,
-  spec: Pick<WholeServiceSpec, "onDisconnect"> | undefined,
+  node: Pick<NormalizedNode, "status"> | undefined,
+  spec: Pick<NormalizedServiceSpec, "onDisconnect"> | undefined,
   nowMs: number,
 ): string {
   if (node === undefined) return "";
-  const until = spec === undefined ? -Infinity : awaitedUntil(spec, node);
+  const until = spec === undefined ? -Infinity : disconnectDeadline(spec, node);
   if (until <= nowMs) return "node is down";
   return until === Infinity
     ? "node is down; kept"
     : `node down; moved in ${humanDuration(until - nowMs).toLowerCase()}`;
 }
 
-function inOrder(a: WholeTask, b: WholeTask): number {
+function inOrder(a: NormalizedTask, b: NormalizedTask): number {
   if (a.serviceName !== b.serviceName) return a.serviceName < b.serviceName ? -1 : 1;
   if (a.slot !== b.slot) return a.slot - b.slot;
   if (a.slot === 0 && a.nodeId !== b.nodeId) return a.nodeId < b.nodeId ? -1 : 1;
   return b.meta.createdAtMs - a.meta.createdAtMs || b.meta.version - a.meta.version;
 }
 
-function sameSlot(previous: WholeTask | undefined, task: WholeTask): boolean {
+function sameSlot(previous: NormalizedTask | undefined, task: NormalizedTask): boolean {
   return previous?.serviceId === task.serviceId && taskName(previous) === taskName(task);
 }
 
 function taskRow(
-  task: WholeTask,
+  task: NormalizedTask,
   view: {
     readonly name: string;
     readonly node: string;
@@ -156,7 +156,7 @@ function taskRow(
   return {
     ID: view.truncate ? task.id.slice(0, SHORT_ID) : task.id,
     Name: view.isHistory ? ` \\_ ${name}` : name,
-    Image: view.truncate ? imageTitle(task.spec.container) : imageText(task.spec.container),
+    Image: view.truncate ? shortImageName(task.spec.container) : imageWithDigest(task.spec.container),
     Node: view.node,
     DesiredState: capital(taskStateName(task.desiredState)),
     CurrentState: currentState(task, view.now),
@@ -166,7 +166,7 @@ function taskRow(
 }
 
 /** For example "Running 5 minutes ago". Includes the progress of an image pull. */
-function currentState({ status }: WholeTask, nowMs: number): string {
+function currentState({ status }: NormalizedTask, nowMs: number): string {
   const since = `${capital(taskStateName(status.state))} ${humanDuration(Math.max(0, nowMs - status.atMs)).toLowerCase()} ago`;
   return isPulling(status) ? `${since}, ${status.message}` : since;
 }

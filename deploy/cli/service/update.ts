@@ -5,31 +5,35 @@ import { CONTAINER } from "../../../proto/fields/container.ts";
 import { parseWord } from "../../../proto/fields/text-forms.ts";
 import type { PlanServiceRequest } from "../../../proto/gen/control.ts";
 import { registryOfImage } from "../../../proto/model/image-reference.ts";
-import { type WholeService, type WholeServiceSpec, wholeService } from "../../../proto/model/objects.ts";
-import { imageText, withPinned } from "../../../proto/model/service-image.ts";
+import { type NormalizedService, type NormalizedServiceSpec, normalizeService } from "../../../proto/model/objects.ts";
+import { imageWithDigest, withPinnedImage } from "../../../proto/model/service-image.ts";
 import { VOLUME_POLICIES } from "../../../proto/model/volume-policy.ts";
 import { splitWords } from "../../../proto/parse/words.ts";
 import { type Context, print, warn } from "../context.ts";
-import { wholeNumber } from "../options.ts";
-import { loginsToSend } from "../registry/cluster-logins.ts";
-import { storedLogin } from "../registry/stored-login.ts";
+import { parseIntegerFlag } from "../options.ts";
+import { credentialsToSend } from "../registry/cluster-logins.ts";
+import { storedCredentials } from "../registry/stored-login.ts";
 import { checkVolumePolicyKnown } from "../volume-policy.ts";
 import { changeService } from "./change.ts";
-import type { Given } from "./flag-types.ts";
+import type { FlagValues } from "./flag-types.ts";
 import { withSupportedLogs } from "./flags-container.ts";
 import { withNetworkIds } from "./flags-network.ts";
 import { applyFlags } from "./flags.ts";
 import { applyListFlags, missingRemovals } from "./list-flags.ts";
-import { type Pinned, askForVolumes, imageVolumesOf, newlyPinned } from "./pinned-image.ts";
+import { type Pinned, requestImageVolumes, imageVolumesOf, newlyPinned } from "./pinned-image.ts";
 import { showPlan } from "./plan.ts";
 import { converge } from "./progress.ts";
-import { rollbackService, waitFor } from "./rollback.ts";
+import { rollbackService, convergeTarget } from "./rollback.ts";
 
 /** The flags that may be combined with --rollback, because they do not change the spec. */
 const WITH_ROLLBACK: readonly string[] = ["rollback", "detach", "quiet"];
 
 /** Applies the flags to the spec. Pure. Throws InvalidArgument. */
-export function updatedSpec(spec: WholeServiceSpec, given: Given, shell: Context["env"]): WholeServiceSpec {
+export function updatedSpec(
+  spec: NormalizedServiceSpec,
+  given: FlagValues,
+  shell: Context["env"],
+): NormalizedServiceSpec {
   let changed = applyListFlags(applyFlags(spec, given), given, shell);
   const { image, args } = given;
   if (typeof image === "string") changed = CONTAINER.set(changed, { image });
@@ -38,9 +42,9 @@ export function updatedSpec(spec: WholeServiceSpec, given: Given, shell: Context
   return { ...changed, task: { ...changed.task, forceUpdate: changed.task.forceUpdate + 1 } };
 }
 
-export async function updateService(context: Context, ref: string, asked: Given): Promise<void> {
+export async function updateService(context: Context, ref: string, asked: FlagValues): Promise<void> {
   const given = await withNetworkIds(context, asked);
-  if (given["rollback"] === true) return goBack(context, ref, given);
+  if (given["rollback"] === true) return updateWithRollback(context, ref, given);
   const { onVolumeUnavailable: policy } = given;
   if (typeof policy === "string")
     await checkVolumePolicyKnown(context, [
@@ -49,7 +53,7 @@ export async function updateService(context: Context, ref: string, asked: Given)
   if (given["plan"] === true) return planUpdate(context, ref, given);
   const canary = canaryOf(given);
   const [login] =
-    given["withRegistryAuth"] === true ? await loginsToSend(context, [await imageAfter(context, ref, given)]) : [];
+    given["withRegistryAuth"] === true ? await credentialsToSend(context, [await imageAfter(context, ref, given)]) : [];
   const lookup = await lookUp(context, ref, given);
   let missing: readonly string[] = [];
   const { service, warnings } = await changeService(context, ref, async ({ spec }) => {
@@ -60,7 +64,7 @@ export async function updateService(context: Context, ref: string, asked: Given)
   for (const warning of [...missing, ...warnings]) warn(context, warning);
   print(context, ref);
   if (given["detach"] === true) return;
-  await converge(context, { ...waitFor(service), quiet: given["quiet"] === true });
+  await converge(context, { ...convergeTarget(service), quiet: given["quiet"] === true });
 }
 
 /**
@@ -70,60 +74,60 @@ export async function updateService(context: Context, ref: string, asked: Given)
 async function lookUp(
   context: Context,
   ref: string,
-  given: Given,
-): Promise<(spec: WholeServiceSpec) => Pinned | undefined> {
+  given: FlagValues,
+): Promise<(spec: NormalizedServiceSpec) => Pinned | undefined> {
   if (given["image"] === undefined && given["force"] !== true) return () => undefined;
-  const seen = await serviceNow(context, ref);
+  const seen = await currentService(context, ref);
   const pinned = await newlyPinned(context, seen, given);
   const followsService = given["image"] === undefined || pinned?.failure !== undefined;
   return ({ task }) => {
-    if (!followsService || imageText(task.container) === imageText(seen.spec.task.container)) return pinned;
+    if (!followsService || imageWithDigest(task.container) === imageWithDigest(seen.spec.task.container)) return pinned;
     // Another update changed the image during the lookup, so the result is stale.
     if (given["image"] === undefined) return undefined;
     throw new SwarmError("FailedPrecondition", `the image of service ${ref} was changed during the lookup: try again`);
   };
 }
 
-async function serviceNow(context: Context, ref: string): Promise<WholeService> {
+async function currentService(context: Context, ref: string): Promise<NormalizedService> {
   const control = await context.control();
-  return wholeService(await control.getService({ ref }, { signal: context.signal }));
+  return normalizeService(await control.getService({ ref }, { signal: context.signal }));
 }
 
 async function requestFor(
   context: Context,
-  before: WholeServiceSpec,
-  { given, pinned }: { readonly given: Given; readonly pinned: Pinned | undefined },
+  before: NormalizedServiceSpec,
+  { given, pinned }: { readonly given: FlagValues; readonly pinned: Pinned | undefined },
 ): Promise<Pick<PlanServiceRequest, "spec" | "imageVolumes">> {
   const { spec: updated, warnings } = withSupportedLogs(updatedSpec(before, given, context.env), given);
   for (const warning of warnings) warn(context, warning);
-  const spec = pinned === undefined ? updated : withPinned(updated, pinned);
+  const spec = pinned === undefined ? updated : withPinnedImage(updated, pinned);
   const { container } = before.task;
   const domain = registryOfImage(container.image);
   // Removing a mount can expose a VOLUME of the image, so query the registry even though the image is unchanged.
   if (pinned !== undefined || given["mountRm"] === undefined || given["resolveImage"] === false || domain === undefined)
     return { spec, imageVolumes: await imageVolumesOf(context, spec, pinned) };
-  const registry = { login: await storedLogin(context, domain) };
-  return { spec, imageVolumes: await askForVolumes(context, { container, registry }) };
+  const registry = { login: await storedCredentials(context, domain) };
+  return { spec, imageVolumes: await requestImageVolumes(context, { container, registry }) };
 }
 
-async function imageAfter(context: Context, ref: string, { image }: Given): Promise<string> {
+async function imageAfter(context: Context, ref: string, { image }: FlagValues): Promise<string> {
   if (typeof image === "string") return image;
-  return (await serviceNow(context, ref)).spec.task.container.image;
+  return (await currentService(context, ref)).spec.task.container.image;
 }
 
-async function planUpdate(context: Context, ref: string, given: Given): Promise<void> {
-  const service = await serviceNow(context, ref);
+async function planUpdate(context: Context, ref: string, given: FlagValues): Promise<void> {
+  const service = await currentService(context, ref);
   const pinned = await newlyPinned(context, service, given);
   await showPlan(context, { id: service.id, ...(await requestFor(context, service.spec, { given, pinned })) });
 }
 
-function goBack(context: Context, ref: string, given: Given): Promise<void> {
+function updateWithRollback(context: Context, ref: string, given: FlagValues): Promise<void> {
   const others = Object.keys(given).filter((name) => !WITH_ROLLBACK.includes(name));
   if (others.length > 0) throw new SwarmError("InvalidArgument", "other flags may not be combined with --rollback");
   return rollbackService(context, ref, { to: 0, detach: given["detach"] === true, quiet: given["quiet"] === true });
 }
 
-function canaryOf({ canary }: Given): { readonly canary?: number } {
+function canaryOf({ canary }: FlagValues): { readonly canary?: number } {
   if (typeof canary !== "string") return {};
-  return { canary: wholeNumber(canary, { flag: "--canary", min: 1, max: 100_000 }) };
+  return { canary: parseIntegerFlag(canary, { flag: "--canary", min: 1, max: 100_000 }) };
 }

@@ -1,14 +1,14 @@
 // Prints the volume messages of tasks in full. Tables and progress lines truncate them, which would cut off the fix.
 
-import type { WholeTask } from "../../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { taskName } from "../../../proto/model/task-name.ts";
 
 const NOTES_MAX = 10;
 
 /** Returns "db.1: ..." for each task that has a note, sorted and limited to NOTES_MAX. */
 export function volumeNotes(
-  tasks: Iterable<WholeTask>,
-  noteOf: (task: WholeTask) => string | undefined,
+  tasks: Iterable<NormalizedTask>,
+  noteOf: (task: NormalizedTask) => string | undefined,
 ): readonly string[] {
   const notes = [...tasks].flatMap((task) => {
     const note = noteOf(task);

@@ -8,13 +8,13 @@ import { IMAGE } from "../build/values.ts";
 import { type Context, warn } from "../context.ts";
 import { pushToNodes } from "../image/to-nodes.ts";
 import type { Pinned } from "../service/pinned-image.ts";
-import type { Flags } from "./deploy-options.ts";
+import type { DeployFlags } from "./deploy-options.ts";
 
 /** Returns the images by name. Services run exactly these images, even if a registry has others with the same names. */
 export async function buildImages(
   context: Context,
   builds: readonly ServiceBuild[],
-  { quiet = false, plan = false }: Flags,
+  { quiet = false, plan = false }: DeployFlags,
 ): Promise<ReadonlyMap<string, Pinned>> {
   const { signal } = context;
   const mode = progressMode(context, { quiet });

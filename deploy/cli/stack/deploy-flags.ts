@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { parseDuration } from "../../../proto/base/units.ts";
 import type { Context } from "../context.ts";
-import type { Flags } from "./deploy-options.ts";
+import type { DeployFlags } from "./deploy-options.ts";
 import { addFileOptions } from "./files.ts";
 
 const RESOLVE_MODES: readonly string[] = ["always", "changed", "never"];
@@ -21,11 +21,13 @@ export function addDeploy(noun: Command, context: Context): void {
       timeoutOf,
     )
     .option("--with-registry-auth", "Send registry authentication details to Swarm agents")
-    .action(async (name: string, flags: Flags) => (await import("./deploy.ts")).deploy(context, name, flags));
+    .action(async (name: string, flags: DeployFlags) => (await import("./deploy.ts")).deploy(context, name, flags));
 
   addPlanOptions(noun.command("diff").description("Show the differences between Compose files and the deployed stack"))
     .option("--exit-code", "Exit with status 2 if there are differences")
-    .action(async (name: string, flags: Flags) => (await import("./deploy.ts")).showDifferences(context, name, flags));
+    .action(async (name: string, flags: DeployFlags) =>
+      (await import("./deploy.ts")).showDifferences(context, name, flags),
+    );
 }
 
 function addPlanOptions(command: Command): Command {

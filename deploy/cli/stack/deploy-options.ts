@@ -3,7 +3,7 @@
 import type { FileOptions } from "./files.ts";
 import type { FollowOptions } from "./follow.ts";
 
-export interface Flags extends FileOptions, FollowOptions {
+export interface DeployFlags extends FileOptions, FollowOptions {
   readonly build?: boolean;
   readonly prune?: boolean;
   readonly resolveImage: string;

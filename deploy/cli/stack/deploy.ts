@@ -1,50 +1,50 @@
 // `tsswarm stack deploy` and `stack diff`: sends the stack to the managers, which plan and run the deployment.
 
-import { plainText } from "../../../proto/base/plain-text.ts";
+import { sanitizeText } from "../../../proto/base/plain-text.ts";
 import { systemRandom } from "../../../proto/base/random.ts";
 import type { DeployOptions, PlannedStep, StackSpec } from "../../../proto/gen/stacks.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { Action } from "../../../proto/model/stack.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import { stackMessages } from "../../../proto/rpc/stack-messages.ts";
 import { type Context, print, warn } from "../context.ts";
-import { loginsToSend } from "../registry/cluster-logins.ts";
+import { credentialsToSend } from "../registry/cluster-logins.ts";
 import { checkVolumePolicyKnown } from "../volume-policy.ts";
-import type { Flags } from "./deploy-options.ts";
+import type { DeployFlags } from "./deploy-options.ts";
 import { readStack } from "./files.ts";
 import { followDeployment } from "./follow.ts";
 import { type PinnedStack, withDigests } from "./images.ts";
-import { persisting } from "./persist.ts";
+import { withRetries } from "./persist.ts";
 import { planLines, planSummary } from "./report.ts";
 
-export async function deploy(context: Context, name: string, flags: Flags): Promise<void> {
+export async function deploy(context: Context, name: string, flags: DeployFlags): Promise<void> {
   if (flags.plan === true) return showPlan(context, name, flags);
   const { stack, unchecked } = await prepare(context, name, flags);
   const { prune = false, timeout: timeoutMs = 0 } = flags;
   const requestId = newId(systemRandom);
   const images = stack.services.map(({ spec }) => spec?.task?.container?.image ?? "");
-  const logins = flags.withRegistryAuth === true ? { logins: await loginsToSend(context, images) } : undefined;
+  const logins = flags.withRegistryAuth === true ? { logins: await credentialsToSend(context, images) } : undefined;
   await send(context, stack, { requestId, prune, timeoutMs, logins, noRollback: flags.rollback === false });
   await followDeployment(context, { stack: name, requestId }, { ...flags, unchecked });
 }
 
-async function showPlan(context: Context, name: string, flags: Flags): Promise<void> {
+async function showPlan(context: Context, name: string, flags: DeployFlags): Promise<void> {
   const steps = await plan(context, name, flags);
-  print(context, plainText([...planLines(steps), "", planSummary(steps)].join("\n")));
+  print(context, sanitizeText([...planLines(steps), "", planSummary(steps)].join("\n")));
 }
 
-export async function showDifferences(context: Context, name: string, flags: Flags): Promise<void> {
+export async function showDifferences(context: Context, name: string, flags: DeployFlags): Promise<void> {
   const changes = (await plan(context, name, flags)).filter(({ action }) => action !== Action.KEEP);
-  for (const line of planLines(changes.map((step) => ({ ...step, after: [] })))) print(context, plainText(line));
+  for (const line of planLines(changes.map((step) => ({ ...step, after: [] })))) print(context, sanitizeText(line));
   if (changes.length > 0 && flags.exitCode === true) context.exit(2);
 }
 
-async function plan(context: Context, name: string, flags: Flags): Promise<readonly PlannedStep[]> {
+async function plan(context: Context, name: string, flags: DeployFlags): Promise<readonly PlannedStep[]> {
   const { stack } = await prepare(context, name, { ...flags, plan: true });
   return send(context, stack, { prune: flags.prune === true, dryRun: true });
 }
 
-async function prepare(context: Context, name: string, flags: Flags): Promise<PinnedStack> {
+async function prepare(context: Context, name: string, flags: DeployFlags): Promise<PinnedStack> {
   const { spec, builds } = await readStack(context, name, flags);
   await checkVolumePolicyKnown(
     context,
@@ -61,8 +61,8 @@ async function send(
   options: Partial<DeployOptions>,
 ): Promise<readonly PlannedStep[]> {
   const control = await context.control();
-  const { steps, warnings } = await persisting(context, () =>
-    gather(control.deployStack(stackMessages(stack, options), { signal: context.signal })),
+  const { steps, warnings } = await withRetries(context, () =>
+    collectPages(control.deployStack(stackMessages(stack, options), { signal: context.signal })),
   );
   for (const warning of warnings) warn(context, warning);
   return steps;

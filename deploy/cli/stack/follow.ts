@@ -2,12 +2,12 @@
 // deployment.
 
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
-import { plainText } from "../../../proto/base/plain-text.ts";
+import { sanitizeText } from "../../../proto/base/plain-text.ts";
 import { shortList } from "../../../proto/base/short-list.ts";
 import type { Deployment, DeploymentStep, StackRequest } from "../../../proto/gen/stacks.ts";
 import { Action, DeploymentState, hasEnded } from "../../../proto/model/stack.ts";
 import { type Context, print, warn } from "../context.ts";
-import { persisting } from "./persist.ts";
+import { withRetries } from "./persist.ts";
 import { actionLines, failureText, stepLines } from "./report.ts";
 
 const OUTPUT_LINES = 10;
@@ -52,19 +52,19 @@ export async function showSteps(
       onResponse();
       for (const step of steps) {
         const lines = detach ? actionLines(step) : stepLines(step, { before: known.get(step.id), quiet });
-        for (const line of lines) print(context, plainText(line));
+        for (const line of lines) print(context, sanitizeText(line));
         known.set(step.id, step);
       }
       if (deployment === undefined) continue;
       if (detach || hasEnded(deployment)) return deployment;
       if (deployment.state === DeploymentState.ROLLING_BACK && last?.state !== deployment.state && !quiet)
-        print(context, plainText(`Failed: ${deployment.reason}`));
+        print(context, sanitizeText(`Failed: ${deployment.reason}`));
       last = deployment;
     }
     throw new SwarmError("Unavailable", "the manager stopped responding");
   };
   try {
-    const deployment = await persisting(context, watch);
+    const deployment = await withRetries(context, watch);
     return { deployment, isChange: known.values().some(({ action }) => action !== Action.KEEP) };
   } catch (error) {
     if (last !== undefined)

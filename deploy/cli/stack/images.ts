@@ -3,10 +3,10 @@
 import type { ImageVolumes, RegistryLogin } from "../../../proto/gen/specs.ts";
 import type { StackService, StackSpec } from "../../../proto/gen/stacks.ts";
 import { parseImageReference } from "../../../proto/model/image-reference.ts";
-import { wholeService } from "../../../proto/model/objects.ts";
-import { pinnedImageOf, withPinned } from "../../../proto/model/service-image.ts";
+import { normalizeService } from "../../../proto/model/objects.ts";
+import { pinnedImageOf, withPinnedImage } from "../../../proto/model/service-image.ts";
 import type { Context } from "../context.ts";
-import { storedLogin } from "../registry/stored-login.ts";
+import { storedCredentials } from "../registry/stored-login.ts";
 import { type Pinned, imageVolumesOf, lookUpImage } from "../service/pinned-image.ts";
 import { servicesOf } from "./lists.ts";
 
@@ -33,7 +33,9 @@ export async function withDigests(
     const image = imageOf(service);
     const pinned = found.get(service) ?? built.get(image);
     const spec =
-      service.spec && pinned !== undefined && pinned.digest !== "" ? withPinned(service.spec, pinned) : service.spec;
+      service.spec && pinned !== undefined && pinned.digest !== ""
+        ? withPinnedImage(service.spec, pinned)
+        : service.spec;
     if (!volumes.has(image)) volumes.set(image, await imageVolumesOf(context, spec, pinned));
     services.push({ ...service, spec, imageVolumes: volumes.get(image) });
   }
@@ -48,7 +50,7 @@ async function lookUp(
   { built, mode }: { readonly mode: string; readonly built: ReadonlyMap<string, Pinned> },
 ): Promise<ReadonlyMap<StackService, Pinned>> {
   const deployed = (await servicesOf(context, stack.name)).flatMap(({ service }) =>
-    service === undefined ? [] : [wholeService(service)],
+    service === undefined ? [] : [normalizeService(service)],
   );
   const running = new Map(deployed.map((service) => [service.spec.name, pinnedImageOf(service)]));
   const questions = stack.services
@@ -57,7 +59,7 @@ async function lookUp(
     .filter(({ current, reference }) => mode !== "changed" || current?.image !== reference);
   const logins = new Map<string, RegistryLogin | undefined>();
   for (const domain of new Set(questions.map(({ reference }) => parseImageReference(reference).domain)))
-    logins.set(domain, await storedLogin(context, domain));
+    logins.set(domain, await storedCredentials(context, domain));
   const groups = Map.groupBy(questions, ({ current, reference }) =>
     [reference, current?.image, current?.digest].join(" "),
   ).values();

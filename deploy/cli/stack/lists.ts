@@ -4,7 +4,7 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 import type { ServiceWithCounts } from "../../../proto/gen/control.ts";
 import type { Task } from "../../../proto/gen/objects.ts";
 import { STACK_LABEL } from "../../../proto/model/stack.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, warn } from "../context.ts";
 import { type Columns, type ListOptions, formatList } from "../format/list.ts";
 import { filtersOf } from "../options.ts";
@@ -36,7 +36,7 @@ export async function listStackTasks(context: Context, stack: string, options: T
   let tasks: readonly Task[] = [];
   while (ids.length > 0) {
     const filters = [...filtersOf(options.filter), { key: "service", values: ids.splice(0, FILTER_VALUES_MAX) }];
-    tasks = tasks.concat((await gather(control.listTasks({ filters }, { signal: context.signal }))).tasks);
+    tasks = tasks.concat((await collectPages(control.listTasks({ filters }, { signal: context.signal }))).tasks);
   }
   if (tasks.length === 0) throw new SwarmError("NotFound", `nothing found in stack: ${stack}`);
   await printTasks(context, tasks, options);
@@ -57,5 +57,5 @@ async function labelled(
 ): Promise<readonly ServiceWithCounts[]> {
   const control = await context.control();
   const filters = [...filtersOf(filter), { key: "label", values: [label] }];
-  return (await gather(control.listServices({ filters }, { signal: context.signal }))).services;
+  return (await collectPages(control.listServices({ filters }, { signal: context.signal }))).services;
 }

@@ -4,13 +4,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { Context } from "../context.ts";
 
-const PATIENCE_MS = 60_000;
-const PAUSE_MS = 250;
+const RETRY_TIMEOUT_MS = 60_000;
+const RETRY_DELAY_MS = 250;
 
 /**
  * `call` invokes `onResponse` on each response, which resets the timeout. There is no retry if the daemon was never reached.
  */
-export async function persisting<T>(context: Context, call: (onResponse: () => void) => Promise<T>): Promise<T> {
+export async function withRetries<T>(context: Context, call: (onResponse: () => void) => Promise<T>): Promise<T> {
   const contact: { wasMade: boolean; lostAt?: number | undefined } = { wasMade: false };
   for (;;) {
     try {
@@ -19,8 +19,8 @@ export async function persisting<T>(context: Context, call: (onResponse: () => v
       if (!isSwarmError(error, "Unavailable", "Internal")) throw error;
       contact.wasMade ||= error.details["from"] === "daemon";
       contact.lostAt ??= context.now();
-      if (!contact.wasMade || context.now() - contact.lostAt >= PATIENCE_MS) throw error;
-      await sleep(PAUSE_MS);
+      if (!contact.wasMade || context.now() - contact.lostAt >= RETRY_TIMEOUT_MS) throw error;
+      await sleep(RETRY_DELAY_MS);
       context.signal.throwIfAborted();
     }
   }

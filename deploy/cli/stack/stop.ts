@@ -7,7 +7,7 @@ import { DeploymentState } from "../../../proto/model/stack.ts";
 import { type Context, print, warn } from "../context.ts";
 import { forEachRef } from "../refs.ts";
 import { type FollowOptions, followDeployment, showSteps } from "./follow.ts";
-import { persisting } from "./persist.ts";
+import { withRetries } from "./persist.ts";
 import { failureText } from "./report.ts";
 
 export async function removeStacks(context: Context, stacks: readonly string[], options: FollowOptions): Promise<void> {
@@ -15,7 +15,7 @@ export async function removeStacks(context: Context, stacks: readonly string[], 
   await forEachRef(context, stacks, async (stack) => {
     const request = { stack, requestId: newId(systemRandom) };
     try {
-      await persisting(context, () => control.removeStack(request, { signal: context.signal }));
+      await withRetries(context, () => control.removeStack(request, { signal: context.signal }));
     } catch (error) {
       if (!isSwarmError(error, "NotFound")) throw error;
       warn(context, `Nothing found in stack: ${stack}`);

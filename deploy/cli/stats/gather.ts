@@ -1,11 +1,11 @@
 // Fetches the nodes' stats and aggregates them for the cluster. A service's usage is the sum over all nodes.
 
 import { type Figures, StatsRequest, type StatsMessage, Usage } from "../../../proto/gen/figures.ts";
-import { UsageSums, sumOf, sumsByName } from "../../../proto/model/figures.ts";
+import { UsageSums, totalUsage, sumsByName } from "../../../proto/model/figures.ts";
 import type { Context } from "../context.ts";
 
 /** The data of one row. */
-export interface Entry {
+export interface StatsEntry {
   /** 0 for live stats. */
   readonly atMs: number;
   readonly usage: Usage;
@@ -14,7 +14,7 @@ export interface Entry {
 }
 
 /** Each list is sorted by name, then by time. */
-export interface Gathered extends Readonly<Record<"nodes" | "services" | "tasks", readonly Entry[]>> {
+export interface ClusterStats extends Readonly<Record<"nodes" | "services" | "tasks", readonly StatsEntry[]>> {
   /** Requested services that no node knows. */
   readonly unknown: readonly string[];
   readonly warnings: readonly string[];
@@ -24,7 +24,7 @@ export interface Gathered extends Readonly<Record<"nodes" | "services" | "tasks"
 
 const collator = new Intl.Collator("en", { numeric: true });
 
-export async function gather(context: Context, request: Partial<StatsRequest>): Promise<Gathered> {
+export async function fetchStats(context: Context, request: Partial<StatsRequest>): Promise<ClusterStats> {
   const control = await context.control();
   const messages = await Array.fromAsync(control.stats(StatsRequest.create(request), { signal: context.signal }));
   const timeOf = ({ atMs }: Figures): number => (request.range === undefined ? 0 : atMs);
@@ -35,7 +35,7 @@ export async function gather(context: Context, request: Partial<StatsRequest>): 
   );
   const nodes = steps.map(({ atMs, count, node, parts }) => {
     const shares = parts.flatMap((part) => sumsByName([part.node ?? Usage.create()], part.count / count));
-    return { atMs, node, usage: { ...sumOf(shares), name: node.name } };
+    return { atMs, node, usage: { ...totalUsage(shares), name: node.name } };
   });
   const idle = messages.flatMap(({ services }) => services).map((name) => Usage.create({ name }));
   const services = [...Map.groupBy(steps, ({ atMs }) => atMs)].flatMap(([atMs, ofNodes]) => {
@@ -51,9 +51,9 @@ export async function gather(context: Context, request: Partial<StatsRequest>): 
     parts.flatMap((part) => part.tasks).map((usage) => ({ atMs, node, usage })),
   );
   return {
-    nodes: inOrder(nodes),
-    services: inOrder(services),
-    tasks: inOrder(tasks),
+    nodes: sortEntries(nodes),
+    services: sortEntries(services),
+    tasks: sortEntries(tasks),
     unknown: messages
       .flatMap(({ unknownServices }) => unknownServices)
       .filter((name) => !services.some(({ usage }) => usage.name === name)),
@@ -62,10 +62,10 @@ export async function gather(context: Context, request: Partial<StatsRequest>): 
   };
 }
 
-export function inOrder(entries: readonly Entry[]): readonly Entry[] {
+export function sortEntries(entries: readonly StatsEntry[]): readonly StatsEntry[] {
   return entries.toSorted((a, b) => collator.compare(a.usage.name, b.usage.name) || a.atMs - b.atMs);
 }
 
-function nodeOf({ nodeId, nodeName }: StatsMessage): NonNullable<Entry["node"]> {
+function nodeOf({ nodeId, nodeName }: StatsMessage): NonNullable<StatsEntry["node"]> {
   return { id: nodeId, name: nodeName };
 }

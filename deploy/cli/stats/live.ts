@@ -4,20 +4,20 @@ import { systemClock } from "../../../proto/base/clock.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { StatsRequest } from "../../../proto/gen/figures.ts";
 import type { Context } from "../context.ts";
-import { type Gathered, gather } from "./gather.ts";
+import { type ClusterStats, fetchStats } from "./gather.ts";
 
 const EVERY_MS = 2_000;
 
-export async function* live(
+export async function* pollStats(
   context: Context,
   request: Partial<StatsRequest>,
-): AsyncGenerator<Gathered, never, undefined> {
+): AsyncGenerator<ClusterStats, never, undefined> {
   let askedMs = systemClock.monotonicMs();
-  yield await gather(context, request);
+  yield await fetchStats(context, request);
   for (;;) {
     await systemClock.sleep(Math.max(0, askedMs + EVERY_MS - systemClock.monotonicMs()), context.signal);
     askedMs = systemClock.monotonicMs();
-    yield await gather(context, request).catch((error: unknown) => {
+    yield await fetchStats(context, request).catch((error: unknown) => {
       if (!isSwarmError(error, "Unavailable") && !isSwarmError(error, "DeadlineExceeded")) throw error;
       return { nodes: [], services: [], tasks: [], unknown: [], warnings: [error.message], oldestMs: Infinity };
     });

@@ -1,10 +1,10 @@
 // Converts --at, --since, --until and --step to a range of whole minutes.
 
 import { invalid } from "../../../proto/base/errors.ts";
-import { parseMoment, printMoment } from "../../../proto/base/moment.ts";
+import { parseTimestamp, printTimestamp } from "../../../proto/base/moment.ts";
 import { parseDuration } from "../../../proto/base/units.ts";
 import type { FiguresRange } from "../../../proto/gen/figures.ts";
-import { HOUR_MS, MINUTE_MS, startOf } from "../../../proto/model/figures.ts";
+import { HOUR_MS, MINUTE_MS, stepStart } from "../../../proto/model/figures.ts";
 
 export type RangeFlags = Readonly<Partial<Record<"at" | "since" | "until" | "step", string>>>;
 
@@ -17,9 +17,9 @@ const ROWS = 30;
 export function rangeOf({ at, since, step, until }: RangeFlags, nowMs: number): FiguresRange | undefined {
   /** The current minute is not recorded yet, so the previous one is used. */
   const minuteOf = (name: string, text: string): number => {
-    const atMs = parseMoment(text, { name, nowMs });
-    if (atMs > nowMs) throw invalid(`--${name} ${printMoment(atMs)} is in the future`);
-    return Math.max(0, startOf(Math.min(atMs, nowMs - MINUTE_MS)));
+    const atMs = parseTimestamp(text, { name, nowMs });
+    if (atMs > nowMs) throw invalid(`--${name} ${printTimestamp(atMs)} is in the future`);
+    return Math.max(0, stepStart(Math.min(atMs, nowMs - MINUTE_MS)));
   };
   if (at !== undefined) {
     if ((since ?? until ?? step) !== undefined)
@@ -32,14 +32,14 @@ export function rangeOf({ at, since, step, until }: RangeFlags, nowMs: number): 
     return undefined;
   }
   const sinceMs = minuteOf("since", since);
-  const endMs = Math.min(startOf(nowMs), parseMoment(until ?? "now", { name: "until", nowMs }));
+  const endMs = Math.min(stepStart(nowMs), parseTimestamp(until ?? "now", { name: "until", nowMs }));
   if (endMs <= sinceMs)
-    throw invalid(`--until (${printMoment(endMs)}) must be after --since (${printMoment(sinceMs)})`);
+    throw invalid(`--until (${printTimestamp(endMs)}) must be after --since (${printTimestamp(sinceMs)})`);
   const untilMs = Math.ceil(endMs / MINUTE_MS) * MINUTE_MS;
   const leastMs = (untilMs - sinceMs) / ROWS;
   const fitting = STEPS_MS.find((ms) => ms >= leastMs) ?? Math.ceil(leastMs / DAY_MS) * DAY_MS;
   const stepMs = step === undefined ? fitting : parseDuration(step);
   if (stepMs <= 0 || stepMs % MINUTE_MS !== 0) throw invalid("--step must be whole minutes: 1m, 15m, 24h");
   // Redis stores precomputed averages for full hours.
-  return { sinceMs: stepMs % HOUR_MS === 0 ? startOf(sinceMs, { stepMs: HOUR_MS }) : sinceMs, untilMs, stepMs };
+  return { sinceMs: stepMs % HOUR_MS === 0 ? stepStart(sinceMs, { stepMs: HOUR_MS }) : sinceMs, untilMs, stepMs };
 }

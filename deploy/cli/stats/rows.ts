@@ -4,7 +4,7 @@ import { printBytes, printDecimalBytes } from "../../../proto/base/units.ts";
 import type { Usage } from "../../../proto/gen/figures.ts";
 import type { Columns, Row } from "../format/list.ts";
 import { percent } from "../format/percent.ts";
-import type { Entry } from "./gather.ts";
+import type { StatsEntry } from "./gather.ts";
 
 /** The columns after the name, most important first. */
 export const SERVICE_COLUMNS: Columns = [
@@ -20,11 +20,11 @@ export const NODE_COLUMNS: Columns = [...SERVICE_COLUMNS, ["DISK %", "DiskPerc"]
 const NONE = "--";
 
 /** Formats a service or one of its tasks. Connections are not counted per task. */
-export function serviceRow({ node, usage }: Entry): Row {
+export function serviceRow({ node, usage }: StatsEntry): Row {
   return { ...usageRow(usage), Node: node?.name ?? "", ...(node && { Connections: NONE }) };
 }
 
-export function nodeRow({ node, usage }: Entry): Row {
+export function nodeRow({ node, usage }: StatsEntry): Row {
   return {
     ...usageRow(usage),
     CPUPerc: percent(usage.cpus / usage.cpusTotal),

@@ -1,14 +1,14 @@
 // `service stats` and `node stats`: shows a live table or past usage.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
-import { printMoment } from "../../../proto/base/moment.ts";
-import { OTHERS } from "../../../proto/model/figures.ts";
+import { printTimestamp } from "../../../proto/base/moment.ts";
+import { OTHER_SERVICES } from "../../../proto/model/figures.ts";
 import { type Context, warn, writeAll } from "../context.ts";
 import { type Columns, formatList } from "../format/list.ts";
 import { nodeRef } from "../node/ref.ts";
 import { CLEAR_SCREEN } from "../screen.ts";
-import { type Gathered, gather, inOrder } from "./gather.ts";
-import { live } from "./live.ts";
+import { type ClusterStats, fetchStats, sortEntries } from "./gather.ts";
+import { pollStats } from "./live.ts";
 import { type RangeFlags, rangeOf } from "./range.ts";
 import { NODE_COLUMNS, SERVICE_COLUMNS, nodeRow, serviceRow } from "./rows.ts";
 
@@ -17,23 +17,23 @@ export interface StatsFlags extends RangeFlags {
   readonly stream: boolean;
 }
 
-interface Asked {
+interface StatsQuery {
   readonly kind: "service" | "node";
   readonly refs: readonly string[];
   readonly flags: StatsFlags;
 }
 
-export async function showStats(context: Context, query: Asked): Promise<void> {
+export async function showStats(context: Context, query: StatsQuery): Promise<void> {
   const { flags, kind, refs } = query;
   const range = rangeOf(flags, context.now());
   const request =
     kind === "service"
       ? { range, withServices: true, serviceRefs: refs }
       : { range, nodeRefs: await Promise.all(refs.map((ref) => nodeRef(context, ref))) };
-  if (range !== undefined) return showPast(context, await gather(context, request), query);
+  if (range !== undefined) return showPast(context, await fetchStats(context, request), query);
   const clear = flags.stream && context.stdout.isTTY === true ? CLEAR_SCREEN : "";
   let reported: readonly string[] = [];
-  for await (const found of live(context, request)) {
+  for await (const found of pollStats(context, request)) {
     await writeAll(context.stdout, clear + tableOf(found, query, context.now()));
     for (const warning of found.warnings)
       if (clear !== "" || !reported.includes(warning)) warn(context, `warning: ${warning}`);
@@ -42,18 +42,18 @@ export async function showStats(context: Context, query: Asked): Promise<void> {
   }
 }
 
-async function showPast(context: Context, found: Gathered, query: Asked): Promise<void> {
+async function showPast(context: Context, found: ClusterStats, query: StatsQuery): Promise<void> {
   for (const warning of found.warnings) warn(context, `warning: ${warning}`);
   const reach = Number.isFinite(found.oldestMs)
-    ? `Stats are available from ${printMoment(found.oldestMs)}.`
+    ? `Stats are available from ${printTimestamp(found.oldestMs)}.`
     : "Nodes record stats at the end of each minute.";
   if (found.nodes.length === 0) throw new SwarmError("NotFound", `No stats were recorded for that time. ${reach}`);
   const isNamed = query.kind === "service" && query.refs.length > 0;
-  const services = found.services.filter(({ usage }) => !isNamed || usage.name !== OTHERS);
+  const services = found.services.filter(({ usage }) => !isNamed || usage.name !== OTHER_SERVICES);
   if (services.length < found.services.length)
     warn(
       context,
-      `warning: a node had too many services to record individually: usage recorded as ${OTHERS} is not shown`,
+      `warning: a node had too many services to record individually: usage recorded as ${OTHER_SERVICES} is not shown`,
     );
   if (found.unknown.length > 0)
     throw new SwarmError("NotFound", `no such service, now or at that time: ${found.unknown.join(", ")}`);
@@ -62,12 +62,12 @@ async function showPast(context: Context, found: Gathered, query: Asked): Promis
 }
 
 /** `nowMs` is omitted for past usage. */
-function tableOf(found: Gathered, { flags, kind, refs }: Asked, nowMs?: number): string {
+function tableOf(found: ClusterStats, { flags, kind, refs }: StatsQuery, nowMs?: number): string {
   const isNodes = kind === "node";
-  const entries = isNodes ? found.nodes : inOrder([...found.services, ...found.tasks]);
+  const entries = isNodes ? found.nodes : sortEntries([...found.services, ...found.tasks]);
   const rows = entries.map((entry) => ({
     ...(isNodes ? nodeRow : serviceRow)(entry),
-    Time: printMoment(nowMs ?? entry.atMs),
+    Time: printTimestamp(nowMs ?? entry.atMs),
   }));
   const time: Columns = nowMs === undefined ? [["TIME", "Time"]] : [];
   const node: Columns = nowMs !== undefined && !isNodes && refs.length > 0 ? [["NODE", "Node"]] : [];

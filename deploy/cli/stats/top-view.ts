@@ -1,13 +1,13 @@
 // Formats `tsswarm top`: nodes and services, busiest first, truncated to the terminal's size. Pure.
 
-import { printMoment } from "../../../proto/base/moment.ts";
-import { plainLine } from "../../../proto/base/plain-text.ts";
-import { sumOf } from "../../../proto/model/figures.ts";
+import { printTimestamp } from "../../../proto/base/moment.ts";
+import { sanitizeLine } from "../../../proto/base/plain-text.ts";
+import { totalUsage } from "../../../proto/model/figures.ts";
 import { ellipsis } from "../format/ellipsis.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
-import type { Entry, Gathered } from "./gather.ts";
+import type { StatsEntry, ClusterStats } from "./gather.ts";
 import { NODE_COLUMNS, SERVICE_COLUMNS, nodeRow, serviceRow } from "./rows.ts";
-import { type Sort, VALUES } from "./sort.ts";
+import { type Sort, SORT_VALUES } from "./sort.ts";
 
 type Size = Readonly<Record<"columns" | "rows", number>>;
 
@@ -19,19 +19,19 @@ const WARNINGS_MAX = 3;
  * are shown.
  */
 export function topLines(
-  found: Gathered,
+  found: ClusterStats,
   { nowMs, size, sort }: { readonly sort: Sort; readonly nowMs: number; readonly size?: Size },
 ): readonly string[] {
   const { columns, rows } = size ?? { columns: Infinity, rows: Infinity };
-  const sorted = (entries: readonly Entry[]): readonly Entry[] =>
-    entries.toSorted((a, b) => VALUES[sort](b.usage) - VALUES[sort](a.usage));
-  const { tasks } = sumOf(found.nodes.map(({ usage }) => usage));
+  const sorted = (entries: readonly StatsEntry[]): readonly StatsEntry[] =>
+    entries.toSorted((a, b) => SORT_VALUES[sort](b.usage) - SORT_VALUES[sort](a.usage));
+  const { tasks } = totalUsage(found.nodes.map(({ usage }) => usage));
   const warnings = cut(
-    found.warnings.map((each) => `warning: ${plainLine(each)}`),
+    found.warnings.map((each) => `warning: ${sanitizeLine(each)}`),
     WARNINGS_MAX,
   );
   const head = [
-    `${printMoment(nowMs)}   Nodes: ${found.nodes.length}   Services: ${found.services.length}   Tasks: ${tasks}   By: ${sort}`,
+    `${printTimestamp(nowMs)}   Nodes: ${found.nodes.length}   Services: ${found.services.length}   Tasks: ${tasks}   By: ${sort}`,
     ...(size === undefined ? [] : [KEYS, ...warnings]),
   ];
   const nodes = narrowed(sorted(found.nodes).map(nodeRow), [nameColumn("NODE", columns), ...NODE_COLUMNS], columns);

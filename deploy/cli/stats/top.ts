@@ -1,12 +1,12 @@
 // `tsswarm top` without a container. It is interactive on a terminal and prints once otherwise.
 
-import { childOf } from "../../../proto/base/abort.ts";
+import { childSignal } from "../../../proto/base/abort.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { type Context, print, warn } from "../context.ts";
 import { CLEAR_SCREEN } from "../screen.ts";
 import { releaseInput, terminalSize } from "../terminal.ts";
-import { type Gathered, gather } from "./gather.ts";
-import { live } from "./live.ts";
+import { type ClusterStats, fetchStats } from "./gather.ts";
+import { pollStats } from "./live.ts";
 import type { Sort } from "./sort.ts";
 import { topLines } from "./top-view.ts";
 
@@ -22,7 +22,7 @@ const QUIT_KEYS = ["q", "\x03", "\x04"];
 
 export async function showTop(context: Context, { sort = "cpu", stream }: TopFlags): Promise<void> {
   if (stream && context.stdout.isTTY === true) return showScreen(context, sort);
-  const found = await gather(context, REQUEST);
+  const found = await fetchStats(context, REQUEST);
   print(context, topLines(found, { sort, nowMs: context.now() }).join("\n"));
   for (const warning of found.warnings) warn(context, `warning: ${warning}`);
 }
@@ -30,9 +30,9 @@ export async function showTop(context: Context, { sort = "cpu", stream }: TopFla
 /** The last screen remains visible after exit, as with top(1). */
 async function showScreen(context: Context, first: Sort): Promise<void> {
   const { stdin, stdout } = context;
-  const quit = childOf(context.signal);
+  const quit = childSignal(context.signal);
   let sort = first;
-  let found: Gathered | undefined;
+  let found: ClusterStats | undefined;
   const draw = (): void => {
     if (found === undefined) return;
     stdout.write(
@@ -49,7 +49,7 @@ async function showScreen(context: Context, first: Sort): Promise<void> {
   if (stdin.isTTY === true) stdin.on("data", press);
   stdout.on("resize", draw);
   try {
-    for await (found of live({ ...context, signal: quit.signal }, REQUEST)) draw();
+    for await (found of pollStats({ ...context, signal: quit.signal }, REQUEST)) draw();
   } catch (error) {
     if (!quit.signal.aborted || context.signal.aborted) throw error;
   } finally {

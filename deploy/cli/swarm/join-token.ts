@@ -2,7 +2,7 @@
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { type Context, print } from "../context.ts";
-import { onNewest } from "../on-newest.ts";
+import { retryOnConflict } from "../on-newest.ts";
 
 type Role = "worker" | "manager";
 
@@ -21,7 +21,7 @@ export async function showJoinToken(
   const { signal } = context;
   const control = await context.control();
   const rotated = { spec: undefined, rotateWorkerToken: role === "worker", rotateManagerToken: role === "manager" };
-  const cluster = await onNewest(async () => {
+  const cluster = await retryOnConflict(async () => {
     const found = await control.getCluster({}, { signal });
     if (options.rotate !== true) return found;
     return control.updateCluster({ version: found.meta?.version ?? 0, ...rotated }, { signal });

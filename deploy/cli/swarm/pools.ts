@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import type { AddressPool, ClusterSpec } from "../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
-import { collect, wholeNumber } from "../options.ts";
+import { collect, parseIntegerFlag } from "../options.ts";
 
 export interface PoolOptions {
   readonly defaultAddrPool?: readonly string[];
@@ -31,13 +31,15 @@ export function poolsOf(options: PoolOptions): Pick<ClusterSpec, "addressPools" 
   const size =
     length === undefined
       ? undefined
-      : wholeNumber(length, { flag: "--default-addr-pool-mask-length", min: 1, max: 29 });
+      : parseIntegerFlag(length, { flag: "--default-addr-pool-mask-length", min: 1, max: 29 });
   const named: readonly AddressPool[] = bases.map((base) => ({ base, size: size ?? MASK_LENGTH }));
   const changed: readonly AddressPool[] =
     size === undefined ? [] : DEFAULTS.addressPools.map(({ base }) => ({ base, size }));
   return {
     addressPools: named.length > 0 ? named : changed,
     dataPathPort:
-      dataPathPort === undefined ? 0 : wholeNumber(dataPathPort, { flag: "--data-path-port", min: 1_024, max: 49_151 }),
+      dataPathPort === undefined
+        ? 0
+        : parseIntegerFlag(dataPathPort, { flag: "--data-path-port", min: 1_024, max: 49_151 }),
   };
 }

@@ -2,13 +2,13 @@
 
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
-import { savedText } from "../../../proto/base/saved-text.ts";
+import { decodeTextFile } from "../../../proto/base/saved-text.ts";
 import { parseDuration } from "../../../proto/base/units.ts";
 import type { SetRedisRequest } from "../../../proto/gen/redis.ts";
 import { DAY_MS } from "../../../proto/model/archive.ts";
 import type { Context } from "../context.ts";
-import { readableBy } from "../options.ts";
-import { typedLine } from "../registry/prompt.ts";
+import { validatedBy } from "../options.ts";
+import { promptLine } from "../registry/prompt.ts";
 import { readBounded, readInput } from "../small-files.ts";
 
 export interface RedisOptions {
@@ -25,7 +25,7 @@ export function addRedisFlags(command: Command): Command {
     .option(
       "--redis-retention <duration>",
       "Retention period for records in Redis (h|d) (default 30d)",
-      readableBy(retention),
+      validatedBy(retention),
     )
     .option("--redis-rm", "Stop using Redis (existing records expire on their own)");
 }
@@ -49,9 +49,9 @@ function retention(text: string): number {
 }
 
 async function readUrl(context: Context): Promise<string> {
-  const { flawOf, lines } = savedText(
+  const { flawOf, lines } = decodeTextFile(
     context.stdin.isTTY === true
-      ? Buffer.from(await typedLine(context, "Redis URL: ", { isHidden: true }))
+      ? Buffer.from(await promptLine(context, "Redis URL: ", { isHidden: true }))
       : await readInput(context.stdin as AsyncIterable<Buffer>),
   );
   const url = lines.join("\n").trim();
@@ -62,7 +62,7 @@ async function readUrl(context: Context): Promise<string> {
 
 /** Extracts only the certificates, so that a private key in the same file is not sent. */
 function certificatesIn(path: string): string {
-  const text = savedText(readBounded(path)).lines.join("\n");
+  const text = decodeTextFile(readBounded(path)).lines.join("\n");
   const found = text.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g);
   if (found === null)
     throw new SwarmError("InvalidArgument", `--redis-ca ${path} contains no certificate in PEM format`);

@@ -6,14 +6,14 @@ import { parseBytes, parseDuration } from "../../../proto/base/units.ts";
 import { ClusterSpec, NodeRole, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { type Context, print } from "../context.ts";
 import { helpText, terminalWidth } from "../help.ts";
-import { collect, readableBy } from "../options.ts";
+import { collect, validatedBy } from "../options.ts";
 import { checkVolumePolicyKnown } from "../volume-policy.ts";
-import { addAbsentVerbs } from "./absent.ts";
+import { addUnsupportedCommands } from "./absent.ts";
 import { joinTokenText, showJoinToken } from "./join-token.ts";
 import { type PoolOptions, addPoolFlags, poolsOf } from "./pools.ts";
 import { addRedisFlags } from "./redis.ts";
 import { type SwarmUpdateOptions, addSettings, changeSettings, changedCluster, updateSwarm } from "./update.ts";
-import { addWebhookVerbs } from "./webhook.ts";
+import { addWebhookCommands } from "./webhook.ts";
 import { changeWebhooks, readWebhooks } from "./webhook-flags.ts";
 
 const AVAILABILITY: Readonly<Record<string, NodeSpec_Availability>> = {
@@ -52,8 +52,8 @@ interface JoinOptions {
 
 export function addSwarm(command: Command, context: Context): void {
   const { signal } = context;
-  addAbsentVerbs(command);
-  addWebhookVerbs(command, context);
+  addUnsupportedCommands(command);
+  addWebhookCommands(command, context);
   const addressFlags = (verb: Command): Command =>
     verb
       .option("--listen-addr <node-addr>", 'Listen address (format: "<ip|interface>[:port]")', "")
@@ -142,17 +142,17 @@ export function addSwarm(command: Command, context: Context): void {
     .option(
       "--task-history-bytes <bytes>",
       "Maximum size of the task history per service (default 1MiB)",
-      readableBy(parseBytes),
+      validatedBy(parseBytes),
     )
     .option(
       "--task-history-age <duration>",
       "Maximum age of ended tasks in the history (default 168h)",
-      readableBy(parseDuration),
+      validatedBy(parseDuration),
     )
     .option(
       "--node-prune-after <duration>",
       "Remove workers that have been down for this long (default 0 = never)",
-      readableBy(parseDuration),
+      validatedBy(parseDuration),
     )
     .option("--webhook-rm <webhook>", "Remove a webhook by ID or URL", collect)
     .action((options: SwarmUpdateOptions) => {

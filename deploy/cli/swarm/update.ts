@@ -3,26 +3,26 @@
 import { type Command, Option } from "commander";
 import { parseBytes, parseDuration } from "../../../proto/base/units.ts";
 import { ClusterSpec, type VolumePolicy } from "../../../proto/gen/specs.ts";
-import { ABSENT_SETTINGS } from "./absent.ts";
+import { UNSUPPORTED_SETTINGS } from "./absent.ts";
 import { type Context, print, warn } from "../context.ts";
-import { onNewest } from "../on-newest.ts";
-import { addAbsentFlags, readableBy, wholeNumber } from "../options.ts";
+import { retryOnConflict } from "../on-newest.ts";
+import { addUnsupportedFlags, validatedBy, parseIntegerFlag } from "../options.ts";
 import { CLUSTER_POLICIES, VOLUME_POLICY_FLAG, checkVolumePolicyKnown, parseVolumePolicy } from "../volume-policy.ts";
 import { type WebhookOptions, addWebhookFlags, changeWebhooks, readWebhooks } from "./webhook-flags.ts";
 import { type RedisOptions, redisRequest } from "./redis.ts";
 
 /** The settings that `swarm init` and `swarm update` have in common. */
 export function addSettings(command: Command): Command {
-  return addWebhookFlags(addAbsentFlags(command, ABSENT_SETTINGS))
+  return addWebhookFlags(addUnsupportedFlags(command, UNSUPPORTED_SETTINGS))
     .option(
       "--cert-expiry <duration>",
       "Validity period for node certificates (ns|us|ms|s|m|h) (default 2160h0m0s)",
-      readableBy(parseDuration),
+      validatedBy(parseDuration),
     )
     .option(
       "--dispatcher-heartbeat <duration>",
       "Dispatcher heartbeat period (ns|us|ms|s|m|h) (default 5s)",
-      readableBy(parseDuration),
+      validatedBy(parseDuration),
     )
     .addOption(
       new Option(
@@ -30,9 +30,9 @@ export function addSettings(command: Command): Command {
         'Default action when the node with a task\'s volume is unavailable ("wait", "empty") (default "wait" in new clusters)',
       )
         .choices(CLUSTER_POLICIES)
-        .argParser(readableBy(clusterPolicy)),
+        .argParser(validatedBy(clusterPolicy)),
     )
-    .option("--task-history-limit <int>", "Task history retention limit (default 5)", readableBy(historyLimit));
+    .option("--task-history-limit <int>", "Task history retention limit (default 5)", validatedBy(historyLimit));
 }
 
 export interface SwarmUpdateOptions extends WebhookOptions, RedisOptions {
@@ -89,7 +89,7 @@ export async function updateSwarm(context: Context, options: SwarmUpdateOptions)
 export async function changeSettings(context: Context, options: SwarmUpdateOptions): Promise<void> {
   const { signal } = context;
   const control = await context.control();
-  await onNewest(async () => {
+  await retryOnConflict(async () => {
     const { meta, spec } = await control.getCluster({}, { signal });
     const changed = changedCluster(spec ?? ClusterSpec.create(), options);
     await control.updateCluster(
@@ -104,5 +104,5 @@ function clusterPolicy(text: string): VolumePolicy {
 }
 
 function historyLimit(text: string): number {
-  return wholeNumber(text, { flag: "--task-history-limit", min: 0, max: 999_999_999 });
+  return parseIntegerFlag(text, { flag: "--task-history-limit", min: 0, max: 999_999_999 });
 }

@@ -9,7 +9,7 @@ import { ALERT_EVENTS, CA_BYTES_MAX, SECRET_PREFIX, checkWebhook } from "../../.
 import { type Context, print } from "../context.ts";
 import { readContent } from "../files/content.ts";
 import { collect } from "../options.ts";
-import { typedLine } from "../registry/prompt.ts";
+import { promptLine } from "../registry/prompt.ts";
 import { linesOf } from "../text.ts";
 import type { RedisOptions } from "./redis.ts";
 
@@ -81,7 +81,7 @@ export async function changeWebhooks(context: Context, { remove, set }: WebhookC
 
 async function readText(context: Context, path: string, { what }: { readonly what: string }): Promise<string> {
   if (path === "-" && context.stdin.isTTY === true && what !== "CA")
-    return (await typedLine(context, `Webhook ${what}: `, { isHidden: true })).trim();
+    return (await promptLine(context, `Webhook ${what}: `, { isHidden: true })).trim();
   const bytes = await readContent(context, path, { what: `webhook ${what}`, bytesMax: CA_BYTES_MAX });
   return linesOf(asUtf8(bytes), `the webhook ${what}`).join("\n").trim();
 }

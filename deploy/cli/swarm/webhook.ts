@@ -17,7 +17,7 @@ const COLUMNS: Columns = [
   ["ERROR", "Error"],
 ];
 
-export function addWebhookVerbs(swarm: Command, context: Context): void {
+export function addWebhookCommands(swarm: Command, context: Context): void {
   const command = swarm.command("webhook").description("List and test alert webhooks");
   command
     .command("ls")

@@ -5,9 +5,9 @@ import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Webhook } from "../../../proto/gen/alerts.ts";
 import { type FileDetails, FileKind } from "../../../proto/gen/files.ts";
 import type { BackupChunk } from "../../../proto/gen/local.ts";
-import { SEALED_BACKUP } from "../../../proto/model/sealed-backup.ts";
+import { ENCRYPTED_BACKUP_HEADER } from "../../../proto/model/sealed-backup.ts";
 import { URL_LOST } from "../../../proto/model/webhook.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, warn } from "../context.ts";
 import { readContent } from "../files/content.ts";
 import { linesOf } from "../text.ts";
@@ -32,7 +32,7 @@ export async function readPassphrase(context: Context, path: string | undefined)
 export async function* takeBackup(context: Context, passphrase: string): AsyncGenerator<BackupChunk> {
   let isSure = passphrase === "";
   for await (const piece of (await context.local()).backup({ passphrase }, { signal: context.signal })) {
-    isSure ||= Buffer.from(piece.chunk).toString().startsWith(SEALED_BACKUP);
+    isSure ||= Buffer.from(piece.chunk).toString().startsWith(ENCRYPTED_BACKUP_HEADER);
     if (!isSure)
       throw new SwarmError("FailedPrecondition", "this daemon cannot encrypt a backup: upgrade and restart it first");
     yield piece;
@@ -63,7 +63,7 @@ export async function warnOfEmptySecrets(context: Context): Promise<void> {
 async function secretsOf(context: Context): Promise<readonly FileDetails[]> {
   const request = { kind: FileKind.SECRET, filters: [], withData: false };
   const pages = (await context.control()).listFiles(request, { signal: context.signal });
-  return gather(pages).then(({ files }) => files, noneIfUnknown);
+  return collectPages(pages).then(({ files }) => files, noneIfUnknown);
 }
 
 async function webhooksOf(context: Context): Promise<readonly Webhook[]> {

@@ -1,8 +1,8 @@
 // `tsswarm events`: prints the daemon's events, one per line.
 
 import type { Command } from "commander";
-import { MOMENT_EXAMPLES, printMoment } from "../../../proto/base/moment.ts";
-import { plainLine } from "../../../proto/base/plain-text.ts";
+import { TIMESTAMP_EXAMPLES, printTimestamp } from "../../../proto/base/moment.ts";
+import { sanitizeLine } from "../../../proto/base/plain-text.ts";
 import { compileTemplate } from "../../../proto/base/template.ts";
 import type { EventMessage } from "../../docker/responses.ts";
 import { type Context, warn, writeAll } from "../context.ts";
@@ -22,13 +22,13 @@ export function addEvents(command: Command, context: Context): void {
       collectFilter,
     )
     .option("--format <string>", "Format output: 'json', or a Go template")
-    .option("--since <string>", `Show events since a time (${MOMENT_EXAMPLES})`)
+    .option("--since <string>", `Show events since a time (${TIMESTAMP_EXAMPLES})`)
     .option("--until <string>", "Stop at this time ('now' shows only past events)")
     .action(async (flags: Period & { filter?: readonly string[]; format?: string }) => {
       const show = formOf(flags.format);
       const period = periodQuery(flags, context.now());
       for await (const message of (await context.system()).events(period, filtersOf(flags.filter))) {
-        if ("Warning" in message) warn(context, `WARNING: ${plainLine(message.Warning)}`);
+        if ("Warning" in message) warn(context, `WARNING: ${sanitizeLine(message.Warning)}`);
         else await writeAll(context.stdout, `${show(message)}\n`);
       }
     });
@@ -47,9 +47,9 @@ function formOf(format: string | undefined): (event: EventMessage) => string {
 function lineOf({ Action, Actor, Type, timeNano }: EventMessage): string {
   const atUs = Math.round(timeNano / 1_000);
   const fraction = `.${String(atUs % 1_000_000).padStart(6, "0")}000`;
-  const time = printMoment(Math.floor(atUs / 1_000_000) * 1_000).replace(/(?<=T\d\d:\d\d:\d\d)/, fraction);
+  const time = printTimestamp(Math.floor(atUs / 1_000_000) * 1_000).replace(/(?<=T\d\d:\d\d:\d\d)/, fraction);
   const attributes = labelTexts(Actor.Attributes ?? {}).toSorted();
-  return plainLine(
+  return sanitizeLine(
     `${time} ${Type} ${Action} ${Actor.ID}${attributes.length > 0 ? ` (${attributes.join(", ")})` : ""}`,
   );
 }

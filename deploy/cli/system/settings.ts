@@ -34,7 +34,7 @@ type Setting =
   | "heartbeatPeriodMs"
   | "nodeCertExpiryMs";
 
-function inForce(spec: ClusterSpec): { readonly [K in Setting]: number } {
+function effectiveSettings(spec: ClusterSpec): { readonly [K in Setting]: number } {
   return {
     taskHistoryLimit: spec.taskHistoryLimit ?? DEFAULTS.taskHistoryLimit,
     taskHistoryBytes: spec.taskHistoryBytes ?? DEFAULTS.taskHistoryBytes,
@@ -46,7 +46,7 @@ function inForce(spec: ClusterSpec): { readonly [K in Setting]: number } {
 }
 
 export function settingsSections(spec: ClusterSpec): readonly Section[] {
-  const settings = inForce(spec);
+  const settings = effectiveSettings(spec);
   const { nodePruneAfterMs } = settings;
   return [
     [
@@ -66,7 +66,7 @@ export function settingsSections(spec: ClusterSpec): readonly Section[] {
 
 /** Docker's cluster spec fields, plus tsswarm's own under Orchestration. */
 export function settingsJson(spec: ClusterSpec): Record<string, unknown> {
-  const settings = inForce(spec);
+  const settings = effectiveSettings(spec);
   return {
     Name: spec.name,
     Orchestration: {

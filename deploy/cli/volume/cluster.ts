@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { printDecimalBytes } from "../../../proto/base/units.ts";
 import type { ClusterVolume } from "../../../proto/gen/volumes.ts";
 import { VOLUME_DRIVER } from "../../../proto/model/volume.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import { confirmed } from "../confirm.ts";
 import { type Context, print, warn } from "../context.ts";
 import { type Columns, type ListOptions, type Row, formatList } from "../format/list.ts";
@@ -28,7 +28,7 @@ export async function listClusterVolumes(
   // Measuring sizes walks every directory of every volume.
   const sizes = !quiet && (format === "table" || /Size|json/.test(format));
   const request = { filters: filtersOf(options.filter), sizes };
-  const { volumes, warnings } = await gather(control.listClusterVolumes(request, { signal: context.signal }));
+  const { volumes, warnings } = await collectPages(control.listClusterVolumes(request, { signal: context.signal }));
   const shown = quiet ? [...new Map(volumes.map((volume) => [volume.name, volume])).values()] : volumes;
   context.stdout.write(formatList({ rows: shown.map(rowOf), columns: COLUMNS, id: "Name" }, options));
   warnAll(context, warnings);

@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { printDecimalBytes } from "../../../proto/base/units.ts";
 import type { Volume } from "../../../proto/gen/local.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import { volumeJson } from "../../docker/volume.ts";
 import { confirmed } from "../confirm.ts";
 import { type Context, print } from "../context.ts";
@@ -58,7 +58,7 @@ export function addVolume(command: Command, context: Context): void {
     .action(async (options: { cluster?: boolean; filter?: readonly string[]; format?: string; quiet?: boolean }) => {
       if (options.cluster === true) return listClusterVolumes(context, options);
       const local = await context.local();
-      const { volumes } = await gather(local.listVolumes({ filters: filtersOf(options.filter) }, { signal }));
+      const { volumes } = await collectPages(local.listVolumes({ filters: filtersOf(options.filter) }, { signal }));
       context.stdout.write(formatList({ rows: volumes.map(volumeRow), columns: COLUMNS, id: "Name" }, options));
     });
 

@@ -2,19 +2,19 @@
 // environments in each file and then merges. Compose follows `include` and `extends`, merges, and resolves them last.
 
 import { dirname, join } from "node:path";
-import { ORIGIN, mapNamed, placeOf, refusal } from "../place.ts";
-import { type Reading, absolutePath } from "../reading.ts";
+import { ORIGIN, mapNamed, locationOf, errorAt } from "../place.ts";
+import { type ReadContext, absolutePath } from "../reading.ts";
 import { readModel } from "../schema/model.ts";
 import { LATEST_VERSION } from "../schema/version.ts";
 import type { Include, Model, Service } from "../types.ts";
-import { settleEnvironments, withEnvFiles } from "./environment.ts";
+import { resolveEnvironments, withEnvFiles } from "./environment.ts";
 import { resolveExtends } from "./extends.ts";
 import { mergeModels } from "./merge.ts";
 import type { Source, Sources } from "./sources.ts";
 
-export interface Combining {
+export interface CombineContext {
   readonly sources: Sources;
-  readonly reading: Reading;
+  readonly reading: ReadContext;
   /** "*" enables all profiles. */
   readonly profiles: readonly string[];
   /** The paths of the files that include these. */
@@ -28,17 +28,17 @@ const INCLUDE_DEPTH_MAX = 32;
  */
 const INCLUDE_VALUES = 500;
 
-export function combineForStack(files: readonly Source[], { sources, reading }: Combining): Model {
+export function combineForStack(files: readonly Source[], { sources, reading }: CombineContext): Model {
   const models = files
     .flatMap((file) => sources.roots(file, reading))
-    .map((root): Model => ({ version: LATEST_VERSION, ...settleEnvironments(readModel(root), reading) }));
+    .map((root): Model => ({ version: LATEST_VERSION, ...resolveEnvironments(readModel(root), reading) }));
   return models.reduce((base, over) => {
-    if (base.version !== over.version) throw refusal(placeOf(over, "version"), "the files have different versions");
+    if (base.version !== over.version) throw errorAt(locationOf(over, "version"), "the files have different versions");
     return mergeModels({ base, over }, "stack");
   });
 }
 
-export function combineForCompose(files: readonly Source[], how: Combining): Model {
+export function combineForCompose(files: readonly Source[], how: CombineContext): Model {
   const { sources, reading, profiles } = how;
   const models = files.flatMap((file) =>
     sources.roots(file, reading).flatMap((root) => {
@@ -51,7 +51,7 @@ export function combineForCompose(files: readonly Source[], how: Combining): Mod
   const isOn = ({ profiles: own = [] }: Service): boolean =>
     own.length === 0 || [...own, "*"].some((profile) => profiles.includes(profile));
   // The env files of disabled services need not exist. An including file may still enable those services.
-  const on = settleEnvironments(
+  const on = resolveEnvironments(
     { ...model, services: mapNamed(model.services, (each) => (isOn(each) ? each : undefined)) },
     reading,
   );
@@ -59,20 +59,20 @@ export function combineForCompose(files: readonly Source[], how: Combining): Mod
 }
 
 /** An included file is a separate project, with its own directory and its own .env. */
-function included(entry: Include, how: Combining): Model {
+function included(entry: Include, how: CombineContext): Model {
   const { reading, above, sources } = how;
-  const from = placeOf(entry);
+  const from = locationOf(entry);
   if (entry.path?.some((path) => /^(\w+:\/\/|git@)/.test(path)) === true)
-    throw refusal(from, "include supports only local files: download the file and use its path");
+    throw errorAt(from, "include supports only local files: download the file and use its path");
   const paths = (entry.path ?? []).map((path) => absolutePath(path, reading));
-  if (paths[0] === undefined) throw refusal(from, "include: path is required");
+  if (paths[0] === undefined) throw errorAt(from, "include: path is required");
   const again = paths.find((path) => above.includes(path));
   if (again !== undefined)
-    throw refusal(
+    throw errorAt(
       from,
       `include cycle detected: ${[...above, again].map((path) => sources.nameOf(path)).join(" -> ")}`,
     );
-  if (above.length > INCLUDE_DEPTH_MAX) throw refusal(from, `includes are nested more than ${INCLUDE_DEPTH_MAX} deep`);
+  if (above.length > INCLUDE_DEPTH_MAX) throw errorAt(from, `includes are nested more than ${INCLUDE_DEPTH_MAX} deep`);
   reading.spend(from, INCLUDE_VALUES);
   const directory = absolutePath(entry.project_directory ?? dirname(paths[0]), reading);
   const envFiles = entry.env_file?.map((path) => ({

@@ -2,8 +2,8 @@
 // files). text/env-file.ts parses the files.
 
 import { isSwarmError } from "../../../proto/base/errors.ts";
-import { mapNamed, own, placeOf, within } from "../place.ts";
-import { CHARACTERS_PER_VALUE, type Reading, type Variables } from "../reading.ts";
+import { mapNamed, own, locationOf, withErrorContext } from "../place.ts";
+import { CHARACTERS_PER_VALUE, type ReadContext, type Variables } from "../reading.ts";
 import { dotEnvEntries, rawEntries } from "../text/env-file.ts";
 import type { EnvFile, Model, Service } from "../types.ts";
 
@@ -11,15 +11,15 @@ import type { EnvFile, Model, Service } from "../types.ts";
  * The variables for interpolation. Variables that are already set override the files, and later files override earlier
  * ones.
  */
-export function withEnvFiles(files: readonly EnvFile[], reading: Reading): Variables {
+export function withEnvFiles(files: readonly EnvFile[], reading: ReadContext): Variables {
   return { ...entriesOf(files, { ...reading, dialect: "compose" }), ...reading.env };
 }
 
-export function settleEnvironments(model: Model, reading: Reading): Model {
-  return { ...model, services: mapNamed(model.services, (service) => settled(service, reading)) };
+export function resolveEnvironments(model: Model, reading: ReadContext): Model {
+  return { ...model, services: mapNamed(model.services, (service) => resolveEnvironment(service, reading)) };
 }
 
-function settled(service: Service, reading: Reading): Service {
+function resolveEnvironment(service: Service, reading: ReadContext): Service {
   const isStack = reading.dialect === "stack";
   const { env_file: envFiles = [], label_file: labelFiles = [] } = service;
   const env = isStack
@@ -33,7 +33,7 @@ function settled(service: Service, reading: Reading): Service {
   return { ...service, environment, labels, env_file: undefined, label_file: undefined };
 }
 
-function entriesOf(files: readonly EnvFile[], reading: Reading): Readonly<Record<string, string>> {
+function entriesOf(files: readonly EnvFile[], reading: ReadContext): Readonly<Record<string, string>> {
   let all: Readonly<Record<string, string>> = {};
   for (const file of files) {
     const text = textOf(file, reading);
@@ -43,14 +43,14 @@ function entriesOf(files: readonly EnvFile[], reading: Reading): Readonly<Record
       ? rawEntries(source, reading)
       : dotEnvEntries(source, { ...reading, env: { ...all, ...reading.env } });
     all = { ...all, ...Object.fromEntries(entries) };
-    reading.spend(placeOf(file), Object.keys(all).length + text.length / CHARACTERS_PER_VALUE);
+    reading.spend(locationOf(file), Object.keys(all).length + text.length / CHARACTERS_PER_VALUE);
   }
   return all;
 }
 
-function textOf(file: EnvFile, { files }: Reading): string {
+function textOf(file: EnvFile, { files }: ReadContext): string {
   try {
-    return within(placeOf(file), "env file", () => files.text(file.absolute));
+    return withErrorContext(locationOf(file), "env file", () => files.text(file.absolute));
   } catch (error) {
     if (file.required === false && isSwarmError(error, "NotFound")) return "";
     throw error;

@@ -37,7 +37,7 @@ function inPlace<T>(key: (item: T) => unknown): (pair: Pair<readonly T[]>) => re
   return ({ base, over = [] }) => [...new Map([...base, ...over].map((item) => [key(item), item])).values()];
 }
 
-const withoutDoubles = inPlace((item: unknown) => JSON.stringify(item));
+const withoutDuplicates = inPlace((item: unknown) => JSON.stringify(item));
 
 const BOTH: Readonly<Record<string, Rule>> = {
   "services.*.command": replaced,
@@ -104,7 +104,7 @@ function merge(pair: Pair, where: Where): unknown {
 function mergePlainly({ base, over }: Pair, where: Where): unknown {
   if (isMapping(base) && isMapping(over)) return mergeMappings({ base, over }, where);
   if (Array.isArray(base) && Array.isArray(over))
-    return where.dialect === "stack" ? base.concat(over) : withoutDoubles({ base, over });
+    return where.dialect === "stack" ? base.concat(over) : withoutDuplicates({ base, over });
   return where.dialect === "stack" && over === "" ? (base ?? over) : (over ?? base);
 }
 

@@ -1,7 +1,7 @@
 // Checks the references of services to top-level networks, volumes, secrets and configs. Compose checks them on load
 // and drops unused resources. `docker stack` checks them only on deploy.
 
-import { type Named, type Place, mapNamed, own, placeOf, refusal } from "../place.ts";
+import { type Named, type SourceLocation, mapNamed, own, locationOf, errorAt } from "../place.ts";
 import { dependenciesOf, networksOf } from "../schema/model.ts";
 import type { Model, Resource, Service } from "../types.ts";
 
@@ -10,7 +10,7 @@ type Kind = "network" | "volume" | "secret" | "config";
 interface Reference {
   readonly kind: Kind;
   readonly key: string;
-  readonly at: Place | undefined;
+  readonly at: SourceLocation | undefined;
 }
 
 function referencesOf(service: Service): readonly Reference[] {
@@ -24,9 +24,9 @@ function referencesOf(service: Service): readonly Reference[] {
     ...networksOf(service).map((key): Reference => ({
       kind: "network",
       key,
-      at: placeOf(service.networks ?? service, key),
+      at: locationOf(service.networks ?? service, key),
     })),
-    ...lists.flatMap(([kind, uses = []]) => uses.map((use) => ({ kind, key: use.source ?? "", at: placeOf(use) }))),
+    ...lists.flatMap(([kind, uses = []]) => uses.map((use) => ({ kind, key: use.source ?? "", at: locationOf(use) }))),
   ];
 }
 
@@ -36,7 +36,7 @@ export function checkReferences(model: Model): void {
     for (const { kind, key, at } of referencesOf(service)) {
       if (own<unknown>(model[`${kind}s`], key) !== undefined || (kind === "network" && key === "default")) continue;
       const orPath = kind === "volume" ? ", or start the path with ./" : "";
-      throw refusal(
+      throw errorAt(
         at,
         `service ${name}: undefined ${kind} "${key}": declare it under the top-level ${kind}s${orPath}`,
       );
@@ -47,14 +47,17 @@ export function checkReferences(model: Model): void {
 export function checkProject(model: Model): void {
   for (const [name, service] of Object.entries(model.services ?? {})) {
     if ((service.image ?? "") === "" && service.build === undefined && service.provider === undefined)
-      throw refusal(placeOf(service), `service ${name} has neither an image nor a build context specified`);
+      throw errorAt(locationOf(service), `service ${name} has neither an image nor a build context specified`);
     if ((service.network_mode ?? "") !== "" && Object.keys(service.networks ?? {}).length > 0)
-      throw refusal(placeOf(service, "network_mode"), `service ${name} has both network_mode and networks: remove one`);
+      throw errorAt(
+        locationOf(service, "network_mode"),
+        `service ${name} has both network_mode and networks: remove one`,
+      );
     const dependencies = dependenciesOf(service);
     for (const [other, { required }] of Object.entries(dependencies))
       if (required !== false && own(model.services, other) === undefined)
-        throw refusal(
-          placeOf(dependencies, other),
+        throw errorAt(
+          locationOf(dependencies, other),
           `service ${name} depends on undefined service "${other}": declare it, or enable it with --profile`,
         );
   }
@@ -62,7 +65,7 @@ export function checkProject(model: Model): void {
 }
 
 /** An external resource without a name is named after its key. */
-export function settleResources(model: Model, { keepsUnused }: { readonly keepsUnused: boolean }): Model {
+export function resolveResources(model: Model, { keepsUnused }: { readonly keepsUnused: boolean }): Model {
   const used = new Set(
     Object.values(model.services ?? {})
       .flatMap((service) => [...referencesOf(service), ...referencesOf({ secrets: service.build?.secrets })])

@@ -2,8 +2,8 @@
 // included or extended, and in either dialect.
 
 import { relative } from "node:path";
-import { type Place, refusal, within } from "../place.ts";
-import type { Files, Reading } from "../reading.ts";
+import { type SourceLocation, errorAt, withErrorContext } from "../place.ts";
+import type { Files, ReadContext } from "../reading.ts";
 import type { Field } from "../schema/field.ts";
 import { type YamlDocument, documentsOf } from "../text/tree.ts";
 
@@ -11,7 +11,7 @@ export interface Source {
   /** Absolute, or "-". */
   readonly path: string;
   /** The location of the reference, if another file refers to this one. */
-  readonly from?: Place | undefined;
+  readonly from?: SourceLocation | undefined;
 }
 
 export class Sources {
@@ -32,11 +32,11 @@ export class Sources {
   }
 
   /** Returns at least one document. `docker stack` reads only the first. */
-  roots(source: Source, reading: Reading): readonly Field[] {
+  roots(source: Source, reading: ReadContext): readonly Field[] {
     const all = this.#parsed(source);
     const [first, second] = all;
     if (first === undefined)
-      throw refusal(
+      throw errorAt(
         { file: this.nameOf(source.path), line: 1 },
         "top-level object must be a mapping: the file is empty",
       );
@@ -49,7 +49,7 @@ export class Sources {
     const known = this.#documents.get(path);
     if (known !== undefined) return known;
     const read = (): string => this.#files.text(path);
-    const text = from === undefined ? read() : within(from, "compose file", read);
+    const text = from === undefined ? read() : withErrorContext(from, "compose file", read);
     const documents = documentsOf({ file: this.nameOf(path), text }).filter(({ isEmpty }) => !isEmpty);
     this.#documents.set(path, documents);
     return documents;

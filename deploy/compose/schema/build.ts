@@ -1,14 +1,14 @@
 // Reads a service's `build` into its long form.
 
 import { mapNamed } from "../place.ts";
-import { type Reading, absolutePath } from "../reading.ts";
+import { type ReadContext, absolutePath } from "../reading.ts";
 import type { Build } from "../types.ts";
 import { type Field, type Reader, fields, list, named, skippedByStack } from "./field.ts";
 import { fileReference, hosts, shortFor, ulimit } from "./service-forms.ts";
 import { anything, flag, labels, size, text, texts, variables, word } from "./values.ts";
 
 /** Compose makes paths absolute, because each included file has its own directory. */
-function place(written: string, reading: Reading): string {
+function contextPath(written: string, reading: ReadContext): string {
   return reading.dialect === "stack" || written.includes(":") ? written : absolutePath(written, reading);
 }
 
@@ -23,7 +23,7 @@ export const build: Reader<Build> = shortFor(
   "context",
   fields(
     {
-      context: (field) => place(text(field), field.reading),
+      context: (field) => contextPath(text(field), field.reading),
       dockerfile: text,
       args: variables,
       labels,
@@ -31,7 +31,7 @@ export const build: Reader<Build> = shortFor(
       extra_hosts: hosts,
       network: text,
       target: text,
-      additional_contexts: (field) => mapNamed(labels(field), (written) => place(written, field.reading)),
+      additional_contexts: (field) => mapNamed(labels(field), (written) => contextPath(written, field.reading)),
       cache_to: texts,
       dockerfile_inline: text,
       entitlements: texts,

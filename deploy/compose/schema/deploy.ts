@@ -2,7 +2,7 @@
 // built, as in Docker.
 
 import type { Deploy } from "../types.ts";
-import { type Reader, composeOnly, fields, list, wrong } from "./field.ts";
+import { type Reader, composeOnly, fields, list, fieldError } from "./field.ts";
 import { anything, count, duration, integer, labels, number, oneOf, quantity, size, text } from "./values.ts";
 
 const updateConfig = fields({
@@ -37,6 +37,6 @@ export const deploy: Reader<Deploy> = fields({
   }),
   endpoint_mode: text,
   "x-tsswarm": (field): never => {
-    throw wrong(field, "must be a key of the service itself, next to deploy");
+    throw fieldError(field, "must be a key of the service itself, next to deploy");
   },
 });

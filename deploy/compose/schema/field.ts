@@ -2,16 +2,16 @@
 // Errors use Docker's wording, prefixed with the file and the line.
 
 import type { SwarmError } from "../../../proto/base/errors.ts";
-import { type Named, ORIGIN, type Origin, type Place, type Placed, own, refusal } from "../place.ts";
-import { CHARACTERS_PER_VALUE, type Reading } from "../reading.ts";
+import { type Named, ORIGIN, type Origin, type SourceLocation, type Located, own, errorAt } from "../place.ts";
+import { CHARACTERS_PER_VALUE, type ReadContext } from "../reading.ts";
 import type { Node } from "../text/tree.ts";
-import type { Said } from "../types.ts";
+import type { Mapping } from "../types.ts";
 
 export interface Field {
   readonly node: Node;
   /** The keys and indexes from the root of the file. */
   readonly path: readonly string[];
-  readonly reading: Reading;
+  readonly reading: ReadContext;
 }
 
 export type Reader<T> = (field: Field) => T;
@@ -22,21 +22,21 @@ export function pathOf({ path }: Field): string {
   return path.length === 0 ? "(root)" : path.join(".");
 }
 
-export function wrong(field: Field, words: string): SwarmError {
-  return refusal(field.node.at, `${pathOf(field)} ${words}`);
+export function fieldError(field: Field, words: string): SwarmError {
+  return errorAt(field.node.at, `${pathOf(field)} ${words}`);
 }
 
 /**
  * Rejects input that `docker stack` does not accept. Users never see this error: the files are read again in the
  * Compose dialect.
  */
-export function needCompose(field: Field): void {
-  if (field.reading.dialect === "stack") throw wrong(field, "requires the Compose dialect");
+export function requireCompose(field: Field): void {
+  if (field.reading.dialect === "stack") throw fieldError(field, "requires the Compose dialect");
 }
 
 export function composeOnly<T>(read: Reader<T>): Reader<T> {
   return (field) => {
-    needCompose(field);
+    requireCompose(field);
     return read(field);
   };
 }
@@ -51,7 +51,7 @@ export function orNull<T>(read: Reader<T>): Reader<T | undefined> {
 }
 
 function child({ path, reading }: Field, key: string, node: Node): Field {
-  if (path.length > DEPTH_MAX) throw refusal(node.at, `values are nested more than ${DEPTH_MAX} deep`);
+  if (path.length > DEPTH_MAX) throw errorAt(node.at, `values are nested more than ${DEPTH_MAX} deep`);
   reading.spend(node.at, 1 + key.length / CHARACTERS_PER_VALUE);
   return { node, path: [...path, key], reading };
 }
@@ -64,7 +64,7 @@ export function member(field: Field | undefined, key: string): Field | undefined
 
 export function list<T>(read: Reader<T>): Reader<readonly T[]> {
   return (field) => {
-    if (field.node.kind !== "list") throw wrong(field, "must be a list");
+    if (field.node.kind !== "list") throw fieldError(field, "must be a list");
     const items = field.node.items.map((node, index) => child(field, String(index), node));
     return items.filter(({ node }) => node.at.tag !== "!reset").map(read);
   };
@@ -77,8 +77,8 @@ export function oneOrList<T>(read: Reader<T>): Reader<readonly T[]> {
 /** A mapping with user-chosen keys. */
 export function named<T>(read: (field: Field, key: string) => T | undefined): Reader<Named<T>> {
   return (field) => {
-    if (field.node.kind !== "mapping") throw wrong(field, "must be a mapping");
-    const keys = new Map<string, Place>();
+    if (field.node.kind !== "mapping") throw fieldError(field, "must be a mapping");
+    const keys = new Map<string, SourceLocation>();
     const entries: (readonly [string, T])[] = [];
     for (const [key, node] of field.node.entries) {
       const entry = child(field, key, node);
@@ -94,38 +94,41 @@ export function named<T>(read: (field: Field, key: string) => T | undefined): Re
 export function objects<T>(read: Reader<T>): Reader<Named<T>> {
   return named((entry, name) => {
     if (/^[\w.-]+$/.test(name)) return read(entry);
-    throw additional(entry, ": a name may contain only letters, digits, '.', '_' and '-'");
+    throw unknownKeyError(entry, ": a name may contain only letters, digits, '.', '_' and '-'");
   });
 }
 
 type Shape = Readonly<Record<string, Reader<unknown>>>;
-type Fields<S extends Shape> = Said<{ [K in keyof S]: ReturnType<S[K]> }>;
+type Fields<S extends Shape> = Mapping<{ [K in keyof S]: ReturnType<S[K]> }>;
 
 /** Rejects an unknown key, unless it starts with "x-". */
 export function extension<T>(read: Reader<T>): Reader<T> {
   return (field) => {
-    if (field.path.at(-1)?.startsWith("x-") !== true) throw additional(field);
+    if (field.path.at(-1)?.startsWith("x-") !== true) throw unknownKeyError(field);
     return read(field);
   };
 }
 
 /** A mapping with the keys of `shape`, in that order. `other` reads any other key. */
-export function fields<S extends Shape>(shape: S, other: Reader<unknown> = extension(needCompose)): Reader<Fields<S>> {
+export function fields<S extends Shape>(
+  shape: S,
+  other: Reader<unknown> = extension(requireCompose),
+): Reader<Fields<S>> {
   const read = named((entry, key) => (own(shape, key) ?? other)(entry));
   const order = Object.keys(shape);
   return (field) => {
     const found = read(field);
     const known = order.filter((key) => key in found).map((key) => [key, found[key]] as const);
-    return placed(field, { ...Object.fromEntries(known), ...found }, found[ORIGIN]?.keys) as Fields<S>;
+    return located(field, { ...Object.fromEntries(known), ...found }, found[ORIGIN]?.keys) as Fields<S>;
   };
 }
 
 /** Attaches the location of a short form to its long form. */
-export function placed<T extends object>(field: Field, value: T, keys: Origin["keys"] = new Map()): T & Placed {
+export function located<T extends object>(field: Field, value: T, keys: Origin["keys"] = new Map()): T & Located {
   return { ...value, [ORIGIN]: { at: field.node.at, keys, kind: "fields" } };
 }
 
-function additional(field: Field, why = ""): SwarmError {
+function unknownKeyError(field: Field, why = ""): SwarmError {
   const key = field.path.at(-1) ?? "";
-  return wrong({ ...field, path: field.path.slice(0, -1) }, `Additional property ${key} is not allowed${why}`);
+  return fieldError({ ...field, path: field.path.slice(0, -1) }, `Additional property ${key} is not allowed${why}`);
 }

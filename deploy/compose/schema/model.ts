@@ -1,13 +1,13 @@
 // Reads the top level of a Compose file into the model. Includes and merging are handled in project/.
 
-import { type Named, isMapping, refusal } from "../place.ts";
+import { type Named, isMapping, errorAt } from "../place.ts";
 import type { Dependency, Model, Service } from "../types.ts";
 import { type Field, composeOnly, extension, fields, list, named, objects } from "./field.ts";
 import { config, network, secret, volume } from "./resources.ts";
 import { shortFor } from "./service-forms.ts";
 import { service } from "./service.ts";
 import { anything, text, textOrTexts } from "./values.ts";
-import { checkAge, version } from "./version.ts";
+import { checkVersionKeys, version } from "./version.ts";
 
 const include = shortFor("path", fields({ path: textOrTexts, env_file: textOrTexts, project_directory: text }));
 
@@ -27,9 +27,9 @@ const top = fields(
 );
 
 export function readModel(field: Field): Model {
-  if (field.node.kind !== "mapping") throw refusal(field.node.at, "top-level object must be a mapping");
+  if (field.node.kind !== "mapping") throw errorAt(field.node.at, "top-level object must be a mapping");
   const model = top(field);
-  checkAge(field, model);
+  checkVersionKeys(field, model);
   return model;
 }
 

@@ -3,8 +3,8 @@
 
 import { absolutePath } from "../reading.ts";
 import type { ServiceMount } from "../types.ts";
-import { type Field, composeOnly, fields, placed, wrong } from "./field.ts";
-import { anything, fileMode, flag, labels, oneOf, passedOver, size, text, word } from "./values.ts";
+import { type Field, composeOnly, fields, located, fieldError } from "./field.ts";
+import { anything, fileMode, flag, labels, oneOf, ignoredKey, size, text, word } from "./values.ts";
 
 const longMount = fields({
   type: text,
@@ -19,10 +19,10 @@ const longMount = fields({
       recursive: oneOf("enabled", "disabled", "writable", "readonly"),
       selinux: text,
     },
-    passedOver,
+    ignoredKey,
   ),
-  volume: fields({ nocopy: flag, subpath: text, labels }, passedOver),
-  tmpfs: fields({ size: (field) => Number(size(word)(field)), mode: fileMode }, passedOver),
+  volume: fields({ nocopy: flag, subpath: text, labels }, ignoredKey),
+  tmpfs: fields({ size: (field) => Number(size(word)(field)), mode: fileMode }, ignoredKey),
   image: composeOnly(anything),
 });
 
@@ -34,37 +34,37 @@ export function mount(field: Field): ServiceMount {
   const read = field.node.kind === "mapping" ? longMount(required(field)) : shortMount(field);
   const { type, source = "" } = read;
   if (type !== "bind" || WINDOWS_PATH.test(source)) return read;
-  if (source === "") throw wrong(field, 'invalid mount config for type "bind": field Source must not be empty');
+  if (source === "") throw fieldError(field, 'invalid mount config for type "bind": field Source must not be empty');
   return { ...read, source: absolutePath(source, field.reading) };
 }
 
 function required(field: Field): Field {
   if (field.node.kind === "mapping" && field.node.entries.has("type")) return field;
-  throw wrong(field, "type is required; the short form is SOURCE:TARGET, without a space after the colon");
+  throw fieldError(field, "type is required; the short form is SOURCE:TARGET, without a space after the colon");
 }
 
 function shortMount(field: Field): ServiceMount {
   const written = text(field);
   const sections = sectionsOf(written);
   if (sections.length === 0 || sections.includes("") || written.endsWith(":"))
-    throw wrong(field, `invalid spec: ${written}: empty section between colons`);
-  if (sections.length > 3) throw wrong(field, `invalid spec: ${written}: too many colons`);
+    throw fieldError(field, `invalid spec: ${written}: empty section between colons`);
+  if (sections.length > 3) throw fieldError(field, `invalid spec: ${written}: too many colons`);
   const [source = "", target, flags = ""] = sections;
   const isCompose = field.reading.dialect === "compose";
-  const plainVolume = isCompose ? placed(field, {}) : undefined;
-  if (target === undefined) return placed(field, { type: "volume", target: source, volume: plainVolume });
+  const plainVolume = isCompose ? located(field, {}) : undefined;
+  if (target === undefined) return located(field, { type: "volume", target: source, volume: plainVolume });
   const isBind = /^([./~]|\\\\|\p{L}:)/u.test(source);
   const last = (pattern: RegExp): string | undefined => flags.split(",").findLast((each) => pattern.test(each));
   const propagation = last(/^r?(private|shared|slave)$/);
   const ofCompose = isBind && isCompose;
   const bind = ofCompose ? { propagation, create_host_path: true, selinux: last(/^z$/i) } : { propagation };
-  return placed(field, {
+  return located(field, {
     type: isBind ? "bind" : "volume",
     source,
     target,
     read_only: last(/^r[ow]$/) === "ro",
-    bind: ofCompose || propagation !== undefined ? placed(field, bind) : undefined,
-    volume: last(/^nocopy$/) !== undefined ? placed(field, { nocopy: true }) : isBind ? undefined : plainVolume,
+    bind: ofCompose || propagation !== undefined ? located(field, bind) : undefined,
+    volume: last(/^nocopy$/) !== undefined ? located(field, { nocopy: true }) : isBind ? undefined : plainVolume,
   });
 }
 

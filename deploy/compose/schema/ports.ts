@@ -5,7 +5,7 @@ import { isIP } from "node:net";
 import { expandPortRange } from "../../../proto/parse/port-range.ts";
 import { sortedBy } from "../place.ts";
 import type { Port } from "../types.ts";
-import { type Field, composeOnly, fields, list, needCompose, placed, wrong } from "./field.ts";
+import { type Field, composeOnly, fields, list, requireCompose, located, fieldError } from "./field.ts";
 import { count, text, word } from "./values.ts";
 
 const longPort = fields({
@@ -30,13 +30,14 @@ export function ports(field: Field): readonly Port[] {
 function published(field: Field): number | string {
   const value = field.node.kind === "string" ? text(field) : "0";
   if (value !== "" && !/^\d+-\d+$/.test(value)) return count(field);
-  needCompose(field);
+  requireCompose(field);
   return value === "" ? 0 : value;
 }
 
 function shortPorts(field: Field): readonly Port[] {
   const written = word(field);
-  const bad = (why: string): Error => wrong(field, `Does not match format 'ports': "${written.slice(0, 80)}": ${why}`);
+  const bad = (why: string): Error =>
+    fieldError(field, `Does not match format 'ports': "${written.slice(0, 80)}": ${why}`);
   const [, bracketed = "", outer = "", inner, suffix = ""] = (written.length > 200 ? null : SHORT.exec(written)) ?? [];
   if (inner === undefined) throw bad("use [PUBLISHED:]TARGET[/PROTOCOL], such as 8080:80 or 53:53/udp");
   const address = bracketed.replace(/^\[(.*)\]$/, "$1");
@@ -49,7 +50,7 @@ function shortPorts(field: Field): readonly Port[] {
   field.reading.spend(field.node.at, outers.length * 2);
   const protocol = suffix === "" ? "tcp" : suffix.toLowerCase();
   const port = (from: number | string, index: number): Port =>
-    placed(field, {
+    located(field, {
       mode: "ingress",
       host_ip: address,
       target: targets[index] ?? targets[0],
@@ -58,7 +59,7 @@ function shortPorts(field: Field): readonly Port[] {
     });
   const isCompose = field.reading.dialect === "compose";
   if (isCompose && outers.length > targets.length) return [port(outer, 0)];
-  if (!isCompose && namesAddress({ host_ip: address }))
+  if (!isCompose && hasHostIp({ host_ip: address }))
     field.reading.warnings.add(
       field.node.at,
       `the IP address in ${written} is not supported: services listen on all addresses`,
@@ -66,6 +67,6 @@ function shortPorts(field: Field): readonly Port[] {
   return sortedBy(outers.map(port), ({ target }) => String(target));
 }
 
-export function namesAddress({ host_ip: address = "" }: Port): boolean {
+export function hasHostIp({ host_ip: address = "" }: Port): boolean {
   return !["", "0.0.0.0", "::"].includes(address);
 }

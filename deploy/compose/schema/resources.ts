@@ -4,8 +4,8 @@
 import { mapNamed } from "../place.ts";
 import { absolutePath } from "../reading.ts";
 import type { FileObject, Network, Resource, Volume } from "../types.ts";
-import { type Field, type Reader, composeOnly, extension, fields, list, member, placed, wrong } from "./field.ts";
-import { anything, flag, labels, options, passedOver, size, text } from "./values.ts";
+import { type Field, type Reader, composeOnly, extension, fields, list, member, located, fieldError } from "./field.ts";
+import { anything, flag, labels, options, ignoredKey, size, text } from "./values.ts";
 
 const oldExternal = fields({ name: text });
 const extensions = extension(anything);
@@ -26,14 +26,14 @@ function externalName(field: Field, { name = "" }: Resource): string {
   const written = member(field, "external");
   const old = written?.node.kind === "mapping" ? (oldExternal(written).name ?? "") : "";
   if (old === "") return name;
-  if (name !== "" && name !== old) throw wrong(field, "external.name and name conflict; only use name");
+  if (name !== "" && name !== old) throw fieldError(field, "external.name and name conflict; only use name");
   return old;
 }
 
 /** The definition may be empty. `docker stack` keeps its x- keys only if it is external. */
 function networkOrVolume(read: Reader<Network>): Reader<Network> {
   return (field) => {
-    const found: Network = field.node.kind === "null" ? placed(field, {}) : resource(read)(field);
+    const found: Network = field.node.kind === "null" ? located(field, {}) : resource(read)(field);
     if (found.external === true || field.reading.dialect === "compose") return found;
     return mapNamed<unknown, unknown>(found, (value, key) => (/^x-(?!cluster-spec$)/.test(key) ? undefined : value));
   };
@@ -67,12 +67,12 @@ const NETWORK = {
 
 export const network: Reader<Network> = networkOrVolume(fields(NETWORK, extensions));
 
-const topologies = list(fields({ segments: labels }, passedOver));
+const topologies = list(fields({ segments: labels }, ignoredKey));
 const CLUSTER_VOLUME = {
   group: text,
   access_mode: anything,
-  accessibility_requirements: fields({ requisite: topologies, preferred: topologies }, passedOver),
-  capacity_range: fields({ required_bytes: size(text), limit_bytes: size(text) }, passedOver),
+  accessibility_requirements: fields({ requisite: topologies, preferred: topologies }, ignoredKey),
+  capacity_range: fields({ required_bytes: size(text), limit_bytes: size(text) }, ignoredKey),
   secrets: anything,
   availability: text,
 };
@@ -82,7 +82,7 @@ const VOLUME = {
   driver_opts: options,
   external,
   labels,
-  "x-cluster-spec": fields(CLUSTER_VOLUME, passedOver),
+  "x-cluster-spec": fields(CLUSTER_VOLUME, ignoredKey),
 };
 const anyVolume = networkOrVolume(fields(VOLUME, extensions));
 
@@ -90,7 +90,7 @@ export function volume(field: Field): Volume {
   const found = anyVolume(field);
   const other = (["driver", "driver_opts", "labels"] as const).find((key) => Object.keys(found[key] ?? {}).length > 0);
   if (found.external === true && other !== undefined)
-    throw wrong(field, `has conflicting parameters "external" and "${other}"`);
+    throw fieldError(field, `has conflicting parameters "external" and "${other}"`);
   return found;
 }
 
@@ -101,7 +101,7 @@ function withFile(read: Reader<FileObject>): Reader<FileObject> {
     const found = resource(read)(field);
     const { file, driver = "" } = found;
     if (found.external === true) return found;
-    if (driver !== "" && file !== undefined) throw wrong(field, "driver and file conflict; only use one");
+    if (driver !== "" && file !== undefined) throw fieldError(field, "driver and file conflict; only use one");
     if (file !== undefined) return { ...found, file: absolutePath(file, field.reading) };
     return driver === "" && field.reading.dialect === "stack" ? { ...found, file: field.reading.directory } : found;
   };

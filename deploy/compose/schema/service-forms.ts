@@ -2,7 +2,7 @@
 
 import { resolve } from "node:path";
 import { splitWords } from "../../../proto/parse/words.ts";
-import { type Named, sortedBy, within } from "../place.ts";
+import { type Named, sortedBy, withErrorContext } from "../place.ts";
 import { absolutePath } from "../reading.ts";
 import type { Attachment, Dependency, EnvFile, FileUse, Ulimit } from "../types.ts";
 import {
@@ -12,21 +12,21 @@ import {
   fields,
   list,
   named,
-  needCompose,
+  requireCompose,
   objects,
   oneOrList,
   pathOf,
-  placed,
-  wrong,
+  located,
+  fieldError,
 } from "./field.ts";
-import { fileMode, flag, integer, listed, number, oneOf, options, passedOver, text, texts } from "./values.ts";
+import { fileMode, flag, integer, listed, number, oneOf, options, ignoredKey, text, texts } from "./values.ts";
 
 /** Reads a mapping, or a string that is short for `{ key: string }`. */
 export function shortFor<T>(key: string, read: Reader<T>): Reader<T> {
   return (field) => {
     const { node } = field;
     if (node.kind === "mapping") return read(field);
-    if (node.kind !== "string") throw wrong(field, "must be a string or a mapping");
+    if (node.kind !== "string") throw fieldError(field, "must be a string or a mapping");
     return read({ ...field, node: { kind: "mapping", at: node.at, entries: new Map([[key, node]]) } });
   };
 }
@@ -40,7 +40,7 @@ export function command(field: Field): readonly string[] | null {
       field.node.at,
       "the command contains a no-break space, which does not separate arguments",
     );
-  return within(field.node.at, pathOf(field), () => splitWords(line, field.reading.dialect));
+  return withErrorContext(field.node.at, pathOf(field), () => splitWords(line, field.reading.dialect));
 }
 
 export function healthTest(field: Field): readonly string[] {
@@ -63,17 +63,17 @@ export function hosts(field: Field): readonly string[] {
 
 export const fileReference: Reader<FileUse> = shortFor(
   "source",
-  fields({ source: text, target: text, uid: text, gid: text, mode: fileMode }, passedOver),
+  fields({ source: text, target: text, uid: text, gid: text, mode: fileMode }, ignoredKey),
 );
 
 const longEnvFile = shortFor("path", fields({ path: text, required: flag, format: oneOf("raw") }));
 
 export function envFile(field: Field): EnvFile {
   const { node, reading } = field;
-  if (node.kind === "mapping") needCompose(field);
+  if (node.kind === "mapping") requireCompose(field);
   const entry = longEnvFile(field);
   const { path } = entry;
-  if (path === undefined) throw wrong(field, "path is required");
+  if (path === undefined) throw fieldError(field, "path is required");
   return {
     ...entry,
     absolute: reading.dialect === "stack" ? resolve(reading.directory, path) : absolutePath(path, reading),
@@ -88,7 +88,7 @@ const dependency = fields({
 
 export function dependsOn(field: Field): readonly string[] | Named<Dependency> {
   if (field.reading.dialect === "stack") return texts(field);
-  const usual = placed(field, { condition: "service_started", required: true } as const);
+  const usual = located(field, { condition: "service_started", required: true } as const);
   if (field.node.kind === "list") return listed(field, (name) => [name, usual]);
   return objects((entry) => ({ ...usual, ...dependency(entry) }))(field);
 }
@@ -115,6 +115,7 @@ const softAndHard = fields({ soft: integer, hard: integer });
 export function ulimit(field: Field): Ulimit {
   if (field.node.kind !== "mapping") return integer(field);
   const limit = softAndHard(field);
-  for (const key of ["soft", "hard"] as const) if (limit[key] === undefined) throw wrong(field, `${key} is required`);
+  for (const key of ["soft", "hard"] as const)
+    if (limit[key] === undefined) throw fieldError(field, `${key} is required`);
   return limit;
 }

@@ -1,25 +1,35 @@
 // Readers for scalars and simple collections. Variables are interpolated here, when a string value is read, so keys are
-// never interpolated. Forms that only Compose accepts ("3" for a number, true for a label) call `needCompose`.
+// never interpolated. Forms that only Compose accepts ("3" for a number, true for a label) call `requireCompose`.
 
 import { durationNs, parseBytes } from "../../../proto/base/units.ts";
-import { type Named, ORIGIN, mapNamed, own, within } from "../place.ts";
+import { type Named, ORIGIN, mapNamed, own, withErrorContext } from "../place.ts";
 import { CHARACTERS_PER_VALUE } from "../reading.ts";
 import { printNs } from "../text/duration.ts";
 import { interpolate } from "../text/interpolate.ts";
-import { type Field, type Reader, extension, list, named, needCompose, oneOrList, pathOf, wrong } from "./field.ts";
+import {
+  type Field,
+  type Reader,
+  extension,
+  list,
+  named,
+  requireCompose,
+  oneOrList,
+  pathOf,
+  fieldError,
+} from "./field.ts";
 
 export function text(field: Field): string {
   const { node, reading } = field;
   if (node.kind !== "string")
-    throw wrong(field, `must be a string${"written" in node && node.kind !== "null" ? ": put it in quotes" : ""}`);
-  const value = reading.interpolates && node.text.includes("$") ? filledIn(field, node.text) : node.text;
+    throw fieldError(field, `must be a string${"written" in node && node.kind !== "null" ? ": put it in quotes" : ""}`);
+  const value = reading.interpolates && node.text.includes("$") ? interpolated(field, node.text) : node.text;
   reading.spend(node.at, Math.max(value.length, node.text.length) / CHARACTERS_PER_VALUE);
   return value;
 }
 
-function filledIn(field: Field, written: string): string {
+function interpolated(field: Field, written: string): string {
   const { dialect, env, hints } = field.reading;
-  return within(field.node.at, `error while interpolating ${pathOf(field)}`, () =>
+  return withErrorContext(field.node.at, `error while interpolating ${pathOf(field)}`, () =>
     interpolate(written, {
       dialect,
       lookUp: (name) => own(env, name),
@@ -40,44 +50,44 @@ export function word(field: Field): string {
 /** A number that `docker stack` accepts only in quotes. */
 export function quantity(field: Field): string {
   if (field.node.kind !== "number") return text(field);
-  needCompose(field);
+  requireCompose(field);
   return field.node.text;
 }
 
 /** The source text of a number or a boolean. `docker stack` accepts a string for one only if it contains a variable. */
-function spelled(field: Field): string {
+function scalarText(field: Field): string {
   const { node } = field;
   if (node.kind !== "string") return "text" in node ? node.text : "";
-  if (!node.text.includes("$")) needCompose(field);
+  if (!node.text.includes("$")) requireCompose(field);
   return text(field);
 }
 
-function notA(field: Field, { kind, value }: { readonly kind: string; readonly value: string }): Error {
-  return wrong(field, `must be ${kind}${field.node.kind === "string" ? `, not "${value.slice(0, 60)}"` : ""}`);
+function typeError(field: Field, { kind, value }: { readonly kind: string; readonly value: string }): Error {
+  return fieldError(field, `must be ${kind}${field.node.kind === "string" ? `, not "${value.slice(0, 60)}"` : ""}`);
 }
 
 export function flag(field: Field): boolean {
-  const value = spelled(field);
+  const value = scalarText(field);
   if (/^(true|yes|y|on)$/i.test(value)) return true;
   if (/^(false|no|n|off)$/i.test(value)) return false;
-  throw notA(field, { kind: "a boolean", value });
+  throw typeError(field, { kind: "a boolean", value });
 }
 
 export function number(field: Field): number {
-  const value = spelled(field);
+  const value = scalarText(field);
   if (/^[-+.\de]+$/i.test(value) && Number.isFinite(Number(value))) return Number(value);
-  throw notA(field, { kind: "a number", value });
+  throw typeError(field, { kind: "a number", value });
 }
 
 export function integer(field: Field): number {
   const value = number(field);
-  if (!Number.isInteger(value)) throw wrong(field, "must be an integer");
+  if (!Number.isInteger(value)) throw fieldError(field, "must be an integer");
   return value;
 }
 
 export function count(field: Field): number {
   const value = integer(field);
-  if (value < 0 || value >= 2 ** 32) throw wrong(field, `must be from 0 to ${2 ** 32 - 1}`);
+  if (value < 0 || value >= 2 ** 32) throw fieldError(field, `must be from 0 to ${2 ** 32 - 1}`);
   return value;
 }
 
@@ -85,15 +95,16 @@ export function count(field: Field): number {
 export function fileMode(field: Field): number {
   if (field.node.kind !== "string" || field.reading.dialect === "stack") return count(field);
   const value = text(field);
-  if (!/^(0o)?[0-7]{1,6}$/.test(value)) throw notA(field, { kind: "an octal number such as 0440", value });
+  if (!/^(0o)?[0-7]{1,6}$/.test(value)) throw typeError(field, { kind: "an octal number such as 0440", value });
   return Number.parseInt(value.replace("o", ""), 8);
 }
 
 export function duration(field: Field): string {
   const value = field.node.kind === "number" ? "" : text(field);
   const ns = durationNs(value, "compose");
-  if (ns === undefined) throw wrong(field, "Does not match format 'duration': use a value such as 10s, 1m30s or 500ms");
-  if (/[dw]/.test(value)) needCompose(field);
+  if (ns === undefined)
+    throw fieldError(field, "Does not match format 'duration': use a value such as 10s, 1m30s or 500ms");
+  if (/[dw]/.test(value)) requireCompose(field);
   return printNs(ns);
 }
 
@@ -101,8 +112,8 @@ export function duration(field: Field): string {
 export function size(read: Reader<string>): Reader<string> {
   return (field) => {
     const value = read(field);
-    if (value !== "-1") return String(within(field.node.at, pathOf(field), () => parseBytes(value)));
-    needCompose(field);
+    if (value !== "-1") return String(withErrorContext(field.node.at, pathOf(field), () => parseBytes(value)));
+    requireCompose(field);
     return value;
   };
 }
@@ -111,7 +122,7 @@ export function oneOf<const T extends string>(...choices: readonly T[]): Reader<
   return (field) => {
     const value = text(field);
     const choice = choices.find((each) => each === value);
-    if (choice === undefined) throw wrong(field, `must be one of the following: "${choices.join('", "')}"`);
+    if (choice === undefined) throw fieldError(field, `must be one of the following: "${choices.join('", "')}"`);
     return choice;
   };
 }
@@ -121,7 +132,7 @@ export function unique<T>(read: Reader<readonly T[]>): Reader<readonly T[]> {
   return (field) => {
     const all = read(field);
     const once = [...new Set(all)];
-    if (once.length < all.length) needCompose(field);
+    if (once.length < all.length) requireCompose(field);
     return once;
   };
 }
@@ -132,7 +143,7 @@ export const textOrTexts: Reader<readonly string[]> = unique(oneOrList(text));
 /** Reads a list of strings that is the short form of a mapping. */
 export function listed<T>(field: Field, entryOf: (text: string) => readonly [string, T]): Named<T> {
   const items = list((item) => ({ at: item.node.at, entry: entryOf(text(item)) }))(field);
-  if (new Set(items.map(({ entry }) => JSON.stringify(entry))).size < items.length) needCompose(field);
+  if (new Set(items.map(({ entry }) => JSON.stringify(entry))).size < items.length) requireCompose(field);
   const keys = new Map(items.map(({ at, entry: [key] }) => [key, at]));
   const entries = Object.fromEntries(items.map(({ entry }) => entry));
   return { ...entries, [ORIGIN]: { at: field.node.at, keys, kind: "names" } };
@@ -140,9 +151,9 @@ export function listed<T>(field: Field, entryOf: (text: string) => readonly [str
 
 const variablesByName = named((field): string | null => {
   const { node } = field;
-  if (!("text" in node)) throw wrong(field, "must be a string, number, boolean or null");
+  if (!("text" in node)) throw fieldError(field, "must be a string, number, boolean or null");
   if (node.kind !== "boolean") return node.kind === "null" ? null : word(field);
-  needCompose(field);
+  requireCompose(field);
   return node.text;
 });
 
@@ -183,7 +194,7 @@ export function anything(field: Field): unknown {
 }
 
 /** For unknown keys in mappings where `docker stack` ignores them. */
-export function passedOver(field: Field): undefined {
+export function ignoredKey(field: Field): undefined {
   if (field.reading.dialect === "compose") extension(anything)(field);
   else field.reading.hints.add(field.node.at, `${field.path.at(-1) ?? ""} is ignored: unknown key`);
   return undefined;

@@ -3,7 +3,7 @@
 
 import type { Node } from "../text/tree.ts";
 import type { Model } from "../types.ts";
-import { type Field, needCompose } from "./field.ts";
+import { type Field, requireCompose } from "./field.ts";
 import { text } from "./values.ts";
 
 /** The newest version that `docker stack` supports, and the default. */
@@ -43,15 +43,15 @@ const NEW_KEYS: Readonly<Record<number, readonly string[]>> = {
 export function version(field: Field): string {
   const written = text(field);
   if (written === "" || written === "3") return LATEST_VERSION;
-  if (!/^3\.(\d|1[0-3])$/.test(written)) needCompose(field);
+  if (!/^3\.(\d|1[0-3])$/.test(written)) requireCompose(field);
   return written;
 }
 
 /** Requires the Compose dialect if the file uses keys that are newer than its version. */
-export function checkAge(field: Field, model: Model): void {
+export function checkVersionKeys(field: Field, model: Model): void {
   const minor = Number((model.version ?? LATEST_VERSION).slice("3.".length));
   const newer = Object.entries(NEW_KEYS).flatMap(([since, paths]) => (Number(since) > minor ? paths : []));
-  if (newer.some((path) => has(field.node, path.split(".")))) needCompose(field);
+  if (newer.some((path) => has(field.node, path.split(".")))) requireCompose(field);
 }
 
 function has(node: Node, [step, ...rest]: readonly string[]): boolean {

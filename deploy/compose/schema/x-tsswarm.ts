@@ -5,9 +5,9 @@ import { invalid } from "../../../proto/base/errors.ts";
 import { parseAddress } from "../../../proto/base/ip.ts";
 import { type Setting, settings } from "../../../proto/fields/sections.ts";
 import { typeOf } from "../../../proto/fields/values.ts";
-import { within } from "../place.ts";
+import { withErrorContext } from "../place.ts";
 import type { Extension, ExtensionScalar } from "../types.ts";
-import { type Field, type Reader, fields, named, needCompose, oneOrList, pathOf, wrong } from "./field.ts";
+import { type Field, type Reader, fields, named, requireCompose, oneOrList, pathOf, fieldError } from "./field.ts";
 import { text } from "./values.ts";
 
 export const EXTENSION = "x-tsswarm";
@@ -33,10 +33,10 @@ function scalar(check: (written: ExtensionScalar) => unknown): Reader<ExtensionS
   return (field) => {
     const { node, reading } = field;
     if (node.kind === "list" || node.kind === "mapping" || node.kind === "null")
-      throw wrong(field, "must be a single value");
+      throw fieldError(field, "must be a single value");
     const value = node.kind === "string" ? text(field) : node.kind === "number" ? Number(node.text) : node.text;
     const hasVariable = !reading.interpolates && String(value).includes("$");
-    if (!hasVariable) within(node.at, pathOf(field), () => check(value));
+    if (!hasVariable) withErrorContext(node.at, pathOf(field), () => check(value));
     return value;
   };
 }
@@ -60,14 +60,14 @@ function unknownKey(field: Field): void {
   const key = field.path.at(-1) ?? "";
   // Compose allows extensions in every mapping.
   if (key.startsWith("x-")) {
-    needCompose(field);
+    requireCompose(field);
     return;
   }
   const underscored = key.replaceAll("-", "_");
   const fix = Object.hasOwn(KEYS, underscored)
     ? `did you mean ${underscored}?`
     : `valid keys are ${Object.keys(KEYS).sort().join(", ")}`;
-  throw wrong({ ...field, path: field.path.slice(0, -1) }, `Additional property ${key} is not allowed: ${fix}`);
+  throw fieldError({ ...field, path: field.path.slice(0, -1) }, `Additional property ${key} is not allowed: ${fix}`);
 }
 
 export const xTsswarm: Reader<Extension> = fields(KEYS, unknownKey);

@@ -2,12 +2,12 @@
 // as contexts.
 
 import { type BuildJob, isRemoteContext } from "../../../proto/model/build-job.ts";
-import { mapNamed, own, placeOf, refusal, within } from "../place.ts";
-import { type Reading, absolutePath } from "../reading.ts";
+import { mapNamed, own, locationOf, errorAt, withErrorContext } from "../place.ts";
+import { type ReadContext, absolutePath } from "../reading.ts";
 import type { Build, Service } from "../types.ts";
 import { imageOf } from "./container.ts";
 import { contentOf } from "./files.ts";
-import { type Scope, ignore, isSaid } from "./scope.ts";
+import { type StackScope, warnIgnored, isSet } from "./scope.ts";
 
 export interface ServiceBuild {
   readonly service: string;
@@ -20,17 +20,17 @@ const OF_SERVICE = "service:";
 const NO_ATTESTATIONS = "attestations are not supported";
 
 /** The service without its `build` section. An unnamed image gets Compose's default name. */
-export function asBuilt(key: string, service: Service, { stack }: Scope): Service {
+export function asBuilt(key: string, service: Service, { stack }: StackScope): Service {
   if (service.build === undefined) return service;
   return {
     ...service,
     build: undefined,
-    image: isSaid(service.image) ? service.image : `${stack}-${key}`.toLowerCase(),
+    image: isSet(service.image) ? service.image : `${stack}-${key}`.toLowerCase(),
   };
 }
 
 /** Throws SwarmError, naming the file and the line. */
-export function buildsOf(scope: Scope): readonly ServiceBuild[] {
+export function buildsOf(scope: StackScope): readonly ServiceBuild[] {
   const { services = {} } = scope.model;
   const byImage = new Map<string, ServiceBuild>();
   /** The value is undefined while the service's dependencies are being visited. */
@@ -50,8 +50,8 @@ export function buildsOf(scope: Scope): readonly ServiceBuild[] {
     const same = byImage.get(image);
     if (same === undefined) byImage.set(image, { service: key, image, job });
     else if (JSON.stringify(same.job) !== JSON.stringify(job))
-      throw refusal(
-        placeOf(service, "build"),
+      throw errorAt(
+        locationOf(service, "build"),
         `services ${same.service} and ${key} build ${image} differently: use a different image name for each`,
       );
     images.set(key, image);
@@ -63,27 +63,27 @@ export function buildsOf(scope: Scope): readonly ServiceBuild[] {
 
 function contextsOf(
   build: Build,
-  { reading }: Scope,
+  { reading }: StackScope,
   imageBuiltFor: (key: string) => string | undefined,
 ): BuildJob["contexts"] {
   return mapNamed(build.additional_contexts, (written) => {
-    if (!written.startsWith(OF_SERVICE)) return located(written, reading);
+    if (!written.startsWith(OF_SERVICE)) return resolveContext(written, reading);
     const image = imageBuiltFor(written.slice(OF_SERVICE.length));
     if (image !== undefined) return `docker-image://${image}`;
-    throw refusal(
-      placeOf(build, "additional_contexts"),
+    throw errorAt(
+      locationOf(build, "additional_contexts"),
       `${written} must be a service with a build section that does not depend on this one`,
     );
   });
 }
 
-function jobOf(build: Build, scope: Scope): Omit<BuildJob, "tags" | "contexts"> {
+function jobOf(build: Build, scope: StackScope): Omit<BuildJob, "tags" | "contexts"> {
   const { reading } = scope;
   const { dockerfile = "", dockerfile_inline: dockerfileText } = build;
   if (dockerfile !== "" && dockerfileText !== undefined)
-    throw refusal(placeOf(build, "dockerfile"), "build has both dockerfile and dockerfile_inline: remove one");
-  ignore(scope, build, { provenance: NO_ATTESTATIONS, sbom: NO_ATTESTATIONS });
-  const context = located(build.context ?? ".", reading);
+    throw errorAt(locationOf(build, "dockerfile"), "build has both dockerfile and dockerfile_inline: remove one");
+  warnIgnored(scope, build, { provenance: NO_ATTESTATIONS, sbom: NO_ATTESTATIONS });
+  const context = resolveContext(build.context ?? ".", reading);
   return {
     context,
     file:
@@ -110,21 +110,21 @@ function jobOf(build: Build, scope: Scope): Omit<BuildJob, "tags" | "contexts"> 
   };
 }
 
-function secretsOf(build: Build, { model, reading }: Scope): BuildJob["secrets"] {
+function secretsOf(build: Build, { model, reading }: StackScope): BuildJob["secrets"] {
   const read = (key: string): Uint8Array => {
     const declared = own(model.secrets, key);
     if (declared !== undefined && declared.external !== true) return contentOf(declared, reading);
-    throw refusal(undefined, "declare it under the top-level secrets, with a file or an environment variable");
+    throw errorAt(undefined, "declare it under the top-level secrets, with a file or an environment variable");
   };
-  const at = placeOf(build, "secrets");
+  const at = locationOf(build, "secrets");
   return new Map(
     build.secrets?.map(({ source = "", target = source }) => [
       target,
-      within(at, `build secret ${source}`, () => read(source)),
+      withErrorContext(at, `build secret ${source}`, () => read(source)),
     ]),
   );
 }
 
-function located(written: string, reading: Reading): string {
+function resolveContext(written: string, reading: ReadContext): string {
   return isRemoteContext(written) ? written : absolutePath(written, reading);
 }

@@ -7,19 +7,19 @@ import { HEALTH } from "../../../proto/fields/health.ts";
 import type { ContainerSpec, HealthConfig } from "../../../proto/gen/specs.ts";
 import { familiarReference, parseImageReference } from "../../../proto/model/image-reference.ts";
 import { serviceLogConfig } from "../../../proto/model/log-driver.ts";
-import { placeOf, refusal, sortedBy, within } from "../place.ts";
+import { locationOf, errorAt, sortedBy, withErrorContext } from "../place.ts";
 import type { Service } from "../types.ts";
 import { messageOf } from "./field-values.ts";
 import { fileReferences } from "./files.ts";
 import { mountsOf } from "./mounts.ts";
-import { type Scope, stackLabels } from "./scope.ts";
+import { type StackScope, stackLabels } from "./scope.ts";
 import { hasNoNewPrivileges } from "./unsupported.ts";
 
-export function containerOf(key: string, service: Service, scope: Scope): ContainerSpec {
+export function containerOf(key: string, service: Service, scope: StackScope): ContainerSpec {
   const variables = Object.entries(service.environment ?? {});
   return messageOf(CONTAINER, service, {
     image: imageOf(key, service),
-    ...programOf(service, scope),
+    ...commandOf(service, scope),
     env: variables.map(([name, value]) => (value === null ? name : `${name}=${value}`)).sort(),
     labels: stackLabels(scope, service.labels),
     noNewPrivileges: hasNoNewPrivileges(service),
@@ -41,9 +41,9 @@ export function containerOf(key: string, service: Service, scope: Scope): Contai
 /** The familiar form that the Docker CLI sends: "nginx:latest" for "docker.io/library/nginx". */
 export function imageOf(key: string, service: Service): string {
   const { image = "" } = service;
-  return within(placeOf(service, "image"), `invalid image reference for service ${key}`, () => {
+  return withErrorContext(locationOf(service, "image"), `invalid image reference for service ${key}`, () => {
     if (image === "")
-      throw refusal(
+      throw errorAt(
         undefined,
         `no image specified${service.build === undefined ? "" : ": set one, or deploy with --build"}`,
       );
@@ -52,12 +52,13 @@ export function imageOf(key: string, service: Service): string {
 }
 
 /** An empty entrypoint clears the image's, so the command runs directly. `docker stack` does this only for [""]. */
-function programOf(service: Service, { reading, notes }: Scope): Pick<ContainerSpec, "command" | "args"> {
+function commandOf(service: Service, { reading, notes }: StackScope): Pick<ContainerSpec, "command" | "args"> {
   const { entrypoint } = service;
   const args = service.command ?? [];
   const isEmptied = entrypoint?.join("") === "" && (entrypoint.length > 0 || reading.dialect === "compose");
   if (!isEmptied) return { command: entrypoint ?? [], args };
-  if (args.length === 0) notes.add(placeOf(service, "entrypoint"), "an empty entrypoint is ignored without a command");
+  if (args.length === 0)
+    notes.add(locationOf(service, "entrypoint"), "an empty entrypoint is ignored without a command");
   return { command: args, args: [] };
 }
 
@@ -66,7 +67,7 @@ function capabilitiesOf(service: Service): Pick<ContainerSpec, "capabilityAdd" |
   const names = (key: "cap_add" | "cap_drop"): readonly string[] => {
     const all = (service[key] ?? []).map((written) => {
       const name = capabilityName(written.trim());
-      if (name === null) throw refusal(placeOf(service, key), `${key}: unknown capability "${written}"`);
+      if (name === null) throw errorAt(locationOf(service, key), `${key}: unknown capability "${written}"`);
       return name;
     });
     return all.includes("ALL") ? ["ALL"] : [...new Set(all)].sort().map((name) => `CAP_${name}`);
@@ -80,10 +81,10 @@ function healthOf(service: Service): HealthConfig | undefined {
   return service.healthcheck.disable === true ? { ...HEALTH.empty, test: ["NONE"] } : messageOf(HEALTH, service, {});
 }
 
-function loggingOf({ logging = {} }: Service, { notes }: Scope): Pick<ContainerSpec, "logDriver" | "logOptions"> {
+function loggingOf({ logging = {} }: Service, { notes }: StackScope): Pick<ContainerSpec, "logDriver" | "logOptions"> {
   const { driver = "", options = {} } = logging;
   const { config, ignored } = serviceLogConfig({ logDriver: driver, logOptions: options });
   for (const { option, warning } of ignored)
-    notes.add(option === undefined ? placeOf(logging, "driver") : placeOf(options, option), warning);
+    notes.add(option === undefined ? locationOf(logging, "driver") : locationOf(options, option), warning);
   return config;
 }

@@ -3,7 +3,7 @@
 import { storedValue, withValues } from "../../../proto/fields/stored.ts";
 import { type CustomValues, type Rows, type Section, type TypedRow, plainFields } from "../../../proto/fields/table.ts";
 import { typeOf } from "../../../proto/fields/values.ts";
-import { type Named, isMapping, placeOf, within } from "../place.ts";
+import { type Named, isMapping, locationOf, withErrorContext } from "../place.ts";
 import { EXTENSION } from "../schema/x-tsswarm.ts";
 import { durationMs } from "../text/duration.ts";
 import type { Service } from "../types.ts";
@@ -29,5 +29,5 @@ function valueAt(mapping: Named<unknown>, path: string, row: TypedRow): unknown 
   if (typeof value !== "string") return value;
   if (value === "") return undefined;
   if (row.type === "duration") return durationMs(value);
-  return within(placeOf(mapping, key), key, () => typeOf(row).parse(value, key, row));
+  return withErrorContext(locationOf(mapping, key), key, () => typeOf(row).parse(value, key, row));
 }

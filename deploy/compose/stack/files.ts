@@ -3,29 +3,29 @@
 
 import { FileReference } from "../../../proto/gen/specs.ts";
 import { StackFile } from "../../../proto/gen/stacks.ts";
-import { own, placeOf, refusal, sortedBy, within } from "../place.ts";
-import type { Reading } from "../reading.ts";
+import { own, locationOf, errorAt, sortedBy, withErrorContext } from "../place.ts";
+import type { ReadContext } from "../reading.ts";
 import type { FileObject, Service } from "../types.ts";
-import { type Scope, fullName, isSaid, make, stackLabels } from "./scope.ts";
+import { type StackScope, fullName, isSet, createMessage, stackLabels } from "./scope.ts";
 
 type Kind = "secret" | "config";
 
-export function stackFiles(kind: Kind, scope: Scope): readonly StackFile[] {
+export function stackFiles(kind: Kind, scope: StackScope): readonly StackFile[] {
   const declared = Object.entries<FileObject>(scope.model[`${kind}s`] ?? {}).filter(
-    ([key, { external }]) => external !== true && !(kind === "secret" && isForBuildsAlone(key, scope)),
+    ([key, { external }]) => external !== true && !(kind === "secret" && isBuildOnly(key, scope)),
   );
   return sortedBy(declared, ([key]) => key).map(([key, each]) =>
-    make(StackFile, {
+    createMessage(StackFile, {
       name: fullName(scope, key, each),
       labels: stackLabels(scope, each.labels),
       templateDriver: each.template_driver,
-      data: within(placeOf(each, "file"), `${kind} ${key}`, () => contentOf(each, scope.reading)),
+      data: withErrorContext(locationOf(each, "file"), `${kind} ${key}`, () => contentOf(each, scope.reading)),
     }),
   );
 }
 
 /** A secret that only builds use stays on the build host. */
-function isForBuildsAlone(key: string, { model }: Scope): boolean {
+function isBuildOnly(key: string, { model }: StackScope): boolean {
   const services = Object.values(model.services ?? {});
   const usesIt = ({ secrets = [] }: Pick<Service, "secrets"> = {}): boolean =>
     secrets.some(({ source }) => source === key);
@@ -34,21 +34,21 @@ function isForBuildsAlone(key: string, { model }: Scope): boolean {
 
 export function contentOf(
   { file, environment, content, driver }: FileObject,
-  { env, files, directory }: Reading,
+  { env, files, directory }: ReadContext,
 ): Uint8Array {
-  if (isSaid(driver)) throw refusal(undefined, "drivers are not supported: use a file, or make it external");
+  if (isSet(driver)) throw errorAt(undefined, "drivers are not supported: use a file, or make it external");
   if (file === directory || [file, environment, content].filter((each) => each !== undefined).length !== 1)
-    throw refusal(undefined, "exactly one of file, environment, external or (for a config) content is required");
+    throw errorAt(undefined, "exactly one of file, environment, external or (for a config) content is required");
   if (file !== undefined) return files.bytes(file);
   const text = environment === undefined ? content : own(env, environment);
-  if (text === undefined) throw refusal(undefined, `the variable ${environment ?? ""} is not set`);
+  if (text === undefined) throw errorAt(undefined, `the variable ${environment ?? ""} is not set`);
   return Buffer.from(text);
 }
 
-export function fileReferences(kind: Kind, service: Service, scope: Scope): readonly FileReference[] {
+export function fileReferences(kind: Kind, service: Service, scope: StackScope): readonly FileReference[] {
   const references = (service[`${kind}s`] ?? []).map(({ source = "", target, uid = "0", gid = "0", mode = 0o444 }) => {
     const name = fullName(scope, source, own<FileObject>(scope.model[`${kind}s`], source));
-    return make(FileReference, { name, target: isSaid(target) ? target : source, uid, gid, mode });
+    return createMessage(FileReference, { name, target: isSet(target) ? target : source, uid, gid, mode });
   });
   return sortedBy(references, ({ name }) => name);
 }

@@ -9,17 +9,17 @@ import {
   PARENT_OPTION,
   PREDEFINED_NETWORKS,
 } from "../../../proto/model/network-driver.ts";
-import { type Named, mapNamed, own, placeOf, refusal, sortedBy } from "../place.ts";
+import { type Named, mapNamed, own, locationOf, errorAt, sortedBy } from "../place.ts";
 import { networksOf } from "../schema/model.ts";
 import type { Attachment, Network, Service } from "../types.ts";
-import { type Scope, fullName, ignore, isSaid, make, stackLabels } from "./scope.ts";
+import { type StackScope, fullName, warnIgnored, isSet, createMessage, stackLabels } from "./scope.ts";
 
 const OPTIONS: readonly string[] = [MTU_OPTION, DATAPATH_OPTION, PARENT_OPTION];
-const PROTECTING = /^(encrypted|secure)=|\.enable_icc=(false|0)$|\.host_binding_ipv4=(?!0\.0\.0\.0$)/;
+const SECURITY_OPTION = /^(encrypted|secure)=|\.enable_icc=(false|0)$|\.host_binding_ipv4=(?!0\.0\.0\.0$)/;
 const NO_SETTING = "service network attachments do not support this setting";
 
 /** The specs of the networks that the stack creates. `used` holds the full names of those that its services use. */
-export function networkSpecs(used: ReadonlySet<string>, scope: Scope): readonly NetworkSpec[] {
+export function networkSpecs(used: ReadonlySet<string>, scope: StackScope): readonly NetworkSpec[] {
   const declared: Named<Network> = { default: {}, ...scope.model.networks };
   const byName = new Map(Object.entries(declared).map(([key, network]) => [fullName(scope, key, network), network]));
   const made = [...byName].filter(
@@ -28,13 +28,13 @@ export function networkSpecs(used: ReadonlySet<string>, scope: Scope): readonly 
   return sortedBy(made, ([name]) => name).map(([name, network]) => networkSpec(name, network, scope));
 }
 
-function networkSpec(name: string, network: Network, scope: Scope): NetworkSpec {
+function networkSpec(name: string, network: Network, scope: StackScope): NetworkSpec {
   const { ipam = {}, driver_opts: written = {} } = network;
   const options = mapNamed(written, (value, key) => {
     if (OPTIONS.includes(key)) return value;
-    const at = placeOf(written, key);
-    if (PROTECTING.test(`${key}=${value}`))
-      throw refusal(
+    const at = locationOf(written, key);
+    if (SECURITY_OPTION.test(`${key}=${value}`))
+      throw errorAt(
         at,
         `network ${name}: the option ${key} is not supported: remove it to run without that protection`,
       );
@@ -42,20 +42,20 @@ function networkSpec(name: string, network: Network, scope: Scope): NetworkSpec 
     return undefined;
   });
   const byManagers = "the managers allocate addresses";
-  if (ipam.driver !== "default") ignore(scope, ipam, { driver: byManagers });
-  ignore(scope, ipam, { options: byManagers });
-  for (const each of ipam.config ?? []) ignore(scope, each, { aux_addresses: "use ip_range to exclude them" });
+  if (ipam.driver !== "default") warnIgnored(scope, ipam, { driver: byManagers });
+  warnIgnored(scope, ipam, { options: byManagers });
+  for (const each of ipam.config ?? []) warnIgnored(scope, each, { aux_addresses: "use ip_range to exclude them" });
   if (network.enable_ipv4 === false)
-    scope.notes.add(placeOf(network, "enable_ipv4"), "enable_ipv4 is ignored: IPv4 cannot be disabled");
-  return make(NetworkSpec, {
+    scope.notes.add(locationOf(network, "enable_ipv4"), "enable_ipv4 is ignored: IPv4 cannot be disabled");
+  return createMessage(NetworkSpec, {
     name,
     labels: stackLabels(scope, network.labels),
-    driver: isSaid(network.driver) ? network.driver : OVERLAY_DRIVER,
+    driver: isSet(network.driver) ? network.driver : OVERLAY_DRIVER,
     options,
     internal: network.internal,
     attachable: network.attachable,
     ipv6: network.enable_ipv6 ?? ipam.config?.some(({ subnet = "" }) => subnet.includes(":")),
-    ipam: ipam.config?.filter(isSaid).map(({ subnet, ip_range: ipRange, gateway }) => ({ subnet, ipRange, gateway })),
+    ipam: ipam.config?.filter(isSet).map(({ subnet, ip_range: ipRange, gateway }) => ({ subnet, ipRange, gateway })),
   });
 }
 
@@ -66,17 +66,17 @@ interface Member {
   readonly isReplicated: boolean;
 }
 
-export function placesOf(member: Member, scope: Scope): readonly NetworkAttachmentConfig[] {
+export function attachmentsOf(member: Member, scope: StackScope): readonly NetworkAttachmentConfig[] {
   const { service } = member;
   const alone = networkOfMode(service, scope);
-  if (alone !== undefined) return [make(NetworkAttachmentConfig, { target: alone })];
+  if (alone !== undefined) return [createMessage(NetworkAttachmentConfig, { target: alone })];
   const places = networksOf(service).map((key) => {
     const target = fullName(scope, key, own(scope.model.networks, key));
     const place = own(service.networks, key) ?? {};
     const unknown = ["driver_opts", "interface_name", "link_local_ips", "mac_address", "priority", "gw_priority"];
-    ignore(scope, place, Object.fromEntries(unknown.map((each) => [each, NO_SETTING])));
+    warnIgnored(scope, place, Object.fromEntries(unknown.map((each) => [each, NO_SETTING])));
     const aliases = [...(place.aliases ?? []), ...(PREDEFINED_NETWORKS.includes(target) ? [] : [member.key])];
-    return make(NetworkAttachmentConfig, { target, aliases, addresses: addressesOf(place, member, scope) });
+    return createMessage(NetworkAttachmentConfig, { target, aliases, addresses: addressesOf(place, member, scope) });
   });
   return sortedBy(places, ({ target }) => target);
 }
@@ -85,23 +85,25 @@ export function placesOf(member: Member, scope: Scope): readonly NetworkAttachme
  * `docker stack` ignores network_mode, and its files rely on the default network. Modes that isolate the container are
  * never ignored.
  */
-function networkOfMode(service: Service, scope: Scope): string | undefined {
+function networkOfMode(service: Service, scope: StackScope): string | undefined {
   const { network_mode: mode = "" } = service;
   if (mode === "none" || (mode === "host" && scope.reading.dialect === "compose")) return mode;
   if (/^(service|container):/.test(mode))
-    throw refusal(
-      placeOf(service, "network_mode"),
+    throw errorAt(
+      locationOf(service, "network_mode"),
       `network_mode ${mode} is not supported: remove it to give the service its own addresses and external access`,
     );
-  ignore(scope, service, { network_mode: "use networks, with the external network host for the node's own network" });
+  warnIgnored(scope, service, {
+    network_mode: "use networks, with the external network host for the node's own network",
+  });
   return undefined;
 }
 
-function addressesOf(place: Attachment, { isReplicated }: Member, scope: Scope): readonly string[] {
+function addressesOf(place: Attachment, { isReplicated }: Member, scope: StackScope): readonly string[] {
   const reason = "connect to the service by name";
-  ignore(scope, place, { ipv6_address: reason });
+  warnIgnored(scope, place, { ipv6_address: reason });
   const { ipv4_address: address = "" } = place;
   if (address !== "" && isReplicated && scope.reading.dialect === "compose") return [address];
-  ignore(scope, place, { ipv4_address: reason });
+  warnIgnored(scope, place, { ipv4_address: reason });
   return [];
 }

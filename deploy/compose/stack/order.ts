@@ -3,10 +3,10 @@
 // may need each other, so they start together.
 
 import { type StackDependency, StackDependency_Condition as Condition } from "../../../proto/gen/stacks.ts";
-import { own, placeOf, refusal } from "../place.ts";
+import { own, locationOf, errorAt } from "../place.ts";
 import { dependenciesOf } from "../schema/model.ts";
 import type { Model } from "../types.ts";
-import { type Scope, fullName, ignore } from "./scope.ts";
+import { type StackScope, fullName, warnIgnored } from "./scope.ts";
 
 const CONDITIONS = {
   service_started: Condition.STARTED,
@@ -28,7 +28,7 @@ export function awaitedServices({ services = {} }: Model): ReadonlySet<string> {
 }
 
 /** The dependencies by service key. Throws InvalidArgument for a cycle in the Compose dialect. */
-export function dependencies(scope: Scope): ReadonlyMap<string, readonly StackDependency[]> {
+export function dependencies(scope: StackScope): ReadonlyMap<string, readonly StackDependency[]> {
   const { services = {} } = scope.model;
   const found = new Map<string, readonly StackDependency[]>();
   /** For a service in a cycle, the earliest service of the chain that it depends on. */
@@ -41,11 +41,11 @@ export function dependencies(scope: Scope): ReadonlyMap<string, readonly StackDe
   const follow = (key: string, chain: readonly string[]): void => {
     if (found.has(key)) return;
     const service = own(services, key) ?? {};
-    const at = placeOf(service, "depends_on");
-    if (chain.length > CHAIN_MAX) throw refusal(at, `depends_on chain is longer than ${CHAIN_MAX} services`);
+    const at = locationOf(service, "depends_on");
+    if (chain.length > CHAIN_MAX) throw errorAt(at, `depends_on chain is longer than ${CHAIN_MAX} services`);
     let earliest = chain.length - 1;
     const kept = Object.entries(dependenciesOf(service)).flatMap(([other, entry]) => {
-      ignore(scope, entry, { restart: "a service restarts only when it has changed" });
+      warnIgnored(scope, entry, { restart: "a service restarts only when it has changed" });
       if (own(services, other) === undefined) {
         if (entry.required !== false)
           scope.notes.add(at, `depends_on ${other} is ignored: the stack has no such service`);
@@ -53,7 +53,7 @@ export function dependencies(scope: Scope): ReadonlyMap<string, readonly StackDe
       }
       if (chain.includes(other)) {
         const circle = `cycle detected: ${[...chain.slice(chain.indexOf(other)), other].join(" -> ")}`;
-        if (scope.reading.dialect === "compose") throw refusal(at, `depends_on ${circle}`);
+        if (scope.reading.dialect === "compose") throw errorAt(at, `depends_on ${circle}`);
         scope.notes.add(at, `depends_on ${circle}; these services start together`);
       } else follow(other, [...chain, other]);
       const back = placeIn(chain, other);

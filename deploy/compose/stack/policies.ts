@@ -16,9 +16,9 @@ import {
   type ServiceSpec,
   type UpdateConfig,
 } from "../../../proto/gen/specs.ts";
-import { architectureOf } from "../../../proto/model/architecture.ts";
+import { normalizeArchitecture } from "../../../proto/model/architecture.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
-import { type Placed, placeOf, refusal, within } from "../place.ts";
+import { type Located, locationOf, errorAt, withErrorContext } from "../place.ts";
 import { durationMs } from "../text/duration.ts";
 import type { Service } from "../types.ts";
 import { messageOf } from "./field-values.ts";
@@ -44,7 +44,7 @@ export function modeOf({ deploy = {}, scale }: Service, isAwaited: boolean): Non
   const isJob = mode.isJob || isAwaited;
   if (mode.isGlobal) {
     if ((deploy.replicas ?? scale) !== undefined)
-      throw refusal(placeOf(deploy, "replicas"), "replicas can only be used with replicated or replicated-job mode");
+      throw errorAt(locationOf(deploy, "replicas"), "replicas can only be used with replicated or replicated-job mode");
     return isJob ? { $case: "globalJob", value: { schedule: undefined } } : { $case: "global", value: {} };
   }
   const replicas = deploy.replicas ?? scale ?? 1;
@@ -76,9 +76,9 @@ export function resourcesOf(service: Service): { readonly limits: Resources; rea
   };
 }
 
-function cpusOf(mapping: Placed & { readonly cpus?: string | undefined }): number | undefined {
+function cpusOf(mapping: Located & { readonly cpus?: string | undefined }): number | undefined {
   const { cpus = "" } = mapping;
-  return cpus === "" ? undefined : within(placeOf(mapping, "cpus"), "cpus", () => parseCpus(cpus));
+  return cpus === "" ? undefined : withErrorContext(locationOf(mapping, "cpus"), "cpus", () => parseCpus(cpus));
 }
 
 /** By default, a job that other services wait for is not restarted. */
@@ -112,6 +112,6 @@ export function placementOf(service: Service, isGlobal: boolean): Placement {
     preferences: preferences.map(({ spread = "" }) => ({ spread })),
     // A global service has one task per node, so it satisfies any such limit.
     maxReplicasPerNode: isGlobal ? 0 : most,
-    platforms: architecture === "" ? [] : [{ os: os ?? "", architecture: architectureOf(architecture) }],
+    platforms: architecture === "" ? [] : [{ os: os ?? "", architecture: normalizeArchitecture(architecture) }],
   });
 }

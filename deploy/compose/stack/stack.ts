@@ -4,7 +4,7 @@
 import { SERVICE, TASK } from "../../../proto/fields/service.ts";
 import { type ServiceSpec, VolumePolicy } from "../../../proto/gen/specs.ts";
 import { StackSpec } from "../../../proto/gen/stacks.ts";
-import { wholeServiceSpec } from "../../../proto/model/objects.ts";
+import { normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import type { Project } from "../load.ts";
 import { Notes } from "../notes.ts";
 import { sortedBy } from "../place.ts";
@@ -15,11 +15,11 @@ import { containerOf } from "./container.ts";
 import { endpointOf } from "./endpoint.ts";
 import { messageOf } from "./field-values.ts";
 import { stackFiles } from "./files.ts";
-import { networkSpecs, placesOf } from "./networks.ts";
+import { networkSpecs, attachmentsOf } from "./networks.ts";
 import { awaitedServices, dependencies } from "./order.ts";
 import { modeOf, placementOf, resourcesOf, restartOf, updatesOf } from "./policies.ts";
-import { type Scope, fullName, ignore, make, stackLabels } from "./scope.ts";
-import { noteUnsupported } from "./unsupported.ts";
+import { type StackScope, fullName, warnIgnored, createMessage, stackLabels } from "./scope.ts";
+import { warnUnsupported } from "./unsupported.ts";
 import { withExtension } from "./x-tsswarm.ts";
 
 const IMAGE_LABEL = "com.docker.stack.image";
@@ -47,20 +47,20 @@ export function stackOf(
   const networks = networkSpecs(used, scope);
   const files = { secrets: stackFiles("secret", scope), configs: stackFiles("config", scope) };
   const builds = build ? buildsOf(scope) : [];
-  return { spec: make(StackSpec, { name, services, networks, ...files }), builds, notes: scope.notes.lines() };
+  return { spec: createMessage(StackSpec, { name, services, networks, ...files }), builds, notes: scope.notes.lines() };
 }
 
 function serviceSpec(
   { key, service, isAwaited }: { readonly key: string; readonly service: Service; readonly isAwaited: boolean },
-  scope: Scope,
+  scope: StackScope,
 ): ServiceSpec {
   const { deploy = {} } = service;
   const container = containerOf(key, service, scope);
-  noteUnsupported(service, scope);
+  warnUnsupported(service, scope);
   const mode = modeOf(service, isAwaited);
   const isJob = mode.$case.endsWith("Job");
   const runsAgain = "jobs are run again instead of updated";
-  if (isJob) ignore(scope, deploy, { update_config: runsAgain, rollback_config: runsAgain });
+  if (isJob) warnIgnored(scope, deploy, { update_config: runsAgain, rollback_config: runsAgain });
   const spec = messageOf(SERVICE, service, {
     name: fullName(scope, key),
     labels: { ...stackLabels(scope, deploy.labels), [IMAGE_LABEL]: service.image ?? "" },
@@ -70,12 +70,12 @@ function serviceSpec(
       ...resourcesOf(service),
       restart: restartOf(service, isAwaited),
       placement: placementOf(service, mode.$case.startsWith("global")),
-      networks: placesOf({ key, service, isReplicated: mode.$case === "replicated" }, scope),
+      networks: attachmentsOf({ key, service, isReplicated: mode.$case === "replicated" }, scope),
     }),
     // Always set, because an absent value would keep the service's current policy.
     onVolumeUnavailable: VolumePolicy.DEFAULT,
     endpoint: endpointOf(service, scope),
     ...updatesOf(isJob ? {} : service),
   });
-  return withExtension(wholeServiceSpec(spec), service, scope);
+  return withExtension(normalizeServiceSpec(spec), service, scope);
 }

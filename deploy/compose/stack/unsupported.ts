@@ -1,9 +1,9 @@
 // The service keys that tsswarm does not support. Most cause a warning. Those that would confine the container or
 // preserve its data are rejected.
 
-import { placeOf, refusal } from "../place.ts";
+import { locationOf, errorAt } from "../place.ts";
 import type { Service } from "../types.ts";
-import { type Scope, ignore, isSaid } from "./scope.ts";
+import { type StackScope, warnIgnored, isSet } from "./scope.ts";
 
 const NOT_FOR_SERVICES = "services do not support this setting";
 const CPU = "use deploy.resources.limits.cpus";
@@ -65,23 +65,26 @@ const NO_NEW_PRIVILEGES = /^no-new-privileges(?:[:=](true|false|1|0))?$/;
 const LOOSENING = /^((seccomp|apparmor|systempaths)[:=] ?unconfined|label[:=]disable|seccomp[:=]builtin)$/;
 
 /** Throws InvalidArgument for settings that are unsafe to ignore. */
-export function noteUnsupported(service: Service, scope: Scope): void {
+export function warnUnsupported(service: Service, scope: StackScope): void {
   const { runtime = "", security_opt: options = [] } = service;
-  if (isSaid(service.volumes_from))
-    throw refusal(placeOf(service, "volumes_from"), "volumes_from is not supported: list the volumes in both services");
+  if (isSet(service.volumes_from))
+    throw errorAt(
+      locationOf(service, "volumes_from"),
+      "volumes_from is not supported: list the volumes in both services",
+    );
   if (!PLAIN_RUNTIME.test(runtime))
-    throw refusal(
-      placeOf(service, "runtime"),
+    throw errorAt(
+      locationOf(service, "runtime"),
       `runtime ${runtime} is not supported: remove it to run without that sandbox`,
     );
-  const at = placeOf(service, "security_opt");
+  const at = locationOf(service, "security_opt");
   for (const option of options.filter((each) => !NO_NEW_PRIVILEGES.test(each))) {
     if (!LOOSENING.test(option))
-      throw refusal(at, `security_opt ${option} is not supported: remove it to run with the default confinement`);
+      throw errorAt(at, `security_opt ${option} is not supported: remove it to run with the default confinement`);
     scope.notes.add(at, `security_opt ${option} is ignored: services run with the default confinement`);
   }
-  ignore(scope, service, { ...IGNORED, runtime: "tsswarm uses its own runtime" });
-  ignore(scope, service.deploy?.resources?.reservations, { devices: DEVICES });
+  warnIgnored(scope, service, { ...IGNORED, runtime: "tsswarm uses its own runtime" });
+  warnIgnored(scope, service.deploy?.resources?.reservations, { devices: DEVICES });
 }
 
 export function hasNoNewPrivileges({ security_opt: options = [] }: Service): boolean {

@@ -1,15 +1,15 @@
 // Applies a service's `x-tsswarm` to the spec that its other keys produced, in the same way as the flags are applied.
 
 import { fromItems, typeOf } from "../../../proto/fields/values.ts";
-import type { WholeServiceSpec } from "../../../proto/model/objects.ts";
-import { type Named, own, placeOf, refusal, within } from "../place.ts";
+import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { type Named, own, locationOf, errorAt, withErrorContext } from "../place.ts";
 import { networksOf } from "../schema/model.ts";
 import { EXTENSION, EXTENSION_SETTINGS, NETWORK_ADDRESSES, parseSetting } from "../schema/x-tsswarm.ts";
 import type { ExtensionScalar, Service } from "../types.ts";
-import { type Scope, fullName } from "./scope.ts";
+import { type StackScope, fullName } from "./scope.ts";
 
 /** Throws SwarmError, naming the file and the line, for a setting that this service cannot have. */
-export function withExtension(spec: WholeServiceSpec, service: Service, scope: Scope): WholeServiceSpec {
+export function withExtension(spec: NormalizedServiceSpec, service: Service, scope: StackScope): NormalizedServiceSpec {
   const extension = service[EXTENSION] ?? {};
   return EXTENSION_SETTINGS.reduce(
     (before, setting) => {
@@ -21,21 +21,21 @@ export function withExtension(spec: WholeServiceSpec, service: Service, scope: S
       // Merging files appends lists, which can repeat an item.
       const distinct = [...new Map(items.map((item) => [type.print(item), item])).values()];
       const value = type.isList === true ? fromItems(row, distinct) : items[0];
-      return within(placeOf(extension, name), EXTENSION, () => setting.set(before, value, name));
+      return withErrorContext(locationOf(extension, name), EXTENSION, () => setting.set(before, value, name));
     },
     withAddresses(spec, service, scope),
   );
 }
 
-function withAddresses(spec: WholeServiceSpec, service: Service, scope: Scope): WholeServiceSpec {
+function withAddresses(spec: NormalizedServiceSpec, service: Service, scope: StackScope): NormalizedServiceSpec {
   const written = (service[EXTENSION]?.[NETWORK_ADDRESSES] ?? {}) as Named<readonly string[]>;
   const byTarget = new Map(
     Object.entries(written).map(([key, addresses]) => {
       const target = fullName(scope, key, own(scope.model.networks, key));
       if (networksOf(service).includes(key) && spec.task.networks.some((network) => network.target === target))
         return [target, [...addresses]];
-      throw refusal(
-        placeOf(written, key),
+      throw errorAt(
+        locationOf(written, key),
         `${NETWORK_ADDRESSES}: the service is not attached to network ${key}: add it to the service's networks`,
       );
     }),

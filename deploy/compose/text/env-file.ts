@@ -2,8 +2,8 @@
 // quotes, comments and variables. Messages name the line but never a value.
 
 import { parseEnvFile } from "../../../proto/parse/env-file.ts";
-import { type Place, own, refusal, within } from "../place.ts";
-import { CHARACTERS_PER_VALUE, type Reading } from "../reading.ts";
+import { type SourceLocation, own, errorAt, withErrorContext } from "../place.ts";
+import { CHARACTERS_PER_VALUE, type ReadContext } from "../reading.ts";
 import { interpolate } from "./interpolate.ts";
 
 interface EnvFile {
@@ -12,7 +12,7 @@ interface EnvFile {
 }
 
 type Entries = ReadonlyMap<string, string>;
-type Surroundings = Pick<Reading, "env" | "hints" | "spend">;
+type EnvContext = Pick<ReadContext, "env" | "hints" | "spend">;
 
 const NAME = /(?:export[ \t]+)?([\p{L}\p{N}_.[\]-]+)[ \t]*(?:([=:])[ \t]*|(?=\n|$))/uy;
 const VALUE = /"([^"\\]*(?:\\.[^"\\]*)*)"|'([^'\\]*(?:\\.[^'\\]*)*)'|(?!["'])([^\n]*)/sy;
@@ -20,9 +20,9 @@ const BLANK = /\s+|#[^\n]*/y;
 const ESCAPES: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t", '"': '"', "\\": "\\", $: "$$" };
 
 /** A name without a value is looked up in `env`, and omitted if it is not set there. */
-export function rawEntries({ file, text }: EnvFile, { env }: Surroundings): Entries {
+export function rawEntries({ file, text }: EnvFile, { env }: EnvContext): Entries {
   const entries = new Map<string, string>();
-  for (const [name, written] of parseEnvFile(text.split("\n"), (line) => noVariable({ file, line }))) {
+  for (const [name, written] of parseEnvFile(text.split("\n"), (line) => invalidLine({ file, line }))) {
     const value = written ?? own(env, name);
     if (value !== undefined) entries.set(name, value);
   }
@@ -30,7 +30,7 @@ export function rawEntries({ file, text }: EnvFile, { env }: Surroundings): Entr
 }
 
 /** Variables in values are looked up in `env` first, then in the preceding lines. */
-export function dotEnvEntries({ file, text }: EnvFile, around: Surroundings): Entries {
+export function dotEnvEntries({ file, text }: EnvFile, around: EnvContext): Entries {
   const entries = new Map<string, string>();
   let offset = 0;
   let line = 1;
@@ -46,14 +46,15 @@ export function dotEnvEntries({ file, text }: EnvFile, around: Surroundings): En
     if (take(BLANK).length > 0) continue;
     const at = { file, line };
     const [, name, sign] = take(NAME);
-    if (name === undefined) throw noVariable(at);
+    if (name === undefined) throw invalidLine(at);
     const expand = (value: string): string =>
       interpolate(value, {
         dialect: "compose",
         lookUp: (other) => own(around.env, other) ?? entries.get(other),
         missing: () => around.hints.add(at, "a $ starts a variable that is not set: use single quotes for a literal $"),
       });
-    const value = sign === undefined ? own(around.env, name) : within(at, name, () => valueOf(take(VALUE), expand));
+    const value =
+      sign === undefined ? own(around.env, name) : withErrorContext(at, name, () => valueOf(take(VALUE), expand));
     if (value === undefined) continue;
     around.spend(at, value.length / CHARACTERS_PER_VALUE);
     entries.set(name, value);
@@ -64,10 +65,10 @@ export function dotEnvEntries({ file, text }: EnvFile, around: Surroundings): En
 function valueOf([, double, single, bare]: readonly (string | undefined)[], expand: (text: string) => string): string {
   if (single !== undefined) return single.replaceAll("\\'", "'");
   if (double !== undefined) return expand(double.replace(/\\(.)/gs, (all, letter: string) => ESCAPES[letter] ?? all));
-  if (bare === undefined) throw refusal(undefined, "unterminated quote");
+  if (bare === undefined) throw errorAt(undefined, "unterminated quote");
   return expand((bare.split(" #", 1)[0] ?? "").trimEnd());
 }
 
-function noVariable(at: Place): Error {
-  return refusal(at, "invalid env file: each line must be NAME=VALUE, with no whitespace in the name");
+function invalidLine(at: SourceLocation): Error {
+  return errorAt(at, "invalid env file: each line must be NAME=VALUE, with no whitespace in the name");
 }

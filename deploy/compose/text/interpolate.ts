@@ -4,7 +4,7 @@
 import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import type { Dialect } from "../reading.ts";
 
-export interface Scope {
+export interface InterpolationScope {
   readonly dialect: Dialect;
   lookUp(name: string): string | undefined;
   /** Called for a variable with no value and no default, which becomes an empty string. */
@@ -16,7 +16,7 @@ const LENGTH_MAX = 16 * 1_048_576;
 const OPENING = /\$(?:(\$)|([a-z_]\w*)|\{([a-z_]\w*)(\}|:?[-?+]))?/iy;
 
 /** Throws InvalidArgument. The message never includes the text, which may be a password. */
-export function interpolate(text: string, scope: Scope, depth = 0): string {
+export function interpolate(text: string, scope: InterpolationScope, depth = 0): string {
   if (depth > NESTING_MAX) throw invalid(`variables are nested more than ${NESTING_MAX} deep`);
   let result = "";
   let from = 0;
@@ -33,7 +33,7 @@ export function interpolate(text: string, scope: Scope, depth = 0): string {
 function expand(
   text: string,
   { at, depth }: { readonly at: number; readonly depth: number },
-  scope: Scope,
+  scope: InterpolationScope,
 ): { readonly value: string; readonly end: number } {
   OPENING.lastIndex = at;
   const [opening = "", dollar, bare, name = bare, operator = "}"] = OPENING.exec(text) ?? [];

@@ -19,10 +19,10 @@ export function parseLeniently(written: string): Parsed {
   let text = written;
   let parsed = parse(text);
   for (let reread = 0; reread < REREAD_MAX; reread += text.length) {
-    const next = mended(text, parsed);
+    const next = repaired(text, parsed);
     if (next === undefined) break;
     const again = parse(next.text);
-    if ((firstFault(again)?.offset ?? Infinity) < next.end) break;
+    if ((firstError(again)?.offset ?? Infinity) < next.end) break;
     [text, parsed] = [next.text, again];
   }
   return parsed;
@@ -37,7 +37,7 @@ function parse(text: string): Parsed {
   return { documents, lineOf: (offset) => lineCounter.linePos(offset).line };
 }
 
-function firstFault({ documents }: Parsed): { readonly document: Document; readonly offset: number } | undefined {
+function firstError({ documents }: Parsed): { readonly document: Document; readonly offset: number } | undefined {
   const document = documents.find(({ errors }) => errors.length > 0);
   const error = document?.errors[0];
   if (document === undefined || error === undefined || error.code === "RESOURCE_EXHAUSTION") return undefined;
@@ -48,8 +48,8 @@ function firstFault({ documents }: Parsed): { readonly document: Document; reado
  * Indents the quoted string or brackets around the first error, and returns the new text and where they end. Line
  * numbers are preserved.
  */
-function mended(text: string, parsed: Parsed): { readonly text: string; readonly end: number } | undefined {
-  const fault = firstFault(parsed);
+function repaired(text: string, parsed: Parsed): { readonly text: string; readonly end: number } | undefined {
+  const fault = firstError(parsed);
   if (fault === undefined) return undefined;
   // A | or > on the line below its key.
   if (/^[|>][-+]? *\n/.test(text.slice(fault.offset)))

@@ -3,7 +3,7 @@
 // the tags !reset and !override.
 
 import { type Document, type ParsedNode, type Scalar as YamlScalar, type YAMLMap, isAlias, isMap, isSeq } from "yaml";
-import { type Place, refusal } from "../place.ts";
+import { type SourceLocation, errorAt } from "../place.ts";
 import { type Scalar, plainScalar } from "./scalar.ts";
 import { parseLeniently } from "./syntax.ts";
 
@@ -12,11 +12,11 @@ type Value =
   | { readonly kind: "list"; readonly items: readonly Node[] }
   | { readonly kind: "mapping"; readonly entries: ReadonlyMap<string, Node> };
 
-export type Node = Value & { readonly at: Place };
+export type Node = Value & { readonly at: SourceLocation };
 
 interface Walk {
   readonly anchors: Map<string, Node>;
-  placeAt(offset: number): Place;
+  placeAt(offset: number): SourceLocation;
   /** How many more keys `<<` may copy. */
   mergesLeft: number;
 }
@@ -43,7 +43,7 @@ const PASTED = [
 ];
 
 export interface YamlDocument {
-  readonly at: Place;
+  readonly at: SourceLocation;
   readonly isEmpty: boolean;
   /** Throws InvalidArgument with the line. */
   root(): Node;
@@ -52,11 +52,11 @@ export interface YamlDocument {
 /** An error in one document does not affect the others. */
 export function documentsOf({ file, text }: { readonly file: string; readonly text: string }): readonly YamlDocument[] {
   const parsed = parseLeniently(text);
-  const placeAt = (offset: number): Place => ({ file, line: parsed.lineOf(offset) });
+  const placeAt = (offset: number): SourceLocation => ({ file, line: parsed.lineOf(offset) });
   const isBroken = parsed.documents.some(({ errors }) => errors.length > 0);
   for (const { pattern, cause, isCertain } of PASTED) {
     const offset = isBroken || isCertain ? text.search(pattern) : -1;
-    if (offset >= 0) throw refusal({ file, line: text.slice(0, offset).split("\n").length }, cause);
+    if (offset >= 0) throw errorAt({ file, line: text.slice(0, offset).split("\n").length }, cause);
   }
   return parsed.documents.map((document) => {
     let root: Node | undefined;
@@ -71,7 +71,7 @@ export function documentsOf({ file, text }: { readonly file: string; readonly te
 function rootOf({ errors: [error], contents }: Document.Parsed, walk: Walk): Node {
   if (error === undefined) return nodeOf(contents, walk);
   const why = error.code === "RESOURCE_EXHAUSTION" ? "it is nested too deeply" : error.message.slice(0, 200);
-  throw refusal(walk.placeAt(error.pos[0]), `invalid YAML: ${why}`);
+  throw errorAt(walk.placeAt(error.pos[0]), `invalid YAML: ${why}`);
 }
 
 /** A value in a mapping gets the location of its key. */
@@ -80,7 +80,7 @@ function nodeOf(yaml: ParsedNode | null, walk: Walk, at = walk.placeAt(yaml?.ran
   if (isAlias(yaml)) {
     const target = walk.anchors.get(yaml.source);
     if (target === undefined)
-      throw refusal(
+      throw errorAt(
         at,
         `invalid YAML: anchor &${yaml.source} is not defined before this alias; quote strings that start with *`,
       );
@@ -109,19 +109,19 @@ function entriesOf(yaml: YAMLMap.Parsed, walk: Walk): ReadonlyMap<string, Node> 
   for (const pair of yaml.items) {
     const key = nodeOf(pair.key, walk);
     if (key.kind !== "string")
-      throw refusal(key.at, `non-string key: put ${"written" in key ? key.written : "the value"} in quotes`);
+      throw errorAt(key.at, `non-string key: put ${"written" in key ? key.written : "the value"} in quotes`);
     const earlier = entries.get(key.text);
     if (earlier !== undefined)
-      throw refusal(key.at, `mapping key "${key.text}" already defined at line ${earlier.at.line}`);
+      throw errorAt(key.at, `mapping key "${key.text}" already defined at line ${earlier.at.line}`);
     entries.set(key.text, nodeOf(pair.value, walk, key.at));
   }
   const merged = entries.get("<<");
   if (merged === undefined) return entries;
   entries.delete("<<");
   for (const source of merged.kind === "list" ? merged.items : [merged]) {
-    if (source.kind !== "mapping") throw refusal(merged.at, "<< requires a mapping or a list of mappings");
+    if (source.kind !== "mapping") throw errorAt(merged.at, "<< requires a mapping or a list of mappings");
     walk.mergesLeft -= source.entries.size + 1;
-    if (walk.mergesLeft < 0) throw refusal(merged.at, `<< copies more than ${MERGED_KEYS_MAX} keys`);
+    if (walk.mergesLeft < 0) throw errorAt(merged.at, `<< copies more than ${MERGED_KEYS_MAX} keys`);
     for (const [key, value] of source.entries) if (!entries.has(key)) entries.set(key, value);
   }
   return entries;

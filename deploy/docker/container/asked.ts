@@ -8,7 +8,7 @@ import { mountJson } from "../spec.ts";
 import { readMount } from "./read-mounts.ts";
 import { readConsoleSize } from "./read-process.ts";
 
-export interface Asked {
+export interface RequestedConfig {
   readonly attach: { readonly AttachStdin: boolean; readonly AttachStdout: boolean; readonly AttachStderr: boolean };
   readonly exposed: readonly string[];
   readonly volumes: readonly string[];
@@ -30,7 +30,10 @@ export interface Asked {
   readonly idFile: string;
 }
 
-export function readAsked(body: Fields, network: Pick<Asked, "networkMode" | "bindings">): Asked {
+export function readRequestedConfig(
+  body: Fields,
+  network: Pick<RequestedConfig, "networkMode" | "bindings">,
+): RequestedConfig {
   const host = body.object("HostConfig");
   return {
     ...network,
@@ -56,13 +59,13 @@ export function readAsked(body: Fields, network: Pick<Asked, "networkMode" | "bi
   };
 }
 
-const NOTHING = readAsked(Fields.of({}), { networkMode: "", bindings: Infinity });
+const EMPTY = readRequestedConfig(Fields.of({}), { networkMode: "", bindings: Infinity });
 
 /** For a container that no client created, derives an equivalent request from its configuration. */
-export function askedOf({ description, container }: ContainerConfig): Asked {
-  if (description !== "") return { ...NOTHING, ...(JSON.parse(description) as Partial<Asked>) };
+export function requestedConfigOf({ description, container }: ContainerConfig): RequestedConfig {
+  if (description !== "") return { ...EMPTY, ...(JSON.parse(description) as Partial<RequestedConfig>) };
   const { mounts = [], hosts = [], logOptions = {}, noNewPrivileges = false } = container ?? {};
   const extraHosts = hosts.map((line) => line.replace(/^(\S+)\s+(.*)$/, "$2:$1"));
   const securityOptions = noNewPrivileges ? ["no-new-privileges"] : [];
-  return { ...NOTHING, mounts: mounts.map(mountJson), extraHosts, logOptions, securityOptions };
+  return { ...EMPTY, mounts: mounts.map(mountJson), extraHosts, logOptions, securityOptions };
 }

@@ -4,9 +4,9 @@ import type { PublishedPort } from "../../../proto/gen/containers.ts";
 import { PortConfig } from "../../../proto/gen/specs.ts";
 import { protocolName } from "../../../proto/model/port.ts";
 import { type Json, compact } from "../json.ts";
-import type { Asked } from "./asked.ts";
-import type { Creation } from "./read-create.ts";
-import { type Limited, RESTART_POLICIES } from "./read-limits.ts";
+import type { RequestedConfig } from "./asked.ts";
+import type { CreateRequest } from "./read-create.ts";
+import { type UpdatableConfig, RESTART_POLICIES } from "./read-limits.ts";
 import { IGNORED_LISTS, IGNORED_NUMBERS, RUNTIME } from "./unsupported.ts";
 
 export type JsonObject = Readonly<Record<string, Json>>;
@@ -34,8 +34,8 @@ export function bindingsJson(ports: readonly PublishedPort[]): Readonly<Record<s
 }
 
 export function hostConfigJson(
-  config: Creation["config"],
-  asked: Asked,
+  config: CreateRequest["config"],
+  asked: RequestedConfig,
 ): JsonObject & { readonly AutoRemove: boolean } {
   const { container, options } = config;
   return {
@@ -66,7 +66,7 @@ export function hostConfigJson(
   };
 }
 
-function isolationJson({ container, options }: Creation["config"]): JsonObject {
+function isolationJson({ container, options }: CreateRequest["config"]): JsonObject {
   return {
     CapAdd: listOrNull(container.capabilityAdd),
     CapDrop: listOrNull(container.capabilityDrop),
@@ -95,7 +95,7 @@ function isolationJson({ container, options }: Creation["config"]): JsonObject {
   };
 }
 
-function limitsJson({ limits, options, restart }: Limited): JsonObject {
+function limitsJson({ limits, options, restart }: UpdatableConfig): JsonObject {
   const policy = Object.keys(RESTART_POLICIES).find((name) => RESTART_POLICIES[name] === restart.condition);
   return {
     RestartPolicy: { Name: policy ?? "no", MaximumRetryCount: restart.maxRetries },

@@ -6,18 +6,18 @@ import { type ContainerConfig, MachineOptions, RestartRule } from "../../../prot
 import { ContainerSpec, Resources } from "../../../proto/gen/specs.ts";
 import { containerLogConfig } from "../../../proto/model/log-driver.ts";
 import type { Fields } from "../fields.ts";
-import { type Asked, readAsked } from "./asked.ts";
+import { type RequestedConfig, readRequestedConfig } from "./asked.ts";
 import { readIsolation, readSecurity } from "./read-isolation.ts";
-import { type Limited, withLimits } from "./read-limits.ts";
+import { type UpdatableConfig, withLimits } from "./read-limits.ts";
 import { readMounts } from "./read-mounts.ts";
-import { readHostName, readNames, readPlace, readPorts } from "./read-network.ts";
+import { readHostName, readNames, readAttachment, readPorts } from "./read-network.ts";
 import { readProcess } from "./read-process.ts";
 import { checkUnsupported, discarded } from "./unsupported.ts";
 
-export interface Creation {
+export interface CreateRequest {
   /** Its `places` hold only the attachments from EndpointsConfig. */
-  readonly config: ContainerConfig & Limited & { readonly container: ContainerSpec };
-  readonly asked: Asked;
+  readonly config: ContainerConfig & UpdatableConfig & { readonly container: ContainerSpec };
+  readonly asked: RequestedConfig;
   /** The MAC address on the network of NetworkMode. Old clients send it at the top level. */
   readonly mac: string;
   readonly warnings: readonly string[];
@@ -25,11 +25,11 @@ export interface Creation {
 
 const NETWORKS_MAX = 256;
 
-export function readCreation(body: Fields): Creation {
+export function readCreateRequest(body: Fields): CreateRequest {
   const host = body.object("HostConfig");
   const warnings = checkUnsupported(host);
   const network = readNetworks(body);
-  const asked = readAsked(body, { networkMode: network.networkMode, bindings: network.ports.length });
+  const asked = readRequestedConfig(body, { networkMode: network.networkMode, bindings: network.ports.length });
   const config = {
     ...readContainer(body),
     ...network,
@@ -42,7 +42,7 @@ export function readCreation(body: Fields): Creation {
   return { config: withLimits(config, host), asked, mac: body.string("MacAddress"), warnings };
 }
 
-function readContainer(body: Fields): Pick<Creation["config"], "container" | "options"> {
+function readContainer(body: Fields): Pick<CreateRequest["config"], "container" | "options"> {
   const host = body.object("HostConfig");
   const image = body.string("Image");
   if (image === "") throw new SwarmError("InvalidArgument", "Image is required");
@@ -76,7 +76,7 @@ function readNetworks(body: Fields): Pick<ContainerConfig, "networkMode" | "plac
   if (body.boolean("NetworkDisabled")) return { networkMode: "none", places: [], ports: [] };
   const [host, networking] = [body.object("HostConfig"), body.object("NetworkingConfig")];
   const named = (name: string): string => (name === "" || name === "default" ? "bridge" : name);
-  const places = networking.objectEntries("EndpointsConfig").map(([name, given]) => readPlace(named(name), given));
+  const places = networking.objectEntries("EndpointsConfig").map(([name, given]) => readAttachment(named(name), given));
   if (places.length > NETWORKS_MAX) throw networking.invalid("EndpointsConfig", `more than ${NETWORKS_MAX} networks`);
   const mode = host.string("NetworkMode");
   // A request with networks but no NetworkMode gets only those networks.

@@ -6,7 +6,7 @@ import { type MachineOptions, type RestartRule, RestartRule_Condition } from "..
 import type { Resources } from "../../../proto/gen/specs.ts";
 import type { Fields } from "../fields.ts";
 
-export interface Limited {
+export interface UpdatableConfig {
   readonly limits: Resources;
   readonly options: MachineOptions;
   readonly restart: RestartRule;
@@ -22,7 +22,7 @@ export const RESTART_POLICIES: Readonly<Record<string, RestartRule_Condition>> =
 
 const MEMORY_BYTES_MIN = 6 * 1024 * 1024;
 
-export function withLimits<T extends Limited>(before: T, host: Fields): T {
+export function withLimits<T extends UpdatableConfig>(before: T, host: Fields): T {
   const policy = host.object("RestartPolicy");
   const after = {
     ...before,
@@ -71,7 +71,7 @@ function readRestart(policy: Fields): RestartRule {
   throw policy.invalid("MaximumRetryCount", "maximum retry count can only be used with 'on-failure'");
 }
 
-function memoryConflict({ limits, options }: Limited): string | undefined {
+function memoryConflict({ limits, options }: UpdatableConfig): string | undefined {
   const { memoryBytes, memorySwapBytes = 0 } = limits;
   if (memoryBytes === 0)
     return memorySwapBytes > 0 ? "You should always set the Memory limit when using Memoryswap limit" : undefined;
@@ -83,7 +83,7 @@ function memoryConflict({ limits, options }: Limited): string | undefined {
   return undefined;
 }
 
-function otherConflict({ limits, options, restart, autoRemove }: Limited): string | undefined {
+function otherConflict({ limits, options, restart, autoRemove }: UpdatableConfig): string | undefined {
   const times = [options.cpuPeriodUs, options.cpuQuotaUs].filter((us) => us > 0);
   if (times.some((us) => us < 1_000)) return "CPU cfs period and quota can not be less than 1ms (i.e. 1000)";
   if (limits.nanoCpus > 0 && times.length > 0)

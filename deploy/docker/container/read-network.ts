@@ -17,7 +17,7 @@ const PROTOCOLS = new Map([
 ]);
 
 /** Reads one entry of EndpointsConfig. */
-export function readPlace(network: string, given: Fields): NetworkPlace {
+export function readAttachment(network: string, given: Fields): NetworkPlace {
   const ipam = given.object("IPAMConfig");
   if (ipam.strings("LinkLocalIPs").length > 0)
     throw ipam.invalid("LinkLocalIPs", "link-local addresses are not supported");

@@ -13,11 +13,11 @@ export function readProcess(body: Fields): Partial<ContainerSpec> {
   const host = body.object("HostConfig");
   const stopSignal = body.string("StopSignal");
   if (stopSignal !== "") parseSignal(stopSignal);
-  const command = readWords(body, "Entrypoint");
+  const command = readArguments(body, "Entrypoint");
   return {
     // An empty list clears the image's entrypoint, but an absent one does not.
     command: body.has("Entrypoint") && command.length === 0 ? [""] : command,
-    args: readWords(body, "Cmd"),
+    args: readArguments(body, "Cmd"),
     env: readEnv(body),
     dir: readWorkingDir(body),
     user: body.string("User"),
@@ -40,7 +40,7 @@ export function graceMsOf(seconds: number): number {
 }
 
 /** Accepts a list or a single string. */
-export function readWords(body: Fields, key: string): string[] {
+export function readArguments(body: Fields, key: string): string[] {
   const words = typeof body.value(key) === "string" ? [body.string(key)] : body.strings(key);
   if (words.some((word) => word.includes("\0"))) throw body.invalid(key, "it must not contain a NUL character");
   return words;
@@ -88,7 +88,7 @@ export function readHealthcheck(given: Fields): HealthConfig {
 }
 
 function readCapabilities(host: Fields, key: string): string[] {
-  const names = readWords(host, key);
+  const names = readArguments(host, key);
   const unknown = names.find((name) => capabilityName(name) === null);
   if (unknown !== undefined) throw host.invalid(key, `unknown capability: "${unknown}"`);
   return names;

@@ -7,7 +7,7 @@ import type { Fields } from "../fields.ts";
 export const RUNTIME = "tsswarm";
 
 /** The accepted values of each field, and the reason for rejecting others. */
-const REFUSED: readonly (readonly [key: string, harmless: readonly string[], reason: string])[] = [
+const REJECTED: readonly (readonly [key: string, harmless: readonly string[], reason: string])[] = [
   ["Runtime", [RUNTIME, "runc", "io.containerd.runc.v2"], "tsswarm uses only its own runtime"],
   ["UsernsMode", ["host"], "containers do not run in a user namespace"],
   ["Isolation", ["default"], "it is only for Windows"],
@@ -42,7 +42,7 @@ export function checkUnsupported(host: Fields): string[] {
     );
   if (Object.keys(host.stringMap("StorageOpt")).length > 0)
     throw refused("StorageOpt", "a container's writable layer has no quota; use a tmpfs or a volume of that size");
-  for (const [key, harmless, reason] of REFUSED)
+  for (const [key, harmless, reason] of REJECTED)
     if (!["", ...harmless].includes(host.string(key))) throw refused(`${key} "${host.string(key)}"`, reason);
   return [
     ...[...IGNORED_NUMBERS, "KernelMemory", "KernelMemoryTCP"].filter((key) => host.integer(key) !== 0),

@@ -12,12 +12,12 @@ import {
   OVERLAY_DRIVER,
 } from "../../../proto/model/network-driver.ts";
 import type {
-  WholeNetwork,
-  WholeNode,
-  WholeService,
-  WholeServiceSpec,
-  WholeTask,
-  WholeTaskSpec,
+  NormalizedNetwork,
+  NormalizedNode,
+  NormalizedService,
+  NormalizedServiceSpec,
+  NormalizedTask,
+  NormalizedTaskSpec,
 } from "../../../proto/model/objects.ts";
 import { isJob } from "../../../proto/model/service-mode.ts";
 import { VOLUME_DRIVER } from "../../../proto/model/volume.ts";
@@ -35,11 +35,11 @@ const PLUGINS: Json = Object.entries({
 }).flatMap(([Type, names]) => names.map((Name) => ({ Type, Name })));
 
 /** Deep-merges `more` into `json`. */
-export function extended(json: Json | undefined, more: Json): Json {
+export function mergeJson(json: Json | undefined, more: Json): Json {
   if (!isObject(json) || !isObject(more)) return more;
   return {
     ...json,
-    ...Object.fromEntries(Object.entries(more).map(([key, value]) => [key, extended(json[key], value)])),
+    ...Object.fromEntries(Object.entries(more).map(([key, value]) => [key, mergeJson(json[key], value)])),
   };
 }
 
@@ -47,9 +47,9 @@ function isObject(json: Json | undefined): json is JsonObject {
   return typeof json === "object" && json !== null && !Array.isArray(json);
 }
 
-export function apiServiceJson(service: WholeService, { withDefaults }: { readonly withDefaults: boolean }): Json {
+export function apiServiceJson(service: NormalizedService, { withDefaults }: { readonly withDefaults: boolean }): Json {
   const { previousSpec, spec } = service;
-  return extended(serviceJson(service), {
+  return mergeJson(serviceJson(service), {
     Spec: specFields(spec, withDefaults),
     ...(previousSpec === undefined ? {} : { PreviousSpec: specFields(previousSpec, false) }),
     // Go cannot parse an empty time, which a scheduled job has before its first run.
@@ -58,11 +58,11 @@ export function apiServiceJson(service: WholeService, { withDefaults }: { readon
 }
 
 /** The spec as sent to a client that will modify it and send it back. */
-export function apiSpecJson(spec: WholeServiceSpec): Json {
-  return extended(serviceSpecJson(spec), specFields(spec, false));
+export function apiSpecJson(spec: NormalizedServiceSpec): Json {
+  return mergeJson(serviceSpecJson(spec), specFields(spec, false));
 }
 
-function specFields(spec: WholeServiceSpec, withDefaults: boolean): Json {
+function specFields(spec: NormalizedServiceSpec, withDefaults: boolean): Json {
   // An unset order must not come back as an explicit one, because a drain treats the two differently.
   const order = (config: UpdateConfig): Json => (config.order === undefined && !withDefaults ? { Order: "" } : {});
   return {
@@ -71,7 +71,7 @@ function specFields(spec: WholeServiceSpec, withDefaults: boolean): Json {
   };
 }
 
-function templateFields({ container }: WholeTaskSpec): Json {
+function templateFields({ container }: NormalizedTaskSpec): Json {
   return {
     ContainerSpec: {
       Init: container.init,
@@ -85,12 +85,12 @@ function templateFields({ container }: WholeTaskSpec): Json {
 }
 
 /** `networks` is keyed by ID. */
-export function apiTaskJson(task: WholeTask, networks: ReadonlyMap<string, WholeNetwork>): Json {
+export function apiTaskJson(task: NormalizedTask, networks: ReadonlyMap<string, NormalizedNetwork>): Json {
   const attachments = task.networks.map(({ addresses, networkId }) => {
     const network = networks.get(networkId);
     return { Network: network === undefined ? { ID: networkId } : attachedJson(network), Addresses: addresses };
   });
-  return extended(taskJson(task), {
+  return mergeJson(taskJson(task), {
     Labels: {},
     Spec: templateFields(task.spec),
     Status: { Message: task.status.message, PortStatus: {} },
@@ -99,12 +99,12 @@ export function apiTaskJson(task: WholeTask, networks: ReadonlyMap<string, Whole
   });
 }
 
-function attachedJson({ id, ipam, meta, spec, vni }: WholeNetwork): Json {
+function attachedJson({ id, ipam, meta, spec, vni }: NormalizedNetwork): Json {
   const driver = { Name: spec.driver, Options: spec.options };
   return {
     ID: id,
     ...metaFields(meta),
-    Spec: extended(
+    Spec: mergeJson(
       {
         Name: spec.name,
         Labels: spec.labels,
@@ -114,7 +114,7 @@ function attachedJson({ id, ipam, meta, spec, vni }: WholeNetwork): Json {
       },
       compact({ IPv6Enabled: spec.ipv6, Internal: spec.internal, Attachable: spec.attachable, Ingress: spec.ingress }),
     ),
-    DriverState: extended(driver, vni === 0 ? {} : { Options: { [VNI_OPTION]: String(vni) } }),
+    DriverState: mergeJson(driver, vni === 0 ? {} : { Options: { [VNI_OPTION]: String(vni) } }),
     IPAMOptions: ipamJson(ipam),
   };
 }
@@ -127,6 +127,6 @@ function ipamJson(ipam: readonly IpamConfig[]): Json {
 }
 
 /** `tlsInfo` is the same for every node, because the cluster's root certificate never changes. */
-export function apiNodeJson(node: WholeNode, tlsInfo: Json): Json {
-  return extended(nodeJson(node), { Description: { Engine: { Plugins: PLUGINS }, TLSInfo: tlsInfo } });
+export function apiNodeJson(node: NormalizedNode, tlsInfo: Json): Json {
+  return mergeJson(nodeJson(node), { Description: { Engine: { Plugins: PLUGINS }, TLSInfo: tlsInfo } });
 }

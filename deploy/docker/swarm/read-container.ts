@@ -3,7 +3,7 @@
 import { CONTAINER } from "../../../proto/fields/container.ts";
 import type { ContainerSpec } from "../../../proto/gen/specs.ts";
 import { serviceLogConfig } from "../../../proto/model/log-driver.ts";
-import { imageDigestOf, imageTitle } from "../../../proto/model/service-image.ts";
+import { imageDigestOf, shortImageName } from "../../../proto/model/service-image.ts";
 import { readMount } from "../container/read-mounts.ts";
 import { readHealthcheck } from "../container/read-process.ts";
 import { readMessage } from "../field-json.ts";
@@ -12,7 +12,7 @@ import { readReferences } from "../file-references.ts";
 
 export function readTaskContainer(task: Fields): ContainerSpec {
   const container = task.object("ContainerSpec");
-  refuseUnsupported(container);
+  rejectUnsupported(container);
   return readMessage(CONTAINER, container, {
     ...readImage(container.string("Image")),
     mounts: container.objects("Mounts").map(readMount),
@@ -44,13 +44,13 @@ export function serviceWarnings(service: Fields): readonly string[] {
 /** Clients pin an image by appending its digest to the tag. The spec stores the two separately. */
 function readImage(image: string): Pick<ContainerSpec, "image" | "imageDigest"> {
   const imageDigest = imageDigestOf({ image }) ?? "";
-  return { image: imageDigest === "" ? image : imageTitle({ image }), imageDigest };
+  return { image: imageDigest === "" ? image : shortImageName({ image }), imageDigest };
 }
 
 /**
  * Unsupported security settings are rejected, because ignoring them would silently change the container's isolation.
  */
-function refuseUnsupported(container: Fields): void {
+function rejectUnsupported(container: Fields): void {
   container.choice("Isolation", { "": true, default: true });
   const privileges = container.object("Privileges");
   if (privileges.has("CredentialSpec"))

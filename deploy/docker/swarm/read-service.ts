@@ -6,16 +6,16 @@ import { ENDPOINT, SERVICE } from "../../../proto/fields/service.ts";
 import { UPDATE } from "../../../proto/fields/update.ts";
 import { type PortConfig, PortConfig_Protocol, PortConfig_PublishMode } from "../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
-import { type WholeServiceSpec, wholeServiceSpec } from "../../../proto/model/objects.ts";
+import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { readMessage } from "../field-json.ts";
 import type { Fields } from "../fields.ts";
 import { readTaskSpec } from "./read-task.ts";
 import { UINT32, unlessDefault } from "./read-values.ts";
 
 /** Throws InvalidArgument, naming the field. */
-export function readServiceSpec(service: Fields): WholeServiceSpec {
+export function readServiceSpec(service: Fields): NormalizedServiceSpec {
   const endpoint = service.object("EndpointSpec");
-  return wholeServiceSpec(
+  return normalizeServiceSpec(
     readMessage(SERVICE, service, {
       task: readTaskSpec(service),
       mode: readMode(service),
@@ -26,7 +26,7 @@ export function readServiceSpec(service: Fields): WholeServiceSpec {
   );
 }
 
-function readMode(service: Fields): WholeServiceSpec["mode"] {
+function readMode(service: Fields): NormalizedServiceSpec["mode"] {
   const mode = service.object("Mode");
   const [name = "Replicated", second] = ["Replicated", "Global", "ReplicatedJob", "GlobalJob"].filter((key) =>
     mode.has(key),

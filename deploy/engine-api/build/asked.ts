@@ -6,13 +6,13 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 import { parseImageReference } from "../../../proto/model/image-reference.ts";
 import { HOST_GATEWAY } from "../../docker/container/read-network.ts";
 
-export type AskedBuild = Omit<BuildRequest, "progress">;
+export type ParsedBuildRequest = Omit<BuildRequest, "progress">;
 
-export function refusal(message: string): SwarmError {
+export function invalidBuildRequest(message: string): SwarmError {
   return new SwarmError("InvalidArgument", message);
 }
 
-export function listOf(text = ""): string[] {
+export function splitCommaList(text = ""): string[] {
   return text.split(",").filter((item) => item !== "");
 }
 
@@ -26,12 +26,12 @@ export function readHosts(entries: readonly string[]): NonNullable<RunOptions["h
   return entries.map((entry) => {
     const [, name = "", address = ""] = /^([^\s:=]+)[:=]\[?([^\]]+)\]?$/.exec(entry) ?? [];
     if (address === HOST_GATEWAY || isIP(address) !== 0) return { name, address };
-    throw refusal(`invalid extra host "${entry}": it must be NAME:ADDRESS`);
+    throw invalidBuildRequest(`invalid extra host "${entry}": it must be NAME:ADDRESS`);
   });
 }
 
 /** An empty string is 0. */
 export function readBytes(given: { readonly name: string; readonly text: string }): number {
   if (/^\d{0,15}$/.test(given.text)) return Number(given.text);
-  throw refusal(`invalid ${given.name} "${given.text}": it must be a number of bytes`);
+  throw invalidBuildRequest(`invalid ${given.name} "${given.text}": it must be a number of bytes`);
 }

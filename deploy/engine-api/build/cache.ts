@@ -29,7 +29,7 @@ export const CACHE_FILTERS: FilterTable<CacheRecord> = {
 };
 
 /** A size of 0 means no limit. */
-export interface Pruning {
+export interface CachePruneRequest {
   readonly all: boolean;
   readonly matches: (record: CacheRecord) => boolean;
   readonly reservedBytes: number;
@@ -43,7 +43,7 @@ export async function cacheRecords({ machine }: Backend): Promise<readonly Cache
 }
 
 /** Returns the removed records. */
-export async function pruneCache(pruning: Pruning, backend: Backend): Promise<readonly CacheRecord[]> {
+export async function pruneCache(pruning: CachePruneRequest, backend: Backend): Promise<readonly CacheRecord[]> {
   const records = await cacheRecords(backend);
   if (records.length === 0) return [];
   const { all, matches, reservedBytes, maxUsedBytes, minFreeBytes } = pruning;

@@ -5,16 +5,16 @@ import type { BuildEvent } from "../../../agent/index.ts";
 import { abortable } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
-import { Notice } from "../../../proto/base/notice.ts";
+import { Notifier } from "../../../proto/base/notice.ts";
 
-const HELD_BYTES_MAX = 512 * 1024;
+const BUFFER_BYTES_MAX = 512 * 1024;
 const EVENT_BYTES = 256;
 
 export type TimedEvent = BuildEvent & { readonly atMs: number };
 
 export class Progress {
   readonly #clock: Clock;
-  readonly #changed = new Notice();
+  readonly #changed = new Notifier();
   #buffer: TimedEvent[] = [];
   #bufferBytes = 0;
   #room: PromiseWithResolvers<void> = Promise.withResolvers();
@@ -27,7 +27,7 @@ export class Progress {
 
   /** The returned promise resolves when the buffer has room or the signal aborts. */
   report(event: BuildEvent, signal: AbortSignal): Promise<void> | undefined {
-    const isFull = this.#bufferBytes > HELD_BYTES_MAX;
+    const isFull = this.#bufferBytes > BUFFER_BYTES_MAX;
     const canWait = this.#hasReader && !signal.aborted;
     if (isFull && ((event.kind === "log" && !canWait) || (event.kind === "status" && !event.isDone))) return undefined;
     this.#buffer.push({ ...event, atMs: this.#clock.now() });

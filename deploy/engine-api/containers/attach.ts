@@ -6,7 +6,7 @@ import { Fields } from "../../docker/fields.ts";
 import { type Output, framed, outputType } from "../http/answer.ts";
 import type { Query } from "../http/query.ts";
 import type { Route } from "../route.ts";
-import { Conversation } from "./conversation.ts";
+import { AttachSession } from "./conversation.ts";
 import { logOutput } from "./logs.ts";
 
 export const attach: Route = async (request, { clock, machine }) => {
@@ -24,7 +24,7 @@ export const attach: Route = async (request, { clock, machine }) => {
     onDetach: () => container.publish("detach"),
   };
   const live = query.boolean("stream")
-    ? new Conversation(await container.attach(wanted, signal), wanted, signal)
+    ? new AttachSession(await container.attach(wanted, signal), wanted, signal)
     : undefined;
   const hasPast = query.boolean("logs") && logDriver !== "none" && state.startedAtMs > 0;
   const past = { ...streams, follow: false, tail: undefined, sinceMs: 0, untilMs: clock.now() + 1 };

@@ -2,12 +2,12 @@
 
 import type { Attachment } from "../../../agent/index.ts";
 import { aborted } from "../../../proto/base/abort.ts";
-import { Slots } from "../../../proto/base/slots.ts";
+import { Semaphore } from "../../../proto/base/slots.ts";
 import { Queue } from "../../../proto/base/queue.ts";
 import type { DetachKeys } from "../../docker/detach-keys.ts";
 import type { Output } from "../http/answer.ts";
 
-export interface Wanted {
+export interface AttachSessionOptions {
   readonly stdin: boolean;
   readonly stdout: boolean;
   readonly stderr: boolean;
@@ -18,16 +18,16 @@ export interface Wanted {
   readonly onDetach: () => void;
 }
 
-export class Conversation {
+export class AttachSession {
   readonly #attachment: Attachment;
-  readonly #options: Wanted;
+  readonly #options: AttachSessionOptions;
   readonly #signal: AbortSignal;
   readonly #output = new Queue<Output>(1);
   /** The queue allows one producer at a time. */
-  readonly #turn = new Slots(1);
+  readonly #turn = new Semaphore(1);
 
   /** The attachment is closed when the signal aborts. */
-  constructor(attachment: Attachment, options: Wanted, signal: AbortSignal) {
+  constructor(attachment: Attachment, options: AttachSessionOptions, signal: AbortSignal) {
     this.#attachment = attachment;
     this.#options = options;
     this.#signal = signal;

@@ -3,9 +3,9 @@
 import { MASKED_PATHS, READ_ONLY_PATHS } from "../../../agent/index.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { type ContainerConfig, NetworkPlace, type PublishedPort } from "../../../proto/gen/containers.ts";
-import { architectureOf } from "../../../proto/model/architecture.ts";
+import { normalizeArchitecture } from "../../../proto/model/architecture.ts";
 import { portKey } from "../../docker/container/host-config.ts";
-import { type Creation, readCreation } from "../../docker/container/read-create.ts";
+import { type CreateRequest, readCreateRequest } from "../../docker/container/read-create.ts";
 import { HOST_GATEWAY, exposedPorts, linkOf, publishedAt } from "../../docker/container/read-network.ts";
 import { discarded } from "../../docker/container/unsupported.ts";
 import type { Fields } from "../../docker/fields.ts";
@@ -16,7 +16,7 @@ import type { CheckedRoute } from "../route.ts";
 export const create: CheckedRoute<"POST /containers/create"> = async (request, { machine }) => {
   const { query, signal } = request;
   const body = await request.json();
-  const creation = readCreation(body);
+  const creation = readCreateRequest(body);
   const { container } = creation.config;
   const warnings = [...creation.warnings, ...pathWarnings(body.object("HostConfig"))];
   await checkPlatform(machine, { image: container.image, platform: query.string("platform") });
@@ -38,7 +38,7 @@ export const create: CheckedRoute<"POST /containers/create"> = async (request, {
 async function checkPlatform({ images }: Machine, asked: { image: string; platform: string }): Promise<void> {
   if (asked.platform === "") return;
   const { os, architecture } = await images.inspect(asked.image);
-  const wanted = asked.platform.toLowerCase().split("/", 2).map(architectureOf);
+  const wanted = asked.platform.toLowerCase().split("/", 2).map(normalizeArchitecture);
   if (wanted.every((part) => part === os || part === architecture)) return;
   throw new SwarmError(
     "NotFound",
@@ -47,7 +47,7 @@ async function checkPlatform({ images }: Machine, asked: { image: string; platfo
 }
 
 async function networkOf(
-  creation: Creation,
+  creation: CreateRequest,
   machine: Machine,
   signal: AbortSignal,
 ): Promise<Pick<ContainerConfig, "networkMode" | "places" | "ports">> {
@@ -69,7 +69,7 @@ async function networkOf(
   };
 }
 
-async function portsOf({ asked, config }: Creation, { images }: Machine): Promise<readonly PublishedPort[]> {
+async function portsOf({ asked, config }: CreateRequest, { images }: Machine): Promise<readonly PublishedPort[]> {
   if (!asked.publishAll) return config.ports;
   const image = await images.resolve(config.container.image);
   const bound = new Set(config.ports.map(portKey));

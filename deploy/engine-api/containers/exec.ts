@@ -1,17 +1,17 @@
 // The exec routes: create, start, resize and inspect a command in a running container.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
-import { readConsoleSize, readEnv, readWords, readWorkingDir } from "../../docker/container/read-process.ts";
+import { readConsoleSize, readEnv, readArguments, readWorkingDir } from "../../docker/container/read-process.ts";
 import { DetachKeys } from "../../docker/detach-keys.ts";
 import { empty, framed, json, outputType } from "../http/answer.ts";
 import type { CheckedRoute, Route, Routes } from "../route.ts";
 import { terminalSize } from "./attach.ts";
-import { Conversation } from "./conversation.ts";
+import { AttachSession } from "./conversation.ts";
 
 const create: CheckedRoute<"POST /containers/{ref}/exec"> = async (request, { machine }) => {
   const body = await request.json();
   const config = {
-    args: readWords(body, "Cmd"),
+    args: readArguments(body, "Cmd"),
     env: readEnv(body).filter((entry) => entry.includes("=")),
     cwd: readWorkingDir(body),
     user: body.string("User"),
@@ -46,7 +46,7 @@ const start: Route = async (request, { machine }) => {
     endsWithInput: false,
     onDetach: () => container.publish("exec_detach", { execID: exec.id }),
   };
-  const live = new Conversation(attachment, wanted, request.signal);
+  const live = new AttachSession(attachment, wanted, request.signal);
   return { kind: "hijack", headers: outputType(request, isRaw), talk: (input) => framed(live.talk(input), isRaw) };
 };
 

@@ -12,10 +12,10 @@ import {
   compileFilters,
   invalidFilter,
   oneOf,
-  valuesOf,
+  filterValues,
 } from "../../../proto/model/filters.ts";
 import { printPort } from "../../../proto/model/port.ts";
-import { askedOf } from "../../docker/container/asked.ts";
+import { requestedConfigOf } from "../../docker/container/asked.ts";
 import { exposedPorts } from "../../docker/container/read-network.ts";
 import type { Machine } from "../../node/machine.ts";
 import { exposedOf } from "./network-json.ts";
@@ -27,7 +27,7 @@ const PLAIN: FilterTable<ContainerView> = {
     if (!/^-?\d+$/.test(value)) throw invalidFilter(`exited=${value}`, "it must be an exit code");
     return ({ state }) => state.status === "exited" && state.exitCode === Number(value);
   },
-  expose: byPort("expose", (view) => exposedOf(view, askedOf(view.config))),
+  expose: byPort("expose", (view) => exposedOf(view, requestedConfigOf(view.config))),
   health: oneOf("health", ["starting", "healthy", "unhealthy", "none"], ({ state }) => state.health?.status ?? "none"),
   id: (value) => (view) => view.id.startsWith(value),
   "is-task": byBoolean(({ owner }) => owner === "task"),
@@ -41,10 +41,10 @@ const PLAIN: FilterTable<ContainerView> = {
 };
 
 /** Returns the matching containers, newest first. */
-export async function filtered(filters: readonly Filter[], machine: Machine): Promise<ContainerView[]> {
+export async function filterContainers(filters: readonly Filter[], machine: Machine): Promise<ContainerView[]> {
   const { engine } = machine;
   const descendants = new Map<string, ReadonlySet<string>>();
-  for (const ref of valuesOf(filters, "ancestor")) descendants.set(ref, await imagesOver(ref, machine));
+  for (const ref of filterValues(filters, "ancestor")) descendants.set(ref, await descendantImages(ref, machine));
   const views = engine.list().map((container) => container.view());
   const indexOf = (ref: string): number => views.map(({ id }) => id).indexOf(engine.find(ref).id);
   const holds = compileFilters(filters, {
@@ -72,7 +72,7 @@ function byPort(key: string, portsOf: (view: ContainerView) => readonly string[]
 }
 
 /** Returns the IDs of an image and of the images built on top of it. */
-async function imagesOver(ref: string, { images }: Machine): Promise<ReadonlySet<string>> {
+async function descendantImages(ref: string, { images }: Machine): Promise<ReadonlySet<string>> {
   try {
     const base = await images.inspect(ref);
     const over = (await images.list()).filter(

@@ -1,10 +1,10 @@
 // GET /containers/{ref}/json: a container's details in Docker's JSON.
 
 import { join } from "node:path";
-import { type ContainerView, MASKED_PATHS, READ_ONLY_PATHS, folderBytes } from "../../../agent/index.ts";
+import { type ContainerView, MASKED_PATHS, READ_ONLY_PATHS, directoryBytes } from "../../../agent/index.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { Mount_Type } from "../../../proto/gen/specs.ts";
-import { type Asked, askedOf } from "../../docker/container/asked.ts";
+import { type RequestedConfig, requestedConfigOf } from "../../docker/container/asked.ts";
 import { type JsonObject, hostConfigJson, listOrNull } from "../../docker/container/host-config.ts";
 import { cleanTarget } from "../../docker/container/read-mounts.ts";
 import { healthcheckJson } from "../../docker/health.ts";
@@ -21,7 +21,7 @@ export const STORAGE_DRIVER = "overlay2";
 export const inspect: CheckedRoute<"GET /containers/{ref}/json"> = async ({ query, ref, signal }, { machine }) => {
   const view = machine.engine.find(ref).view();
   const { container, options } = view.config;
-  const asked = askedOf(view.config);
+  const asked = requestedConfigOf(view.config);
   const [path = "", ...args] = [...container.command, ...container.args];
   const paths = (usual: readonly string[]): Json => (options.privileged ? null : options.unmasked ? [] : usual);
   return json({
@@ -64,7 +64,7 @@ function filesJson({ dir, id, logPath, state }: ContainerView): JsonObject {
   };
 }
 
-export function configJson(view: ContainerView, asked: Asked): JsonObject & ContainerDetails["Config"] {
+export function configJson(view: ContainerView, asked: RequestedConfig): JsonObject & ContainerDetails["Config"] {
   const { container, options } = view.config;
   const setOf = (keys: readonly string[]): Json => Object.fromEntries(keys.map((key) => [key, {}]));
   const volumes = [...Object.keys(view.imageConfig.Volumes ?? {}), ...asked.volumes];
@@ -101,7 +101,7 @@ export function configJson(view: ContainerView, asked: Asked): JsonObject & Cont
 /** Excludes the mounts of HostConfig.Tmpfs. */
 export function mountsJson(
   { mounts }: ContainerView,
-  asked: Asked,
+  asked: RequestedConfig,
 ): readonly (JsonObject & ContainerSummary["Mounts"][number])[] {
   const binds = asked.binds.map((text) => text.split(":"));
   const modes = new Map(binds.map(([source = "", target = source, mode = ""]) => [cleanTarget(target), mode]));
@@ -126,7 +126,7 @@ export async function sizesOf(
   { images }: Machine,
   signal: AbortSignal,
 ): Promise<{ readonly SizeRw: number; readonly SizeRootFs: number }> {
-  const written = await folderBytes(join(dir, "upper"), signal);
+  const written = await directoryBytes(join(dir, "upper"), signal);
   try {
     return { SizeRw: written, SizeRootFs: written + (await images.inspect(imageId)).sizeBytes };
   } catch (error) {

@@ -4,12 +4,12 @@ import type { ContainerView } from "../../../agent/index.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { compileFilters } from "../../../proto/model/filters.ts";
 import { byUntil, labelFilters } from "../../../proto/model/prune-filters.ts";
-import { askedOf } from "../../docker/container/asked.ts";
+import { requestedConfigOf } from "../../docker/container/asked.ts";
 import { type JsonObject, listOrNull } from "../../docker/container/host-config.ts";
 import type { ContainerSummary } from "../../docker/responses.ts";
 import { JSON_TYPE, json } from "../http/answer.ts";
 import type { Backend, CheckedRoute, Route } from "../route.ts";
-import { filtered } from "./filters.ts";
+import { filterContainers } from "./filters.ts";
 import { mountsJson, sizesOf } from "./inspect.ts";
 import { networkModeOf, networksJson, portsJson } from "./network-json.ts";
 import { isRunning, statusText } from "./state-json.ts";
@@ -17,7 +17,7 @@ import { isRunning, statusText } from "./state-json.ts";
 /**
  * Caches each summary's JSON without the closing brace. A stopped container's view keeps its identity until it changes.
  */
-const written = new WeakMap<ContainerView, string>();
+const cachedSummaries = new WeakMap<ContainerView, string>();
 
 export const list: Route = async ({ query, signal }, backend) => {
   const filters = query.filters();
@@ -25,14 +25,14 @@ export const list: Route = async ({ query, signal }, backend) => {
     if (query.string(key) !== "") filters.push({ key, values: [query.string(key)] });
   const limit = query.integer("limit") ?? 0;
   const wantsAll = query.boolean("all") || limit > 0 || filters.some(({ key }) => key === "status");
-  const views = (await filtered(filters, backend.machine))
+  const views = (await filterContainers(filters, backend.machine))
     .filter(({ state }) => wantsAll || isRunning(state))
     .slice(0, limit > 0 ? limit : undefined);
   if (query.boolean("size")) return json(await sizedSummaries(views, backend, signal));
   const nowMs = backend.clock.now();
   const texts = views.map((view) => {
-    const text = written.get(view) ?? JSON.stringify(summaryJson(view)).slice(0, -1);
-    if (!isRunning(view.state)) written.set(view, text);
+    const text = cachedSummaries.get(view) ?? JSON.stringify(summaryJson(view)).slice(0, -1);
+    if (!isRunning(view.state)) cachedSummaries.set(view, text);
     return `${text},"Status":"${statusText(view.state, nowMs)}"}`;
   });
   return { kind: "whole", status: 200, headers: JSON_TYPE, body: `[${texts.join(",")}]\n` };
@@ -56,7 +56,7 @@ function summaryJson(
   view: ContainerView,
 ): Omit<ContainerSummary, "Status"> & { readonly ImageID: string; readonly HostConfig: JsonObject } {
   const { args, command, image, labels } = view.config.container;
-  const asked = askedOf(view.config);
+  const asked = requestedConfigOf(view.config);
   return {
     Id: view.id,
     Names: [`/${view.name}`],

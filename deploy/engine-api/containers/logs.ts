@@ -3,8 +3,8 @@
 import type { ContainerView } from "../../../agent/index.ts";
 import type { LogLineRecord } from "../../../native/index.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
-import { nanoTime } from "../../../proto/base/nano-time.ts";
-import { askedOf } from "../../docker/container/asked.ts";
+import { printLogTimestamp } from "../../../proto/base/nano-time.ts";
+import { requestedConfigOf } from "../../docker/container/asked.ts";
 import { type Output, outputStream } from "../http/answer.ts";
 import { HttpError } from "../http/errors.ts";
 import type { Route } from "../route.ts";
@@ -24,7 +24,9 @@ export const logs: Route = (request, { machine }) => {
   const range = { tail: query.tail(), sinceMs: query.timeMs("since"), untilMs: query.timeMs("until") };
   const records = container.logs({ ...streams, ...range, follow: query.boolean("follow") }, signal);
   const details = query.boolean("details") ? `${detailsOf(view)} ` : "";
-  const prefix = query.boolean("timestamps") ? (atUs: number) => `${nanoTime(atUs)} ${details}` : () => details;
+  const prefix = query.boolean("timestamps")
+    ? (atUs: number) => `${printLogTimestamp(atUs)} ${details}`
+    : () => details;
   return outputStream(request, logOutput(records, prefix), view.config.container.tty);
 };
 
@@ -47,7 +49,7 @@ export async function* logOutput(
 
 /** Formats the labels and environment variables listed in the log options. */
 function detailsOf({ config }: ContainerView): string {
-  const { labels = "", env = "" } = askedOf(config).logOptions;
+  const { labels = "", env = "" } = requestedConfigOf(config).logOptions;
   const variables = config.container.env.map((entry) => entry.split(/=(.*)/s, 2) as [string, string]);
   const details = new URLSearchParams([
     ...Object.entries(config.container.labels).filter(([key]) => labels.split(",").includes(key)),

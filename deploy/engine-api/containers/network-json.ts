@@ -1,32 +1,32 @@
 // A container's networks and ports in Docker's JSON.
 
 import type { ContainerEndpoint, ContainerView } from "../../../agent/index.ts";
-import type { Asked } from "../../docker/container/asked.ts";
+import type { RequestedConfig } from "../../docker/container/asked.ts";
 import { type JsonObject, bindingsJson, listOrNull, portKey } from "../../docker/container/host-config.ts";
 import { exposedPorts } from "../../docker/container/read-network.ts";
 import type { ContainerDetails, ListedPort } from "../../docker/responses.ts";
 import { type Json, compact } from "../../docker/json.ts";
 
 /** Returns entries such as "80/tcp". */
-export function exposedOf({ config, imageConfig }: ContainerView, asked: Asked): string[] {
+export function exposedOf({ config, imageConfig }: ContainerView, asked: RequestedConfig): string[] {
   return exposedPorts([...Object.keys(imageConfig.ExposedPorts ?? {}), ...asked.exposed, ...config.ports.map(portKey)]);
 }
 
-export function networkModeOf({ config }: ContainerView, asked: Asked): string {
+export function networkModeOf({ config }: ContainerView, asked: RequestedConfig): string {
   return config.networkMode.startsWith("container:")
     ? config.networkMode
     : asked.networkMode || config.networkMode || "bridge";
 }
 
 /** Ports that are exposed but not published. Empty unless the container is running with its own IP address. */
-function unpublished(view: ContainerView, asked: Asked): string[] {
+function unpublished(view: ContainerView, asked: RequestedConfig): string[] {
   if (view.networks.every(({ address }) => address === "")) return [];
   const published = new Set(view.ports.map(portKey));
   return exposedOf(view, asked).filter((key) => !published.has(key));
 }
 
 /** Ports in the format of the container list. */
-export function portsJson(view: ContainerView, asked: Asked): readonly ListedPort[] {
+export function portsJson(view: ContainerView, asked: RequestedConfig): readonly ListedPort[] {
   const inner = (key: string): ListedPort => ({ PrivatePort: parseInt(key), Type: key.slice(key.indexOf("/") + 1) });
   return [
     ...view.ports.map((one) => ({ IP: one.hostIp, ...inner(portKey(one)), PublicPort: one.port?.publishedPort ?? 0 })),
@@ -36,7 +36,7 @@ export function portsJson(view: ContainerView, asked: Asked): readonly ListedPor
 
 export function networkSettingsJson(
   view: ContainerView,
-  asked: Asked,
+  asked: RequestedConfig,
 ): JsonObject & ContainerDetails["NetworkSettings"] {
   const { pid } = view.state;
   const bridge = view.networks.find(({ name }) => name === "bridge");

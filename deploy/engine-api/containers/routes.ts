@@ -3,7 +3,7 @@
 import type { EngineContainer, StopOptions, WaitCondition } from "../../../agent/index.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { parseSignal } from "../../../proto/base/signals.ts";
-import { askedOf } from "../../docker/container/asked.ts";
+import { requestedConfigOf } from "../../docker/container/asked.ts";
 import { listOrNull } from "../../docker/container/host-config.ts";
 import { withLimits } from "../../docker/container/read-limits.ts";
 import { graceMsOf } from "../../docker/container/read-process.ts";
@@ -28,7 +28,7 @@ const CONDITIONS: Readonly<Record<string, WaitCondition>> = {
 };
 
 /** `act` returns false if there was nothing to do. */
-function verb(act: (container: EngineContainer, query: Query) => Promise<unknown>, status = 204): Route {
+function actionRoute(act: (container: EngineContainer, query: Query) => Promise<unknown>, status = 204): Route {
   return async ({ query, ref }, { machine }) =>
     empty((await act(machine.engine.find(ref), query)) === false ? 304 : status);
 }
@@ -79,16 +79,18 @@ export const CONTAINER_ROUTES: Routes = {
   "POST /containers/{ref}/attach": attach,
   "POST /containers/{ref}/wait": wait,
   "POST /containers/{ref}/update": update,
-  "POST /containers/{ref}/start": verb((container) => container.start({ size: askedOf(container.view().config).size })),
-  "POST /containers/{ref}/stop": verb((container, query) => container.stop(stopOptions(query))),
-  "POST /containers/{ref}/restart": verb((container, query) => container.restart(stopOptions(query))),
-  "POST /containers/{ref}/kill": verb((container, query) =>
+  "POST /containers/{ref}/start": actionRoute((container) =>
+    container.start({ size: requestedConfigOf(container.view().config).size }),
+  ),
+  "POST /containers/{ref}/stop": actionRoute((container, query) => container.stop(stopOptions(query))),
+  "POST /containers/{ref}/restart": actionRoute((container, query) => container.restart(stopOptions(query))),
+  "POST /containers/{ref}/kill": actionRoute((container, query) =>
     container.kill(parseSignal(query.string("signal") || "KILL")),
   ),
-  "POST /containers/{ref}/pause": verb((container) => container.pause()),
-  "POST /containers/{ref}/unpause": verb((container) => container.unpause()),
-  "POST /containers/{ref}/rename": verb((container, query) => container.rename(query.string("name"))),
-  "POST /containers/{ref}/resize": verb((container, query) => container.resize(terminalSize(query)), 200),
-  "DELETE /containers/{ref}": verb(remove),
+  "POST /containers/{ref}/pause": actionRoute((container) => container.pause()),
+  "POST /containers/{ref}/unpause": actionRoute((container) => container.unpause()),
+  "POST /containers/{ref}/rename": actionRoute((container, query) => container.rename(query.string("name"))),
+  "POST /containers/{ref}/resize": actionRoute((container, query) => container.resize(terminalSize(query)), 200),
+  "DELETE /containers/{ref}": actionRoute(remove),
   ...EXEC_ROUTES,
 };

@@ -1,8 +1,8 @@
 // POST /commit. The image gets the container's configuration, overridden by the request body and then by `changes`.
 
 import { type ImageRunConfig, withChanges } from "../../../agent/index.ts";
-import { askedOf } from "../../docker/container/asked.ts";
-import { readWords } from "../../docker/container/read-process.ts";
+import { requestedConfigOf } from "../../docker/container/asked.ts";
+import { readArguments } from "../../docker/container/read-process.ts";
 import type { Fields } from "../../docker/fields.ts";
 import { configJson } from "../containers/inspect.ts";
 import { json } from "../http/answer.ts";
@@ -14,7 +14,7 @@ export const COMMIT_ROUTES: Routes = {
     const { query, signal } = request;
     const container = engine.find(query.string("container"));
     const view = container.view();
-    const own = withBody(configJson(view, askedOf(view.config)) as ImageRunConfig, await request.json());
+    const own = withBody(configJson(view, requestedConfigOf(view.config)) as ImageRunConfig, await request.json());
     const step = {
       config: withChanges({ ...view.imageConfig, ...own } as ImageRunConfig, query.strings("changes")),
       reference: withTag(query.string("repo"), request),
@@ -28,7 +28,7 @@ export const COMMIT_ROUTES: Routes = {
 
 /** Empty body fields keep the container's values. Variables and maps are merged. */
 function withBody(own: ImageRunConfig, body: Fields): ImageRunConfig {
-  const [entrypoint, cmd, env] = [readWords(body, "Entrypoint"), readWords(body, "Cmd"), body.strings("Env")];
+  const [entrypoint, cmd, env] = [readArguments(body, "Entrypoint"), readArguments(body, "Cmd"), body.strings("Env")];
   const variables = new Map([...(own.Env ?? []), ...env].map((entry) => [entry.split("=", 1)[0], entry]));
   const joined = (key: "ExposedPorts" | "Volumes"): Record<string, object> | null => {
     const names = Object.keys({ ...own[key], ...body.object(key).json });

@@ -1,9 +1,9 @@
 // The routes for a container's files: docker cp, diff and export.
 
 import { constants } from "node:fs";
-import type { FileChange, PathFacts } from "../../../native/index.ts";
+import type { FileChange, PathInfo } from "../../../native/index.ts";
 import type { ChangedPath, PathStat } from "../../docker/responses.ts";
-import { type Headers, JSON_TYPE, begun, empty, stream } from "../http/answer.ts";
+import { type Headers, JSON_TYPE, prefetchFirst, empty, stream } from "../http/answer.ts";
 import type { Routes } from "../route.ts";
 
 export const FILE_ROUTES: Routes = {
@@ -13,7 +13,7 @@ export const FILE_ROUTES: Routes = {
   "GET /containers/{ref}/archive": async ({ query, ref, signal }, { machine: { engine, files } }) => {
     const [container, path] = [engine.find(ref), query.string("path")];
     const headers = { "Content-Type": "application/x-tar", ...statHeader(await files.stat(container, path, signal)) };
-    return stream(await begun(files.get(container, path, signal)), headers);
+    return stream(await prefetchFirst(files.get(container, path, signal)), headers);
   },
 
   "PUT /containers/{ref}/archive": async ({ body, query, ref, signal }, { machine: { engine, files } }) => {
@@ -23,10 +23,10 @@ export const FILE_ROUTES: Routes = {
   },
 
   "GET /containers/{ref}/export": async ({ ref, signal }, { machine: { engine, files } }) =>
-    stream(await begun(files.export(engine.find(ref), signal)), { "Content-Type": "application/octet-stream" }),
+    stream(await prefetchFirst(files.export(engine.find(ref), signal)), { "Content-Type": "application/octet-stream" }),
 
   "GET /containers/{ref}/changes": async ({ ref, signal }, { machine: { engine, files } }) =>
-    stream(await begun(changesJson(files.changes(engine.find(ref), signal))), JSON_TYPE),
+    stream(await prefetchFirst(changesJson(files.changes(engine.find(ref), signal))), JSON_TYPE),
 };
 
 /** The type bits of Go's fs.FileMode. */
@@ -39,7 +39,7 @@ const KIND_BITS: Readonly<Record<number, number>> = {
   [constants.S_IFSOCK]: 2 ** 24,
 };
 
-function statHeader({ linkTarget, mode, modifiedAtMs, name, sizeBytes }: PathFacts): Headers {
+function statHeader({ linkTarget, mode, modifiedAtMs, name, sizeBytes }: PathInfo): Headers {
   // In Go, setuid and setgid are bits 23 and 22, and sticky is bit 20.
   const goMode =
     (KIND_BITS[mode & constants.S_IFMT] ?? 0) + ((mode & 0o6000) << 12) + ((mode & 0o1000) << 11) + (mode & 0o777);

@@ -24,12 +24,12 @@ export const USAGE_ROUTES: Routes = {
     const first = await sampleStats(container, clock);
     if (isOneShot || first === undefined) return json(statsJson(container.view(), { now: first, before: undefined }));
     // CPU usage is computed from two samples.
-    await clock.sleep(EVERY_MS, signal);
+    await clock.sleep(SAMPLE_INTERVAL_MS, signal);
     return json(statsJson(container.view(), { now: await sampleStats(container, clock), before: first }));
   },
 };
 
-const EVERY_MS = 1000;
+const SAMPLE_INTERVAL_MS = 1000;
 
 async function* untilRemoved(
   container: EngineContainer,
@@ -46,6 +46,6 @@ async function* untilRemoved(
     const now = await sampleStats(container, clock);
     yield statsJson(container.view(), { now, before });
     before = now;
-    await clock.sleep(EVERY_MS, signal);
+    await clock.sleep(SAMPLE_INTERVAL_MS, signal);
   }
 }

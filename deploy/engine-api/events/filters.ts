@@ -15,25 +15,25 @@ function byObject(kind: string): FilterTest<EngineEvent> {
 }
 
 /** Also matches the object's tasks by their attributes and its containers by their labels. */
-function withParts(kind: string): FilterTest<EngineEvent> {
+function byObjectOrChild(kind: string): FilterTest<EngineEvent> {
   const label = `com.docker.swarm.${kind}`;
   return (value) => {
     const isItself = byObject(kind)(value);
     return (event) => {
       const { attributes, scope } = event;
       const [name, id] = scope === "swarm" ? [kind, `${kind}.id`] : [`${label}.name`, `${label}.id`];
-      return isItself(event) || attributes[name] === value || beginsId(attributes[id], value);
+      return isItself(event) || attributes[name] === value || isIdPrefix(attributes[id], value);
     };
   };
 }
 
-function beginsId(id: string | undefined, value: string): boolean {
+function isIdPrefix(id: string | undefined, value: string): boolean {
   return value.length >= ID_LENGTH_MIN && id?.startsWith(value) === true;
 }
 
 export const EVENT_FILTERS: FilterTable<EngineEvent> = {
   by: (value) => (event) => `${event.attributes["by"] ?? ""} `.startsWith(`${value} `),
-  config: withParts("config"),
+  config: byObjectOrChild("config"),
   container: byObject("container"),
   daemon: byObject("daemon"),
   event:
@@ -47,16 +47,16 @@ export const EVENT_FILTERS: FilterTable<EngineEvent> = {
         (name = "") => name === value || name.startsWith(`${value}:`) || name.startsWith(`${value}@`),
       ),
   label: byLabels(({ attributes }) => attributes),
-  network: withParts("network"),
+  network: byObjectOrChild("network"),
   node: (value) => {
-    const [isPart, here] = [withParts("node")(value), hostname()];
+    const [isPart, here] = [byObjectOrChild("node")(value), hostname()];
     // Only container events from Redis have a node attribute.
     return (event) => isPart(event) || (event.type === "container" && (event.attributes["node"] ?? here) === value);
   },
   plugin: byObject("plugin"),
   scope: (value) => (event) => (event.scope ?? "local") === value,
-  secret: withParts("secret"),
-  service: withParts("service"),
+  secret: byObjectOrChild("secret"),
+  service: byObjectOrChild("service"),
   stack:
     (value) =>
     ({ type, attributes }) =>
@@ -65,7 +65,7 @@ export const EVENT_FILTERS: FilterTable<EngineEvent> = {
     (value) =>
     ({ type, id, attributes }) => {
       const name = type === "task" ? `${attributes["name"] ?? ""}.${id}` : attributes["com.docker.swarm.task.name"];
-      return name !== undefined && (`${name}.`.startsWith(`${value}.`) || beginsId(name.split(".").at(-1), value));
+      return name !== undefined && (`${name}.`.startsWith(`${value}.`) || isIdPrefix(name.split(".").at(-1), value));
     },
   type: (value) => (event) => event.type === value,
   volume: (value) => (event) =>

@@ -2,36 +2,36 @@
 // followed by live ones.
 
 import type { EngineEvent, EventBus } from "../../../agent/index.ts";
-import { childOf } from "../../../proto/base/abort.ts";
+import { childSignal } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
-import { Merge } from "../../../proto/base/merge.ts";
-import { printReach } from "../../../proto/base/moment.ts";
+import { MergedStream } from "../../../proto/base/merge.ts";
+import { printEarliestTimestamp } from "../../../proto/base/moment.ts";
 import type { ClusterEvent } from "../../../proto/gen/events.ts";
 import type { ClusterEvents, EventPeriod, EventSource, EventWarning } from "../../../proto/model/events.ts";
 
 /** The longest delay that a timer supports. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 /** How often a listener checks whether the node has become a manager. */
-const ROLE_MS = 500;
+const ROLE_POLL_MS = 500;
 
-type Happening = EngineEvent | EventWarning;
+type EventOrWarning = EngineEvent | EventWarning;
 
-export interface Sources {
+export interface EventSources {
   readonly bus: EventBus;
   readonly manager: () => EventSource | undefined;
   readonly clock: Clock;
 }
 
 /** May yield events outside the requested period. */
-export async function* happenings(
-  sources: Sources,
+export async function* streamEvents(
+  sources: EventSources,
   asked: EventPeriod & { readonly withPast: boolean },
   signal: AbortSignal,
-): AsyncGenerator<Happening> {
+): AsyncGenerator<EventOrWarning> {
   const { bus, clock } = sources;
   const { sinceMs, untilMs, withPast } = asked;
-  const [reading, until] = [childOf(signal), childOf(signal)];
+  const [reading, until] = [childSignal(signal), childSignal(signal)];
   const leftMs = untilMs - clock.now();
   const cancel = leftMs > TIMER_MS_MAX ? undefined : clock.after(leftMs, () => until.abort());
   try {
@@ -40,12 +40,12 @@ export async function* happenings(
     const cluster = manager?.events();
     const oldestMs = (own[0]?.atUs ?? 0) / 1_000;
     if (bus.hasForgotten && sinceMs > 0 && sinceMs < oldestMs)
-      yield { warning: `container events on this node only go back to ${printReach(oldestMs)}` };
+      yield { warning: `container events on this node only go back to ${printEarliestTimestamp(oldestMs)}` };
     if (withPast) yield* byTime(own, cluster?.past(asked, signal) ?? []);
     if (leftMs <= 0) return;
-    const merge = new Merge<Happening>();
+    const merge = new MergedStream<EventOrWarning>();
     merge.add(untilAborted(later, until.signal));
-    merge.add(ofManagers(sources, { manager, cluster, untilMs }, reading.signal));
+    merge.add(followClusterEvents(sources, { manager, cluster, untilMs }, reading.signal));
     merge.seal();
     yield* merge;
   } finally {
@@ -61,7 +61,7 @@ export async function* happenings(
 async function* byTime(
   own: readonly EngineEvent[],
   cluster: ReturnType<ClusterEvents["past"]> | readonly never[],
-): AsyncGenerator<Happening> {
+): AsyncGenerator<EventOrWarning> {
   const ids = new Map(own.map(({ atUs, id }) => [atUs, id]));
   let next = 0;
   for await (const item of cluster) {
@@ -75,15 +75,15 @@ async function* byTime(
 }
 
 /** Follows the current manager, and any later one if the node is promoted. */
-async function* ofManagers(
-  sources: Sources,
+async function* followClusterEvents(
+  sources: EventSources,
   first: {
     readonly manager: EventSource | undefined;
     readonly cluster: ClusterEvents | undefined;
     readonly untilMs: number;
   },
   signal: AbortSignal,
-): AsyncGenerator<Happening> {
+): AsyncGenerator<EventOrWarning> {
   const { clock } = sources;
   const { untilMs } = first;
   let { cluster, manager } = first;
@@ -94,13 +94,13 @@ async function* ofManagers(
         if ("warning" in item || item.atUs >= sinceMs * 1_000) yield scoped(item);
     } catch (error) {
       if (!isSwarmError(error, "Unavailable")) throw error;
-      await clock.sleep(ROLE_MS, signal);
+      await clock.sleep(ROLE_POLL_MS, signal);
       if (sources.manager() === manager) throw error;
       yield { warning: "the manager on this node has stopped, so cluster events have ended" };
     }
     sinceMs = clock.now();
     if (sinceMs >= untilMs) return;
-    await clock.sleep(Math.min(ROLE_MS, untilMs - sinceMs), signal);
+    await clock.sleep(Math.min(ROLE_POLL_MS, untilMs - sinceMs), signal);
     cluster = sources.manager() === manager ? undefined : sources.manager()?.events();
     manager = sources.manager();
     for await (const item of cluster?.past({ sinceMs, untilMs }, signal) ?? [])
@@ -108,7 +108,7 @@ async function* ofManagers(
   }
 }
 
-function scoped(item: ClusterEvent | EventWarning): Happening {
+function scoped(item: ClusterEvent | EventWarning): EventOrWarning {
   return "warning" in item || item.type === "container" ? item : { ...item, scope: "swarm" };
 }
 

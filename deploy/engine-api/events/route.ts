@@ -9,7 +9,7 @@ import type { EventMessage, Responses } from "../../docker/responses.ts";
 import { JSON_TYPE, stream } from "../http/answer.ts";
 import type { Route } from "../route.ts";
 import { EVENT_FILTERS } from "./filters.ts";
-import { happenings } from "./happenings.ts";
+import { streamEvents } from "./happenings.ts";
 
 export const events: Route = ({ query, signal }, { clock, machine, manager }) => {
   const sinceMs = query.timeMs("since");
@@ -34,7 +34,7 @@ export const events: Route = ({ query, signal }, { clock, machine, manager }) =>
       clock,
       manager: isExtended || !query.filters().some(isLocal) ? manager : () => undefined,
     };
-    for await (const item of happenings(sources, { sinceMs, untilMs, withPast }, signal)) {
+    for await (const item of streamEvents(sources, { sinceMs, untilMs, withPast }, signal)) {
       if ("warning" in item) {
         if (isExtended) yield noticeLine({ Warning: item.warning });
       } else if (isInPeriod(item) && holds(item) && (isExtended || !misleadsTools(item))) yield eventLine(item);

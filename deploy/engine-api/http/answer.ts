@@ -9,9 +9,9 @@ import { HttpError } from "./errors.ts";
 import type { ApiRequest } from "./request.ts";
 
 export type Headers = Readonly<Record<string, string>>;
-export type Pieces = AsyncIterable<Uint8Array | string>;
+export type BodyChunks = AsyncIterable<Uint8Array | string>;
 
-export interface WholeAnswer {
+export interface BufferedResponse {
   readonly kind: "whole";
   readonly status: number;
   readonly headers: Headers;
@@ -19,25 +19,29 @@ export interface WholeAnswer {
 }
 
 /** `serve` owns the connection until it settles. */
-export interface Http2Answer {
+export interface Http2Response {
   readonly kind: "http2";
   readonly serve: (socket: Socket) => Promise<void>;
 }
 
-export type Answer = HttpAnswer | Http2Answer;
+export type ApiResponse = HttpResponse | Http2Response;
 
-export type HttpAnswer =
-  | WholeAnswer
+export type HttpResponse =
+  | BufferedResponse
   /**
    * Headers are sent immediately. A later failure closes the connection, so a truncated body is not mistaken for a
    * complete one.
    */
-  | { readonly kind: "stream"; readonly headers: Headers; readonly body: Pieces }
+  | { readonly kind: "stream"; readonly headers: Headers; readonly body: BodyChunks }
   /**
    * A bidirectional byte stream. `input` ends when the client half-closes, which does not mean that it has
    * disconnected.
    */
-  | { readonly kind: "hijack"; readonly headers: Headers; readonly talk: (input: AsyncIterable<Uint8Array>) => Pieces };
+  | {
+      readonly kind: "hijack";
+      readonly headers: Headers;
+      readonly talk: (input: AsyncIterable<Uint8Array>) => BodyChunks;
+    };
 
 /** No charset, because clients compare the exact value. */
 export const JSON_TYPE: Headers = { "Content-Type": "application/json" };
@@ -45,33 +49,33 @@ export const JSON_TYPE: Headers = { "Content-Type": "application/json" };
 declare const BODY: unique symbol;
 
 /** A response whose JSON has the type `T`. The property exists only for the type checker. */
-export type JsonAnswer<T, Kind extends Answer = Answer> = Kind & { readonly [BODY]: T };
+export type JsonResponse<T, Kind extends ApiResponse = ApiResponse> = Kind & { readonly [BODY]: T };
 
-export function json<T>(value: T, status = 200): JsonAnswer<T, WholeAnswer> {
-  const answer: WholeAnswer = { kind: "whole", status, headers: JSON_TYPE, body: `${JSON.stringify(value)}\n` };
-  return answer as JsonAnswer<T, WholeAnswer>;
+export function json<T>(value: T, status = 200): JsonResponse<T, BufferedResponse> {
+  const answer: BufferedResponse = { kind: "whole", status, headers: JSON_TYPE, body: `${JSON.stringify(value)}\n` };
+  return answer as JsonResponse<T, BufferedResponse>;
 }
 
-export function empty(status = 204, headers: Headers = {}): Answer {
+export function empty(status = 204, headers: Headers = {}): ApiResponse {
   return { kind: "whole", status, headers, body: "" };
 }
 
-export function stream(body: Pieces, headers: Headers): Answer {
+export function stream(body: BodyChunks, headers: Headers): ApiResponse {
   return { kind: "stream", headers, body };
 }
 
-export function http2(request: ApiRequest, serve: Http2Answer["serve"]): Answer {
+export function http2(request: ApiRequest, serve: Http2Response["serve"]): ApiResponse {
   if (request.header("Upgrade") !== "h2c") throw new HttpError(400, 'this request requires the header "Upgrade: h2c"');
   return { kind: "http2", serve };
 }
 
 /** Streams one JSON value per line, for events and stats. */
-export function jsonStream<T>(values: AsyncIterable<T>): JsonAnswer<T> {
-  return stream(lines(values, "\n"), JSON_TYPE) as JsonAnswer<T>;
+export function jsonStream<T>(values: AsyncIterable<T>): JsonResponse<T> {
+  return stream(lines(values, "\n"), JSON_TYPE) as JsonResponse<T>;
 }
 
 /** Streams the progress of a pull, push or load. A failure becomes the last message. */
-export function progressStream(messages: AsyncIterable<unknown>): Answer {
+export function progressStream(messages: AsyncIterable<unknown>): ApiResponse {
   async function* withFailure(): AsyncGenerator {
     try {
       yield* messages;
@@ -89,7 +93,7 @@ async function* lines(values: AsyncIterable<unknown>, end: string): AsyncGenerat
 }
 
 /** Waits for the first item, so an early failure still gets an HTTP error status: `stream(await begun(tar), ...)`. */
-export async function begun<T>(items: AsyncIterable<T>): Promise<AsyncIterable<T>> {
+export async function prefetchFirst<T>(items: AsyncIterable<T>): Promise<AsyncIterable<T>> {
   const iterator = items[Symbol.asyncIterator]();
   const first = await iterator.next();
   return (async function* () {
@@ -109,7 +113,7 @@ export interface Output {
 }
 
 /** Streams logs, multiplexed into stdout and stderr frames, or raw for a TTY. */
-export function outputStream(request: ApiRequest, output: AsyncIterable<Output>, tty: boolean): Answer {
+export function outputStream(request: ApiRequest, output: AsyncIterable<Output>, tty: boolean): ApiResponse {
   return stream(framed(output, tty), outputType(request, tty));
 }
 

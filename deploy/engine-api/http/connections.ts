@@ -9,7 +9,7 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 export const IDLE_MAX = 2_048;
 export const IDLE_MS = 300_000;
 const REQUESTS_MAX = 8_192;
-const OVER = new SwarmError("Cancelled", "the client has closed its connection");
+const CLIENT_CLOSED = new SwarmError("Cancelled", "the client has closed its connection");
 
 export class Connections {
   readonly #clock: Clock;
@@ -45,7 +45,7 @@ export class Connections {
 
   /** Aborts the connection's requests. */
   abandon(socket: Socket): void {
-    for (const request of this.#open.get(socket) ?? []) request.abort(OVER);
+    for (const request of this.#open.get(socket) ?? []) request.abort(CLIENT_CLOSED);
   }
 
   /** The signal aborts when the connection is abandoned or `serve` has settled. */
@@ -57,7 +57,7 @@ export class Connections {
     this.#requests++;
     this.#markActive(socket);
     await serve(request.signal);
-    request.abort(OVER);
+    request.abort(CLIENT_CLOSED);
     requests.delete(request);
     this.#requests--;
     if (requests.size === 0 && !socket.destroyed) this.#markIdle(socket);

@@ -4,7 +4,7 @@
 import type { IncomingMessage } from "node:http";
 import { hasUnreadBytes } from "../../../native/index.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
-import type { Pieces } from "./answer.ts";
+import type { BodyChunks } from "./answer.ts";
 
 /** A client that has not read the header by then gets the output anyway. */
 const WAIT_MS_MAX = 10_000;
@@ -16,7 +16,7 @@ const POLL_MS_MAX = 50;
 const SDK_DELAY_MS = 50;
 
 /** Holds back the first chunk until the client has read the header. Input is not delayed. */
-export async function* afterHeader(output: Pieces, message: IncomingMessage, signal: AbortSignal): Pieces {
+export async function* afterHeader(output: BodyChunks, message: IncomingMessage, signal: AbortSignal): BodyChunks {
   let isFirst = true;
   for await (const piece of output) {
     if (isFirst) await headerRead(message, signal);

@@ -1,11 +1,11 @@
 // Streams a JSON array of any length, holding one page in memory at a time.
 
-import { type Answer, JSON_TYPE, begun, stream } from "./answer.ts";
+import { type ApiResponse, JSON_TYPE, prefetchFirst, stream } from "./answer.ts";
 
 export async function jsonList<Page>(
   pages: AsyncIterable<Page>,
   itemsOf: (page: Page) => readonly unknown[],
-): Promise<Answer> {
+): Promise<ApiResponse> {
   async function* text(): AsyncGenerator<string> {
     let isEmpty = true;
     for await (const page of pages) {
@@ -16,5 +16,5 @@ export async function jsonList<Page>(
     }
     yield isEmpty ? "[]\n" : "]\n";
   }
-  return stream(await begun(text()), JSON_TYPE);
+  return stream(await prefetchFirst(text()), JSON_TYPE);
 }

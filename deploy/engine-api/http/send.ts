@@ -8,12 +8,12 @@ import { setSendQueueSize } from "../../../native/index.ts";
 import { WINDOW_BYTES } from "../../../proto/buildkit/messages.ts";
 import { VERSION } from "../../version.ts";
 import {
-  type Answer,
+  type ApiResponse,
   type Headers,
-  type Http2Answer,
-  type HttpAnswer,
-  type Pieces,
-  type WholeAnswer,
+  type Http2Response,
+  type HttpResponse,
+  type BodyChunks,
+  type BufferedResponse,
   json,
 } from "./answer.ts";
 import { afterHeader } from "./header-read.ts";
@@ -28,45 +28,45 @@ const WRITE_BYTES = 65_536;
  */
 const HTTP2_QUEUE_BYTES = 8 * WINDOW_BYTES;
 
-const COMMON: Headers = {
+const COMMON_HEADERS: Headers = {
   "Api-Version": API_VERSIONS.newest,
   "Docker-Experimental": "false",
   Ostype: "linux",
   Server: `tsswarm/${VERSION} (linux)`,
 };
 
-export async function send(answer: Answer, response: ServerResponse, signal: AbortSignal): Promise<void> {
+export async function send(answer: ApiResponse, response: ServerResponse, signal: AbortSignal): Promise<void> {
   if (answer.kind === "http2") return send(json({ message: "page not found" }, 404), response, signal);
-  const headers = { ...COMMON, ...answer.headers };
+  const headers = { ...COMMON_HEADERS, ...answer.headers };
   if (answer.kind === "whole") {
     response.statusCode = answer.status;
     response.setHeaders(new Map(Object.entries(headers))).end(answer.body);
     return;
   }
   response.writeHead(200, headers).flushHeaders();
-  await pour(answer.kind === "stream" ? answer.body : answer.talk(response.req), response, signal);
+  await writeChunks(answer.kind === "stream" ? answer.body : answer.talk(response.req), response, signal);
 }
 
 /** Writes to a hijacked connection, and closes it to end the response. */
 export async function sendRaw(
-  answer: HttpAnswer,
+  answer: HttpResponse,
   { message, input }: { readonly message: IncomingMessage; readonly input: AsyncIterable<Uint8Array> },
   signal: AbortSignal,
 ): Promise<void> {
   const { socket } = message;
   const isUpgrade = message.headers.upgrade !== undefined;
   if (answer.kind === "whole") {
-    socket.end(wholeText(answer));
+    socket.end(serializeResponse(answer));
     return;
   }
   const connection = isUpgrade ? { Connection: "Upgrade", Upgrade: "tcp" } : { Connection: "close" };
   socket.write(headText(isUpgrade ? "101 UPGRADED" : "200 OK", { ...answer.headers, ...connection }));
   const output = answer.kind === "stream" ? answer.body : answer.talk(input);
-  await pour(afterHeader(output, message, signal), socket, signal);
+  await writeChunks(afterHeader(output, message, signal), socket, signal);
 }
 
 /** Discards any bytes that came with the header, as Docker does: dockerode sends an empty chunked body. */
-export async function switchToHttp2({ serve }: Http2Answer, socket: Socket): Promise<void> {
+export async function switchToHttp2({ serve }: Http2Response, socket: Socket): Promise<void> {
   setSendQueueSize(socket, HTTP2_QUEUE_BYTES);
   const text = headText("101 Switching Protocols", { Connection: "Upgrade", Upgrade: "h2c" });
   await new Promise((resolve) => socket.write(text, resolve));
@@ -74,18 +74,18 @@ export async function switchToHttp2({ serve }: Http2Answer, socket: Socket): Pro
   socket.destroy();
 }
 
-export function wholeText({ status, headers, body }: WholeAnswer): string {
+export function serializeResponse({ status, headers, body }: BufferedResponse): string {
   const last = { "Content-Length": String(Buffer.byteLength(body)), Connection: "close" };
   return headText(`${status} ${STATUS_CODES[status] ?? ""}`, { ...headers, ...last }) + body;
 }
 
 function headText(status: string, headers: Headers): string {
-  const lines = Object.entries({ ...headers, ...COMMON }).map(([name, value]) => `${name}: ${value}\r\n`);
+  const lines = Object.entries({ ...headers, ...COMMON_HEADERS }).map(([name, value]) => `${name}: ${value}\r\n`);
   return `HTTP/1.1 ${status}\r\n${lines.join("")}\r\n`;
 }
 
 /** Batches the small chunks of one tick, because a write per log line would dominate the cost. */
-async function pour(pieces: Pieces, to: Writable, signal: AbortSignal): Promise<void> {
+async function writeChunks(pieces: BodyChunks, to: Writable, signal: AbortSignal): Promise<void> {
   const held: Uint8Array[] = [];
   let heldBytes = 0;
   const flush = (): void => {

@@ -2,19 +2,19 @@
 
 import { type IncomingMessage, type Server, type ServerResponse, createServer } from "node:http";
 import { Socket } from "node:net";
-import { askedBy } from "../../../agent/index.ts";
+import { attributeEventsTo } from "../../../agent/index.ts";
 import { abortable, withDeadline } from "../../../proto/base/abort.ts";
 import { AssertionError } from "../../../proto/base/assert.ts";
 import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Backend, Routes } from "../route.ts";
-import { type Answer, json } from "./answer.ts";
+import { type ApiResponse, json } from "./answer.ts";
 import { readFields, readText } from "./body.ts";
 import { Connections } from "./connections.ts";
 import { HttpError, statusOf } from "./errors.ts";
 import type { ApiRequest } from "./request.ts";
 import { type Router, createRouter } from "./router.ts";
-import { send, sendRaw, switchToHttp2, wholeText } from "./send.ts";
-import { ApiMessage, RawInput, tend } from "./taken-over.ts";
+import { send, sendRaw, switchToHttp2, serializeResponse } from "./send.ts";
+import { ApiMessage, RawInput, closeWhenDone } from "./taken-over.ts";
 import { Users } from "./users.ts";
 
 /** Some clients repeat the whole body in the query. */
@@ -30,7 +30,7 @@ export interface ApiServerOptions extends Pick<Backend, "clock" | "logger"> {
 interface Exchange {
   readonly message: IncomingMessage;
   readonly body: AsyncIterable<Uint8Array>;
-  readonly send: (answer: Answer, signal: AbortSignal) => Promise<void>;
+  readonly send: (answer: ApiResponse, signal: AbortSignal) => Promise<void>;
 }
 
 export class ApiServer {
@@ -84,7 +84,7 @@ export class ApiServer {
     const to = { message, input: raw.input() };
     const sendOn: Exchange["send"] = (answer, signal) => {
       if (answer.kind === "http2") return switchToHttp2(answer, socket);
-      if (!socket.destroyed) tend(socket, this.#options.clock);
+      if (!socket.destroyed) closeWhenDone(socket, this.#options.clock);
       return sendRaw(answer, to, signal);
     };
     return this.#serve({ message, body: raw.body(), send: sendOn });
@@ -106,7 +106,7 @@ export class ApiServer {
     });
   }
 
-  async #dispatch({ message, body }: Exchange, signal: AbortSignal): Promise<Answer> {
+  async #dispatch({ message, body }: Exchange, signal: AbortSignal): Promise<ApiResponse> {
     if (this.#connections.isOverloaded) throw new HttpError(503, "too many concurrent requests; try again later");
     if (isFromWebPage(message)) throw new HttpError(403, "web pages may not call this API without TLS");
     const { route, ...target } = this.#router(message);
@@ -125,7 +125,7 @@ export class ApiServer {
       json: () => withDeadline(deadline, (until) => abortable(readFields(body), until)),
     };
     const backend = await this.#options.backend;
-    return askedBy(user, () => route(request, backend));
+    return attributeEventsTo(user, () => route(request, backend));
   }
 
   /** The query is not logged: it may hold the body, and with it secrets. */
@@ -142,8 +142,9 @@ export class ApiServer {
     if (socket.writableEnded) return;
     if (!socket.writable || !this.#connections.isIdle(socket)) socket.destroy();
     else if (code === "HPE_HEADER_OVERFLOW")
-      socket.end(wholeText(json({ message: "request URL and headers are larger than 1 MiB" }, 431)));
-    else socket.end(wholeText(json({ message: "this socket serves the Docker Engine API over HTTP/1.1" }, 400)));
+      socket.end(serializeResponse(json({ message: "request URL and headers are larger than 1 MiB" }, 431)));
+    else
+      socket.end(serializeResponse(json({ message: "this socket serves the Docker Engine API over HTTP/1.1" }, 400)));
   }
 }
 

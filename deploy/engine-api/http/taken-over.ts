@@ -6,9 +6,9 @@ import type { Socket } from "node:net";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { HttpError } from "./errors.ts";
 
-const TAKES_OVER = /^[^?]*\/(containers\/[^?]+\/attach|exec\/[^?]+\/start)(\?|$)/;
+const HIJACK_PATHS = /^[^?]*\/(containers\/[^?]+\/attach|exec\/[^?]+\/start)(\?|$)/;
 /** The build endpoints. Matched by path because some clients offer "h2c" on every request. */
-const TO_HTTP2 = /^(https?:\/\/[^/]*)?(\/v[\d.]+)?\/(grpc|session)(\?|$)/;
+const HTTP2_PATHS = /^(https?:\/\/[^/]*)?(\/v[\d.]+)?\/(grpc|session)(\?|$)/;
 const PROBE_MS = 5_000;
 /** Time for the client to close first. Closing with unread input can discard the end of the response. */
 const LINGER_MS = 5_000;
@@ -17,8 +17,8 @@ const LINE_BYTES_MAX = 256;
 /** Node hands over a request's connection if `upgrade` is true. Chunked input without an upgrade stays plain HTTP. */
 export class ApiMessage extends IncomingMessage {
   get upgrade(): boolean {
-    if (this.method === "POST" && TO_HTTP2.test(this.url ?? "")) return true;
-    if (this.method !== "POST" || !TAKES_OVER.test(this.url ?? "")) return false;
+    if (this.method === "POST" && HTTP2_PATHS.test(this.url ?? "")) return true;
+    if (this.method !== "POST" || !HIJACK_PATHS.test(this.url ?? "")) return false;
     return this.headers.upgrade !== undefined || this.headers["transfer-encoding"] === undefined;
   }
 
@@ -28,7 +28,7 @@ export class ApiMessage extends IncomingMessage {
 }
 
 /** Closes the socket when the response is complete or the client has disconnected. */
-export function tend(socket: Socket, clock: Clock): void {
+export function closeWhenDone(socket: Socket, clock: Clock): void {
   let cancel = (): void => undefined;
   // Only a write can distinguish a disconnected client from a half-closed one.
   const probe = (): void => {
@@ -63,7 +63,7 @@ export class RawInput {
     yield* this.#counted();
     for (let hasMore = this.#message.headers["transfer-encoding"] !== undefined; hasMore; await this.#line()) {
       this.#leftBytes = parseInt(await this.#line(), 16);
-      if (!(this.#leftBytes >= 0)) throw broken();
+      if (!(this.#leftBytes >= 0)) throw malformedBody();
       hasMore = this.#leftBytes > 0;
       yield* this.#counted();
     }
@@ -78,7 +78,7 @@ export class RawInput {
   async *#counted(): AsyncGenerator<Buffer> {
     while (this.#leftBytes > 0) {
       const piece = await this.#take(this.#leftBytes);
-      if (piece.length === 0) throw broken();
+      if (piece.length === 0) throw malformedBody();
       this.#leftBytes -= piece.length;
       yield piece;
     }
@@ -90,7 +90,7 @@ export class RawInput {
       line += (await this.#take(1)).toString();
       if (line.endsWith("\n")) return line;
     }
-    throw broken();
+    throw malformedBody();
   }
 
   /** Returns an empty buffer at EOF. */
@@ -105,6 +105,6 @@ export class RawInput {
   }
 }
 
-function broken(): HttpError {
+function malformedBody(): HttpError {
   return new HttpError(400, "request body does not match its declared length");
 }

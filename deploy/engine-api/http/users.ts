@@ -6,7 +6,7 @@ import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { promisify } from "node:util";
 import { peerUser } from "../../../native/index.ts";
-import { userText } from "../../../proto/rpc/caller.ts";
+import { sanitizeUserName } from "../../../proto/rpc/caller.ts";
 
 const LOOKUP_MS = 2_000;
 const NAMES_MAX = 1_024;
@@ -17,7 +17,7 @@ export class Users {
 
   /** Returns a name such as "root", "alice", "alice (as root)" or "deployer (certificate)". Never rejects. */
   at(socket: Socket): Promise<string> {
-    const user = this.#ofSocket.get(socket) ?? this.#find(socket).then(userText);
+    const user = this.#ofSocket.get(socket) ?? this.#find(socket).then(sanitizeUserName);
     this.#ofSocket.set(socket, user);
     return user;
   }

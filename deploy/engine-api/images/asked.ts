@@ -41,7 +41,7 @@ export async function findImage(ref: string, request: ApiRequest, { local }: Bac
   return image;
 }
 
-export function readLogin(fields: Fields): RegistryLogin {
+export function readAuthConfig(fields: Fields): RegistryLogin {
   const [user = "", ...password] = Buffer.from(fields.string("auth"), "base64").toString().split(":");
   return {
     registry: registryOf(fields.string("serveraddress")),
@@ -56,9 +56,9 @@ export function readLogin(fields: Fields): RegistryLogin {
  * Returns the credentials in X-Registry-Auth. Undefined if there are none, or if they are for another registry and must
  * not leak to this one.
  */
-export function loginFor(registry: string, request: ApiRequest): RegistryLogin | undefined {
+export function requestCredentials(registry: string, request: ApiRequest): RegistryLogin | undefined {
   const fields = authHeader(request);
-  const login = readLogin(fields);
+  const login = readAuthConfig(fields);
   const isForOther = fields.string("serveraddress") !== "" && login.registry !== registryOf(registry);
   return isForOther || login.password + login.identityToken + login.registryToken === ""
     ? undefined

@@ -1,6 +1,6 @@
 // The routes that contact registries, plus import, which shares its path with pull.
 
-import { bytesAt } from "../../../agent/index.ts";
+import { streamUrl } from "../../../agent/index.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import type { ImageProgress, PushImageRequest } from "../../../proto/gen/local.ts";
 import { compileFilters } from "../../../proto/model/filters.ts";
@@ -10,12 +10,12 @@ import { registryOf } from "../../credentials/registry-name.ts";
 import { progressJson } from "../../docker/image-progress.ts";
 import { SEARCH_FILTERS, searchedHost } from "../../docker/image-requests.ts";
 import type { ProgressMessage } from "../../docker/responses.ts";
-import { type Answer, begun, json, progressStream } from "../http/answer.ts";
+import { type ApiResponse, prefetchFirst, json, progressStream } from "../http/answer.ts";
 import { HttpError } from "../http/errors.ts";
 import type { ApiRequest } from "../http/request.ts";
 import { withStatuses } from "../http/statuses.ts";
 import type { Backend, Routes } from "../route.ts";
-import { findImage, loginFor, platformOf, readLogin, repositoryOf, withTag } from "./asked.ts";
+import { findImage, requestCredentials, platformOf, readAuthConfig, repositoryOf, withTag } from "./asked.ts";
 
 /** 503 would suggest that this daemon is unavailable. */
 const REGISTRY_FAILED = { Unavailable: 500, DeadlineExceeded: 500, FailedPrecondition: 500 };
@@ -27,7 +27,7 @@ export const REGISTRY_ROUTES: Routes = {
   // Registries deny access to images that do not exist, and clients expect 404 for "no such image".
   "POST /images/create": withStatuses({ ...REGISTRY_FAILED, PermissionDenied: 404 }, async (request, backend) => {
     const steps = request.query.string("fromImage") === "" ? importImage(request, backend) : pull(request, backend);
-    return progressStream(await begun(messages(steps)));
+    return progressStream(await prefetchFirst(messages(steps)));
   }),
   "POST /images/{ref}/push": async (request, backend) => {
     const asked = transferOf(request.ref, request);
@@ -36,7 +36,7 @@ export const REGISTRY_ROUTES: Routes = {
   },
   "GET /images/search": withStatuses(REGISTRY_FAILED, search),
   "POST /auth": withStatuses({ ...REGISTRY_FAILED, PermissionDenied: 401 }, async (request, { local }) => {
-    const { identityToken } = await local.checkLogin({ login: readLogin(await request.json()) }, request);
+    const { identityToken } = await local.checkLogin({ login: readAuthConfig(await request.json()) }, request);
     return json({ IdentityToken: identityToken, Status: "Login Succeeded" });
   }),
   "GET /distribution/{ref}/json": withStatuses(REGISTRY_FAILED, describe),
@@ -49,7 +49,7 @@ async function* messages(steps: AsyncIterable<ImageProgress>): AsyncGenerator<Pr
 /** A name without a tag means all its tags. */
 function transferOf(name: string, request: ApiRequest): PushImageRequest {
   const reference = withTag(name, request);
-  const login = loginFor(parseImageReference(reference).domain, request);
+  const login = requestCredentials(parseImageReference(reference).domain, request);
   return { reference, login, allTags: reference === repositoryOf(reference) };
 }
 
@@ -65,7 +65,7 @@ function importImage(request: ApiRequest, { clock, local }: Backend): AsyncItera
   const source = query.string("fromSrc");
   if (source === "")
     throw new SwarmError("InvalidArgument", "specify an image to pull (fromImage) or send one to import (fromSrc=-)");
-  const archive = source === "-" ? request.body : bytesAt(source, { clock, signal });
+  const archive = source === "-" ? request.body : streamUrl(source, { clock, signal });
   const header = {
     reference: withTag(query.string("repo"), request),
     changes: query.strings("changes"),
@@ -74,13 +74,13 @@ function importImage(request: ApiRequest, { clock, local }: Backend): AsyncItera
   return local.importImage(imageUpload(header, archive), request);
 }
 
-async function search(request: ApiRequest, { local }: Backend): Promise<Answer> {
+async function search(request: ApiRequest, { local }: Backend): Promise<ApiResponse> {
   const fits = compileFilters(request.query.filters(), SEARCH_FILTERS);
   const term = request.query.string("term");
   const limit = request.query.integer("limit") ?? 0;
   if (limit < 0 || limit > SEARCH_LIMIT_MAX)
     throw new SwarmError("InvalidArgument", `limit ${limit} is outside the range of [1, ${SEARCH_LIMIT_MAX}]`);
-  const login = loginFor(registryOf(searchedHost(term)), request);
+  const login = requestCredentials(registryOf(searchedHost(term)), request);
   const { repositories } = await local.searchImages({ term, limit, login }, request);
   return json(
     repositories.filter(fits).map(({ description, isOfficial, name, stars }) => ({
@@ -97,8 +97,8 @@ async function search(request: ApiRequest, { local }: Backend): Promise<Answer> 
  * Resolves a name to a descriptor. Local images have a digest too, which other nodes use to fetch them. A failed lookup
  * is an error, as in Docker.
  */
-async function describe(request: ApiRequest, { machine }: Backend): Promise<Answer> {
-  const login = loginFor(parseImageReference(request.ref).domain, request);
+async function describe(request: ApiRequest, { machine }: Backend): Promise<ApiResponse> {
+  const login = requestCredentials(parseImageReference(request.ref).domain, request);
   const found = await machine.lookup.resolve({ reference: request.ref, login }, request.signal);
   const { digest, failure, local, platforms, warning } = found;
   const held = await machine.images.manifest(digest).then(

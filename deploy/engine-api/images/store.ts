@@ -6,7 +6,7 @@ import { selectImages } from "../../../proto/model/image-filter.ts";
 import { imageUpload } from "../../../proto/rpc/image-upload.ts";
 import { pruneRequest } from "../../docker/image-requests.ts";
 import { imageDetailsJson, imageStepJson, imageSummaryJson } from "../../docker/image.ts";
-import { type Answer, begun, empty, json, progressStream, stream } from "../http/answer.ts";
+import { type ApiResponse, prefetchFirst, empty, json, progressStream, stream } from "../http/answer.ts";
 import type { ApiRequest } from "../http/request.ts";
 import type { Backend, Routes } from "../route.ts";
 import { findImage, platformOf, withTag } from "./asked.ts";
@@ -41,7 +41,7 @@ export const IMAGE_ROUTES: Routes = {
     const pruned = await local.pruneImages(pruneRequest(request.query.filters(), clock.now()), request);
     return json({ ImagesDeleted: removedJson(pruned), SpaceReclaimed: pruned.reclaimedBytes });
   },
-  "POST /images/load": async (request, backend) => progressStream(await begun(load(request, backend))),
+  "POST /images/load": async (request, backend) => progressStream(await prefetchFirst(load(request, backend))),
   "GET /images/get": (request, backend) => save(request.query.strings("names"), request, backend),
   "GET /images/{ref}/get": (request, backend) => save([request.ref], request, backend),
 };
@@ -55,10 +55,10 @@ async function* load(request: ApiRequest, { local }: Backend): AsyncGenerator<ob
     if (layer === "" && status !== "") yield { stream: `${status}\n` };
 }
 
-async function save(refs: readonly string[], request: ApiRequest, backend: Backend): Promise<Answer> {
+async function save(refs: readonly string[], request: ApiRequest, backend: Backend): Promise<ApiResponse> {
   if (platformOf(request) !== "") for (const ref of refs) await findImage(ref, request, backend);
   async function* archive(): AsyncGenerator<Uint8Array> {
     for await (const { chunk } of backend.local.saveImages({ refs }, request)) yield chunk;
   }
-  return stream(await begun(archive()), { "Content-Type": "application/x-tar" });
+  return stream(await prefetchFirst(archive()), { "Content-Type": "application/x-tar" });
 }

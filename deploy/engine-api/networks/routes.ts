@@ -1,8 +1,8 @@
 // The routes for local and cluster networks.
 
 import { type JsonObject, listOrNull } from "../../docker/container/host-config.ts";
-import { readPlace } from "../../docker/container/read-network.ts";
-import { type ListedNetwork, networkFactsJson, networkServicesJson } from "../../docker/network.ts";
+import { readAttachment } from "../../docker/container/read-network.ts";
+import { type ListedNetwork, networkMetadataJson, networkServicesJson } from "../../docker/network.ts";
 import { readNetwork } from "../../docker/read-network.ts";
 import {
   type KnownNetwork,
@@ -60,7 +60,9 @@ export const NETWORK_ROUTES: Routes = {
   },
   "POST /networks/{ref}/connect": async (request, { machine }) => {
     const body = await request.json();
-    await machine.engine.find(body.string("Container")).connect(readPlace(request.ref, body.object("EndpointConfig")));
+    await machine.engine
+      .find(body.string("Container"))
+      .connect(readAttachment(request.ref, body.object("EndpointConfig")));
     return empty(200);
   },
   "POST /networks/{ref}/disconnect": async (request, backend) => {
@@ -77,7 +79,7 @@ function lookupOf({ query, ref }: ApiRequest): { readonly ref: string; readonly 
 }
 
 function scopedJson(network: KnownNetwork, containers: JsonObject): ListedNetwork & JsonObject {
-  return { ...networkFactsJson(network, network.auxiliary), Scope: network.scope, Containers: containers };
+  return { ...networkMetadataJson(network, network.auxiliary), Scope: network.scope, Containers: containers };
 }
 
 function containersJson(network: KnownNetwork, backend: Backend): JsonObject {

@@ -13,6 +13,6 @@ export function versionOf({ query }: ApiRequest): number {
 }
 
 /** Docker reports a failed precondition on swarm objects as 400, not 409. */
-export function changing(route: Route): Route {
+export function mutationRoute(route: Route): Route {
   return withStatuses({ FailedPrecondition: 400 }, route);
 }

@@ -6,8 +6,8 @@ import { isDeepStrictEqual } from "node:util";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { ContainerSpec, Placement } from "../../../proto/gen/specs.ts";
 import { fullReference, parseImageReference } from "../../../proto/model/image-reference.ts";
-import type { WholeServiceSpec, WholeTaskSpec } from "../../../proto/model/objects.ts";
-import { imageText } from "../../../proto/model/service-image.ts";
+import type { NormalizedServiceSpec, NormalizedTaskSpec } from "../../../proto/model/objects.ts";
+import { imageWithDigest } from "../../../proto/model/service-image.ts";
 import { withMemoryLimit } from "../../../proto/model/swap.ts";
 import { Fields } from "../../docker/fields.ts";
 import { apiSpecJson } from "../../docker/swarm/api-json.ts";
@@ -33,9 +33,9 @@ const SETS = new Set([
 ]);
 
 /** `asked` must refer to networks by ID. */
-export function changedSpec({ asked, stored }: Omit<Versions<WholeServiceSpec>, "shown">): WholeServiceSpec {
+export function changedSpec({ asked, stored }: Omit<Versions<NormalizedServiceSpec>, "shown">): NormalizedServiceSpec {
   const shown = readServiceSpec(Fields.of(apiSpecJson(stored)));
-  const spec = merged({ stored, shown, asked }, "") as WholeServiceSpec;
+  const spec = merged({ stored, shown, asked }, "") as NormalizedServiceSpec;
   const tasks = { stored: stored.task, shown: shown.task, asked: asked.task };
   const isSameImage = fullImage(asked.task.container) === fullImage(stored.task.container);
   const { image, imageDigest, localImage } = (isSameImage ? stored : asked).task.container;
@@ -79,17 +79,20 @@ function isObject(value: unknown): value is object {
 /** Clients shorten docker.io/library/web to web:latest. */
 function fullImage(container: ContainerSpec): string {
   try {
-    return fullReference(parseImageReference(imageText(container)));
+    return fullReference(parseImageReference(imageWithDigest(container)));
   } catch (error) {
     if (!isSwarmError(error, "InvalidArgument")) throw error;
     // An image ID, or an invalid reference that the managers will reject.
-    return imageText(container);
+    return imageWithDigest(container);
   }
 }
 
 /** Docker uses one list for both the platforms that the user requested and those that the image supports. */
-function changedPlatforms({ asked, shown, stored }: Versions<WholeTaskSpec>, isSameImage: boolean): Partial<Placement> {
-  const listed = ({ placement }: WholeTaskSpec): Placement["platforms"] => [
+function changedPlatforms(
+  { asked, shown, stored }: Versions<NormalizedTaskSpec>,
+  isSameImage: boolean,
+): Partial<Placement> {
+  const listed = ({ placement }: NormalizedTaskSpec): Placement["platforms"] => [
     ...placement.platforms,
     ...placement.imagePlatforms,
   ];
@@ -100,7 +103,7 @@ function changedPlatforms({ asked, shown, stored }: Versions<WholeTaskSpec>, isS
 }
 
 /** Networks that remain keep their position and static addresses. */
-function changedNetworks({ asked, shown, stored }: Versions<WholeTaskSpec>): WholeTaskSpec["networks"] {
+function changedNetworks({ asked, shown, stored }: Versions<NormalizedTaskSpec>): NormalizedTaskSpec["networks"] {
   const kept = stored.networks.flatMap((attachment, index) =>
     asked.networks
       .filter(({ target }) => target === attachment.target)

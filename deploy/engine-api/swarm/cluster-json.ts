@@ -3,7 +3,7 @@
 import { X509Certificate } from "node:crypto";
 import type { Cluster } from "../../../proto/gen/objects.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
-import { wholeCluster } from "../../../proto/model/objects.ts";
+import { normalizeCluster } from "../../../proto/model/objects.ts";
 import { metaFields } from "../../docker/objects.ts";
 import type { Json } from "../../docker/json.ts";
 
@@ -19,7 +19,7 @@ export const RAFT_SETTINGS: Readonly<Record<string, number>> = {
 
 /** Omits the join tokens. */
 export function clusterJson(cluster: Cluster): Readonly<Record<string, Json>> {
-  const { id, meta, spec } = wholeCluster(cluster);
+  const { id, meta, spec } = normalizeCluster(cluster);
   const pools = spec.addressPools.length > 0 ? spec.addressPools : DEFAULTS.addressPools;
   return {
     ID: id,
@@ -43,7 +43,7 @@ export function clusterJson(cluster: Cluster): Readonly<Record<string, Json>> {
 }
 
 export function tlsInfoJson(cluster: Cluster): Json {
-  const root = new X509Certificate(wholeCluster(cluster).rootCa.caCertPem);
+  const root = new X509Certificate(normalizeCluster(cluster).rootCa.caCertPem);
   return {
     TrustRoot: root.toString(),
     CertIssuerSubject: subjectOf(root.raw).toString("base64"),

@@ -3,7 +3,7 @@
 import type { SwarmJoinRequest } from "../../../proto/gen/local.ts";
 import { ClusterSpec } from "../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
-import { wholeCluster } from "../../../proto/model/objects.ts";
+import { normalizeCluster } from "../../../proto/model/objects.ts";
 import type { Fields } from "../../docker/fields.ts";
 import { NO_CA, NO_LOCK, SNAPSHOTS } from "../../docker/swarm/absent.ts";
 import { readAvailability, readClusterSpec, readPools } from "../../docker/swarm/read-cluster.ts";
@@ -12,18 +12,18 @@ import { empty, json } from "../http/answer.ts";
 import { HttpError } from "../http/errors.ts";
 import { withStatuses } from "../http/statuses.ts";
 import type { Routes } from "../route.ts";
-import { changing, versionOf } from "./asked.ts";
+import { mutationRoute, versionOf } from "./asked.ts";
 import { RAFT_SETTINGS, clusterJson } from "./cluster-json.ts";
 
 export const CLUSTER_ROUTES: Routes = {
   "GET /swarm": async (request, { control }) => {
-    const cluster = wholeCluster(await control.getCluster({}, request));
+    const cluster = normalizeCluster(await control.getCluster({}, request));
     const { joinTokenManager, joinTokenWorker } = cluster.rootCa;
     return json({ ...clusterJson(cluster), JoinTokens: { Worker: joinTokenWorker, Manager: joinTokenManager } });
   },
-  "POST /swarm/init": changing(async (request, { local }) => {
+  "POST /swarm/init": mutationRoute(async (request, { local }) => {
     const body = await request.json();
-    refuseUnsupported(body.object("Spec"), { isLocking: body.boolean("AutoLockManagers") });
+    rejectUnsupported(body.object("Spec"), { isLocking: body.boolean("AutoLockManagers") });
     const fixed = {
       name: "default",
       addressPools: readPools(body),
@@ -36,7 +36,7 @@ export const CLUSTER_ROUTES: Routes = {
     );
     return json(nodeId);
   }),
-  "POST /swarm/join": changing(async (request, { local }) => {
+  "POST /swarm/join": mutationRoute(async (request, { local }) => {
     const body = await request.json();
     await local.swarmJoin(
       { ...readOwnNode(body), remoteAddrs: body.strings("RemoteAddrs"), token: body.string("JoinToken") },
@@ -48,11 +48,11 @@ export const CLUSTER_ROUTES: Routes = {
     await local.swarmLeave({ force: request.query.boolean("force") }, request);
     return empty(200);
   }),
-  "POST /swarm/update": changing(async (request, { control }) => {
+  "POST /swarm/update": mutationRoute(async (request, { control }) => {
     const { query } = request;
     const body = await request.json();
-    const before = wholeCluster(await control.getCluster({}, request));
-    refuseUnsupported(body, { isLocking: query.boolean("rotateManagerUnlockKey") });
+    const before = normalizeCluster(await control.getCluster({}, request));
+    rejectUnsupported(body, { isLocking: query.boolean("rotateManagerUnlockKey") });
     const rotate = {
       rotateWorkerToken: query.boolean("rotateWorkerToken"),
       rotateManagerToken: query.boolean("rotateManagerToken"),
@@ -76,7 +76,7 @@ function readOwnNode(body: Fields): Omit<SwarmJoinRequest, "remoteAddrs" | "toke
   };
 }
 
-function refuseUnsupported(spec: Fields, { isLocking }: { readonly isLocking: boolean }): void {
+function rejectUnsupported(spec: Fields, { isLocking }: { readonly isLocking: boolean }): void {
   if (isLocking || spec.object("EncryptionConfig").boolean("AutoLockManagers"))
     throw new HttpError(501, `autolock is not supported: ${NO_LOCK}`);
   const ca = spec.object("CAConfig");

@@ -2,9 +2,9 @@
 // expects.
 
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
-import { nanoTime } from "../../../proto/base/nano-time.ts";
+import { printLogTimestamp } from "../../../proto/base/nano-time.ts";
 import { type LogsMessage, LogsRequest } from "../../../proto/gen/control.ts";
-import { wholeService, wholeTask } from "../../../proto/model/objects.ts";
+import { normalizeService, normalizeTask } from "../../../proto/model/objects.ts";
 import { type JoinedLine, JoinedLines } from "../../docker/swarm/joined-lines.ts";
 import { type Output, outputStream } from "../http/answer.ts";
 import type { ApiRequest } from "../http/request.ts";
@@ -13,13 +13,13 @@ import { noteLoggedTask } from "./logged-tasks.ts";
 
 export const SWARM_LOG_ROUTES: Routes = {
   "GET /services/{ref}/logs": async (request, { control }) => {
-    const { id, spec } = wholeService(await control.getService({ ref: request.ref }, request));
-    const messages = control.logs({ ...wantedLines(request), serviceRef: id }, request);
+    const { id, spec } = normalizeService(await control.getService({ ref: request.ref }, request));
+    const messages = control.logs({ ...readLogsRequest(request), serviceRef: id }, request);
     return outputStream(request, outputOf(messages, printer(id, request)), spec.task.container.tty);
   },
   "GET /tasks/{ref}/logs": async (request, { control }) => {
-    const { id, serviceId, spec } = wholeTask(await control.getTask({ ref: request.ref }, request));
-    const messages = control.logs({ ...wantedLines(request), taskRefs: [id] }, request);
+    const { id, serviceId, spec } = normalizeTask(await control.getTask({ ref: request.ref }, request));
+    const messages = control.logs({ ...readLogsRequest(request), taskRefs: [id] }, request);
     return outputStream(request, outputOf(messages, printer(serviceId, request)), spec.container.tty);
   },
 };
@@ -28,7 +28,7 @@ type Printer = (line: JoinedLine) => Output;
 
 const WARNINGS_MAX = 10;
 
-function wantedLines({ query }: ApiRequest): LogsRequest {
+function readLogsRequest({ query }: ApiRequest): LogsRequest {
   const [stdout, stderr] = [query.boolean("stdout"), query.boolean("stderr")];
   if (!stdout && !stderr)
     throw new SwarmError("InvalidArgument", "Bad parameters: you must choose at least one stream");
@@ -59,7 +59,7 @@ function printer(serviceId: string, { query }: ApiRequest): Printer {
   return ({ data, first, isTerminated }) => {
     const { line, nodeId, taskId } = first;
     if (withDetails) noteLoggedTask(first, serviceId);
-    const time = withTime ? `${nanoTime(line?.atUs ?? 0)} ` : "";
+    const time = withTime ? `${printLogTimestamp(line?.atUs ?? 0)} ` : "";
     const details = withDetails
       ? `com.docker.swarm.node.id=${nodeId},com.docker.swarm.service.id=${serviceId},com.docker.swarm.task.id=${taskId} `
       : "";

@@ -6,47 +6,47 @@ import { withDeadline } from "../../../proto/base/abort.ts";
 import type { PinnedImage, ResolveImageResponse } from "../../../proto/gen/local.ts";
 import type { ImageVolumes } from "../../../proto/gen/specs.ts";
 import { registryOfImage, tagOfImage } from "../../../proto/model/image-reference.ts";
-import type { WholeService, WholeServiceSpec } from "../../../proto/model/objects.ts";
+import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import {
   imageDigestOf,
   isSameTag,
-  leavesLocalImage,
+  localImageWarning,
   pinnedImageOf,
-  withPinned,
+  withPinnedImage,
 } from "../../../proto/model/service-image.ts";
 import { VOLUMES_LOOKUP_MS, lookUpImageVolumes } from "../../../proto/rpc/image-volumes.ts";
 import type { ApiRequest } from "../http/request.ts";
-import { loginFor } from "../images/asked.ts";
+import { requestCredentials } from "../images/asked.ts";
 import type { Backend } from "../route.ts";
 
 interface Call {
   readonly request: ApiRequest;
   readonly backend: Backend;
   /** Absent for a new service. */
-  readonly before?: WholeService;
+  readonly before?: NormalizedService;
 }
 
 export async function withImagePinned(
-  spec: WholeServiceSpec,
+  spec: NormalizedServiceSpec,
   call: Call,
-): Promise<{ readonly spec: WholeServiceSpec; readonly warnings: readonly string[] }> {
+): Promise<{ readonly spec: NormalizedServiceSpec; readonly warnings: readonly string[] }> {
   const current = call.before && pinnedImageOf(call.before);
   const { container } = spec.task;
   const found = await lookUp(spec, current, call);
   // A different spelling of the same name must not replace tasks.
   const isSame = current !== undefined && found?.digest === current.digest && isSameTag(current.image, container.image);
   const named = isSame ? { ...spec, task: { ...spec.task, container: { ...container, image: current.image } } } : spec;
-  const pinned = found === undefined || found.digest === "" ? spec : withPinned(named, found);
+  const pinned = found === undefined || found.digest === "" ? spec : withPinnedImage(named, found);
   const { image, imageDigest: digest = "", localImage } = pinned.task.container;
-  const leaves = localImage === undefined || digest === "" ? leavesLocalImage(current, { image, digest }) : "";
+  const leaves = localImage === undefined || digest === "" ? localImageWarning(current, { image, digest }) : "";
   // The Docker CLI has already warned that the image has no digest.
-  const isReported = found?.failure !== undefined && found.digest === "" && isDockerCommand(call.request);
+  const isReported = found?.failure !== undefined && found.digest === "" && isDockerCli(call.request);
   return { spec: pinned, warnings: [(isReported ? "" : found?.warning) || leaves].filter((text) => text !== "") };
 }
 
 /** Returns undefined to keep the image as the client sent it. */
 async function lookUp(
-  spec: WholeServiceSpec,
+  spec: NormalizedServiceSpec,
   current: PinnedImage | undefined,
   { backend, before, request }: Call,
 ): Promise<ResolveImageResponse | undefined> {
@@ -54,7 +54,7 @@ async function lookUp(
   const { image, imageDigest: digest = "" } = spec.task.container;
   const domain = registryOfImage(image);
   if (domain === undefined) return undefined;
-  const query = { reference: image, login: loginFor(domain, request), current };
+  const query = { reference: image, login: requestCredentials(domain, request), current };
   // Scaling a service must not replace tasks.
   if (image === current?.image && digest === current.digest) {
     const isForced = spec.task.forceUpdate !== before?.spec.task.forceUpdate && tagOfImage(image) !== undefined;
@@ -66,7 +66,7 @@ async function lookUp(
     return { digest, platforms: spec.task.placement.imagePlatforms, warning: "", local };
   }
   // The Docker CLI sends a bare name if its own lookup failed or was disabled.
-  if (isDockerCommand(request)) {
+  if (isDockerCli(request)) {
     const found = await lookup.resolve({ ...query, isOffline: true }, request.signal);
     return found.failure === undefined ? undefined : found;
   }
@@ -80,7 +80,7 @@ async function lookUp(
 
 /** `isChanged` means that the image or the mounts have changed, which justifies a registry request. */
 export function imageVolumesOf(
-  { task: { container } }: WholeServiceSpec,
+  { task: { container } }: NormalizedServiceSpec,
   {
     backend,
     isChanged,
@@ -89,8 +89,8 @@ export function imageVolumesOf(
 ): Promise<ImageVolumes | undefined> {
   const domain = registryOfImage(container.image);
   // The Docker CLI sends no digest if its registry lookup was disabled or failed.
-  const mayQuery = isChanged && (imageDigestOf(container) !== undefined || !isDockerCommand(request));
-  const registry = mayQuery && domain !== undefined ? { login: loginFor(domain, request) } : undefined;
+  const mayQuery = isChanged && (imageDigestOf(container) !== undefined || !isDockerCli(request));
+  const registry = mayQuery && domain !== undefined ? { login: requestCredentials(domain, request) } : undefined;
   const deadline = {
     clock: backend.clock,
     ms: VOLUMES_LOOKUP_MS,
@@ -103,6 +103,6 @@ export function imageVolumesOf(
   ).catch(() => undefined);
 }
 
-function isDockerCommand(request: ApiRequest): boolean {
+function isDockerCli(request: ApiRequest): boolean {
   return request.header("User-Agent").startsWith("Docker-Client/");
 }

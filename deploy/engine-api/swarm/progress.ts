@@ -4,9 +4,9 @@
 import { isDeepStrictEqual } from "node:util";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { Filter } from "../../../proto/gen/control.ts";
-import { valuesOf } from "../../../proto/model/filters.ts";
+import { filterValues } from "../../../proto/model/filters.ts";
 import type { Task } from "../../../proto/gen/objects.ts";
-import { type WholeService, wholeService } from "../../../proto/model/objects.ts";
+import { type NormalizedService, normalizeService } from "../../../proto/model/objects.ts";
 import { isJob } from "../../../proto/model/service-mode.ts";
 import type { ApiRequest } from "../http/request.ts";
 import type { Backend } from "../route.ts";
@@ -14,8 +14,9 @@ import type { Backend } from "../route.ts";
 const PAUSES_MS = [5, 20, 75, 200, 700, 2_000, 7_000];
 
 /** The Docker CLI reads a job's run once, right after changing it, but the leader starts the run one commit later. */
-export async function settledService(request: ApiRequest, { clock, control }: Backend): Promise<WholeService> {
-  const read = async (): Promise<WholeService> => wholeService(await control.getService({ ref: request.ref }, request));
+export async function settledService(request: ApiRequest, { clock, control }: Backend): Promise<NormalizedService> {
+  const read = async (): Promise<NormalizedService> =>
+    normalizeService(await control.getService({ ref: request.ref }, request));
   for (const ms of PAUSES_MS) {
     const service = await read();
     if (!isJob(service.spec) || service.jobStatus?.specVersion === service.specVersion) return service;
@@ -28,7 +29,7 @@ export async function settledService(request: ApiRequest, { clock, control }: Ba
  * tsswarm keeps a completed update's status after later scaling. The Docker CLI would conclude that the scaling has
  * finished.
  */
-export function withoutPastUpdate(service: WholeService): WholeService {
+export function withoutPastUpdate(service: NormalizedService): NormalizedService {
   const { meta, previousSpec, spec, updateStatus } = service;
   const endMs = updateStatus?.completedAtMs ?? 0;
   const isPast = endMs > 0 && meta.updatedAtMs > endMs && isDeepStrictEqual(previousSpec?.task, spec.task);
@@ -43,10 +44,10 @@ export async function upToDate(
   request: ApiRequest,
   { control }: Backend,
 ): Promise<(task: Task) => readonly Task[]> {
-  const [ref, second] = valuesOf(filters, "service");
+  const [ref, second] = filterValues(filters, "service");
   if (ref === undefined || second !== undefined)
     throw new SwarmError("InvalidArgument", "invalid filter '_up-to-date': it requires exactly one service filter");
-  const { spec, specVersion } = wholeService(await control.getService({ ref }, request));
+  const { spec, specVersion } = normalizeService(await control.getService({ ref }, request));
   // The Docker CLI numbers a job's bars from 0, and selects the tasks of the current run itself.
   if (isJob(spec)) return (task) => [{ ...task, slot: Math.max(0, task.slot - 1) }];
   return (task) => (task.specVersion >= specVersion ? [task] : []);

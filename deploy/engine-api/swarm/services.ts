@@ -6,21 +6,21 @@ import { systemRandom } from "../../../proto/base/random.ts";
 import type { ServiceWithCounts } from "../../../proto/gen/control.ts";
 import { Service } from "../../../proto/gen/objects.ts";
 import { registryOfImage } from "../../../proto/model/image-reference.ts";
-import { type WholeServiceSpec, wholeService } from "../../../proto/model/objects.ts";
+import { type NormalizedServiceSpec, normalizeService } from "../../../proto/model/objects.ts";
 import { randomName } from "../../../proto/model/random-name.ts";
-import { imageText } from "../../../proto/model/service-image.ts";
-import { type OfferedLogins, offerLogins } from "../../../proto/rpc/service-logins.ts";
-import { inForceJson } from "../../docker/objects.ts";
+import { imageWithDigest } from "../../../proto/model/service-image.ts";
+import { type OfferedCredentials, offerCredentials } from "../../../proto/rpc/service-logins.ts";
+import { effectiveSettingsJson } from "../../docker/objects.ts";
 import type { Json } from "../../docker/json.ts";
-import { apiServiceJson, extended } from "../../docker/swarm/api-json.ts";
+import { apiServiceJson, mergeJson } from "../../docker/swarm/api-json.ts";
 import { serviceWarnings } from "../../docker/swarm/read-container.ts";
 import { readServiceSpec } from "../../docker/swarm/read-service.ts";
-import { type Answer, empty, json } from "../http/answer.ts";
+import { type ApiResponse, empty, json } from "../http/answer.ts";
 import { jsonList } from "../http/json-list.ts";
 import type { ApiRequest } from "../http/request.ts";
-import { loginFor } from "../images/asked.ts";
+import { requestCredentials } from "../images/asked.ts";
 import type { Backend, Routes } from "../route.ts";
-import { changing, versionOf } from "./asked.ts";
+import { mutationRoute, versionOf } from "./asked.ts";
 import { changedSpec } from "./changed-spec.ts";
 import { networksById } from "./networks-by-id.ts";
 import { imageVolumesOf, withImagePinned } from "./pinned.ts";
@@ -35,13 +35,13 @@ export const SERVICE_ROUTES: Routes = {
     const service = withoutPastUpdate(await settledService(request, backend));
     const { spec: cluster } = await backend.control.getCluster({}, request);
     const shown = apiServiceJson(service, { withDefaults: request.query.boolean("insertDefaults") });
-    return json(extended(shown, inForceJson(service, cluster)));
+    return json(mergeJson(shown, effectiveSettingsJson(service, cluster)));
   },
-  "POST /services/create": changing(create),
-  "POST /services/{ref}/update": changing((request, backend) =>
+  "POST /services/create": mutationRoute(create),
+  "POST /services/{ref}/update": mutationRoute((request, backend) =>
     ["", "none"].includes(request.query.string("rollback")) ? update(request, backend) : rollBack(request, backend),
   ),
-  "DELETE /services/{ref}": changing(async (request, { control }) => {
+  "DELETE /services/{ref}": mutationRoute(async (request, { control }) => {
     await control.removeService({ ref: request.ref }, request);
     return empty(200);
   }),
@@ -50,17 +50,17 @@ export const SERVICE_ROUTES: Routes = {
 function listedJson(counted: ServiceWithCounts, { query }: ApiRequest): Json {
   const { completedTasks, desiredTasks, runningTasks, service = Service.create() } = counted;
   const ServiceStatus = { RunningTasks: runningTasks, DesiredTasks: desiredTasks, CompletedTasks: completedTasks };
-  return extended(
-    apiServiceJson(withoutPastUpdate(wholeService(service)), { withDefaults: false }),
+  return mergeJson(
+    apiServiceJson(withoutPastUpdate(normalizeService(service)), { withDefaults: false }),
     query.boolean("status") ? { ServiceStatus } : {},
   );
 }
 
-async function create(request: ApiRequest, backend: Backend): Promise<Answer> {
+async function create(request: ApiRequest, backend: Backend): Promise<ApiResponse> {
   const body = await request.json();
   const { spec: asked, warnings: ofImage } = await withImagePinned(readServiceSpec(body), { request, backend });
   const ignored = [...serviceWarnings(body), ...ofImage];
-  const offered = await offeredLogin(asked, request, backend);
+  const offered = await offerRequestCredentials(asked, request, backend);
   const spec = { ...asked, name: asked.name || randomName(systemRandom) };
   const imageVolumes = await imageVolumesOf(spec, { request, backend, isChanged: true });
   const { service, warnings } = await backend.control.createService(
@@ -70,21 +70,21 @@ async function create(request: ApiRequest, backend: Backend): Promise<Answer> {
   return json({ ID: service?.id, Warnings: orNull([...ignored, ...offered.warnings, ...warnings]) }, 201);
 }
 
-async function update(request: ApiRequest, backend: Backend): Promise<Answer> {
+async function update(request: ApiRequest, backend: Backend): Promise<ApiResponse> {
   const { control } = backend;
   const version = versionOf(request);
   const body = await request.json();
   const ignored = serviceWarnings(body);
   const asked = await withNetworkIds(readServiceSpec(body), request, backend);
-  const before = wholeService(await control.getService({ ref: request.ref }, request));
+  const before = normalizeService(await control.getService({ ref: request.ref }, request));
   const { id, spec: stored } = before;
   const { spec, warnings: ofImage } = await withImagePinned(changedSpec({ stored, asked }), {
     request,
     backend,
     before,
   });
-  const isKept = imageText(spec.task.container) === imageText(stored.task.container);
-  const offered = await offeredLogin(spec, request, backend);
+  const isKept = imageWithDigest(spec.task.container) === imageWithDigest(stored.task.container);
+  const offered = await offerRequestCredentials(spec, request, backend);
   const isChanged = !isKept || !isDeepStrictEqual(spec.task.container.mounts, stored.task.container.mounts);
   const imageVolumes = await imageVolumesOf(spec, { request, backend, isChanged });
   const { warnings } = await control.updateService(
@@ -94,12 +94,12 @@ async function update(request: ApiRequest, backend: Backend): Promise<Answer> {
   return json({ Warnings: orNull([...ignored, ...ofImage, ...offered.warnings, ...warnings]) });
 }
 
-async function rollBack(request: ApiRequest, backend: Backend): Promise<Answer> {
+async function rollBack(request: ApiRequest, backend: Backend): Promise<ApiResponse> {
   const { control } = backend;
   if (request.query.string("rollback") !== "previous")
     throw new SwarmError("InvalidArgument", "unrecognized rollback option: it must be previous or none");
   const version = versionOf(request);
-  const { previousSpec } = wholeService(await control.getService({ ref: request.ref }, request));
+  const { previousSpec } = normalizeService(await control.getService({ ref: request.ref }, request));
   const imageVolumes = previousSpec && (await imageVolumesOf(previousSpec, { request, backend, isChanged: false }));
   const { warnings } = await control.updateService(
     { id: request.ref, version, spec: undefined, rollbackTo: 0, imageVolumes },
@@ -110,10 +110,10 @@ async function rollBack(request: ApiRequest, backend: Backend): Promise<Answer> 
 
 /** Stacks refer to networks by name. Unknown names are left for the managers to reject. */
 async function withNetworkIds(
-  spec: WholeServiceSpec,
+  spec: NormalizedServiceSpec,
   request: ApiRequest,
   backend: Backend,
-): Promise<WholeServiceSpec> {
+): Promise<NormalizedServiceSpec> {
   if (spec.task.networks.length === 0) return spec;
   const known = await networksById(request, backend);
   const ids = new Map(known.values().map((network) => [network.spec.name, network.id]));
@@ -124,10 +124,14 @@ async function withNetworkIds(
 }
 
 /** Handles `--with-registry-auth`: the managers store the credentials for the service. */
-function offeredLogin(spec: WholeServiceSpec, request: ApiRequest, { control }: Backend): Promise<OfferedLogins> {
+function offerRequestCredentials(
+  spec: NormalizedServiceSpec,
+  request: ApiRequest,
+  { control }: Backend,
+): Promise<OfferedCredentials> {
   const registry = registryOfImage(spec.task.container.image);
-  const login = registry === undefined ? undefined : loginFor(registry, request);
-  return offerLogins(control, login === undefined ? [] : [login], request);
+  const login = registry === undefined ? undefined : requestCredentials(registry, request);
+  return offerCredentials(control, login === undefined ? [] : [login], request);
 }
 
 function orNull(warnings: readonly string[]): Json {

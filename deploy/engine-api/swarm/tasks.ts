@@ -3,9 +3,9 @@
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { Task } from "../../../proto/gen/objects.ts";
 import { byLabels, compileFilters, takeBoolean } from "../../../proto/model/filters.ts";
-import { wholeTask } from "../../../proto/model/objects.ts";
+import { normalizeTask } from "../../../proto/model/objects.ts";
 import { apiTaskJson } from "../../docker/swarm/api-json.ts";
-import { type Answer, json } from "../http/answer.ts";
+import { type ApiResponse, json } from "../http/answer.ts";
 import { jsonList } from "../http/json-list.ts";
 import type { ApiRequest } from "../http/request.ts";
 import type { Backend, Routes } from "../route.ts";
@@ -16,7 +16,7 @@ import { upToDate } from "./progress.ts";
 export const TASK_ROUTES: Routes = {
   "GET /tasks": list,
   "GET /tasks/{ref}": async (request, backend) => {
-    const task = wholeTask(await find(request, backend));
+    const task = normalizeTask(await find(request, backend));
     return json(apiTaskJson(task, await networksById(request, backend)));
   },
 };
@@ -31,7 +31,7 @@ async function find(request: ApiRequest, { control }: Backend): Promise<Task> {
   }
 }
 
-async function list(request: ApiRequest, backend: Backend): Promise<Answer> {
+async function list(request: ApiRequest, backend: Backend): Promise<ApiResponse> {
   const { isOn, others } = takeBoolean(request.query.filters(), "_up-to-date");
   const current = isOn === true ? await upToDate(others, request, backend) : (task: Task) => [task];
   // Managers before 0.3.0 would match the labels of the container instead of those of the service.
@@ -45,6 +45,6 @@ async function list(request: ApiRequest, backend: Backend): Promise<Answer> {
     tasks
       .filter(isLabelled)
       .flatMap(current)
-      .map((task) => apiTaskJson(wholeTask(task), networks)),
+      .map((task) => apiTaskJson(normalizeTask(task), networks)),
   );
 }

@@ -4,17 +4,17 @@
 import { json } from "../http/answer.ts";
 import type { Route, Routes } from "../route.ts";
 
-function absent(message: string): Route {
+function notImplemented(message: string): Route {
   return () => json({ message }, 501);
 }
 
-const plugins = absent("plugins are not supported: tsswarm's volume, network and log drivers are built in");
-const checkpoints = absent("container checkpoints are not supported");
-const locking = absent("autolock is not supported, so there is no unlock key and nothing to unlock");
+const plugins = notImplemented("plugins are not supported: tsswarm's volume, network and log drivers are built in");
+const checkpoints = notImplemented("container checkpoints are not supported");
+const locking = notImplemented("autolock is not supported, so there is no unlock key and nothing to unlock");
 const noSuchPlugin: Route = ({ ref }) => json({ message: `plugin "${ref}" not found` }, 404);
 
-export const ABSENT_ROUTES: Routes = {
-  "POST /build/cancel": absent("to cancel a build, close the connection of its request"),
+export const UNSUPPORTED_ROUTES: Routes = {
+  "POST /build/cancel": notImplemented("to cancel a build, close the connection of its request"),
   "GET /plugins": () => json([]),
   "GET /plugins/{ref}/json": noSuchPlugin,
   "DELETE /plugins/{ref}": noSuchPlugin,
@@ -22,7 +22,7 @@ export const ABSENT_ROUTES: Routes = {
   "POST /plugins/{ref}": plugins,
   "GET /containers/{ref}/checkpoints": checkpoints,
   "POST /containers/{ref}/checkpoints": checkpoints,
-  "GET /containers/{ref}/attach/ws": absent(
+  "GET /containers/{ref}/attach/ws": notImplemented(
     "attaching over WebSocket is not supported: use POST /containers/ID/attach",
   ),
   "POST /swarm/unlock": locking,

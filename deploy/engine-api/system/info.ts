@@ -56,7 +56,7 @@ export const info: CheckedRoute<"GET /info"> = async (request, backend) => {
   const { running = [], paused = [] } = Object.groupBy(states, (status) => status);
   return json({
     ...hostInfoJson(node),
-    ...(await machineJson(node)),
+    ...(await hostDetailsJson(node)),
     Containers: states.length,
     ContainersRunning: running.length,
     ContainersPaused: paused.length,
@@ -75,7 +75,7 @@ export const info: CheckedRoute<"GET /info"> = async (request, backend) => {
   });
 };
 
-async function machineJson({ description, stateDir }: InfoResponse): Promise<JsonObject> {
+async function hostDetailsJson({ description, stateDir }: InfoResponse): Promise<JsonObject> {
   const { hostname = "" } = description ?? {};
   const release = await textOf("/etc/os-release");
   const released = (key: string): string => new RegExp(`^${key}="?([^"\n]*)`, "m").exec(release)?.[1] ?? "";

@@ -1,7 +1,7 @@
 // The system routes: ping, version, info, events and disk usage.
 
 import type { Routes } from "../route.ts";
-import { ABSENT_ROUTES } from "./absent.ts";
+import { UNSUPPORTED_ROUTES } from "./absent.ts";
 import { diskUsage } from "./disk-usage.ts";
 import { events } from "../events/route.ts";
 import { info } from "./info.ts";
@@ -10,7 +10,7 @@ import { version } from "./version.ts";
 
 export const SYSTEM_ROUTES: Routes = {
   ...PING_ROUTES,
-  ...ABSENT_ROUTES,
+  ...UNSUPPORTED_ROUTES,
   "GET /version": version,
   "GET /info": info,
   "GET /events": events,

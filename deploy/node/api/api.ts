@@ -6,8 +6,8 @@ import { linkSockets } from "../../../proto/base/socket-links.ts";
 import { ApiServer } from "../../engine-api/http/server.ts";
 import type { Backend } from "../../engine-api/route.ts";
 import { ROUTES } from "../../engine-api/routes.ts";
-import type { Surroundings } from "../machine.ts";
-import { takeHanded } from "./handed.ts";
+import type { DaemonContext } from "../machine.ts";
+import { takeActivatedSockets } from "./handed.ts";
 import { ApiListeners } from "./listeners.ts";
 
 export interface EngineApi {
@@ -15,11 +15,11 @@ export interface EngineApi {
   run(parts: Pick<Backend, "control" | "local" | "machine" | "manager" | "role">, signal: AbortSignal): Promise<void>;
 }
 
-export async function openEngineApi({ options, clock, logger: parent }: Surroundings): Promise<EngineApi> {
+export async function openEngineApi({ options, clock, logger: parent }: DaemonContext): Promise<EngineApi> {
   const logger = parent.child("api");
   const ready = Promise.withResolvers<Backend>();
   const server = new ApiServer({ routes: ROUTES, backend: ready.promise, clock, logger });
-  const activated = takeHanded(process.env, process.pid);
+  const activated = takeActivatedSockets(process.env, process.pid);
   const listeners = await ApiListeners.open({
     ...options.api,
     activated,

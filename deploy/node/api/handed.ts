@@ -5,14 +5,14 @@ import { socketPath } from "../../../native/index.ts";
 
 const FIRST_FD = 3;
 
-export interface Handed {
+export interface ActivatedSocket {
   readonly fd: number;
   /** Set for Unix sockets. */
   readonly path: string | undefined;
 }
 
 /** Removes the variables from `env`, so child processes do not inherit them. */
-export function takeHanded(env: NodeJS.ProcessEnv, pid: number): readonly Handed[] {
+export function takeActivatedSockets(env: NodeJS.ProcessEnv, pid: number): readonly ActivatedSocket[] {
   const length = Number(env["LISTEN_PID"]) === pid ? Number(env["LISTEN_FDS"]) : 0;
   delete env["LISTEN_PID"];
   delete env["LISTEN_FDS"];

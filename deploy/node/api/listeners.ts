@@ -9,15 +9,15 @@ import { SwarmError, errorText } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { Listener } from "../../../proto/rpc/listener.ts";
 import { claimSocket } from "../claim.ts";
-import type { Handed } from "./handed.ts";
+import type { ActivatedSocket } from "./handed.ts";
 import { type ApiOptions, checkLoopback } from "./options.ts";
 import { openTls } from "./tls.ts";
 
 const KEEP_ALIVE_MS = 60_000;
-const GROUP_MS = 30_000;
+const GROUP_LOOKUP_TIMEOUT_MS = 30_000;
 
 export interface ApiListenersOptions extends ApiOptions {
-  readonly activated: readonly Handed[];
+  readonly activated: readonly ActivatedSocket[];
   readonly logger: Logger;
   readonly accept: (socket: Socket) => void;
 }
@@ -128,7 +128,9 @@ function fileId(path: string): string | undefined {
 async function groupId(group: string): Promise<number> {
   if (/^\d{1,9}$/.test(group)) return Number(group);
   try {
-    const { stdout } = await promisify(execFile)("getent", ["group", "--", group], { timeout: GROUP_MS });
+    const { stdout } = await promisify(execFile)("getent", ["group", "--", group], {
+      timeout: GROUP_LOOKUP_TIMEOUT_MS,
+    });
     return Number(stdout.split(":")[2]);
   } catch (error) {
     const message = `--docker-group ${group}: no such group; create it with groupadd, or specify its GID`;

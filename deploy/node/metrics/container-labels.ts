@@ -33,7 +33,7 @@ export class ContainerLabels {
       const id = before.get(sample.id) ?? freeId(name, taken);
       taken.add(id);
       this.#ids.set(sample.id, id);
-      return { sample, labels: { id, name, ...describing(sample) } };
+      return { sample, labels: { id, name, ...metadataLabels(sample) } };
     });
   }
 }
@@ -45,7 +45,7 @@ function freeId(name: string, taken: ReadonlySet<string | undefined>): string {
   return id;
 }
 
-function describing({ image, task, view }: DetailedSample): MetricLabels {
+function metadataLabels({ image, task, view }: DetailedSample): MetricLabels {
   const label = (key: string): string => view.config.container.labels[key]?.slice(0, VALUE_CHARACTERS_MAX) ?? "";
   return {
     image: image.replace(/@.*/, ""),

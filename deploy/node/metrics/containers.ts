@@ -12,7 +12,7 @@ type Row<Of> = readonly [name: string, help: string, value: (of: Of) => number |
 const INNER_DEVICE = /^(veth|br-|docker)/;
 const INTERFACES_MAX = 64;
 
-const OF_CONTAINER: readonly Row<DetailedSample>[] = [
+const CONTAINER_METRICS: readonly Row<DetailedSample>[] = [
   [
     "start_time_seconds",
     "Start time of the container, in seconds since the Unix epoch.",
@@ -31,7 +31,7 @@ const OF_CONTAINER: readonly Row<DetailedSample>[] = [
   ["threads", "Number of threads in the container.", (each) => each.processes],
 ];
 
-const OF_CPU_LIMIT: readonly Row<DetailedSample>[] = [
+const CPU_LIMIT_METRICS: readonly Row<DetailedSample>[] = [
   ["spec_cpu_quota", "CPU time allowed per period, in microseconds.", (each) => each.cpuLimit?.quotaUs],
   ["spec_cpu_period", "Length of a CPU period, in microseconds.", (each) => each.cpuLimit?.periodUs],
   ["cpu_cfs_periods_total", "CPU periods in which the container ran.", ({ usage }) => usage.cpu.periods],
@@ -47,7 +47,7 @@ const OF_CPU_LIMIT: readonly Row<DetailedSample>[] = [
   ],
 ];
 
-const OF_INTERFACE: readonly Row<DetailedSample["interfaces"][number]>[] = [
+const INTERFACE_METRICS: readonly Row<DetailedSample["interfaces"][number]>[] = [
   ["network_receive_bytes_total", "Bytes received.", ({ received }) => received.bytes],
   ["network_receive_packets_total", "Packets received.", ({ received }) => received.packets],
   ["network_receive_packets_dropped_total", "Packets dropped while receiving.", ({ received }) => received.dropped],
@@ -71,9 +71,9 @@ export function containerFamilies(containers: readonly Labelled[], atMs: UnixMs)
       ["last_seen", "Time of this scrape, in seconds since the Unix epoch.", () => Math.floor(atMs / 1000)],
       containers,
     ),
-    ...OF_CONTAINER.map((row) => familyOf(row, containers)),
-    ...OF_CPU_LIMIT.map((row) => familyOf(row, limited)),
-    ...OF_INTERFACE.map((row) => familyOf(row, interfaces)),
+    ...CONTAINER_METRICS.map((row) => familyOf(row, containers)),
+    ...CPU_LIMIT_METRICS.map((row) => familyOf(row, limited)),
+    ...INTERFACE_METRICS.map((row) => familyOf(row, interfaces)),
   ];
 }
 

@@ -1,12 +1,12 @@
 // Node-level metrics: CPUs, memory, disk, published ports, images and the daemon process.
 
 import { readdir, stat } from "node:fs/promises";
-import type { MachineSample, PortSample } from "../../../agent/index.ts";
+import type { HostSample, PortSample } from "../../../agent/index.ts";
 import { type MetricFamily, type MetricPoint, counter, gauge } from "../../../proto/model/metrics.ts";
 import { VERSION } from "../../version.ts";
 import type { Machine } from "../machine.ts";
 
-export function machineFamilies(machine: MachineSample): MetricFamily[] {
+export function hostFamilies(machine: HostSample): MetricFamily[] {
   return [
     gauge("machine_cpu_cores", "Logical CPUs.", machine.cpus),
     gauge("machine_memory_bytes", "Memory installed.", machine.memoryBytes),

@@ -4,35 +4,35 @@
 import type { GroupManager } from "../../../manager/index.ts";
 import { type MetricFamily, gauge } from "../../../proto/model/metrics.ts";
 import { joinHostPort } from "../addresses.ts";
-import type { Machine, Surroundings } from "../machine.ts";
+import type { Machine, DaemonContext } from "../machine.ts";
 import type { Membership } from "../membership.ts";
 import type { SwarmNode } from "../node.ts";
 import type { MetricsAddr } from "./address.ts";
 import { ContainerLabels } from "./container-labels.ts";
 import { containerFamilies } from "./containers.ts";
-import { imageFamilies, machineFamilies, portFamilies, processFamilies } from "./machine.ts";
+import { imageFamilies, hostFamilies, portFamilies, processFamilies } from "./machine.ts";
 import { MetricsServer } from "./server.ts";
 
-interface Parts {
+interface MetricsDeps {
   readonly machine: Machine;
   readonly node: SwarmNode;
 }
 
 /** Serves until the signal aborts. */
 export async function openMetrics(
-  { clock, logger: parent }: Surroundings,
+  { clock, logger: parent }: DaemonContext,
   addr: MetricsAddr,
   signal: AbortSignal,
-): Promise<{ readonly ready: (parts: Parts) => void }> {
+): Promise<{ readonly ready: (parts: MetricsDeps) => void }> {
   const logger = parent.child("metrics");
-  const parts = Promise.withResolvers<Parts>();
+  const parts = Promise.withResolvers<MetricsDeps>();
   const labels = new ContainerLabels();
   const collect = async (): Promise<MetricFamily[]> => {
     const { machine, node } = await parts.promise;
     const sample = await machine.sampler.sample(signal);
     return [
       ...(node.membership === undefined ? [] : await memberFamilies(node.membership, signal)),
-      ...machineFamilies(sample.machine),
+      ...hostFamilies(sample.machine),
       ...portFamilies(sample.ports),
       ...(await imageFamilies(machine.images)),
       ...(await processFamilies()),

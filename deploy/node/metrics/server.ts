@@ -14,7 +14,7 @@ import { Listener } from "../../../proto/rpc/listener.ts";
 import type { MetricsAddr } from "./address.ts";
 import { CONTENT_TYPES, type TextFormat, metricsText } from "./text.ts";
 
-export const ANSWERS_MAX = 16;
+export const CONCURRENT_SCRAPES_MAX = 16;
 const GZIP = { level: constants.Z_BEST_SPEED };
 
 export interface MetricsServerOptions {
@@ -52,9 +52,10 @@ export class MetricsServer {
   async #route(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { method = "", url = "" } = request;
     response.setHeader("Connection", "close");
-    if (url.split("?", 1)[0] !== "/metrics") refuse(response, 404, "metrics are at /metrics");
-    else if (!["GET", "HEAD"].includes(method)) refuse(response.setHeader("Allow", "GET, HEAD"), 405, "use GET");
-    else if (this.#inFlight >= ANSWERS_MAX) refuse(response, 503, `${ANSWERS_MAX} scrapes are in progress; try again`);
+    if (url.split("?", 1)[0] !== "/metrics") sendError(response, 404, "metrics are at /metrics");
+    else if (!["GET", "HEAD"].includes(method)) sendError(response.setHeader("Allow", "GET, HEAD"), 405, "use GET");
+    else if (this.#inFlight >= CONCURRENT_SCRAPES_MAX)
+      sendError(response, 503, `${CONCURRENT_SCRAPES_MAX} scrapes are in progress; try again`);
     else {
       this.#inFlight += 1;
       await this.#respond(request, response);
@@ -65,7 +66,7 @@ export class MetricsServer {
   async #respond({ headers }: IncomingMessage, response: ServerResponse): Promise<void> {
     const families = await (this.#collecting ??= this.#collect().finally(() => (this.#collecting = undefined)));
     if (families === undefined) {
-      refuse(response, 500, "failed to collect metrics; see the daemon log");
+      sendError(response, 500, "failed to collect metrics; see the daemon log");
       return;
     }
     const open = weightOf("application/openmetrics-text", headers.accept);
@@ -97,7 +98,7 @@ export class MetricsServer {
   }
 }
 
-function refuse(response: ServerResponse, status: number, message: string): void {
+function sendError(response: ServerResponse, status: number, message: string): void {
   response.writeHead(status, { "Content-Type": "text/plain; charset=utf-8" }).end(`${message}\n`);
 }
 

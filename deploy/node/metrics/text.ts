@@ -9,7 +9,7 @@ export const CONTENT_TYPES = {
 
 export type TextFormat = keyof typeof CONTENT_TYPES;
 
-const PIECE_CHARACTERS = 100_000;
+const CHUNK_CHARACTERS = 100_000;
 const NO_LABELS: MetricLabels = {};
 
 /** Yields chunks of complete lines. Families without points are omitted. */
@@ -23,7 +23,7 @@ export function* metricsText(families: readonly MetricFamily[], format: TextForm
       let braces = written.get(labels);
       if (braces === undefined) written.set(labels, (braces = labelsText(labels)));
       piece += `${family.name}${suffix}${braces} ${value}\n`;
-      if (piece.length < PIECE_CHARACTERS) continue;
+      if (piece.length < CHUNK_CHARACTERS) continue;
       yield piece;
       piece = "";
     }

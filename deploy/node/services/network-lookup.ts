@@ -1,19 +1,19 @@
 // Lists and finds networks: this node's local ones and the cluster's. A worker knows only the cluster networks that it uses.
 
-import type { Endpoint, MachineNetwork } from "../../../agent/index.ts";
+import type { Endpoint, LocalNetwork } from "../../../agent/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import type { ControlService, Filter } from "../../../proto/gen/control.ts";
 import type { NetworkEntry } from "../../../proto/gen/networks.ts";
 import { Meta, Network } from "../../../proto/gen/objects.ts";
 import { NetworkSpec } from "../../../proto/gen/specs.ts";
-import { valuesOf } from "../../../proto/model/filters.ts";
+import { filterValues } from "../../../proto/model/filters.ts";
 import { networkScope } from "../../../proto/model/network-driver.ts";
 import { isPredefined, selectNetworks } from "../../../proto/model/network-filters.ts";
-import { type WholeNetwork, wholeNetwork } from "../../../proto/model/objects.ts";
+import { type NormalizedNetwork, normalizeNetwork } from "../../../proto/model/objects.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { Handlers } from "../../../proto/rpc/methods.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import type { Machine } from "../machine.ts";
 
 export interface NetworkServiceDeps {
@@ -24,9 +24,9 @@ export interface NetworkServiceDeps {
   readonly clock: Clock;
 }
 
-export interface KnownNetwork extends WholeNetwork {
+export interface KnownNetwork extends NormalizedNetwork {
   readonly scope: "local" | "swarm";
-  readonly auxiliary: MachineNetwork["auxiliary"];
+  readonly auxiliary: LocalNetwork["auxiliary"];
 }
 
 /**
@@ -44,7 +44,7 @@ export async function listNetworks(
   const local = await localNetworks(deps);
   if (clusterView && deps.role() === "manager")
     return select([...(await storedNetworks(deps, [], context)), ...local.filter((each) => !isPredefined(each))]);
-  const scope = valuesOf(filters, "scope").join();
+  const scope = filterValues(filters, "scope").join();
   if (scope === "local") return select(local);
   if (scope === "swarm") return select(await clusterNetworks(deps, context));
   return select([...local, ...(await clusterNetworks(deps, context).catch(noneWithoutLeader))]);
@@ -111,7 +111,7 @@ async function storedNetworks(
   filters: readonly Filter[],
   context: CallContext,
 ): Promise<readonly KnownNetwork[]> {
-  return (await gather(control.listNetworks({ filters }, context))).networks.map(ofCluster);
+  return (await collectPages(control.listNetworks({ filters }, context))).networks.map(ofCluster);
 }
 
 async function unusedIds(deps: NetworkServiceDeps, context: CallContext): Promise<ReadonlySet<string>> {
@@ -121,12 +121,12 @@ async function unusedIds(deps: NetworkServiceDeps, context: CallContext): Promis
   return new Set([...local, ...stored].map(({ id }) => id));
 }
 
-function ofMachine({ createdAtMs, ...network }: MachineNetwork): KnownNetwork {
+function ofMachine({ createdAtMs, ...network }: LocalNetwork): KnownNetwork {
   return { ...Network.create(), ...network, meta: Meta.create({ createdAtMs }), scope: "local" };
 }
 
 function ofCluster(network: Network): KnownNetwork {
-  return { ...wholeNetwork(network), scope: networkScope(network), auxiliary: {} };
+  return { ...normalizeNetwork(network), scope: networkScope(network), auxiliary: {} };
 }
 
 function ofEntry({ gateways, id, mtu, subnets, vni, ...spec }: NetworkEntry): Network {

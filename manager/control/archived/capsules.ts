@@ -2,17 +2,17 @@
 
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { CapsulesMessage, CapsulesRequest } from "../../../proto/gen/control.ts";
-import { newestIn } from "../../../proto/model/archive-use.ts";
-import type { Archive } from "../../../proto/model/archive.ts";
+import { newestRecord } from "../../../proto/model/archive-use.ts";
+import type { RecordSink } from "../../../proto/model/archive.ts";
 import {
   CAPSULE_LIST,
-  type WholeCapsule,
-  archivedCapsule,
+  type NormalizedCapsule,
+  capsuleFromRecord,
   capsuleSeries,
-  isWantedCapsule,
+  matchesCapsuleQuery,
 } from "../../../proto/model/capsules.ts";
 
-interface Asked {
+interface CapsuleQuery {
   readonly request: CapsulesRequest;
   /** IDs of the tasks already returned. Tasks found in Redis are added. */
   readonly shown: Set<string>;
@@ -21,9 +21,13 @@ interface Asked {
 
 const ALL = { sinceMs: 0, untilMs: Infinity, newestFirst: true } as const;
 
-export async function archivedCapsules(archive: Archive, asked: Asked, signal: AbortSignal): Promise<CapsulesMessage> {
+export async function redisCapsules(
+  archive: RecordSink,
+  asked: CapsuleQuery,
+  signal: AbortSignal,
+): Promise<CapsulesMessage> {
   const { max, request } = asked;
-  const capsules: WholeCapsule[] = [];
+  const capsules: NormalizedCapsule[] = [];
   try {
     for await (const found of listed(archive, asked, signal)) {
       if (capsules.length === max)
@@ -31,8 +35,10 @@ export async function archivedCapsules(archive: Archive, asked: Asked, signal: A
           capsules,
           warning: request.withLog ? "" : "Redis has older capsules than these: use a filter to see them",
         };
-      const whole = request.withLog ? await newestIn(archive, capsuleSeries(found.capsule.taskId), signal) : undefined;
-      capsules.push((whole && archivedCapsule(whole)) ?? found);
+      const whole = request.withLog
+        ? await newestRecord(archive, capsuleSeries(found.capsule.taskId), signal)
+        : undefined;
+      capsules.push((whole && capsuleFromRecord(whole)) ?? found);
     }
     const lost = await archive.lostIn(CAPSULE_LIST, ALL, signal);
     return { capsules, warning: lost === 0 ? "" : `${lost} capsules never reached Redis` };
@@ -43,12 +49,16 @@ export async function archivedCapsules(archive: Archive, asked: Asked, signal: A
   }
 }
 
-async function* listed(archive: Archive, { request, shown }: Asked, signal: AbortSignal): AsyncGenerator<WholeCapsule> {
+async function* listed(
+  archive: RecordSink,
+  { request, shown }: CapsuleQuery,
+  signal: AbortSignal,
+): AsyncGenerator<NormalizedCapsule> {
   for await (const page of archive.read(CAPSULE_LIST, ALL, signal)) {
-    for (const found of page.flatMap((record) => archivedCapsule(record) ?? [])) {
+    for (const found of page.flatMap((record) => capsuleFromRecord(record) ?? [])) {
       const { capsule, nodeId, nodeName } = found;
       const isOfNode = nodeId.startsWith(request.nodeRef) || nodeName === request.nodeRef;
-      if (!isOfNode || !isWantedCapsule(capsule, request) || shown.has(capsule.taskId)) continue;
+      if (!isOfNode || !matchesCapsuleQuery(capsule, request) || shown.has(capsule.taskId)) continue;
       shown.add(capsule.taskId);
       yield found;
     }

@@ -2,16 +2,16 @@
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
-import { LastLines } from "../../../proto/base/last-lines.ts";
+import { LogTail } from "../../../proto/base/last-lines.ts";
 import type { LogsMessage, LogsRequest } from "../../../proto/gen/control.ts";
 import type { LogLine } from "../../../proto/gen/streams.ts";
-import type { Archive, ArchiveRange, FoundRecord, Series } from "../../../proto/model/archive.ts";
+import type { RecordSink, RedisRange, StoredRedisRecord, Series } from "../../../proto/model/archive.ts";
 import {
   type LoggedTask,
-  archivedLine,
+  lineFromRecord,
   hourOf,
   lineSeries,
-  listedTask,
+  taskFromListing,
   listingSeries,
 } from "../../../proto/model/archived-logs.ts";
 import { taskName } from "../../../proto/model/task-name.ts";
@@ -23,7 +23,7 @@ export interface ListedTask extends LoggedTask {
 }
 
 /** A range of line numbers (exclusive). No line in it is older than `sinceMs`. */
-export interface Stretch {
+export interface LineRange {
   readonly after: number;
   readonly before: number;
   readonly sinceMs: UnixMs;
@@ -40,15 +40,15 @@ interface Start {
 
 const TASKS_MAX = 20_000;
 
-export class ArchivedLogs {
+export class RedisLogs {
   /** Warnings, which the caller drains. */
   readonly notes: LogsMessage[] = [];
-  readonly #archive: Archive;
+  readonly #archive: RecordSink;
   readonly #request: LogsRequest;
   readonly #signal: AbortSignal;
   #isAway = false;
 
-  constructor(archive: Archive, request: LogsRequest, signal: AbortSignal) {
+  constructor(archive: RecordSink, request: LogsRequest, signal: AbortSignal) {
     this.#archive = archive;
     this.#request = request;
     this.#signal = signal;
@@ -64,7 +64,7 @@ export class ArchivedLogs {
     const range = { sinceMs: hourOf(this.#request.sinceMs), untilMs: Infinity, newestFirst: true };
     for await (const page of this.#read(listingSeries(serviceName), range)) {
       for (const record of page) {
-        const task = listedTask(record);
+        const task = taskFromListing(record);
         tasks.set(task.id, { ...task, firstAtMs: Math.min(record.atMs, tasks.get(task.id)?.firstAtMs ?? Infinity) });
       }
       if (tasks.size < TASKS_MAX) continue;
@@ -101,19 +101,19 @@ export class ArchivedLogs {
   async endOf(taskId: string): Promise<number> {
     const range = { sinceMs: this.#request.sinceMs, untilMs: Infinity, newestFirst: true };
     for await (const page of this.#read(lineSeries(taskId), range))
-      return page.reduce((last, record) => Math.max(last, archivedLine(record).number), 0) + 1;
+      return page.reduce((last, record) => Math.max(last, lineFromRecord(record).number), 0) + 1;
     return 0;
   }
 
   /** Yields lines in order, without duplicates. */
-  async *lines(taskId: string, stretch: Stretch): AsyncGenerator<readonly LogLine[], void, undefined> {
+  async *lines(taskId: string, stretch: LineRange): AsyncGenerator<readonly LogLine[], void, undefined> {
     let { after } = stretch;
     if (stretch.tail === 0 || after >= stretch.before - 1) return;
     const start = await this.#startOf(taskId, stretch);
     if (start === undefined) return;
     for await (const page of this.#read(lineSeries(taskId), { sinceMs: start.sinceMs, untilMs: Infinity })) {
       const lines: LogLine[] = [];
-      for (const line of page.map(archivedLine)) {
+      for (const line of page.map(lineFromRecord)) {
         const isInside = line.number >= (line.stderr ? start.stderr : start.stdout) && line.number < stretch.before;
         if (line.number > after && isInside && this.#isWanted(line)) lines.push(line);
         after = Math.max(after, line.number);
@@ -124,14 +124,14 @@ export class ArchivedLogs {
   }
 
   /** Reads backwards to find where the tail starts. Returns undefined if there are no lines. */
-  async #startOf(taskId: string, { before, sinceMs, tail }: Stretch): Promise<Start | undefined> {
+  async #startOf(taskId: string, { before, sinceMs, tail }: LineRange): Promise<Start | undefined> {
     if (tail === undefined) return { sinceMs, stdout: 0, stderr: 0 };
-    const lastLines = new LastLines(tail);
+    const lastLines = new LogTail(tail);
     let start: Start | undefined;
     let earliest = before;
     for await (const page of this.#read(lineSeries(taskId), { sinceMs, untilMs: Infinity, newestFirst: true })) {
       for (const record of page) {
-        const line = archivedLine(record);
+        const line = lineFromRecord(record);
         if (line.number >= earliest || !this.#isWanted(line)) continue;
         earliest = line.number;
         if (lastLines.take(line)) {
@@ -149,7 +149,7 @@ export class ArchivedLogs {
     return (line.stderr ? stderr : stdout) && line.atUs >= sinceMs * 1_000;
   }
 
-  async *#read(series: Series, range: ArchiveRange): AsyncGenerator<readonly FoundRecord[], void, undefined> {
+  async *#read(series: Series, range: RedisRange): AsyncGenerator<readonly StoredRedisRecord[], void, undefined> {
     try {
       if (this.answers) yield* this.#archive.read(series, range, this.#signal);
     } catch (error) {

@@ -3,7 +3,7 @@
 import type { TaskLogLine } from "../../../proto/gen/control.ts";
 import type { LogLine } from "../../../proto/gen/streams.ts";
 import type { LoggedTask } from "../../../proto/model/archived-logs.ts";
-import type { ArchivedLogs, Stretch } from "./logs.ts";
+import type { RedisLogs, LineRange } from "./logs.ts";
 
 /** Maximum batches from the node that are buffered to count their lines. */
 const HELD_MAX = 8;
@@ -16,13 +16,13 @@ export interface LogsFrom {
 }
 
 export class JoinedLog {
-  readonly #archived: ArchivedLogs;
+  readonly #archived: RedisLogs;
   readonly #task: LoggedTask;
   #from: LogsFrom;
   /** Number of the last line returned. */
   #last = 0;
 
-  constructor(archived: ArchivedLogs, task: LoggedTask, from: LogsFrom) {
+  constructor(archived: RedisLogs, task: LoggedTask, from: LogsFrom) {
     this.#archived = archived;
     this.#task = task;
     this.#from = from;
@@ -66,7 +66,7 @@ export class JoinedLog {
   }
 
   /** Yields what Redis currently has after the last line returned. */
-  async *rest(bounds: Partial<Stretch> = {}): Lines {
+  async *rest(bounds: Partial<LineRange> = {}): Lines {
     const before = bounds.before ?? (await this.#archived.endOf(this.#task.id));
     const stretch = { ...this.#from, after: this.#last, ...bounds, before };
     for await (const lines of this.#archived.lines(this.#task.id, stretch))

@@ -4,8 +4,13 @@
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { FileVersion, StoredFile } from "../../../proto/gen/objects.ts";
 import type { FileSpec } from "../../../proto/gen/specs.ts";
-import { type FileNoun, versionId } from "../../../proto/model/files.ts";
-import { type WholeFile, type WholeFileVersion, wholeFile, wholeFileVersion } from "../../../proto/model/objects.ts";
+import { type FileKindName, versionId } from "../../../proto/model/files.ts";
+import {
+  type NormalizedFile,
+  type NormalizedFileVersion,
+  normalizeFile,
+  normalizeFileVersion,
+} from "../../../proto/model/objects.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { resolve } from "../resolve.ts";
 import { usersOf } from "./use.ts";
@@ -18,17 +23,17 @@ export interface FileContent {
 /** Limit for all versions together, because every manager holds them in memory and in each snapshot. */
 const TOTAL_MIB_MAX = 256;
 
-export function findFile(view: ReadTx, noun: FileNoun, ref: string): WholeFile {
+export function findFile(view: ReadTx, noun: FileKindName, ref: string): NormalizedFile {
   const files = view[`${noun}s`];
   return resolve(ref, { noun, byId: (id) => files.get(id), byName: files.byName, all: () => files.all() });
 }
 
-export function currentVersion(view: ReadTx, { id, current }: WholeFile): WholeFileVersion | undefined {
+export function currentVersion(view: ReadTx, { id, current }: NormalizedFile): NormalizedFileVersion | undefined {
   return view.fileVersions.get(versionId({ id, version: current }));
 }
 
 /** Whether tasks would get the same content as from the current version. Labels are ignored. */
-export function holds(view: ReadTx, file: WholeFile, { spec, data }: FileContent): boolean {
+export function hasSameContent(view: ReadTx, file: NormalizedFile, { spec, data }: FileContent): boolean {
   const version = currentVersion(view, file);
   return version?.templateDriver === spec.templateDriver && Buffer.compare(version.data, data) === 0;
 }
@@ -36,13 +41,13 @@ export function holds(view: ReadTx, file: WholeFile, { spec, data }: FileContent
 /** Creates it at version 1. Throws AlreadyExists. */
 export function addFile(
   tx: WriteTx,
-  noun: FileNoun,
+  noun: FileKindName,
   { id, ...content }: FileContent & { readonly id: string },
-): WholeFile {
+): NormalizedFile {
   const { spec } = content;
   if (tx[`${noun}s`].byName(spec.name).length > 0)
     throw new SwarmError("AlreadyExists", `${noun} ${spec.name} already exists`);
-  const file = wholeFile(StoredFile.create({ id, spec, current: 1, newest: 1 }));
+  const file = normalizeFile(StoredFile.create({ id, spec, current: 1, newest: 1 }));
   tx[`${noun}s`].create(file);
   writeCurrent(tx, file, content.data);
   return file;
@@ -51,9 +56,9 @@ export function addFile(
 /** Stores the content as the new current version and replaces the spec. Services keep the version they have. */
 export function addVersion(
   tx: WriteTx,
-  noun: FileNoun,
+  noun: FileKindName,
   { id, spec, data }: FileContent & { readonly id: string },
-): WholeFile {
+): NormalizedFile {
   const before = findFile(tx, noun, id);
   const file = { ...before, spec, current: before.newest + 1, newest: before.newest + 1, toUpdate: [] };
   tx[`${noun}s`].update(file);
@@ -62,11 +67,11 @@ export function addVersion(
 }
 
 /** Makes a retained version current again. Throws FailedPrecondition if it was pruned. */
-export function returnTo(
+export function revertToVersion(
   tx: WriteTx,
-  noun: FileNoun,
+  noun: FileKindName,
   wanted: { readonly id: string; readonly version: number },
-): WholeFile {
+): NormalizedFile {
   const before = findFile(tx, noun, wanted.id);
   const version = tx.fileVersions.get(versionId(wanted));
   if (version === undefined)
@@ -78,7 +83,7 @@ export function returnTo(
 }
 
 /** The leader's pass removes its versions later. Throws InvalidArgument while it is in use, as Docker does. */
-export function dropFile(tx: WriteTx, noun: FileNoun, { id, spec }: WholeFile): void {
+export function dropFile(tx: WriteTx, noun: FileKindName, { id, spec }: NormalizedFile): void {
   const users = usersOf(tx, id);
   if (users.length > 0)
     throw new SwarmError(
@@ -88,7 +93,7 @@ export function dropFile(tx: WriteTx, noun: FileNoun, { id, spec }: WholeFile): 
   tx[`${noun}s`].remove(id);
 }
 
-function writeCurrent(tx: WriteTx, { id: fileId, current, spec }: WholeFile, data: Uint8Array): void {
+function writeCurrent(tx: WriteTx, { id: fileId, current, spec }: NormalizedFile, data: Uint8Array): void {
   const total = tx.fileVersions.all().reduce((sum, version) => sum + version.data.length, data.length);
   if (total > TOTAL_MIB_MAX * 1_048_576)
     throw new SwarmError(
@@ -97,5 +102,7 @@ function writeCurrent(tx: WriteTx, { id: fileId, current, spec }: WholeFile, dat
     );
   const id = versionId({ id: fileId, version: current });
   const { templateDriver } = spec;
-  tx.fileVersions.create(wholeFileVersion(FileVersion.create({ id, fileId, number: current, data, templateDriver })));
+  tx.fileVersions.create(
+    normalizeFileVersion(FileVersion.create({ id, fileId, number: current, data, templateDriver })),
+  );
 }

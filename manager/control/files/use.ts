@@ -1,22 +1,22 @@
 // Finds the services that use a secret or config.
 
-import { referencesOf } from "../../../proto/model/files.ts";
-import type { WholeService, WholeTaskSpec } from "../../../proto/model/objects.ts";
+import { fileReferences } from "../../../proto/model/files.ts";
+import type { NormalizedService, NormalizedTaskSpec } from "../../../proto/model/objects.ts";
 import { wantsToRun } from "../../../proto/model/task-state.ts";
 import { UNTIL_UPDATED, specStillNeeded } from "../../../proto/model/working-spec.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { compareText } from "../text.ts";
 
 /** Returns the versions of the secret or config that this task spec references. */
-export function versionsIn(spec: WholeTaskSpec | undefined, fileId: string): readonly number[] {
+export function versionsIn(spec: NormalizedTaskSpec | undefined, fileId: string): readonly number[] {
   if (spec === undefined) return [];
-  return referencesOf(spec.container)
+  return fileReferences(spec.container)
     .filter(({ id }) => id === fileId)
     .map(({ version }) => version);
 }
 
 /** Returns the services whose spec references it, sorted by name. */
-export function servicesWith(view: ReadTx, fileId: string): readonly WholeService[] {
+export function servicesReferencing(view: ReadTx, fileId: string): readonly NormalizedService[] {
   return view.services
     .all()
     .filter(({ pendingDelete, spec }) => !pendingDelete && versionsIn(spec.task, fileId).length > 0)
@@ -25,9 +25,9 @@ export function servicesWith(view: ReadTx, fileId: string): readonly WholeServic
 
 /** Names the services that block its removal: those that reference it, or are still in an update that removes it. */
 export function usersOf(view: ReadTx, fileId: string): readonly string[] {
-  const has = (spec: WholeTaskSpec | undefined): boolean => versionsIn(spec, fileId).length > 0;
+  const has = (spec: NormalizedTaskSpec | undefined): boolean => versionsIn(spec, fileId).length > 0;
   // An exited task that should be running is about to be restarted, with the same spec if a canary holds the update.
-  const runsWith = ({ id }: WholeService): boolean =>
+  const runsWith = ({ id }: NormalizedService): boolean =>
     view.tasks.byService(id).some((task) => wantsToRun(task.desiredState) && has(task.spec));
   return view.services
     .all()

@@ -14,17 +14,17 @@ import { newId } from "../../../proto/model/ids.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { authorOf } from "../author.ts";
 import type { ServiceDeps } from "../services.ts";
-import { refused } from "../validate.ts";
+import { fieldError } from "../validate.ts";
 import { checkVersion } from "../versions.ts";
-import { addFile, addVersion, dropFile, findFile, holds } from "./stored.ts";
-import { servicesWith, versionsIn } from "./use.ts";
-import { checkFileLabels, nounOf, validateFile } from "./validate.ts";
+import { addFile, addVersion, dropFile, findFile, hasSameContent } from "./stored.ts";
+import { servicesReferencing, versionsIn } from "./use.ts";
+import { checkFileLabels, fileKindName, validateFile } from "./validate.ts";
 
 export async function createFile(
   { random, store }: ServiceDeps,
   { kind, spec = FileSpec.create(), data }: CreateFileRequest,
 ): Promise<StoredFile> {
-  const noun = nounOf(kind);
+  const noun = fileKindName(kind);
   validateFile(noun, { spec, data });
   const id = newId(random);
   await store.update((tx) => addFile(tx, noun, { id, spec, data }));
@@ -36,13 +36,13 @@ export async function updateFile(
   { store }: ServiceDeps,
   { kind, ref, version, spec = FileSpec.create(), data }: UpdateFileRequest,
 ): Promise<StoredFile> {
-  const noun = nounOf(kind);
+  const noun = fileKindName(kind);
   checkFileLabels(spec.labels);
   const id = await store.update((tx) => {
     const file = findFile(tx, noun, ref);
     const { name } = file.spec;
-    if (spec.name !== name || (data.length > 0 && !holds(tx, file, { spec: file.spec, data })))
-      throw refused("spec", `only updates to Labels are allowed; 'tsswarm ${noun} set ${name}' changes the content`);
+    if (spec.name !== name || (data.length > 0 && !hasSameContent(tx, file, { spec: file.spec, data })))
+      throw fieldError("spec", `only updates to Labels are allowed; 'tsswarm ${noun} set ${name}' changes the content`);
     checkVersion({ found: file.meta.version, asked: version });
     tx[`${noun}s`].update({ ...file, spec: { ...file.spec, labels: spec.labels } });
     return file.id;
@@ -60,14 +60,14 @@ export async function setFile(
   { kind, ref, data }: SetFileRequest,
   context: CallContext,
 ): Promise<SetFileResponse> {
-  const noun = nounOf(kind);
+  const noun = fileKindName(kind);
   const { id, ...outcome } = await store.update((tx) => {
     const before = findFile(tx, noun, ref);
     const content = { id: before.id, spec: before.spec, data };
     validateFile(noun, content);
-    const unchanged = holds(tx, before, content);
+    const unchanged = hasSameContent(tx, before, content);
     const file = unchanged ? before : addVersion(tx, noun, content);
-    const serviceIds = servicesWith(tx, file.id)
+    const serviceIds = servicesReferencing(tx, file.id)
       .filter(({ spec }) => versionsIn(spec.task, file.id).some((version) => version !== file.current))
       .map((service) => service.id);
     if (serviceIds.length > 0)
@@ -78,7 +78,7 @@ export async function setFile(
 }
 
 export async function removeFile({ store }: ServiceDeps, { kind, ref }: FileRequest): Promise<RemoveResponse> {
-  const noun = nounOf(kind);
+  const noun = fileKindName(kind);
   return store.update((tx) => {
     const file = findFile(tx, noun, ref);
     dropFile(tx, noun, file);

@@ -2,25 +2,32 @@
 // them for real, so an accepted plan fails later only if the cluster has changed.
 
 import { defined } from "../../../proto/base/assert.ts";
-import { Action, type Step, StepKind, StepState, isRemoval, withoutPayload } from "../../../proto/model/stack.ts";
+import {
+  Action,
+  type NormalizedStep,
+  StepKind,
+  StepState,
+  isRemoval,
+  withoutPayload,
+} from "../../../proto/model/stack.ts";
 import { liveService } from "../../store/lookups.ts";
 import type { WriteTx } from "../../store/tx.ts";
 import { dropFile } from "../files/stored.ts";
 import { addNetwork, dropNetwork } from "../networks.ts";
-import { fileNoun, writeFile } from "./files.ts";
-import { type Writer, remembering, writeService } from "./write-service.ts";
+import { stepFileKind, writeFile } from "./files.ts";
+import { type Writer, withRollbackSpec, writeService } from "./write-service.ts";
 
 /** Writes the object and marks the step as started or done. Throws the same errors as the API. */
-export function applyStep(writer: Writer, step: Step): void {
+export function applyStep(writer: Writer, step: NormalizedStep): void {
   const facts = step.action === Action.KEEP ? {} : written(writer, step);
   const state = step.kind === StepKind.SERVICE && !isRemoval(step) ? StepState.STARTED : StepState.DONE;
   writer.tx.deploymentSteps.update(withoutPayload({ ...step, ...facts, state }));
 }
 
-function written(writer: Writer, step: Step): Partial<Step> {
+function written(writer: Writer, step: NormalizedStep): Partial<NormalizedStep> {
   const { tx } = writer;
   if (isRemoval(step)) {
-    const remembered = remembering(tx, step);
+    const remembered = withRollbackSpec(tx, step);
     removeObject(tx, step);
     return remembered;
   }
@@ -32,7 +39,7 @@ function written(writer: Writer, step: Step): Partial<Step> {
 }
 
 /** Ignores an object that is already gone. Throws if it is in use. */
-export function removeObject(tx: WriteTx, step: Step): void {
+export function removeObject(tx: WriteTx, step: NormalizedStep): void {
   const { kind, objectId } = step;
   if (kind === StepKind.SERVICE) {
     const service = liveService(tx, objectId);
@@ -40,7 +47,7 @@ export function removeObject(tx: WriteTx, step: Step): void {
   } else if (kind === StepKind.NETWORK) {
     if (tx.networks.get(objectId) !== undefined) dropNetwork(tx, objectId);
   } else {
-    const file = tx[`${fileNoun(step)}s`].get(objectId);
-    if (file !== undefined) dropFile(tx, fileNoun(step), file);
+    const file = tx[`${stepFileKind(step)}s`].get(objectId);
+    if (file !== undefined) dropFile(tx, stepFileKind(step), file);
   }
 }

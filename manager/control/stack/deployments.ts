@@ -2,45 +2,55 @@
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { DeploymentStep, type StackRequest } from "../../../proto/gen/stacks.ts";
-import { DeploymentState, type Step, type WholeDeployment, hasEnded, withMeta } from "../../../proto/model/stack.ts";
+import {
+  DeploymentState,
+  type NormalizedStep,
+  type NormalizedDeployment,
+  hasEnded,
+  withMeta,
+} from "../../../proto/model/stack.ts";
 import type { ReadTx } from "../../store/tx.ts";
 
 /** The timeout of a deploy without rolling updates, and the minimum timeout of any rollback or removal. */
-export const TIMEOUT_MS = 600_000;
+export const DEPLOY_TIMEOUT_MS = 600_000;
 /** A deployment's reason has these before or after the name of the user who ended it. The CLI matches them. */
 export const CANCELLED_BY = "cancelled by ";
 export const IS_REMOVING = " is removing the stack";
 
-export function newestDeployment(view: ReadTx, stack: string): WholeDeployment | undefined {
+export function newestDeployment(view: ReadTx, stack: string): NormalizedDeployment | undefined {
   return view.deployments.byStack(stack).toSorted((a, b) => b.number - a.number)[0];
 }
 
 /**
  * Returns the deployment that the request started, or the newest if there is no request ID. Ignores incomplete ones.
  */
-export function deploymentOf(view: ReadTx, { stack, requestId }: StackRequest): WholeDeployment | undefined {
+export function deploymentOf(view: ReadTx, { stack, requestId }: StackRequest): NormalizedDeployment | undefined {
   return view.deployments
     .byStack(stack)
     .toSorted((a, b) => b.number - a.number)
     .find((each) => each.state !== DeploymentState.STORING && (requestId === "" || each.requestId === requestId));
 }
 
-export function stepsOf(view: ReadTx, deploymentId: string): readonly Step[] {
+export function stepsOf(view: ReadTx, deploymentId: string): readonly NormalizedStep[] {
   return view.deploymentSteps.byDeployment(deploymentId).toSorted((a, b) => a.position - b.position);
 }
 
-export function newStep(deploymentId: string, position: number, facts: Partial<Step>): Step {
+export function newStep(deploymentId: string, position: number, facts: Partial<NormalizedStep>): NormalizedStep {
   return withMeta({ ...DeploymentStep.create(), ...facts, id: `${deploymentId}-${position}`, deploymentId, position });
 }
 
-export function entering(deployment: WholeDeployment, state: DeploymentState, now: UnixMs): WholeDeployment {
-  const leastMs = state === DeploymentState.DEPLOYING ? 0 : TIMEOUT_MS;
+export function withDeploymentState(
+  deployment: NormalizedDeployment,
+  state: DeploymentState,
+  now: UnixMs,
+): NormalizedDeployment {
+  const leastMs = state === DeploymentState.DEPLOYING ? 0 : DEPLOY_TIMEOUT_MS;
   return { ...deployment, state, deadlineAtMs: now + Math.max(leastMs, deployment.timeoutMs) };
 }
 
-export function failing(deployment: WholeDeployment, reason: string, now: UnixMs): WholeDeployment {
+export function failedDeployment(deployment: NormalizedDeployment, reason: string, now: UnixMs): NormalizedDeployment {
   const state = deployment.noRollback ? DeploymentState.FAILED : DeploymentState.ROLLING_BACK;
-  return { ...entering(deployment, state, now), reason };
+  return { ...withDeploymentState(deployment, state, now), reason };
 }
 
 /**

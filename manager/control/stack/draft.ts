@@ -2,8 +2,8 @@
 
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
-import type { WholeFileVersion } from "../../../proto/model/objects.ts";
-import { type Step, type WholeDeployment, stepTitle } from "../../../proto/model/stack.ts";
+import type { NormalizedFileVersion } from "../../../proto/model/objects.ts";
+import { type NormalizedStep, type NormalizedDeployment, stepTitle } from "../../../proto/model/stack.ts";
 import type { Kind, Objects } from "../../store/kinds.ts";
 import { Tables } from "../../store/tables.ts";
 import { Transactions } from "../../store/transaction.ts";
@@ -12,21 +12,21 @@ import { applyStep } from "./apply.ts";
 import { newStep } from "./deployments.ts";
 import { stagedContent } from "./files.ts";
 
-export interface Drafted {
-  readonly step: Step;
-  readonly content?: WholeFileVersion | undefined;
+export interface DraftStep {
+  readonly step: NormalizedStep;
+  readonly content?: NormalizedFileVersion | undefined;
   readonly differences?: readonly string[] | undefined;
 }
 
 /** Objects processed before yielding to the event loop. */
-const AT_ONCE = 25;
+const BATCH_SIZE = 25;
 /** Tasks and revisions are not copied, because they are numerous and do not affect the plan. */
 const COPIED = ["cluster", "node", "network", "service", "secret", "config", "fileVersion", "volume"] as const;
 
 interface DraftOptions {
   /** The actual cluster state. */
   readonly real: ReadTx;
-  readonly deployment: WholeDeployment;
+  readonly deployment: NormalizedDeployment;
   readonly clock: Clock;
   readonly signal: AbortSignal;
 }
@@ -36,7 +36,7 @@ export class Draft {
   readonly real: ReadTx;
   /** The cluster state after the steps simulated so far. */
   readonly view: ReadTx;
-  readonly steps: Drafted[] = [];
+  readonly steps: DraftStep[] = [];
   readonly warnings: string[] = [];
   readonly #options: DraftOptions;
   readonly #tables = new Tables();
@@ -54,7 +54,7 @@ export class Draft {
 
   /** Adds a step and returns its position. */
   add(
-    facts: Partial<Step>,
+    facts: Partial<NormalizedStep>,
     more: { readonly data?: Uint8Array; readonly differences?: readonly string[] } = {},
   ): number {
     const step = newStep(this.#options.deployment.id, this.steps.length, facts);
@@ -75,7 +75,7 @@ export class Draft {
         if (!isSwarmError(error)) throw error;
         throw new SwarmError(error.code, `${titleOf(object)}: ${error.message}`, { details: error.details });
       }
-      if (results.length % AT_ONCE === 0) await this.#options.clock.sleep(0, this.#options.signal);
+      if (results.length % BATCH_SIZE === 0) await this.#options.clock.sleep(0, this.#options.signal);
     }
     return results;
   }

@@ -4,24 +4,24 @@
 import { defined } from "../../../proto/base/assert.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { FileVersion } from "../../../proto/gen/objects.ts";
-import { type FileNoun, versionId } from "../../../proto/model/files.ts";
-import { type WholeFileVersion, wholeFileVersion } from "../../../proto/model/objects.ts";
-import { Action, type Step, StepKind } from "../../../proto/model/stack.ts";
+import { type FileKindName, versionId } from "../../../proto/model/files.ts";
+import { type NormalizedFileVersion, normalizeFileVersion } from "../../../proto/model/objects.ts";
+import { Action, type NormalizedStep, StepKind } from "../../../proto/model/stack.ts";
 import type { WriteTx } from "../../store/tx.ts";
-import { addFile, addVersion, findFile, holds, returnTo } from "../files/stored.ts";
+import { addFile, addVersion, findFile, hasSameContent, revertToVersion } from "../files/stored.ts";
 import type { Writer } from "./write-service.ts";
 
-export function fileNoun({ kind }: Pick<Step, "kind">): FileNoun {
+export function stepFileKind({ kind }: Pick<NormalizedStep, "kind">): FileKindName {
   return kind === StepKind.SECRET ? "secret" : "config";
 }
 
-export function stagedContent({ id }: Step, data: Uint8Array): WholeFileVersion {
-  return wholeFileVersion(FileVersion.create({ id: versionId({ id, version: 1 }), fileId: id, number: 1, data }));
+export function stagedContent({ id }: NormalizedStep, data: Uint8Array): NormalizedFileVersion {
+  return normalizeFileVersion(FileVersion.create({ id: versionId({ id, version: 1 }), fileId: id, number: 1, data }));
 }
 
 /** Returns the fields to record in the step. */
-export function writeFile({ tx, newId }: Writer, step: Step): Partial<Step> {
-  const noun = fileNoun(step);
+export function writeFile({ tx, newId }: Writer, step: NormalizedStep): Partial<NormalizedStep> {
+  const noun = stepFileKind(step);
   const [staged] = tx.fileVersions.byFile(step.id);
   if (staged === undefined || staged.data.length === 0)
     throw new SwarmError("FailedPrecondition", "its content was not in the backup: deploy again");
@@ -29,13 +29,13 @@ export function writeFile({ tx, newId }: Writer, step: Step): Partial<Step> {
   const content = { spec: defined(step.file, "the spec of a step's file"), data: staged.data };
   if (step.action === Action.CREATE) return { objectId: addFile(tx, noun, { id: newId(), ...content }).id };
   const before = findFile(tx, noun, step.objectId);
-  if (holds(tx, before, content)) tx[`${noun}s`].update({ ...before, spec: content.spec });
+  if (hasSameContent(tx, before, content)) tx[`${noun}s`].update({ ...before, spec: content.spec });
   else addVersion(tx, noun, { id: before.id, ...content });
   return { versionBefore: before.current, labelsBefore: before.spec.labels };
 }
 
-export function undoFile(tx: WriteTx, step: Step): void {
-  const noun = fileNoun(step);
-  const file = returnTo(tx, noun, { id: step.objectId, version: step.versionBefore });
+export function undoFile(tx: WriteTx, step: NormalizedStep): void {
+  const noun = stepFileKind(step);
+  const file = revertToVersion(tx, noun, { id: step.objectId, version: step.versionBefore });
   tx[`${noun}s`].update({ ...file, spec: { ...file.spec, labels: step.labelsBefore } });
 }

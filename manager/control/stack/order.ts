@@ -2,34 +2,37 @@
 
 import type { ImageVolumes } from "../../../proto/gen/specs.ts";
 import { StackDependency_Condition, type StackService } from "../../../proto/gen/stacks.ts";
-import { type WholeServiceSpec, wholeServiceSpec } from "../../../proto/model/objects.ts";
+import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { isJob, scheduleOf } from "../../../proto/model/service-mode.ts";
-import { refused } from "../validate.ts";
+import { fieldError } from "../validate.ts";
 
-export interface Ordered {
-  readonly spec: WholeServiceSpec;
+export interface OrderedService {
+  readonly spec: NormalizedServiceSpec;
   readonly preDeploy: boolean;
   readonly imageVolumes: ImageVolumes | undefined;
   /** Names of the services that it waits for. */
   readonly after: readonly string[];
 }
 
-export function runsOnce(spec: WholeServiceSpec): boolean {
+export function runsOnce(spec: NormalizedServiceSpec): boolean {
   return isJob(spec) && scheduleOf(spec) === undefined;
 }
 
 /** Throws InvalidArgument for a cycle or a condition that can never be met. */
-export function inOrder(services: readonly StackService[], warn: (warning: string) => void): readonly Ordered[] {
-  const specs = new Map(services.map(({ spec }) => [spec?.name ?? "", wholeServiceSpec(spec)]));
+export function sortByDependencies(
+  services: readonly StackService[],
+  warn: (warning: string) => void,
+): readonly OrderedService[] {
+  const specs = new Map(services.map(({ spec }) => [spec?.name ?? "", normalizeServiceSpec(spec)]));
   const all = new Map(services.map((service) => [service.spec?.name ?? "", checked(service, { specs, warn })]));
-  const placed = new Map<string, Ordered>();
+  const placed = new Map<string, OrderedService>();
   const path = new Set<string>();
   const place = (name: string, jobs: readonly string[]): void => {
     const service = all.get(name);
     if (service === undefined || placed.has(name)) return;
     if (path.has(name)) {
       const cycle = [...path, name].slice([...path].indexOf(name));
-      throw refused(
+      throw fieldError(
         "depends_on",
         `dependency cycle between services: ${cycle.join(" -> ")}; remove one of these from depends_on`,
       );
@@ -47,23 +50,26 @@ export function inOrder(services: readonly StackService[], warn: (warning: strin
 
 function checked(
   { dependsOn, imageVolumes, preDeploy, ...asked }: StackService,
-  { specs, warn }: { readonly specs: ReadonlyMap<string, WholeServiceSpec>; readonly warn: (warning: string) => void },
-): Ordered {
-  const spec = wholeServiceSpec(asked.spec);
+  {
+    specs,
+    warn,
+  }: { readonly specs: ReadonlyMap<string, NormalizedServiceSpec>; readonly warn: (warning: string) => void },
+): OrderedService {
+  const spec = normalizeServiceSpec(asked.spec);
   const noJob = "which is not a one-off job: use mode replicated-job without a schedule";
   if (preDeploy && !runsOnce(spec))
-    throw refused("pre_deploy", `x-pre-deploy is set on service ${spec.name}, ${noJob}`);
+    throw fieldError("pre_deploy", `x-pre-deploy is set on service ${spec.name}, ${noJob}`);
   const after = dependsOn.flatMap(({ service, condition }) => {
     const other = specs.get(service);
     if (other === undefined) {
       // Docker accepts this, because a stack is often deployed from several files in turn.
       const sentence = `service ${spec.name} depends on ${service}, which is not part of this deploy`;
-      if (condition !== StackDependency_Condition.STARTED) throw refused("depends_on", sentence);
+      if (condition !== StackDependency_Condition.STARTED) throw fieldError("depends_on", sentence);
       warn(`${sentence}: the dependency is ignored`);
       return [];
     }
     if (condition === StackDependency_Condition.COMPLETED && !runsOnce(other))
-      throw refused("depends_on", `service ${spec.name} waits for the completion of ${service}, ${noJob}`);
+      throw fieldError("depends_on", `service ${spec.name} waits for the completion of ${service}, ${noJob}`);
     return [service];
   });
   return { spec, preDeploy, imageVolumes, after };

@@ -3,8 +3,8 @@
 
 import { Mount_Type } from "../../../proto/gen/specs.ts";
 import type { StackService } from "../../../proto/gen/stacks.ts";
-import { referencesOf } from "../../../proto/model/files.ts";
-import type { WholeService, WholeServiceSpec } from "../../../proto/model/objects.ts";
+import { fileReferences } from "../../../proto/model/files.ts";
+import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { isIngressPort, printPort } from "../../../proto/model/port.ts";
 import { completionsOf, isJob } from "../../../proto/model/service-mode.ts";
 import { Action, StepKind } from "../../../proto/model/stack.ts";
@@ -16,9 +16,9 @@ import { compareText } from "../text.ts";
 import { warningsOf } from "../services.ts";
 import type { Draft } from "./draft.ts";
 import { belongsTo } from "./members.ts";
-import { inOrder, runsOnce } from "./order.ts";
+import { sortByDependencies, runsOnce } from "./order.ts";
 import { type ServiceChange, changeOf, differencesOf } from "./service-change.ts";
-import { resolved } from "../service-references.ts";
+import { resolveReferences } from "../service-references.ts";
 
 const kind = StepKind.SERVICE;
 
@@ -27,7 +27,7 @@ export async function planServices(
   services: readonly StackService[],
   { prune }: { readonly prune: boolean },
 ): Promise<void> {
-  const ordered = inOrder(services, (warning) => draft.warnings.push(warning));
+  const ordered = sortByDependencies(services, (warning) => draft.warnings.push(warning));
   const changes = withReruns(draft, await draft.map(ordered, titleOf, (asked) => changeOf(draft, asked)));
   const names = new Set(ordered.map(({ spec }) => spec.name));
   const others = draft.view.services.all().filter(({ pendingDelete, spec }) => !pendingDelete && !names.has(spec.name));
@@ -37,7 +37,7 @@ export async function planServices(
   );
   const claims = pruned.map((service) => ({ service, claimed: claimsOf(service.spec) }));
   const positions = new Map<string, number>();
-  const remove = ({ id, spec: { name } }: WholeService, action: Action, after: readonly number[]): number => {
+  const remove = ({ id, spec: { name } }: NormalizedService, action: Action, after: readonly number[]): number => {
     const position = positions.get(name) ?? draft.add({ kind, action, name, objectId: id, after });
     positions.set(name, position);
     return position;
@@ -84,7 +84,7 @@ function addChange(
   return draft.add(facts);
 }
 
-function hasCompleted({ real }: Draft, job: WholeService): boolean {
+function hasCompleted({ real }: Draft, job: NormalizedService): boolean {
   return serviceWithCounts(real, job).completedTasks >= (completionsOf(job.spec) ?? 1);
 }
 
@@ -107,7 +107,7 @@ function withReruns(draft: Draft, changes: readonly ServiceChange[]): readonly S
 }
 
 /** Resources that a service cannot share with one it replaces. A renamed database must not run twice on its data. */
-function claimsOf(spec: WholeServiceSpec | undefined): ReadonlySet<string> {
+function claimsOf(spec: NormalizedServiceSpec | undefined): ReadonlySet<string> {
   if (spec === undefined) return new Set();
   const written = spec.task.container.mounts.filter(
     ({ readOnly, source, type }) => !readOnly && source !== "" && type !== Mount_Type.TMPFS,
@@ -120,15 +120,15 @@ function claimsOf(spec: WholeServiceSpec | undefined): ReadonlySet<string> {
 }
 
 /** Services outside the file get changed secrets and configs last, and roll back with the rest. Jobs are not rerun. */
-function planOtherUsers(draft: Draft, services: readonly WholeService[]): void {
+function planOtherUsers(draft: Draft, services: readonly NormalizedService[]): void {
   const steps = draft.steps.map(({ step }) => step).filter(({ action }) => action !== Action.KEEP);
   const files = new Set(steps.filter((step) => step.kind !== kind).map(({ objectId }) => objectId));
   const after = steps.filter((step) => step.kind === kind).map(({ position }) => position);
   for (const before of services) {
     const { id: objectId, spec } = before;
-    if (runsOnce(spec) || !referencesOf(spec.task.container).some(({ id }) => files.has(id))) continue;
+    if (runsOnce(spec) || !fileReferences(spec.task.container).some(({ id }) => files.has(id))) continue;
     const service = mapReferences(spec, (each) => (files.has(each.id) ? { ...each, version: 0 } : each));
-    const stored = resolved(draft.view, service);
+    const stored = resolveReferences(draft.view, service);
     if (equalValues(stored, spec)) continue;
     const differences = differencesOf(draft.view, before, stored);
     draft.add({ kind, action: Action.UPDATE, name: spec.name, objectId, after, service }, { differences });

@@ -7,12 +7,12 @@ import type { StackFile, StackSpec } from "../../../proto/gen/stacks.ts";
 import { OVERLAY_DRIVER } from "../../../proto/model/network-driver.ts";
 import { Action, StepKind, stepTitle } from "../../../proto/model/stack.ts";
 import { equalValues } from "../equal.ts";
-import { holds } from "../files/stored.ts";
+import { hasSameContent } from "../files/stored.ts";
 import { validateFile } from "../files/validate.ts";
 import { validateNetworkSpec } from "../validate-network.ts";
-import { checkUnique, refused } from "../validate.ts";
+import { checkUnique, fieldError } from "../validate.ts";
 import type { Draft } from "./draft.ts";
-import { fileNoun } from "./files.ts";
+import { stepFileKind } from "./files.ts";
 import { belongsTo, labelled, ownerText } from "./members.ts";
 import { addServiceWarnings, planServices } from "./plan-services.ts";
 
@@ -31,7 +31,7 @@ export async function planStack(draft: Draft, stack: StackSpec, options: { reado
       (spec) => {
         if (last.get(spec.name) === spec) plan(spec);
         else if (!equalValues(last.get(spec.name), spec))
-          throw refused("name", "it is declared twice with different settings");
+          throw fieldError("name", "it is declared twice with different settings");
       },
     );
   };
@@ -54,7 +54,7 @@ function planNetwork(draft: Draft, asked: NetworkSpec): void {
   const network = labelled({ ...asked, driver: asked.driver || OVERLAY_DRIVER }, draft.stack);
   const { name } = network;
   if (network.ingress)
-    throw refused("ingress", "a stack cannot create an ingress network: the cluster already has one");
+    throw fieldError("ingress", "a stack cannot create an ingress network: the cluster already has one");
   validateNetworkSpec(network);
   const [found] = draft.view.networks.byName(name);
   if (found === undefined) {
@@ -63,7 +63,7 @@ function planNetwork(draft: Draft, asked: NetworkSpec): void {
   }
   if (!belongsTo(found.spec, draft.stack)) throw foreign(ownerText(found.spec));
   const fix = "a network cannot be changed: give it another name, or remove the stack first";
-  if (network.internal && !found.spec.internal) throw refused("internal", `it exists and is not internal; ${fix}`);
+  if (network.internal && !found.spec.internal) throw fieldError("internal", `it exists and is not internal; ${fix}`);
   const differing = Object.entries(network).filter(([key, value]) => !equalValues(value, Reflect.get(found.spec, key)));
   if (differing.length > 0)
     draft.warnings.push(
@@ -73,7 +73,7 @@ function planNetwork(draft: Draft, asked: NetworkSpec): void {
 }
 
 function planFile(draft: Draft, kind: StepKind, { data, ...asked }: StackFile): void {
-  const noun = fileNoun({ kind });
+  const noun = stepFileKind({ kind });
   const file = labelled(asked, draft.stack);
   const { name } = file;
   validateFile(noun, { spec: file, data });
@@ -83,7 +83,7 @@ function planFile(draft: Draft, kind: StepKind, { data, ...asked }: StackFile): 
     return;
   }
   const isOurs = belongsTo(found.spec, draft.stack);
-  const isSame = holds(draft.view, found, { spec: file, data });
+  const isSame = hasSameContent(draft.view, found, { spec: file, data });
   if (!isOurs && !isSame) throw foreign(`${ownerText(found.spec)}, with different content`);
   const differences = [
     ...(isSame ? [] : [`~ content: version ${found.current} -> ${found.newest + 1}`]),

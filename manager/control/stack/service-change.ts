@@ -2,47 +2,47 @@
 
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
-import { FILE_NOUNS } from "../../../proto/model/files.ts";
-import type { WholeService, WholeServiceSpec } from "../../../proto/model/objects.ts";
-import { imageText } from "../../../proto/model/service-image.ts";
+import { FILE_KIND_NAMES } from "../../../proto/model/files.ts";
+import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { imageWithDigest } from "../../../proto/model/service-image.ts";
 import { modeOf } from "../../../proto/model/service-mode.ts";
 import { specDifferences } from "../../../proto/model/spec-diff.ts";
 import { Action } from "../../../proto/model/stack.ts";
 import { wantsToRun } from "../../../proto/model/task-state.ts";
-import { isPaused, isUnderWay } from "../../../proto/model/update-plan.ts";
-import { withKeptVolumePolicy } from "../../../proto/model/volume-policy.ts";
+import { isPaused, isUpdateInProgress } from "../../../proto/model/update-plan.ts";
+import { mergeVolumePolicy } from "../../../proto/model/volume-policy.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { equalValues } from "../equal.ts";
 import { findNetwork } from "../networks.ts";
-import { withKeptDigest } from "../service-image.ts";
+import { withEffectiveDigest } from "../service-image.ts";
 import { withNetworkNames } from "../service-networks.ts";
 import { checkImageVolumes } from "../storage-warnings.ts";
 import { validateServiceSpec } from "../validate-service.ts";
-import { refused } from "../validate.ts";
+import { fieldError } from "../validate.ts";
 import type { Draft } from "./draft.ts";
 import { belongsTo, labelled, ownerText } from "./members.ts";
-import type { Ordered } from "./order.ts";
-import { resolved } from "../service-references.ts";
+import type { OrderedService } from "./order.ts";
+import { resolveReferences } from "../service-references.ts";
 
-export interface ServiceChange extends Ordered {
+export interface ServiceChange extends OrderedService {
   readonly action: Action;
-  readonly before: WholeService | undefined;
+  readonly before: NormalizedService | undefined;
   readonly differences: readonly string[];
 }
 
 /** The returned spec still refers to networks, secrets and configs by name, because new ones have no IDs yet. */
-export function changeOf(draft: Draft, asked: Ordered): ServiceChange {
+export function changeOf(draft: Draft, asked: OrderedService): ServiceChange {
   const { view, stack } = draft;
   const before = liveServiceNamed(view, asked.spec.name);
-  const meant = withKeptVolumePolicy(labelled(asked.spec, stack), before?.spec);
+  const meant = mergeVolumePolicy(labelled(asked.spec, stack), before?.spec);
   validateServiceSpec(meant);
   checkImageVolumes(asked.imageVolumes);
   checkExternal(view, meant);
   if (before !== undefined) checkSuccessor(before.spec, { spec: meant, stack });
-  const pinned = withKeptDigest(meant, { before: before?.spec, isResolved: true });
-  const spec = before === undefined ? pinned : inTheWordsOf(withSameImage(pinned, before), before);
-  const stored = resolved(view, spec);
+  const pinned = withEffectiveDigest(meant, { before: before?.spec, isResolved: true });
+  const spec = before === undefined ? pinned : withoutCosmeticChanges(withSameImage(pinned, before), before);
+  const stored = resolveReferences(view, spec);
   const change = { ...asked, spec, before, differences: [] };
   if (before === undefined) return { ...change, action: Action.CREATE };
   if (!equalValues(before.spec, stored))
@@ -55,9 +55,9 @@ export function changeOf(draft: Draft, asked: Ordered): ServiceChange {
  * Treats equivalent image references as equal: the digest may be in the name (stack files) or in its own field
  * (Docker's API), and the tag "latest" may be omitted.
  */
-function withSameImage(spec: WholeServiceSpec, { spec: { task: had } }: WholeService): WholeServiceSpec {
+function withSameImage(spec: NormalizedServiceSpec, { spec: { task: had } }: NormalizedService): NormalizedServiceSpec {
   const { container, placement } = spec.task;
-  if (imageText(container) !== imageText(had.container)) return spec;
+  if (imageWithDigest(container) !== imageWithDigest(had.container)) return spec;
   const { image, imageDigest, localImage } = had.container;
   const task = {
     ...spec.task,
@@ -68,7 +68,10 @@ function withSameImage(spec: WholeServiceSpec, { spec: { task: had } }: WholeSer
 }
 
 /** Ignores differences that are only an explicit default versus an omitted one, or an earlier `update --force`. */
-function inTheWordsOf(spec: WholeServiceSpec, { spec: before }: WholeService): WholeServiceSpec {
+function withoutCosmeticChanges(
+  spec: NormalizedServiceSpec,
+  { spec: before }: NormalizedService,
+): NormalizedServiceSpec {
   const alike = <T extends object>(
     asked: T,
     { had, defaults }: { readonly had: T; readonly defaults: Partial<T> },
@@ -91,28 +94,28 @@ function inTheWordsOf(spec: WholeServiceSpec, { spec: before }: WholeService): W
   };
 }
 
-function isHalfUpdated(view: ReadTx, { id, specVersion, updateStatus }: WholeService): boolean {
-  if (!isUnderWay(updateStatus)) return isPaused(updateStatus);
+function isHalfUpdated(view: ReadTx, { id, specVersion, updateStatus }: NormalizedService): boolean {
+  if (!isUpdateInProgress(updateStatus)) return isPaused(updateStatus);
   return view.tasks.byService(id).some((task) => wantsToRun(task.desiredState) && task.specVersion !== specVersion);
 }
 
-export function differencesOf(view: ReadTx, before: WholeService, spec: WholeServiceSpec): readonly string[] {
+export function differencesOf(view: ReadTx, before: NormalizedService, spec: NormalizedServiceSpec): readonly string[] {
   return specDifferences(withNetworkNames(view, before.spec), withNetworkNames(view, spec));
 }
 
 function checkSuccessor(
-  before: WholeServiceSpec,
-  { spec, stack }: { readonly spec: WholeServiceSpec; readonly stack: string },
+  before: NormalizedServiceSpec,
+  { spec, stack }: { readonly spec: NormalizedServiceSpec; readonly stack: string },
 ): void {
   const fix = `choose another name, or remove it first ("service rm ${spec.name}")`;
   if (!belongsTo(before, stack))
     throw new SwarmError("AlreadyExists", `it already exists and ${ownerText(before)}: ${fix}`);
   if (modeOf(before) !== modeOf(spec))
-    throw refused("mode", `service mode change is not allowed, from ${modeOf(before)} to ${modeOf(spec)}: ${fix}`);
+    throw fieldError("mode", `service mode change is not allowed, from ${modeOf(before)} to ${modeOf(spec)}: ${fix}`);
 }
 
 /** The stack's own objects are already in the view, so anything missing is external. */
-function checkExternal(view: ReadTx, { task }: WholeServiceSpec): void {
+function checkExternal(view: ReadTx, { task }: NormalizedServiceSpec): void {
   const missing = (title: string): SwarmError =>
     new SwarmError(
       "NotFound",
@@ -125,7 +128,7 @@ function checkExternal(view: ReadTx, { task }: WholeServiceSpec): void {
       throw isSwarmError(error, "NotFound") ? missing(`network "${target}"`) : error;
     }
   }
-  for (const noun of FILE_NOUNS)
+  for (const noun of FILE_KIND_NAMES)
     for (const { name } of task.container[`${noun}s`])
       if (view[`${noun}s`].byName(name).length === 0) throw missing(`${noun} "${name}"`);
 }

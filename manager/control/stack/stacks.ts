@@ -11,25 +11,32 @@ import {
   type StackRequest,
 } from "../../../proto/gen/stacks.ts";
 import { newId } from "../../../proto/model/ids.ts";
-import { wholeServiceSpec } from "../../../proto/model/objects.ts";
+import { normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { replicasOf } from "../../../proto/model/service-mode.ts";
 import { Action, DeploymentState, hasEnded } from "../../../proto/model/stack.ts";
-import { planOf } from "../../../proto/model/update-plan.ts";
+import { updatePlanOf } from "../../../proto/model/update-plan.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
-import { portionsOf } from "../../../proto/rpc/pages.ts";
+import { batchesOf } from "../../../proto/rpc/pages.ts";
 import { receiveStack } from "../../../proto/rpc/stack-messages.ts";
-import { isNotTaken } from "../../store/not-taken.ts";
+import { isNotApplied } from "../../store/not-taken.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { authorOf } from "../author.ts";
-import { checkedLogins } from "../service-logins.ts";
+import { checkedCredentials } from "../service-logins.ts";
 import type { ServiceDeps } from "../services.ts";
 import { checkName } from "../validate-names.ts";
 import { checkNumber, checkText } from "../validate.ts";
-import { CANCELLED_BY, IS_REMOVING, TIMEOUT_MS, deploymentOf, failing, newStep } from "./deployments.ts";
+import {
+  CANCELLED_BY,
+  IS_REMOVING,
+  DEPLOY_TIMEOUT_MS,
+  deploymentOf,
+  failedDeployment,
+  newStep,
+} from "./deployments.ts";
 import { Draft } from "./draft.ts";
 import { membersOf } from "./members.ts";
 import { planStack } from "./plan.ts";
-import { nextDeployment, submit } from "./submit.ts";
+import { nextDeployment, submitDeployment } from "./submit.ts";
 import { findDeployment } from "./watch.ts";
 
 export interface StackDeps extends ServiceDeps {
@@ -52,8 +59,8 @@ export async function* deployStack(
   const real = deps.store.view();
   checkName({ path: "stack name", value: stack.name });
   checkNumber({ path: "timeout_ms", value: options.timeoutMs }, { min: 0, max: TIMEOUT_MAX_MS });
-  const logins = checkedLogins(options.logins?.logins ?? [], deps.random);
-  const facts = factsOf(deps, options, context);
+  const logins = checkedCredentials(options.logins?.logins ?? [], deps.random);
+  const facts = deploymentMetadata(deps, options, context);
   const deployment = nextDeployment(real, { ...facts, noRollback });
   const draft = new Draft({ real, deployment, clock: deps.clock, signal: context.signal });
   if (dryRun) await planStack(draft, stack, options);
@@ -61,23 +68,23 @@ export async function* deployStack(
     checkIdle(real, stack.name);
     await planStack(draft, stack, options);
     const timeoutMs = options.timeoutMs || defaultTimeoutMs(draft);
-    await submit(deps.store, (tx) => {
+    await submitDeployment(deps.store, (tx) => {
       checkIdle(tx, stack.name);
       for (const login of logins) tx.registryCredentials.create({ ...login, deploymentId: deployment.id });
       return { deployment: { ...deployment, timeoutMs }, steps: draft.steps };
     }).catch(leaveToCaller);
   }
   yield { steps: [], warnings: draft.warnings.slice(0, WARNINGS_MAX) };
-  if (dryRun) for (const steps of portionsOf(plannedSteps(draft), PlannedStep)) yield { steps, warnings: [] };
+  if (dryRun) for (const steps of batchesOf(plannedSteps(draft), PlannedStep)) yield { steps, warnings: [] };
 }
 
 /** Also ends a deployment in progress. Throws NotFound if the stack has no objects. */
 export async function removeStack(deps: StackDeps, request: StackRequest, context: CallContext): Promise<Deployment> {
   const { store } = deps;
-  const facts = factsOf(deps, request, context);
+  const facts = deploymentMetadata(deps, request, context);
   const { author, id, stack } = facts;
   if (deploymentOf(store.view(), facts) === undefined)
-    await submit(store, (tx) => {
+    await submitDeployment(store, (tx) => {
       const members = membersOf(tx, stack);
       const other = deploymentOf(tx, { stack, requestId: "" });
       if (other !== undefined && !hasEnded(other))
@@ -99,7 +106,7 @@ export async function cancelDeployment(
     const deployment = deploymentOf(tx, request);
     const reason = CANCELLED_BY + authorOf(tx, context, deps.members());
     if (deployment?.state === DeploymentState.DEPLOYING)
-      tx.deployments.update(failing({ ...deployment, noRollback: false }, reason, tx.atMs));
+      tx.deployments.update(failedDeployment({ ...deployment, noRollback: false }, reason, tx.atMs));
     else if (deployment?.state === DeploymentState.ROLLING_BACK)
       tx.deployments.update({ ...deployment, deadlineAtMs: 0 });
     else throw new SwarmError("FailedPrecondition", `stack ${request.stack} has no deploy that can be cancelled`);
@@ -107,7 +114,7 @@ export async function cancelDeployment(
   return findDeployment(deps.store.view(), request);
 }
 
-function factsOf(
+function deploymentMetadata(
   { members, random, store }: StackDeps,
   { stack, requestId }: StackRequest,
   context: CallContext,
@@ -129,23 +136,23 @@ function checkIdle(view: ReadTx, stack: string): void {
 
 /** Managers retry a call that Raft did not accept, but this request stream is consumed, so the client must retry. */
 function leaveToCaller(error: unknown): never {
-  throw isNotTaken(error) ? new SwarmError("Unavailable", errorText(error)) : error;
+  throw isNotApplied(error) ? new SwarmError("Unavailable", errorText(error)) : error;
 }
 
 function defaultTimeoutMs({ steps, view }: Draft): number {
   const times = steps.map(({ step }) => {
     if (step.service === undefined) return 0;
-    const spec = wholeServiceSpec(step.service);
+    const spec = normalizeServiceSpec(step.service);
     const { healthcheck, stopGraceMs = 0 } = spec.task.container;
     const startMs = healthcheck?.startPeriodMs ?? 0;
     if (step.action === Action.CREATE) return startMs;
-    const { parallelism, delayMs } = planOf(spec.update);
+    const { parallelism, delayMs } = updatePlanOf(spec.update);
     const batches = Math.max(1, Math.ceil((replicasOf(spec) ?? view.nodes.count()) / parallelism));
     return batches * (stopGraceMs + startMs) + (batches - 1) * (delayMs + BATCH_MS);
   });
   return Math.min(
     TIMEOUT_MAX_MS,
-    times.reduce((sum, ms) => sum + ms, TIMEOUT_MS),
+    times.reduce((sum, ms) => sum + ms, DEPLOY_TIMEOUT_MS),
   );
 }
 

@@ -3,25 +3,28 @@
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { Deployment } from "../../../proto/gen/stacks.ts";
-import { DeploymentState, type WholeDeployment, withMeta } from "../../../proto/model/stack.ts";
+import { DeploymentState, type NormalizedDeployment, withMeta } from "../../../proto/model/stack.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
-import { entering, newestDeployment } from "./deployments.ts";
-import type { Drafted } from "./draft.ts";
+import { withDeploymentState, newestDeployment } from "./deployments.ts";
+import type { DraftStep } from "./draft.ts";
 
 const OBJECTS_AT_ONCE = 100;
 /** Timeout between two of its transactions. */
 const STORING_MS = 60_000;
 
 /** Creates a deployment numbered after the stack's newest. */
-export function nextDeployment(view: ReadTx, facts: Partial<Deployment> & { readonly stack: string }): WholeDeployment {
+export function nextDeployment(
+  view: ReadTx,
+  facts: Partial<Deployment> & { readonly stack: string },
+): NormalizedDeployment {
   return withMeta(Deployment.create({ ...facts, number: (newestDeployment(view, facts.stack)?.number ?? 0) + 1 }));
 }
 
 /** `begin` runs in the first transaction. Throws FailedPrecondition if another deployment of the stack intervenes. */
-export async function submit(
+export async function submitDeployment(
   store: Store,
-  begin: (tx: WriteTx) => { readonly deployment: WholeDeployment; readonly steps: readonly Drafted[] },
+  begin: (tx: WriteTx) => { readonly deployment: NormalizedDeployment; readonly steps: readonly DraftStep[] },
 ): Promise<void> {
   const first = await store.update((tx) => {
     const { deployment, steps } = begin(tx);
@@ -31,7 +34,7 @@ export async function submit(
   });
   const { deployment } = first;
   let { rest } = first;
-  const goOn = (tx: WriteTx): readonly Drafted[] => {
+  const goOn = (tx: WriteTx): readonly DraftStep[] => {
     const newest = newestDeployment(tx, deployment.stack);
     if (newest?.id !== deployment.id || newest.deadlineAtMs <= tx.atMs) throw overtaken(deployment);
     return writeSome(tx, deployment, rest);
@@ -40,7 +43,7 @@ export async function submit(
 }
 
 /** Writes at least one step and returns the rest. */
-function writeSome(tx: WriteTx, deployment: WholeDeployment, steps: readonly Drafted[]): readonly Drafted[] {
+function writeSome(tx: WriteTx, deployment: NormalizedDeployment, steps: readonly DraftStep[]): readonly DraftStep[] {
   let count = 0;
   for (const { step, content } of steps) {
     if (count > 0 && !tx.fits(OBJECTS_AT_ONCE, content === undefined ? [step] : [step, content])) break;
@@ -50,11 +53,11 @@ function writeSome(tx: WriteTx, deployment: WholeDeployment, steps: readonly Dra
   }
   const state = deployment.isRemoval ? DeploymentState.REMOVING : DeploymentState.DEPLOYING;
   const storing = { ...deployment, deadlineAtMs: tx.atMs + STORING_MS };
-  tx.deployments.update(count < steps.length ? storing : entering(deployment, state, tx.atMs));
+  tx.deployments.update(count < steps.length ? storing : withDeploymentState(deployment, state, tx.atMs));
   return steps.slice(count);
 }
 
-function overtaken({ stack }: WholeDeployment): SwarmError {
+function overtaken({ stack }: NormalizedDeployment): SwarmError {
   return new SwarmError(
     "FailedPrecondition",
     `another deploy or removal of stack ${stack} began at the same time, and this one changed nothing: see "stack wait ${stack}"`,

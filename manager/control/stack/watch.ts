@@ -2,15 +2,20 @@
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { type DeploymentProgress, DeploymentStep, type StackRequest } from "../../../proto/gen/stacks.ts";
-import { type Step, type WholeDeployment, hasEnded, withoutPayload } from "../../../proto/model/stack.ts";
-import { childOf } from "../../../proto/base/abort.ts";
-import { portionsOf } from "../../../proto/rpc/pages.ts";
+import {
+  type NormalizedStep,
+  type NormalizedDeployment,
+  hasEnded,
+  withoutPayload,
+} from "../../../proto/model/stack.ts";
+import { childSignal } from "../../../proto/base/abort.ts";
+import { batchesOf } from "../../../proto/rpc/pages.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { committedChanges } from "../changes.ts";
 import { deploymentOf, stepsOf } from "./deployments.ts";
 
-export function findDeployment(view: ReadTx, request: StackRequest): WholeDeployment {
+export function findDeployment(view: ReadTx, request: StackRequest): NormalizedDeployment {
   const deployment = deploymentOf(view, request);
   if (deployment === undefined) throw new SwarmError("NotFound", `no recent deploy found for stack ${request.stack}`);
   return deployment;
@@ -25,7 +30,7 @@ export async function* watchDeployment(
   const { id } = first;
   const present = messages(stepsOf(store.view(), id), first);
   if (hasEnded(first)) return yield* present;
-  const watching = childOf(signal);
+  const watching = childSignal(signal);
   try {
     const later = committedChanges(store, watching.signal);
     yield* present;
@@ -46,10 +51,10 @@ export async function* watchDeployment(
 }
 
 function* messages(
-  changed: readonly Step[],
-  deployment: WholeDeployment | undefined,
+  changed: readonly NormalizedStep[],
+  deployment: NormalizedDeployment | undefined,
 ): Generator<DeploymentProgress, void> {
   const brief = changed.map((step) => ({ ...withoutPayload(step), specBefore: undefined }));
-  for (const steps of portionsOf(brief, DeploymentStep)) yield { steps, deployment: undefined };
+  for (const steps of batchesOf(brief, DeploymentStep)) yield { steps, deployment: undefined };
   if (deployment !== undefined) yield { steps: [], deployment };
 }

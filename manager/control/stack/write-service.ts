@@ -5,14 +5,14 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 import { JobStatus, Service } from "../../../proto/gen/objects.ts";
 import type { PortConfig } from "../../../proto/gen/specs.ts";
 import {
-  type WholeService,
-  type WholeServiceSpec,
-  wholeService,
-  wholeServiceSpec,
+  type NormalizedService,
+  type NormalizedServiceSpec,
+  normalizeService,
+  normalizeServiceSpec,
 } from "../../../proto/model/objects.ts";
 import { isIngressPort, printPort } from "../../../proto/model/port.ts";
 import { isJob, scheduleOf } from "../../../proto/model/service-mode.ts";
-import { Action, type Step, StepState, type WholeDeployment } from "../../../proto/model/stack.ts";
+import { Action, type NormalizedStep, StepState, type NormalizedDeployment } from "../../../proto/model/stack.ts";
 import { isPaused } from "../../../proto/model/update-plan.ts";
 import { liveService, liveServiceNamed } from "../../store/lookups.ts";
 import { addRevision } from "../../store/revisions.ts";
@@ -21,7 +21,7 @@ import { equalValues } from "../equal.ts";
 import { checkHostSysctls } from "../host-sysctls.ts";
 import { serviceWithCounts } from "../service-counts.ts";
 import { checkConflicts } from "../service-networks.ts";
-import { resolved } from "../service-references.ts";
+import { resolveReferences } from "../service-references.ts";
 import { resumed } from "../steer-update.ts";
 import { lastWorkingSpec } from "../last-working.ts";
 import { whyNoRollback } from "../rollback-checks.ts";
@@ -29,12 +29,12 @@ import { withEarlierSpec, withSpec } from "../update-service.ts";
 
 export interface Writer {
   readonly tx: WriteTx;
-  readonly deployment: WholeDeployment;
+  readonly deployment: NormalizedDeployment;
   readonly newId: () => string;
 }
 
 /** Records in the step the spec that a failed deploy restores, unless it already has one. */
-export function remembering(tx: WriteTx, step: Step): Step {
+export function withRollbackSpec(tx: WriteTx, step: NormalizedStep): NormalizedStep {
   const service = liveService(tx, step.objectId);
   if (service === undefined || step.specBefore !== undefined || step.action === Action.CREATE) return step;
   const { runningTasks, desiredTasks } = serviceWithCounts(tx, service);
@@ -44,11 +44,11 @@ export function remembering(tx: WriteTx, step: Step): Step {
 }
 
 /** Returns the step with the fields needed to track and undo it. */
-export function writeService(writer: Writer, step: Step): Step {
+export function writeService(writer: Writer, step: NormalizedStep): NormalizedStep {
   const { tx } = writer;
-  const spec = resolved(tx, wholeServiceSpec(step.service));
+  const spec = resolveReferences(tx, normalizeServiceSpec(step.service));
   const before = step.action === Action.CREATE ? undefined : existing(tx, step);
-  const remembered = remembering(tx, step);
+  const remembered = withRollbackSpec(tx, step);
   const service = before === undefined ? created(writer, spec) : unpaused(withSpec(tx, before, spec));
   takePorts(writer, service, ({ state }) => state === StepState.WAITING);
   checkConflicts(tx, service.id, spec);
@@ -58,9 +58,9 @@ export function writeService(writer: Writer, step: Step): Step {
 }
 
 /** Restores the spec from before the deployment, recreating the service if it was removed. Returns its ID. */
-export function restoreService(writer: Writer, step: Step): string {
+export function restoreService(writer: Writer, step: NormalizedStep): string {
   const { tx } = writer;
-  const spec = resolved(tx, wholeServiceSpec(step.specBefore));
+  const spec = resolveReferences(tx, normalizeServiceSpec(step.specBefore));
   const now = step.action === Action.REMOVE_FIRST ? liveService(tx, step.objectId) : existing(tx, step);
   if (now !== undefined && equalValues(now.spec, spec)) return now.id;
   const service = halted(now === undefined ? created(writer, spec) : withEarlierSpec(tx, now, spec));
@@ -70,34 +70,34 @@ export function restoreService(writer: Writer, step: Step): string {
   return service.id;
 }
 
-function existing(view: ReadTx, { objectId }: Step): WholeService {
+function existing(view: ReadTx, { objectId }: NormalizedStep): NormalizedService {
   const service = liveService(view, objectId);
   if (service === undefined) throw new SwarmError("NotFound", "it was removed during the deploy");
   return service;
 }
 
-function created({ tx, newId }: Writer, spec: WholeServiceSpec): WholeService {
+function created({ tx, newId }: Writer, spec: NormalizedServiceSpec): NormalizedService {
   if (liveServiceNamed(tx, spec.name) !== undefined)
     throw new SwarmError("AlreadyExists", "another service of this name was created during the deploy");
-  return wholeService(Service.create({ id: newId(), spec, specVersion: 1 }));
+  return normalizeService(Service.create({ id: newId(), spec, specVersion: 1 }));
 }
 
 /** A deploy applies to all tasks, so it resumes an earlier update that is paused or held by a canary. */
-function unpaused(service: WholeService): WholeService {
+function unpaused(service: NormalizedService): NormalizedService {
   const { updateStatus: status } = service;
   if (status === undefined) return service;
   return { ...service, updateStatus: { ...(isPaused(status) ? resumed(status) : status), canary: 0 } };
 }
 
 /** A rollback never runs a job, because an old migration must not run against the new schema. */
-function halted(service: WholeService): WholeService {
+function halted(service: NormalizedService): NormalizedService {
   const { jobStatus = JobStatus.create({ iteration: 1 }), spec, specVersion } = service;
   if (!isJob(spec)) return service;
   const { forceUpdate } = spec.task;
   return { ...service, jobStatus: { ...jobStatus, specVersion, forceUpdate, halted: scheduleOf(spec) === undefined } };
 }
 
-function put({ tx, deployment, newId }: Writer, service: WholeService, action: string): void {
+function put({ tx, deployment, newId }: Writer, service: NormalizedService, action: string): void {
   const before = tx.services.get(service.id);
   const isSame = equalValues(before?.spec, service.spec);
   const revised = isSame ? service : addRevision(tx, service, { id: newId(), author: deployment.author, action });
@@ -106,7 +106,7 @@ function put({ tx, deployment, newId }: Writer, service: WholeService, action: s
 }
 
 /** Takes the service's published ports from services that the deployment has yet to change or remove. */
-function takePorts(writer: Writer, { id, spec }: WholeService, isToCome: (step: Step) => boolean): void {
+function takePorts(writer: Writer, { id, spec }: NormalizedService, isToCome: (step: NormalizedStep) => boolean): void {
   const { tx, deployment } = writer;
   const wanted = new Map(
     spec.endpoint.ports.filter((port) => port.publishedPort !== 0).map((port) => [printPort(port), port]),
@@ -119,14 +119,14 @@ function takePorts(writer: Writer, { id, spec }: WholeService, isToCome: (step: 
   for (const step of tx.deploymentSteps.byDeployment(deployment.id)) {
     const other = step.action !== Action.KEEP && isToCome(step) ? liveService(tx, step.objectId) : undefined;
     if (other === undefined || other.id === id || other.spec.endpoint.ports.every(stays)) continue;
-    tx.deploymentSteps.update(remembering(tx, step));
+    tx.deploymentSteps.update(withRollbackSpec(tx, step));
     const endpoint = { ...other.spec.endpoint, ports: other.spec.endpoint.ports.filter(stays) };
     put(writer, withSpec(tx, other, { ...other.spec, endpoint }), `port moved to ${spec.name}`);
   }
 }
 
 /** Releases unused ports immediately, because the next step runs before the allocator does. */
-function withoutOldPorts(service: WholeService, before: WholeServiceSpec): WholeService {
+function withoutOldPorts(service: NormalizedService, before: NormalizedServiceSpec): NormalizedService {
   const { endpoint, spec } = service;
   if (endpoint === undefined) return service;
   const old = new Set(before.endpoint.ports.map(printPort));

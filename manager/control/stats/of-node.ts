@@ -5,38 +5,38 @@ import { isSwarmError } from "../../../proto/base/errors.ts";
 import { type Figures, type FiguresOpen, StatsMessage } from "../../../proto/gen/figures.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { StreamFrame } from "../../../proto/gen/streams.ts";
-import type { Archive } from "../../../proto/model/archive.ts";
-import { seriesOf } from "../../../proto/model/figures-record.ts";
-import { HOUR_MS, inSteps } from "../../../proto/model/figures.ts";
-import { levelOfVersion, releaseOf } from "../../../proto/model/levels.ts";
-import type { WholeNode } from "../../../proto/model/objects.ts";
-import { type AskDeps, askNode } from "../ask-nodes.ts";
-import { type ArchiveTurns, archivedMinutes } from "./archived.ts";
+import type { RecordSink } from "../../../proto/model/archive.ts";
+import { minuteSeries } from "../../../proto/model/figures-record.ts";
+import { HOUR_MS, averageBySteps } from "../../../proto/model/figures.ts";
+import { levelOfVersion, firstReleaseOfLevel } from "../../../proto/model/levels.ts";
+import type { NormalizedNode } from "../../../proto/model/objects.ts";
+import { type NodeQueryDeps, queryNode } from "../ask-nodes.ts";
+import { type RedisReadLimiter, redisMinutes } from "./archived.ts";
 
-export interface NodeStatsDeps extends AskDeps {
-  readonly archive?: Archive | undefined;
+export interface NodeStatsDeps extends NodeQueryDeps {
+  readonly archive?: RecordSink | undefined;
 }
 
 export interface Source {
   readonly id: string;
   readonly name: string;
   /** Absent if the node was removed from the cluster. */
-  readonly node?: WholeNode;
+  readonly node?: NormalizedNode;
 }
 
-interface Asked {
+interface StatsQuery {
   readonly source: Source;
   readonly wanted: FiguresOpen;
   /** Undefined if Redis has just failed. */
-  readonly turns: ArchiveTurns | undefined;
+  readonly turns: RedisReadLimiter | undefined;
 }
 
-const FIGURES_LEVEL = 2;
+const STATS_LEVEL = 2;
 /**
  * How long a dead node that is not yet marked down delays the response. The short timeout is for current stats, which
  * take a second to measure, and for ranges of up to an hour.
  */
-const ANSWER_MS_MAX = { short: 2_500, long: 15_000 } as const;
+const RESPONSE_TIMEOUT_MS = { short: 2_500, long: 15_000 } as const;
 /** The limit per node, about 2 MB. */
 const ROWS_MAX = 20_000;
 
@@ -53,14 +53,14 @@ class Gathered {
   }
 }
 
-export async function statsOf(deps: NodeStatsDeps, asked: Asked, signal: AbortSignal): Promise<StatsMessage> {
+export async function statsOf(deps: NodeStatsDeps, asked: StatsQuery, signal: AbortSignal): Promise<StatsMessage> {
   const { id, name } = asked.source;
   const own = await fromNode(deps, asked, signal);
   const found = typeof own === "string" ? new Gathered() : own;
   const standsIn = typeof own === "string" ? `node ${name} ${own}: its stats are` : undefined;
   let warning = "";
   try {
-    const lost = await addArchived(deps, { ...asked, found }, signal);
+    const lost = await addFromRedis(deps, { ...asked, found }, signal);
     if (standsIn !== undefined) warning = `${standsIn} ${found.rows === 0 ? "missing" : "read from Redis"}`;
     if (lost > 0) warning += `${warning && "; "}up to ${lost} minutes of stats from node ${name} never reached Redis`;
   } catch (error) {
@@ -75,30 +75,30 @@ export async function statsOf(deps: NodeStatsDeps, asked: Asked, signal: AbortSi
 
 /** On failure, returns the reason as text that follows the node's name. */
 async function fromNode(
-  deps: AskDeps,
-  { source: { node }, wanted }: Asked,
+  deps: NodeQueryDeps,
+  { source: { node }, wanted }: StatsQuery,
   signal: AbortSignal,
 ): Promise<Gathered | string> {
   const found = new Gathered();
   if (node === undefined) return found;
   if (node.status.state === NodeStatus_State.DOWN) return "is down";
   const version = node.description.engineVersion;
-  if (version !== "" && levelOfVersion(version) < FIGURES_LEVEL)
-    return `runs a tsswarm older than ${releaseOf(FIGURES_LEVEL)}`;
+  if (version !== "" && levelOfVersion(version) < STATS_LEVEL)
+    return `runs a tsswarm older than ${firstReleaseOfLevel(STATS_LEVEL)}`;
   const take = (frame: StreamFrame["frame"]): boolean => {
     if (frame?.$case === "figuresOldestMs") found.oldestMs = frame.value;
     return frame?.$case !== "figures" || found.add(frame.value);
   };
   const { sinceMs = 0, untilMs = 0 } = wanted.range ?? {};
-  const ms = ANSWER_MS_MAX[untilMs - sinceMs <= HOUR_MS ? "short" : "long"];
-  const failure = await askNode(deps, { node, kind: { $case: "figures", value: wanted }, ms, take }, signal);
+  const ms = RESPONSE_TIMEOUT_MS[untilMs - sinceMs <= HOUR_MS ? "short" : "long"];
+  const failure = await queryNode(deps, { node, kind: { $case: "figures", value: wanted }, ms, take }, signal);
   return failure === undefined ? found : `did not respond (${failure})`;
 }
 
 /** Returns the number of minutes missing from Redis. */
-async function addArchived(
+async function addFromRedis(
   { archive }: NodeStatsDeps,
-  { found, source, turns, wanted }: Asked & { readonly found: Gathered },
+  { found, source, turns, wanted }: StatsQuery & { readonly found: Gathered },
   signal: AbortSignal,
 ): Promise<number> {
   const { range } = wanted;
@@ -107,8 +107,8 @@ async function addArchived(
   const untilMs = Math.min(range.untilMs, found.oldestMs);
   const older = { ...wanted, range: { ...range, untilMs } };
   return turns.run(async () => {
-    for await (const step of inSteps(archivedMinutes(archive, { nodeId: source.id, wanted: older }, signal), older))
+    for await (const step of averageBySteps(redisMinutes(archive, { nodeId: source.id, wanted: older }, signal), older))
       if (!found.add(step)) break;
-    return archive.lostIn(seriesOf(source.id), { sinceMs: range.sinceMs, untilMs: untilMs - 1 }, signal);
+    return archive.lostIn(minuteSeries(source.id), { sinceMs: range.sinceMs, untilMs: untilMs - 1 }, signal);
   }, signal);
 }

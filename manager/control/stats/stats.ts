@@ -4,14 +4,14 @@ import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { StatsMessage, type StatsRequest } from "../../../proto/gen/figures.ts";
 import { MINUTE_MS, STEPS_MAX } from "../../../proto/model/figures.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
-import type { WholeNode } from "../../../proto/model/objects.ts";
+import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { Store } from "../../store/store.ts";
-import { askEach } from "../ask-nodes.ts";
+import { queryEach } from "../ask-nodes.ts";
 import { findNode } from "../nodes.ts";
 import { findService } from "../services.ts";
-import { refused } from "../validate.ts";
-import { ArchiveTurns, archivedNodes } from "./archived.ts";
+import { fieldError } from "../validate.ts";
+import { RedisReadLimiter, redisStatsNodes } from "./archived.ts";
 import { type NodeStatsDeps, type Source, statsOf } from "./of-node.ts";
 
 export interface StatsDeps extends NodeStatsDeps {
@@ -39,7 +39,7 @@ export async function* stats(
     withServices,
     services: [...new Set(named.map(({ ref, service }) => service?.spec.name ?? ref))],
   };
-  const { nodes: listed, oldestMs, warning } = await archivedNodes(deps, range, signal);
+  const { nodes: listed, oldestMs, warning } = await redisStatsNodes(deps, range, signal);
   const removed = listed.filter(({ id }) => view.nodes.get(id) === undefined);
   const sourcesOf = (ref: string): readonly Source[] => {
     const node = ifThere(() => findNode(view, ref));
@@ -57,12 +57,12 @@ export async function* stats(
     services: shown.map(({ spec }) => spec.name),
     unknownServices: named.flatMap(({ ref, service }) => (service === undefined ? ref : [])),
   };
-  const turns = warning === "" ? new ArchiveTurns() : undefined;
+  const turns = warning === "" ? new RedisReadLimiter() : undefined;
   const once = [...new Map(sources.map((source) => [source.id, source])).values()];
-  yield* askEach(once, (source) => statsOf(deps, { source, wanted, turns }, signal));
+  yield* queryEach(once, (source) => statsOf(deps, { source, wanted, turns }, signal));
 }
 
-function sourceOf(node: WholeNode): Source {
+function sourceOf(node: NormalizedNode): Source {
   return { id: node.id, name: nodeName(node), node };
 }
 
@@ -78,11 +78,11 @@ function ifThere<T>(find: () => T): T | undefined {
 function check({ nodeRefs, range, serviceRefs }: StatsRequest): void {
   const refs = [...nodeRefs, ...serviceRefs];
   if (refs.length > REFS_MAX || refs.some(({ length }) => length > REF_LENGTH_MAX))
-    throw refused("refs", `at most ${REFS_MAX} names of up to ${REF_LENGTH_MAX} characters can be specified`);
+    throw fieldError("refs", `at most ${REFS_MAX} names of up to ${REF_LENGTH_MAX} characters can be specified`);
   if (range === undefined) return;
   const { sinceMs, stepMs, untilMs } = range;
   if ([sinceMs, stepMs, untilMs].some((ms) => ms < 0 || ms % MINUTE_MS !== 0) || stepMs === 0 || untilMs <= sinceMs)
-    throw refused("range", "the range must be in whole minutes and end after it begins");
+    throw fieldError("range", "the range must be in whole minutes and end after it begins");
   if ((untilMs - sinceMs) / stepMs > STEPS_MAX)
     throw new SwarmError(
       "InvalidArgument",

@@ -4,9 +4,9 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { ForgetVolumeRequest, VolumeHomeResponse } from "../../../proto/gen/volumes.ts";
 import { VOLUME_HOMES } from "../../../proto/model/features.ts";
-import type { WholeTask, WholeVolumeCopy } from "../../../proto/model/objects.ts";
+import type { NormalizedTask, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { taskName } from "../../../proto/model/task-name.ts";
-import { isEnded } from "../../../proto/model/task-state.ts";
+import { isTerminal } from "../../../proto/model/task-state.ts";
 import { checkVolumeName } from "../../../proto/model/volume.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { isHome, putCopies, withoutHome } from "../../volumes/copies.ts";
@@ -39,7 +39,7 @@ export function forgetVolume(tx: WriteTx, { dryRun, name, nodeRef }: ForgetVolum
 }
 
 /** A removed node is matched by the ID and hostname in the record. */
-function findHome(tx: ReadTx, name: string, nodeRef: string): WholeVolumeCopy {
+function findHome(tx: ReadTx, name: string, nodeRef: string): NormalizedVolumeCopy {
   const homes = tx.volumes.byName(name).filter(isHome);
   const nodeId = nodeRef === "" ? undefined : nodeIdOf(tx, homes, nodeRef);
   const [home, ...others] = homes.filter((each) => nodeId === undefined || each.nodeId === nodeId);
@@ -58,7 +58,7 @@ function findHome(tx: ReadTx, name: string, nodeRef: string): WholeVolumeCopy {
   );
 }
 
-function nodeIdOf(tx: ReadTx, homes: readonly WholeVolumeCopy[], ref: string): string {
+function nodeIdOf(tx: ReadTx, homes: readonly NormalizedVolumeCopy[], ref: string): string {
   const nodes = homes.map(({ hostname, nodeId }) => ({ id: nodeId, hostname }));
   if (!nodes.some(({ hostname, id }) => hostname === ref || id.startsWith(ref))) return findNode(tx, ref).id;
   return resolve(ref, {
@@ -70,15 +70,15 @@ function nodeIdOf(tx: ReadTx, homes: readonly WholeVolumeCopy[], ref: string): s
 }
 
 /** The tasks that have started on the copy, whether or not they still run. */
-function tasksOn(tx: ReadTx, { homeOf, name, nodeId }: WholeVolumeCopy): readonly WholeTask[] {
+function tasksOn(tx: ReadTx, { homeOf, name, nodeId }: NormalizedVolumeCopy): readonly NormalizedTask[] {
   return tx.tasks.byNode(nodeId).filter((task) => {
     const service = homeOf.includes(task.serviceName) ? tx.services.get(task.serviceId) : undefined;
     return service !== undefined && hasStarted(task) && usesOf(service, task).some((use) => use.name === name);
   });
 }
 
-function checkUnused(tasks: readonly WholeTask[], { hostname, name }: WholeVolumeCopy): void {
-  const running = tasks.find(({ status }) => !isEnded(status.state));
+function checkUnused(tasks: readonly NormalizedTask[], { hostname, name }: NormalizedVolumeCopy): void {
+  const running = tasks.find(({ status }) => !isTerminal(status.state));
   if (running === undefined) return;
   throw new SwarmError(
     "FailedPrecondition",

@@ -9,24 +9,24 @@ import {
   type NodeVolume,
   type VolumesOpen,
 } from "../../../proto/gen/volumes.ts";
-import { byBoolean, byPattern, compileFilters, oneOf, valuesOf } from "../../../proto/model/filters.ts";
+import { byBoolean, byPattern, compileFilters, oneOf, filterValues } from "../../../proto/model/filters.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
-import type { WholeNode, WholeVolumeCopy } from "../../../proto/model/objects.ts";
+import type { NormalizedNode, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { VOLUMES_MAX, VOLUME_DRIVER } from "../../../proto/model/volume.ts";
-import { pagesOf, unhurried } from "../../../proto/rpc/pages.ts";
+import { paginate, yieldBetweenPages } from "../../../proto/rpc/pages.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { copyOn, isHome } from "../../volumes/copies.ts";
 import { VolumeNames } from "../../volumes/names.ts";
-import { type AskDeps, askEach, askNode } from "../ask-nodes.ts";
+import { type NodeQueryDeps, queryEach, queryNode } from "../ask-nodes.ts";
 import { compareText } from "../text.ts";
 import { reportsVolumes } from "./use.ts";
 
 /** Timeout for a node to list and measure its volumes. */
-const ANSWER_MS_MAX = 10_000;
+const RESPONSE_TIMEOUT_MS = 10_000;
 const STATUSES = ["home", "stale", "missing", "node down", "node removed", "shared", "local"] as const;
 
-interface Answer {
+interface NodeVolumeListing {
   readonly nodeId: string;
   /** Keyed by name. */
   readonly volumes: ReadonlyMap<string, NodeVolume>;
@@ -34,20 +34,20 @@ interface Answer {
 }
 
 export async function* listClusterVolumes(
-  deps: AskDeps & { readonly store: Pick<Store, "view"> },
+  deps: NodeQueryDeps & { readonly store: Pick<Store, "view"> },
   { filters, sizes }: ListClusterVolumesRequest,
   signal: AbortSignal,
 ): AsyncGenerator<ListClusterVolumesResponse, void, undefined> {
   // Reject an invalid filter before querying any node.
   select([], filters);
-  const open = { sizes, labels: valuesOf(filters, "label") };
+  const open = { sizes, labels: filterValues(filters, "label") };
   const view = deps.store.view();
-  const answers = await Array.fromAsync(askEach(view.nodes.all(), (node) => ask(deps, { node, open }, signal)));
+  const answers = await Array.fromAsync(queryEach(view.nodes.all(), (node) => ask(deps, { node, open }, signal)));
   const rows = select(rowsOf(view, answers, { onlyAnswered: open.labels.length > 0 }), filters);
   rows.sort((a, b) => compareText(a.name, b.name) || compareText(a.hostname, b.hostname));
   const warnings = answers.flatMap(({ warning }) => warning ?? []).sort();
-  const pages = pagesOf(rows, ClusterVolume).map((volumes, at) => ({ volumes, warnings: at === 0 ? warnings : [] }));
-  yield* unhurried(pages, { clock: deps.clock, signal });
+  const pages = paginate(rows, ClusterVolume).map((volumes, at) => ({ volumes, warnings: at === 0 ? warnings : [] }));
+  yield* yieldBetweenPages(pages, { clock: deps.clock, signal });
 }
 
 function select(volumes: readonly ClusterVolume[], filters: readonly Filter[]): ClusterVolume[] {
@@ -66,12 +66,16 @@ function select(volumes: readonly ClusterVolume[], filters: readonly Filter[]): 
 }
 
 async function ask(
-  deps: AskDeps,
-  { node, open }: { readonly node: WholeNode; readonly open: VolumesOpen },
+  deps: NodeQueryDeps,
+  { node, open }: { readonly node: NormalizedNode; readonly open: VolumesOpen },
   signal: AbortSignal,
-): Promise<Answer> {
+): Promise<NodeVolumeListing> {
   const volumes = new Map<string, NodeVolume>();
-  const incomplete = (why: string): Answer => ({ nodeId: node.id, volumes, warning: `node ${nodeName(node)} ${why}` });
+  const incomplete = (why: string): NodeVolumeListing => ({
+    nodeId: node.id,
+    volumes,
+    warning: `node ${nodeName(node)} ${why}`,
+  });
   if (node.status.state === NodeStatus_State.DOWN)
     return incomplete("is down: its volumes are shown as last reported, without sizes or labels");
   if (!reportsVolumes(node))
@@ -80,9 +84,9 @@ async function ask(
     if (frame?.$case === "volumes") for (const volume of frame.value.volumes) volumes.set(volume.name, volume);
     return volumes.size <= VOLUMES_MAX;
   };
-  const failure = await askNode(
+  const failure = await queryNode(
     deps,
-    { node, kind: { $case: "volumes", value: open }, ms: ANSWER_MS_MAX, take },
+    { node, kind: { $case: "volumes", value: open }, ms: RESPONSE_TIMEOUT_MS, take },
     signal,
   );
   return failure === undefined ? { nodeId: node.id, volumes } : incomplete(`sent an incomplete response: ${failure}`);
@@ -90,7 +94,7 @@ async function ask(
 
 function rowsOf(
   view: ReadTx,
-  answers: readonly Answer[],
+  answers: readonly NodeVolumeListing[],
   { onlyAnswered }: { readonly onlyAnswered: boolean },
 ): ClusterVolume[] {
   const live = new Map(answers.map(({ nodeId, volumes }) => [nodeId, volumes]));
@@ -123,8 +127,8 @@ function rowsOf(
 
 /** `homed` holds the names of the volumes that have a home on some node. */
 function statusOf(
-  copy: WholeVolumeCopy,
-  node: WholeNode | undefined,
+  copy: NormalizedVolumeCopy,
+  node: NormalizedNode | undefined,
   homed: ReadonlySet<string>,
 ): (typeof STATUSES)[number] {
   if (node === undefined) return "node removed";

@@ -2,13 +2,13 @@
 
 import { shortList } from "../../../proto/base/short-list.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
-import type { WholeNode } from "../../../proto/model/objects.ts";
+import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { isHome } from "../../volumes/copies.ts";
 
 const SHOWN_MAX = 20;
 
-export function lostHomes(tx: ReadTx, node: WholeNode): readonly string[] {
+export function lostHomes(tx: ReadTx, node: NormalizedNode): readonly string[] {
   const homes = tx.volumes
     .byNode(node.id)
     .filter(isHome)

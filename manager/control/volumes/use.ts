@@ -6,7 +6,7 @@ import type { UseVolumeRequest, VolumeHomeResponse } from "../../../proto/gen/vo
 import { VOLUME_HOMES } from "../../../proto/model/features.ts";
 import { levelOfVersion } from "../../../proto/model/levels.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
-import type { WholeNode, WholeVolumeCopy } from "../../../proto/model/objects.ts";
+import type { NormalizedNode, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { checkVolumeName } from "../../../proto/model/volume.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { copyOn, putCopies, withHome } from "../../volumes/copies.ts";
@@ -15,7 +15,7 @@ import { homedMounts } from "../../volumes/uses.ts";
 import { findNode } from "../nodes.ts";
 import { findService } from "../services.ts";
 
-export function reportsVolumes({ description }: WholeNode): boolean {
+export function reportsVolumes({ description }: NormalizedNode): boolean {
   return levelOfVersion(description.engineVersion) >= VOLUME_HOMES.level;
 }
 
@@ -37,25 +37,28 @@ export function useVolume(tx: WriteTx, { force, name, nodeRef, serviceRef }: Use
 
 function usableCopy(
   tx: ReadTx,
-  node: WholeNode,
+  node: NormalizedNode,
   { force, name }: Pick<UseVolumeRequest, "force" | "name">,
-): WholeVolumeCopy {
+): NormalizedVolumeCopy {
   const copy = copyOn(tx, node, name);
   const where = `node ${nodeName(node)}`;
-  if (copy.shared) throw refusal(`volume ${name} on ${where} has a device option: shared storage has no home`);
+  if (copy.shared)
+    throw preconditionError(`volume ${name} on ${where} has a device option: shared storage has no home`);
   if (copy.missing)
-    throw refusal(`volume ${name} is missing from ${where}: restore its directory, or choose another copy`);
+    throw preconditionError(`volume ${name} is missing from ${where}: restore its directory, or choose another copy`);
   if (tx.volumes.get(copy.id) !== undefined) return copy;
   if (reportsVolumes(node))
     throw new SwarmError("NotFound", `${where} has no volume ${name}: "tsswarm volume ls --cluster" lists the copies`);
   if (force) return { ...copy, hasData: true };
-  throw refusal(`${where} is older than 0.3.0 and does not report its volumes: if it has volume ${name}, add --force`);
+  throw preconditionError(
+    `${where} is older than 0.3.0 and does not report its volumes: if it has volume ${name}, add --force`,
+  );
 }
 
 /** Selects the services that have a home for the volume, including removed ones, and those that need one. */
 function chosenServices(
   tx: ReadTx,
-  node: WholeNode,
+  node: NormalizedNode,
   { name, serviceRef }: Pick<UseVolumeRequest, "name" | "serviceRef">,
 ): readonly string[] {
   const homed = tx.volumes.byName(name).flatMap(({ homeOf }) => homeOf);
@@ -63,13 +66,13 @@ function chosenServices(
   const rule = "only writable volumes of single-replica services and per-slot volumes have a home";
   if (serviceRef === "") {
     if (all.length > 0) return all;
-    throw refusal(`no service needs a home for volume ${name}: ${rule}`);
+    throw preconditionError(`no service needs a home for volume ${name}: ${rule}`);
   }
   const service = all.includes(serviceRef) ? serviceRef : findService(tx, serviceRef).spec.name;
   if (all.includes(service)) return [service];
-  throw refusal(`service ${service} needs no home for volume ${name}: ${rule}`);
+  throw preconditionError(`service ${service} needs no home for volume ${name}: ${rule}`);
 }
 
-function refusal(message: string): SwarmError {
+function preconditionError(message: string): SwarmError {
   return new SwarmError("FailedPrecondition", message);
 }

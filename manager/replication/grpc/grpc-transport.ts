@@ -7,7 +7,7 @@ import { SwarmError, errorText } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import type { RpcChannel } from "../../../proto/rpc/channel.ts";
-import { type Program, programOf } from "../../../proto/model/levels.ts";
+import { type ReleaseInfo, releaseInfoOrFirst } from "../../../proto/model/levels.ts";
 import type { Member } from "../membership.ts";
 import type { OutgoingSnapshot, Transport, TransportReceiver } from "../transport.ts";
 import { PeerStream } from "./peer-stream.ts";
@@ -30,7 +30,7 @@ export class GrpcTransport implements Transport {
   readonly #heard = new Map<RaftId, { streams: number; atMs: number }>();
   readonly #lost = new Set<RaftId>();
   /** The version that each peer last reported, kept after it disconnects. */
-  readonly #programs = new Map<RaftId, Program>();
+  readonly #programs = new Map<RaftId, ReleaseInfo>();
   #isClosed = false;
 
   constructor(options: GrpcTransportOptions) {
@@ -76,13 +76,13 @@ export class GrpcTransport implements Transport {
     return this.#heard.get(id)?.atMs;
   }
 
-  programOf(id: RaftId): Program | undefined {
+  programOf(id: RaftId): ReleaseInfo | undefined {
     return this.#programs.get(id);
   }
 
   /** Validates the hello of an incoming stream. Throws if the sender cannot be a peer. */
   admit(
-    hello: Member & { readonly clusterId: string; readonly to: RaftId; readonly program: Program | undefined },
+    hello: Member & { readonly clusterId: string; readonly to: RaftId; readonly program: ReleaseInfo | undefined },
   ): void {
     const { receiver, self } = this.#options;
     if (hello.clusterId !== self.clusterId)
@@ -94,7 +94,7 @@ export class GrpcTransport implements Transport {
     const refusal = receiver.refusal(hello.program);
     if (refusal !== undefined) throw new SwarmError("FailedPrecondition", refusal);
     receiver.introduced({ raftId: hello.raftId, nodeId: hello.nodeId, addr: hello.addr });
-    this.#programs.set(hello.raftId, programOf(hello.program));
+    this.#programs.set(hello.raftId, releaseInfoOrFirst(hello.program));
   }
 
   /**
@@ -145,7 +145,7 @@ export class GrpcTransport implements Transport {
       peer,
       onLost: () => this.#reportLost(peer.raftId),
       onRemoved: () => receiver.removed(),
-      onProgram: (said) => this.#programs.set(peer.raftId, programOf(said)),
+      onProgram: (said) => this.#programs.set(peer.raftId, releaseInfoOrFirst(said)),
     });
   }
 

@@ -2,17 +2,17 @@
 // every second. If acknowledgements stop, it redials, because a broken connection can take much longer to detect.
 
 import type { Message } from "raft-ts";
-import { type ChildAbort, childOf } from "../../../proto/base/abort.ts";
+import { type ChildAbort, childSignal } from "../../../proto/base/abort.ts";
 import { Backoff } from "../../../proto/base/backoff.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
-import { Notice } from "../../../proto/base/notice.ts";
+import { Notifier } from "../../../proto/base/notice.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { type RaftFrame, RaftService } from "../../../proto/gen/raft.ts";
 import { createClient } from "../../../proto/rpc/call.ts";
 import type { RpcChannel } from "../../../proto/rpc/channel.ts";
-import { type Program, THIS_PROGRAM } from "../../../proto/model/levels.ts";
+import { type ReleaseInfo, THIS_RELEASE } from "../../../proto/model/levels.ts";
 import type { Member } from "../membership.ts";
 import { Outbox } from "./outbox.ts";
 import { messageToWire } from "./raft-wire.ts";
@@ -27,7 +27,7 @@ const IDLE_FRAME_MS = 1_000;
 /** How long to delay a frame that would only carry the commit index. */
 const BARE_MS = 20;
 /** Timeout for the peer's next acknowledgement. */
-const SILENCE_MS_MAX = 4_000;
+const ACK_TIMEOUT_MS = 4_000;
 
 export interface PeerStreamOptions {
   readonly peer: Member;
@@ -41,14 +41,14 @@ export interface PeerStreamOptions {
   /** Called when the peer reports that this member was removed. */
   readonly onRemoved: () => void;
   /** Called with the version in the peer's first response, before anything else is sent to it. */
-  readonly onProgram: (said: Program | undefined) => void;
+  readonly onProgram: (said: ReleaseInfo | undefined) => void;
 }
 
 export class PeerStream {
   readonly peer: Member;
   readonly #options: PeerStreamOptions;
   readonly #outbox: Outbox = new Outbox();
-  readonly #queued: Notice = new Notice();
+  readonly #queued: Notifier = new Notifier();
   readonly #closing: AbortController = new AbortController();
   #exchange: ChildAbort | undefined;
   #isOpen = false;
@@ -96,7 +96,7 @@ export class PeerStream {
 
   async #open(signal: AbortSignal, onOpen: () => void): Promise<void> {
     const { clock, dial, logger } = this.#options;
-    const exchange = childOf(signal);
+    const exchange = childSignal(signal);
     this.#exchange = exchange;
     let channel: RpcChannel | undefined;
     let disarm = (): void => undefined;
@@ -104,9 +104,9 @@ export class PeerStream {
       disarm();
       const silent = new SwarmError(
         "Unavailable",
-        `${this.peer.addr} has not responded for ${SILENCE_MS_MAX / 1_000} s`,
+        `${this.peer.addr} has not responded for ${ACK_TIMEOUT_MS / 1_000} s`,
       );
-      disarm = clock.after(SILENCE_MS_MAX, () => exchange.abort(silent));
+      disarm = clock.after(ACK_TIMEOUT_MS, () => exchange.abort(silent));
     };
     try {
       channel = dial(this.peer.addr);
@@ -136,7 +136,7 @@ export class PeerStream {
 
   async *#frames(signal: AbortSignal): AsyncGenerator<RaftFrame, void, undefined> {
     const { raftId, addr, clusterId } = this.#options.self;
-    yield { part: { $case: "hello", value: { raftId, addr, clusterId, to: this.peer.raftId, program: THIS_PROGRAM } } };
+    yield { part: { $case: "hello", value: { raftId, addr, clusterId, to: this.peer.raftId, program: THIS_RELEASE } } };
     for (;;) {
       if (this.#outbox.isEmpty) await this.#untilQueued(IDLE_FRAME_MS, signal);
       if (this.#outbox.canWait) await this.#untilQueued(BARE_MS, signal);

@@ -14,9 +14,9 @@ import type {
   RaftSnapshotResult,
 } from "../../../proto/gen/raft.ts";
 import type { CallContext, Caller } from "../../../proto/rpc/caller.ts";
-import { mustBeOwn } from "../../../proto/rpc/forwarded.ts";
+import { rejectForwarded } from "../../../proto/rpc/forwarded.ts";
 import type { Handlers } from "../../../proto/rpc/methods.ts";
-import { THIS_PROGRAM } from "../../../proto/model/levels.ts";
+import { THIS_RELEASE } from "../../../proto/model/levels.ts";
 import type { TransportReceiver } from "../transport.ts";
 import type { GrpcTransport } from "./grpc-transport.ts";
 import { REMOVED } from "./peer-stream.ts";
@@ -65,7 +65,7 @@ async function* takeMessages(
       }
       const nowMs = clock.monotonicMs();
       if (ackedMs !== 0 && nowMs - ackedMs < ACK_EVERY_MS) continue;
-      yield { program: ackedMs === 0 ? THIS_PROGRAM : undefined };
+      yield { program: ackedMs === 0 ? THIS_RELEASE : undefined };
       ackedMs = nowMs;
     }
   } finally {
@@ -126,7 +126,7 @@ async function* untilAborted<T>(items: AsyncIterable<T>, signal: AbortSignal): A
 }
 
 function nodeOf(context: CallContext): string {
-  mustBeOwn(context);
+  rejectForwarded(context);
   const { caller } = context;
   if (caller.kind !== "node") throw new SwarmError("PermissionDenied", "only managers can send Raft messages");
   return caller.nodeId;

@@ -2,7 +2,7 @@
 // goes first, then the state in chunks, and the peer confirms once it is durable.
 
 import type { Clock } from "../../../proto/base/clock.ts";
-import { childOf } from "../../../proto/base/abort.ts";
+import { childSignal } from "../../../proto/base/abort.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { RaftService, type RaftSnapshotChunk } from "../../../proto/gen/raft.ts";
 import { createClient } from "../../../proto/rpc/call.ts";
@@ -19,7 +19,7 @@ export async function sendSnapshot(
   options: { readonly channel: RpcChannel; readonly clock: Clock; readonly signal: AbortSignal },
 ): Promise<void> {
   const { channel, clock } = options;
-  const child = childOf(options.signal);
+  const child = childSignal(options.signal);
   let disarm = (): void => undefined;
   const progress = (): void => {
     disarm();

@@ -2,7 +2,7 @@
 
 import { spawn } from "node:child_process";
 import { untilUp } from "../../../deploy/lab/cluster.ts";
-import { type Lab, nodeOf, placesOf, planLab } from "../../../deploy/lab/lab.ts";
+import { type Lab, nodeOf, labNodePaths, planLab } from "../../../deploy/lab/lab.ts";
 import { cutNode, healNode } from "../../../deploy/lab/network.ts";
 import { BIN_DIR, daemonPid, powerOff, startDaemon } from "../../../deploy/lab/process.ts";
 import { labDown, labUp } from "../../../deploy/lab/up-down.ts";
@@ -26,7 +26,7 @@ export class BenchLab {
 
   private constructor(lab: Lab) {
     this.lab = lab;
-    this.#channel = unixChannel(placesOf(lab.name, "m1").socket);
+    this.#channel = unixChannel(labNodePaths(lab.name, "m1").socket);
     this.#control = createClient(ControlService, this.#channel);
   }
 
@@ -62,7 +62,7 @@ export class BenchLab {
 
   /** The real command, talking to a manager. Throws when it fails. */
   tsswarm(words: readonly string[], signal: AbortSignal, options: { readonly at?: string } = {}): Promise<void> {
-    const env = { ...process.env, TSSWARM_HOST: `unix://${placesOf(this.lab.name, options.at ?? "m1").socket}` };
+    const env = { ...process.env, TSSWARM_HOST: `unix://${labNodePaths(this.lab.name, options.at ?? "m1").socket}` };
     const child = spawn(`${BIN_DIR}/tsswarm`, words, { env, signal, stdio: ["ignore", "ignore", "inherit"] });
     return new Promise((resolve, reject) => {
       child.on("error", reject);

@@ -1,7 +1,7 @@
 // Clients of the managers of a bench's lab, and what the benches about managers ask of them.
 
 import { startDaemon, killDaemon } from "../../../deploy/lab/process.ts";
-import { placesOf } from "../../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../../deploy/lab/lab.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import { ControlService } from "../../../proto/gen/control.ts";
 import { ManagerStatus_Reachability } from "../../../proto/gen/objects.ts";
@@ -9,7 +9,7 @@ import { ServiceSpec, TaskSpec } from "../../../proto/gen/specs.ts";
 import { createClient } from "../../../proto/rpc/call.ts";
 import { type RpcChannel, unixChannel } from "../../../proto/rpc/channel.ts";
 import type { Client } from "../../../proto/rpc/methods.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import type { BenchLab } from "./bench-lab.ts";
 
 const POLL_MS = 50;
@@ -28,7 +28,7 @@ export class ManagerGroup {
   constructor(bench: BenchLab) {
     this.#bench = bench;
     for (const { name } of bench.lab.nodes.filter((node) => node.role === "manager")) {
-      const channel = unixChannel(placesOf(bench.lab.name, name).socket);
+      const channel = unixChannel(labNodePaths(bench.lab.name, name).socket);
       this.#channels.push(channel);
       this.#ends.push({ name, control: createClient(ControlService, channel) });
     }
@@ -125,7 +125,7 @@ export class ManagerGroup {
   }
 
   async #leaderBy(end: ManagerEnd, signal: AbortSignal): Promise<ManagerEnd | undefined> {
-    const [answer] = await Promise.allSettled([gather(end.control.listNodes({ filters: [] }, { signal }))]);
+    const [answer] = await Promise.allSettled([collectPages(end.control.listNodes({ filters: [] }, { signal }))]);
     if (answer.status === "rejected") return undefined;
     const managers = answer.value.nodes.filter((node) => node.managerStatus !== undefined);
     const up = managers.filter((node) => node.managerStatus?.reachability === ManagerStatus_Reachability.REACHABLE);

@@ -7,7 +7,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-import { eventually } from "../../support/eventually.ts";
+import { spinUntil } from "../../support/eventually.ts";
 import { type LabNode, type LabTask, MeshLab, TARGET_PORT, inside } from "../../container/support/mesh-lab.ts";
 import type { BenchRow } from "../main.ts";
 import { median, rounded } from "./figures.ts";
@@ -47,7 +47,7 @@ async function serve(peer: { readonly pid: number }, port: number): Promise<void
   );
   const words = ["-t", `${peer.pid}`, "-n", ...FIRST, "nginx", "-p", home, "-c", config];
   servers.push(spawn("nsenter", words, { stdio: "inherit" }));
-  await eventually(() => inside(peer, "ss -Hltn").includes(`:${port} `));
+  await spinUntil(() => inside(peer, "ss -Hltn").includes(`:${port} `));
 }
 
 /** Requests a second. */

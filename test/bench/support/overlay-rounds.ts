@@ -9,7 +9,7 @@ import { join } from "node:path";
 
 import type { MeshPeer } from "../../container/support/mesh-peer.ts";
 import { APP, DIRECT, OverlayLab, inside } from "../../container/support/overlay-lab.ts";
-import { eventually } from "../../support/eventually.ts";
+import { spinUntil } from "../../support/eventually.ts";
 import type { BenchRow } from "../main.ts";
 import { median, rounded } from "./figures.ts";
 import { type Pair, dockerPair, overlayPair, plainPair, receiveOn } from "./overlay-layouts.ts";
@@ -29,7 +29,7 @@ const running = new Set<ChildProcess>();
 async function measure(name: string, pair: Pair): Promise<number> {
   // A server for one test: one that goes on takes its time to see that a client is done.
   const server = iperf(pair.server, { cpu: SERVER_CPU, words: ["-s", "-1"] });
-  await eventually(() => inside(pair.server, "ss -Hltn").includes(`:${PORT} `));
+  await spinUntil(() => inside(pair.server, "ss -Hltn").includes(`:${PORT} `));
   const client = iperf(pair.client, { cpu: 0, words: ["-c", pair.address, "-t", `${SECONDS}`, "-C", "cubic", "-J"] });
   const [said] = await Promise.all([client, server]);
   const told = JSON.parse(said) as { readonly end?: { readonly sum_received?: { readonly bits_per_second: number } } };

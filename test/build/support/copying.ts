@@ -7,7 +7,7 @@ import { Readable } from "node:stream";
 import { after } from "node:test";
 import { type FilesOptions, openBuildFiles } from "../../../agent/build/copy/files.ts";
 import { CopyWorkers } from "../../../agent/build/copy/thread.ts";
-import type { ContextSource, Copy, Onto } from "../../../agent/build/types.ts";
+import type { ContextSource, Copy, LayerBase } from "../../../agent/build/types.ts";
 import { writeTar } from "../../../deploy/demo-image/tar-writer.ts";
 import { systemClock as clock } from "../../../proto/base/clock.ts";
 import { silentLogger as logger } from "../../../proto/base/log.ts";
@@ -33,7 +33,7 @@ const PLAIN = {
 
 export type Files = Readonly<Record<string, string | Omit<TarMember, "path">>>;
 
-export interface Asked extends Partial<Copy & Onto>, Pick<FilesOptions, "secret" | "ssh"> {
+export interface Asked extends Partial<Copy & LayerBase>, Pick<FilesOptions, "secret" | "ssh"> {
   readonly files?: Files;
   readonly context?: ContextSource;
   readonly ignored?: readonly string[];

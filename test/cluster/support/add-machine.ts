@@ -2,7 +2,7 @@
 
 import { untilUp } from "../../../deploy/lab/cluster.ts";
 import { type LabNode, saveLab } from "../../../deploy/lab/lab.ts";
-import { plugNode } from "../../../deploy/lab/network.ts";
+import { connectNode } from "../../../deploy/lab/network.ts";
 import { startDaemon } from "../../../deploy/lab/process.ts";
 import { bound } from "./bound.ts";
 import type { TestLab } from "./test-lab.ts";
@@ -18,7 +18,7 @@ export async function addMachine(
   // Written down first, so that it is taken down with the lab.
   await saveLab(wider);
   lab.adopt(wider);
-  await plugNode(wider, node, bound());
+  await connectNode(wider, node, bound());
   await startDaemon(wider, change.advertised ? node : { ...node, address: "" });
   await untilUp(wider, node, bound());
   return node;

@@ -4,12 +4,12 @@ import { StoreChange_Action, type ControlService, type StoreChange } from "../..
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import {
-  type WholeNode,
-  type WholeService,
-  type WholeTask,
-  wholeNode,
-  wholeService,
-  wholeTask,
+  type NormalizedNode,
+  type NormalizedService,
+  type NormalizedTask,
+  normalizeNode,
+  normalizeService,
+  normalizeTask,
 } from "../../../proto/model/objects.ts";
 import { TaskState, taskStateName, wantsToRun } from "../../../proto/model/task-state.ts";
 import type { Client } from "../../../proto/rpc/methods.ts";
@@ -18,19 +18,19 @@ import { BOUND_MS, bound } from "./bound.ts";
 const RECONNECT_MS = 50;
 
 export class ClusterView {
-  readonly #nodes = new Map<string, WholeNode>();
-  readonly #services = new Map<string, WholeService>();
-  readonly #tasks = new Map<string, WholeTask>();
+  readonly #nodes = new Map<string, NormalizedNode>();
+  readonly #services = new Map<string, NormalizedService>();
+  readonly #tasks = new Map<string, NormalizedTask>();
 
   /** Of a service, in the order in which they were made. */
-  tasks(service: string): readonly WholeTask[] {
+  tasks(service: string): readonly NormalizedTask[] {
     return [...this.#tasks.values()]
       .filter((task) => task.serviceName === service)
       .sort((a, b) => a.slot - b.slot || a.generation - b.generation);
   }
 
   /** Those that are to run. */
-  wanted(service: string): readonly WholeTask[] {
+  wanted(service: string): readonly NormalizedTask[] {
     return this.tasks(service).filter((task) => wantsToRun(task.desiredState));
   }
 
@@ -40,22 +40,22 @@ export class ClusterView {
     return new Set(tasks.map(({ serviceName }) => serviceName));
   }
 
-  task(id: string): WholeTask | undefined {
+  task(id: string): NormalizedTask | undefined {
     return this.#tasks.get(id);
   }
 
-  service(name: string): WholeService | undefined {
+  service(name: string): NormalizedService | undefined {
     return [...this.#services.values()].find((service) => service.spec.name === name);
   }
 
   /** By host name; the newest where a machine joined twice. */
-  node(hostname: string): WholeNode | undefined {
+  node(hostname: string): NormalizedNode | undefined {
     return this.nodes()
       .filter((node) => node.description.hostname === hostname)
       .sort((a, b) => b.meta.createdAtMs - a.meta.createdAtMs)[0];
   }
 
-  nodes(): readonly WholeNode[] {
+  nodes(): readonly NormalizedNode[] {
     return [...this.#nodes.values()];
   }
 
@@ -65,9 +65,9 @@ export class ClusterView {
       if (gone) table.delete(value.id);
       else table.set(value.id, value);
     };
-    if (object?.$case === "node") put(this.#nodes, wholeNode(object.value));
-    else if (object?.$case === "service") put(this.#services, wholeService(object.value));
-    else if (object?.$case === "task") put(this.#tasks, wholeTask(object.value));
+    if (object?.$case === "node") put(this.#nodes, normalizeNode(object.value));
+    else if (object?.$case === "service") put(this.#services, normalizeService(object.value));
+    else if (object?.$case === "task") put(this.#tasks, normalizeTask(object.value));
   }
 
   /** One line for each object, for messages of failures. */

@@ -2,7 +2,7 @@
 // and every node's published port is called. All of it is compared with what the managers say.
 
 import assert from "node:assert/strict";
-import type { WholeTask } from "../../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
 import { type Ran, runProgram } from "./program.ts";
 import type { TestLab } from "./test-lab.ts";
@@ -132,7 +132,7 @@ export function urlOf(address: string, port = 80): string {
   return `http://${address.includes(":") ? `[${address}]` : address}:${port}/`;
 }
 
-function nameOf({ serviceName, slot, id }: WholeTask): string {
+function nameOf({ serviceName, slot, id }: NormalizedTask): string {
   return `${serviceName}.${slot}.${id}`;
 }
 

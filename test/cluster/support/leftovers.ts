@@ -2,7 +2,7 @@
 
 import { execFileSync } from "node:child_process";
 import { existsSync, globSync, readFileSync, readdirSync, statSync } from "node:fs";
-import { type Lab, placesOf } from "../../../deploy/lab/lab.ts";
+import { type Lab, labNodePaths } from "../../../deploy/lab/lab.ts";
 import { processesNaming, readIfThere } from "./processes.ts";
 
 /** What a node of a cluster has whether it runs containers or not: itself, its cable, its bridge, and its way into the mesh. */
@@ -11,7 +11,7 @@ const INTERFACES = ["lo", "eth0", "tsswarm0", "tsm0"];
 /** One line for each thing of a container that is still there. Empty where none runs and none is remembered. */
 export function leftovers(lab: Lab): readonly string[] {
   return lab.nodes.flatMap(({ name }) => {
-    const { stateDir, runDir, netns, cgroupParent } = placesOf(lab.name, name);
+    const { stateDir, runDir, netns, cgroupParent } = labNodePaths(lab.name, name);
     const interfaces = execFileSync("ip", ["-n", netns, "-o", "link"], { encoding: "utf8" }).trim().split("\n");
     return [
       ...entries(`${stateDir}/containers`),

@@ -2,7 +2,7 @@
 
 import { DEMO_IMAGE } from "../../../deploy/demo-image/shipped.ts";
 import { loadImage } from "../../../deploy/lab/cluster.ts";
-import { nodeOf, placesOf } from "../../../deploy/lab/lab.ts";
+import { nodeOf, labNodePaths } from "../../../deploy/lab/lab.ts";
 import { startNodes } from "../../../deploy/lab/up-down.ts";
 import { ApiClient } from "../../support/api-client.ts";
 import { bound } from "./bound.ts";
@@ -23,5 +23,5 @@ export async function openLoneMachine(name: string): Promise<LoneMachine> {
       await loadImage(plan, nodeOf(plan, "m1"), DEMO_IMAGE, bound());
     },
   });
-  return { lab, api: new ApiClient(placesOf(lab.lab.name, "m1").socket) };
+  return { lab, api: new ApiClient(labNodePaths(lab.lab.name, "m1").socket) };
 }

@@ -1,7 +1,7 @@
 // Runs Debian's python3-docker against a daemon of a lab, and counts the calls whose output it lost.
 
 import assert from "node:assert/strict";
-import { placesOf } from "../../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../../deploy/lab/lab.ts";
 import type { TestLab } from "./test-lab.ts";
 
 const SCRIPT = `
@@ -27,7 +27,7 @@ export interface SdkCalls {
 }
 
 export function dockerHost(lab: TestLab, node: string): string {
-  return `unix://${placesOf(lab.lab.name, node).runDir}/docker.sock`;
+  return `unix://${labNodePaths(lab.lab.name, node).runDir}/docker.sock`;
 }
 
 export async function lostOutputs(lab: TestLab, { count, kind, userAgent = "" }: SdkCalls): Promise<number> {

@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { placesOf } from "../../../deploy/lab/lab.ts";
-import type { WholeTask } from "../../../proto/model/objects.ts";
+import { labNodePaths } from "../../../deploy/lab/lab.ts";
+import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
 import { eventually } from "./bound.ts";
 import { DEMO } from "./eyes.ts";
@@ -19,13 +19,13 @@ const WRITER =
 export interface RestoreScene {
   readonly backup: string;
   /** As in the backup. */
-  readonly same: WholeTask;
+  readonly same: NormalizedTask;
   /** Restarted since. */
-  readonly again: WholeTask;
+  readonly again: NormalizedTask;
   /** Has a named volume, and another environment since. */
-  readonly db: WholeTask;
+  readonly db: NormalizedTask;
   /** Created since, with a network, a published port and an anonymous volume. */
-  readonly late: WholeTask;
+  readonly late: NormalizedTask;
 }
 
 /** `run` types a command on m1. The caller's own services are in the backup too. */
@@ -54,18 +54,18 @@ export async function changeAfterBackup(
 
 /** Starts m1's stopped daemon without these folders of its state. */
 export async function startWithout(lab: TestLab, folders: readonly string[]): Promise<void> {
-  for (const folder of folders) rmSync(`${placesOf(lab.lab.name, "m1").stateDir}/${folder}`, { recursive: true });
+  for (const folder of folders) rmSync(`${labNodePaths(lab.lab.name, "m1").stateDir}/${folder}`, { recursive: true });
   await lab.start("m1");
 }
 
 /** The task of the service that runs, once that is not `before`. */
-export function running(lab: TestLab, service: string, before?: WholeTask): Promise<WholeTask> {
+export function running(lab: TestLab, service: string, before?: NormalizedTask): Promise<NormalizedTask> {
   return lab.until((view) =>
     view.wanted(service).find(({ id, status }) => id !== before?.id && status.state === TaskState.RUNNING),
   );
 }
 
-export function isAlive(task: WholeTask): boolean {
+export function isAlive(task: NormalizedTask): boolean {
   return existsSync(inside(task, "/"));
 }
 
@@ -90,6 +90,6 @@ export async function assertApplies(lab: TestLab, { db, late, same }: RestoreSce
   assert.equal(await lab.run("system", "restore", "--status"), "No restore is waiting to be applied.\n");
 }
 
-function inside(task: WholeTask, path: string): string {
+function inside(task: NormalizedTask, path: string): string {
   return `/proc/${task.status.container?.pid}/root${path}`;
 }

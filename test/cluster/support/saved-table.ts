@@ -1,12 +1,12 @@
 // The network table that a node has on its disk: what its next daemon begins with.
 
 import { existsSync, readFileSync } from "node:fs";
-import { type Lab, placesOf } from "../../../deploy/lab/lab.ts";
+import { type Lab, labNodePaths } from "../../../deploy/lab/lab.ts";
 import { NetworkTableMessage } from "../../../proto/gen/networks.ts";
-import type { WholeTask } from "../../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../../proto/model/objects.ts";
 
-export function savedTableLeadsTo(lab: Lab, node: string, tasks: readonly WholeTask[]): boolean {
-  const path = `${placesOf(lab.name, node).stateDir}/network/table`;
+export function savedTableLeadsTo(lab: Lab, node: string, tasks: readonly NormalizedTask[]): boolean {
+  const path = `${labNodePaths(lab.name, node).stateDir}/network/table`;
   const changes = existsSync(path) ? NetworkTableMessage.decode(readFileSync(path)).changes : [];
   const serving = changes.flatMap(({ item }) =>
     item?.$case === "endpoint" && item.value.serving ? item.value.taskId : [],

@@ -1,6 +1,6 @@
 // Shell scripts in containers of a lab's first node, through Docker's API.
 
-import { placesOf } from "../../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../../deploy/lab/lab.ts";
 import { ApiClient, demultiplex } from "../../support/api-client.ts";
 import type { TestLab } from "./test-lab.ts";
 
@@ -8,7 +8,7 @@ export class Scripts {
   readonly api: ApiClient;
 
   constructor(lab: TestLab) {
-    this.api = new ApiClient(placesOf(lab.lab.name, "m1").socket);
+    this.api = new ApiClient(labNodePaths(lab.lab.name, "m1").socket);
   }
 
   /** Answers the id. `host` is Docker's HostConfig, `config` the rest. */

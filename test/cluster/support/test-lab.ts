@@ -7,14 +7,14 @@ import { existsSync } from "node:fs";
 import { mkdir, rm } from "node:fs/promises";
 import { after } from "node:test";
 import { untilUp } from "../../../deploy/lab/cluster.ts";
-import { LAB_NETWORK, type Lab, labDir, listLabs, nodeOf, placesOf, planLab } from "../../../deploy/lab/lab.ts";
+import { LAB_NETWORK, type Lab, labDir, listLabs, nodeOf, labNodePaths, planLab } from "../../../deploy/lab/lab.ts";
 import { type Direction, cutNode, healNode } from "../../../deploy/lab/network.ts";
 import { BIN_DIR, daemonPid, killDaemon, powerOff, startDaemon } from "../../../deploy/lab/process.ts";
 import { labDown, labUp } from "../../../deploy/lab/up-down.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import { ControlService } from "../../../proto/gen/control.ts";
 import { LocalService } from "../../../proto/gen/local.ts";
-import type { WholeTask } from "../../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
 import { createClient } from "../../../proto/rpc/call.ts";
 import { type RpcChannel, unixChannel } from "../../../proto/rpc/channel.ts";
@@ -104,9 +104,9 @@ export class TestLab {
 
   /** A program in the node's network. */
   on(node: string, words: readonly string[], options: RunOptions = {}): Promise<Ran> {
-    return runProgram(["nsenter", `--net=/run/netns/${placesOf(this.#lab.name, node).netns}`, "--", ...words], {
+    return runProgram(["nsenter", `--net=/run/netns/${labNodePaths(this.#lab.name, node).netns}`, "--", ...words], {
       ...options,
-      env: { TSSWARM_HOST: `unix://${placesOf(this.#lab.name, node).socket}`, ...options.env },
+      env: { TSSWARM_HOST: `unix://${labNodePaths(this.#lab.name, node).socket}`, ...options.env },
     });
   }
 
@@ -140,7 +140,7 @@ export class TestLab {
   }
 
   /** The tasks of a service once `count` of them run and no other is wanted. */
-  untilRunning(service: string, count: number): Promise<readonly WholeTask[]> {
+  untilRunning(service: string, count: number): Promise<readonly NormalizedTask[]> {
     return this.until((view) => {
       const wanted = view.wanted(service);
       const running = wanted.filter(
@@ -205,7 +205,7 @@ export class TestLab {
   #channel(node: string): RpcChannel {
     const known = this.#channels.get(node);
     if (known !== undefined) return known;
-    const channel = unixChannel(placesOf(this.#lab.name, node).socket);
+    const channel = unixChannel(labNodePaths(this.#lab.name, node).socket);
     this.#channels.set(node, channel);
     return channel;
   }

@@ -2,7 +2,7 @@
 // is plugged into the lab's switch, so that it reaches published ports and nothing else.
 
 import { execFileSync } from "node:child_process";
-import { placesOf, switchNamespace } from "../../../deploy/lab/lab.ts";
+import { labNodePaths, switchNamespace } from "../../../deploy/lab/lab.ts";
 import { ApiClient } from "../../support/api-client.ts";
 import { type LoneMachine, openLoneMachine } from "./lone-machine.ts";
 import { type TestLabOptions, openTestLab } from "./test-lab.ts";
@@ -21,7 +21,7 @@ export async function openTestcontainers(name: string, cluster?: Omit<TestLabOpt
     throw new Error("this Node cannot replace its process");
   }
   const lab = cluster === undefined ? (await openLoneMachine(name)).lab : await openTestLab({ name, ...cluster });
-  const api = new ApiClient(placesOf(lab.lab.name, "m1").socket);
+  const api = new ApiClient(labNodePaths(lab.lab.name, "m1").socket);
   const hub = switchNamespace(lab.lab.name);
   for (const line of [
     `link add eth0 up type veth peer name tests netns ${hub}`,

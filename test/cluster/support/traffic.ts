@@ -5,11 +5,11 @@ import { type ChildProcessByStdio, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";
 import { fileURLToPath } from "node:url";
-import { placesOf } from "../../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../../deploy/lab/lab.ts";
 import { isCurrentVersion } from "../../../manager/placement/task-version.ts";
 import { replicasOf } from "../../../proto/model/service-mode.ts";
-import { TaskState, isEnded } from "../../../proto/model/task-state.ts";
-import { isPaused, isUnderWay } from "../../../proto/model/update-plan.ts";
+import { TaskState, isTerminal } from "../../../proto/model/task-state.ts";
+import { isPaused, isUpdateInProgress } from "../../../proto/model/update-plan.ts";
 import { eventually } from "./bound.ts";
 import type { TestLab } from "./test-lab.ts";
 import type { Outcome } from "./traffic-worker.ts";
@@ -32,7 +32,7 @@ export class Traffic {
   }
 
   static fromNode(lab: TestLab, { node, url }: { readonly node: string; readonly url: string }): Traffic {
-    return new Traffic(`/run/netns/${placesOf(lab.lab.name, node).netns}`, url);
+    return new Traffic(`/run/netns/${labNodePaths(lab.lab.name, node).netns}`, url);
   }
 
   static fromContainer(pid: number, url: string): Traffic {
@@ -62,8 +62,8 @@ export class Traffic {
 export async function untilUpdated(lab: TestLab, name: string): Promise<void> {
   const status = await lab.until((view) => {
     const service = view.service(name);
-    if (service === undefined || isUnderWay(service.updateStatus)) return undefined;
-    const live = view.tasks(name).filter((task) => !isEnded(task.status.state));
+    if (service === undefined || isUpdateInProgress(service.updateStatus)) return undefined;
+    const live = view.tasks(name).filter((task) => !isTerminal(task.status.state));
     const isDone =
       live.length === replicasOf(service.spec) &&
       live.every((task) => task.status.state === TaskState.RUNNING && isCurrentVersion(task, service));

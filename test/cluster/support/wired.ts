@@ -1,6 +1,6 @@
 // People's containers on one node of a lab, for tests of networks: each is the demo's HTTP server, which says its name and who called.
 
-import { placesOf } from "../../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../../deploy/lab/lab.ts";
 import { ApiClient, demultiplex } from "../../support/api-client.ts";
 import { eventually } from "./bound.ts";
 import { DEMO } from "./eyes.ts";
@@ -24,7 +24,7 @@ export class Wired {
   readonly api: ApiClient;
 
   constructor(lab: TestLab, node: string) {
-    this.api = new ApiClient(placesOf(lab.lab.name, node).socket);
+    this.api = new ApiClient(labNodePaths(lab.lab.name, node).socket);
   }
 
   async network(Name: string, more: object = {}): Promise<void> {

@@ -8,10 +8,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 
-import { NodeNetwork } from "../../../agent/index.ts";
+import { DefaultBridge } from "../../../agent/index.ts";
 import { type Logger, createLogger } from "../../../proto/base/log.ts";
 import { PortConfig, PortConfig_Protocol, PortConfig_PublishMode } from "../../../proto/gen/specs.ts";
-import { eventually } from "../../support/eventually.ts";
+import { spinUntil } from "../../support/eventually.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 import { Peer } from "./network-peer.ts";
 
@@ -51,7 +51,7 @@ export class BridgeLab {
   readonly linksBefore: string = sh("ip -br link show");
   readonly outside: Peer;
   clock: ManualClock = new ManualClock();
-  network: NodeNetwork;
+  network: DefaultBridge;
   readonly #logger: Logger = createLogger({
     component: "network",
     level: "info",
@@ -79,7 +79,7 @@ export class BridgeLab {
     );
     // The kernel gives both ends their link-local addresses a moment after the wire is up, and tries them out first.
     const usable = "ip -6 -o addr show scope link -tentative";
-    await eventually(() => [sh(usable), inside(outside.pid, usable)].every((addresses) => addresses !== ""));
+    await spinUntil(() => [sh(usable), inside(outside.pid, usable)].every((addresses) => addresses !== ""));
     await outside.serve({ protocol: "tcp", port: 7000, name: "outside" });
     await outside.serve({ protocol: "udp", port: 7000, name: "outside" });
     await lab.network.start(bound());
@@ -120,11 +120,11 @@ export class BridgeLab {
   async check(): Promise<void> {
     assert.equal(this.clock.pending, 1, "one check is waited for");
     await this.clock.advance(CHECK_MS);
-    await eventually(() => this.clock.pending === 1);
+    await spinUntil(() => this.clock.pending === 1);
   }
 
-  #makeNetwork(): NodeNetwork {
-    return new NodeNetwork({ dir: this.dir, clock: this.clock, logger: this.#logger });
+  #makeNetwork(): DefaultBridge {
+    return new DefaultBridge({ dir: this.dir, clock: this.clock, logger: this.#logger });
   }
 }
 

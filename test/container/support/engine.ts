@@ -9,7 +9,7 @@ import {
   EventBus,
   type ExecConfig,
   LocalVolumes,
-  createCompose,
+  createPreparer,
 } from "../../../agent/index.ts";
 import { openContainerRuntime } from "../../../native/index.ts";
 import { systemClock as clock } from "../../../proto/base/clock.ts";
@@ -58,7 +58,7 @@ export async function openEngine(bed: TestBed, state: string): Promise<TestEngin
     runtime: openContainerRuntime({ clock }),
     images: { provide: () => Promise.resolve(image) },
     image: () => Promise.resolve(image),
-    compose: createCompose({}),
+    compose: createPreparer({}),
     hostname: "w1",
     dir: join(bed.base, state, "engine"),
     runDir: bed.runDir,

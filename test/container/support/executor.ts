@@ -1,11 +1,11 @@
 // What makes tasks on a test's ground: the real runtime, one image, and no network, which has tests of its own.
 
 import { join } from "node:path";
-import { CapsuleFolder } from "../../../agent/task/capsules.ts";
-import { createCompose } from "../../../agent/container/compose.ts";
+import { CapsuleStore } from "../../../agent/task/capsules.ts";
+import { createPreparer } from "../../../agent/container/compose.ts";
 import { ContainerExecutor } from "../../../agent/task/executor.ts";
 import type { ContainerImage, ContainerNetwork } from "../../../agent/container/parts.ts";
-import type { TaskParts } from "../../../agent/task/parts.ts";
+import type { TaskDeps } from "../../../agent/task/parts.ts";
 import { openContainerRuntime } from "../../../native/index.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
@@ -24,14 +24,14 @@ export const noNetwork: ContainerNetwork = {
 /** As a daemon that starts on this machine has it; `image` is what every name stands for. */
 export function makeExecutor(
   bed: TestBed,
-  { image, ...parts }: { readonly image: ContainerImage } & Pick<TaskParts, "volumes"> & Partial<TaskParts>,
+  { image, ...parts }: { readonly image: ContainerImage } & Pick<TaskDeps, "volumes"> & Partial<TaskDeps>,
 ): ContainerExecutor {
   return new ContainerExecutor({
     runtime: openContainerRuntime({ clock: systemClock }),
     images: { provide: () => Promise.resolve(image) },
     network: noNetwork,
-    compose: createCompose({}),
-    capsules: new CapsuleFolder({ dir: join(bed.base, "capsules"), clock: systemClock, logger: silentLogger }),
+    compose: createPreparer({}),
+    capsules: new CapsuleStore({ dir: join(bed.base, "capsules"), clock: systemClock, logger: silentLogger }),
     hostname: "w1",
     node: { hostname: "w1", platform: { architecture: "amd64", os: "linux" } },
     dir: join(bed.base, "containers"),

@@ -7,7 +7,7 @@ import type { NetworkTable, TableChanges } from "../../../agent/network/part.ts"
 import { systemClock } from "../../../proto/base/clock.ts";
 import { createLogger } from "../../../proto/base/log.ts";
 import type { EndpointEntry, NetworkEntry, NodeEntry, ServiceEntry } from "../../../proto/gen/networks.ts";
-import { ownPorts } from "../../../proto/model/own-ports.ts";
+import { reservedPorts } from "../../../proto/model/own-ports.ts";
 import { answerCalls } from "./remote.ts";
 
 export interface MeshRows {
@@ -98,7 +98,7 @@ answerCalls({
       logger,
       nodeId,
       dataPath,
-      ownPorts: ownPorts({ listeners: [], dataPathPort: 0 }),
+      ownPorts: reservedPorts({ listeners: [], dataPathPort: 0 }),
     });
     await mesh.start(tableOf(rows), bound());
   },

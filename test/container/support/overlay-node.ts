@@ -2,14 +2,14 @@
 // and is told what a daemon would tell it.
 
 import { NetworkWorker } from "../../../native/index.ts";
-import { Direct, Macvlans, Overlay, VirtualAddresses } from "../../../agent/index.ts";
-import type { NetworkPart, NetworkTable, TableChanges } from "../../../agent/network/part.ts";
+import { DirectNetworks, Macvlans, Overlay, VirtualAddresses } from "../../../agent/index.ts";
+import type { NetworkComponent, NetworkTable, TableChanges } from "../../../agent/network/part.ts";
 import type { MeshAttach, MeshNodeStart, MeshRows } from "./mesh-node.ts";
 import { answerCalls } from "./remote.ts";
 
 const NONE: TableChanges = { networks: new Set(), nodes: new Set(), services: new Set(), endpoints: new Set() };
 const worker = new NetworkWorker();
-let parts: readonly NetworkPart[] = [];
+let parts: readonly NetworkComponent[] = [];
 
 function bound(): AbortSignal {
   return AbortSignal.timeout(60_000);
@@ -30,7 +30,7 @@ answerCalls({
     parts = [
       // One node of the two as if its kernel made no macvlan devices, and handed no packets over.
       new Overlay({ worker, dir, nodeId, dataPath, ...(nodeId === "n2" ? { hasMacvlan: false } : {}) }),
-      new Direct({ worker, nodeId, dataPath }),
+      new DirectNetworks({ worker, nodeId, dataPath }),
       new Macvlans({ worker }),
       new VirtualAddresses({ worker, nodeId, ...(nodeId === "n2" ? { hasQueue: false } : {}) }),
     ];

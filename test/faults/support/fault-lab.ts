@@ -1,14 +1,14 @@
 // A lab of several managers and one worker for fault tests: its leader, its state at rest, and the proof that tasks were not touched.
 
 import assert from "node:assert/strict";
-import { nodeOf, placesOf } from "../../../deploy/lab/lab.ts";
+import { nodeOf, labNodePaths } from "../../../deploy/lab/lab.ts";
 import { daemonPid, startDaemon } from "../../../deploy/lab/process.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import { ManagerStatus_Reachability } from "../../../proto/gen/objects.ts";
 import { ControlService } from "../../../proto/gen/control.ts";
 import { createClient } from "../../../proto/rpc/call.ts";
 import { unixChannel } from "../../../proto/rpc/channel.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import { eventually } from "../../cluster/support/bound.ts";
 import { type TestLab, openTestLab } from "../../cluster/support/test-lab.ts";
 import { type Counts, Workload } from "./workload.ts";
@@ -92,11 +92,11 @@ export class FaultLab {
   }
 
   socket(name: string): string {
-    return placesOf(this.lab.lab.name, name).socket;
+    return labNodePaths(this.lab.lab.name, name).socket;
   }
 
   stateDir(name: string): string {
-    return placesOf(this.lab.lab.name, name).stateDir;
+    return labNodePaths(this.lab.lab.name, name).stateDir;
   }
 
   /** Starts a daemon without waiting for its answer: it may need the others. */
@@ -121,7 +121,7 @@ export class FaultLab {
     try {
       const control = createClient(ControlService, channel);
       const options = { signal: AbortSignal.timeout(3_000), timeoutMs: 2_500 };
-      const [answer] = await Promise.allSettled([gather(control.listNodes({ filters: [] }, options))]);
+      const [answer] = await Promise.allSettled([collectPages(control.listNodes({ filters: [] }, options))]);
       if (answer.status === "rejected") return undefined;
       const managers = answer.value.nodes.filter((node) => node.managerStatus !== undefined);
       const isUp = ManagerStatus_Reachability.REACHABLE;

@@ -10,7 +10,7 @@ import { ServiceSpec, TaskSpec } from "../../../proto/gen/specs.ts";
 import { createClient } from "../../../proto/rpc/call.ts";
 import { type RpcChannel, unixChannel } from "../../../proto/rpc/channel.ts";
 import type { Client } from "../../../proto/rpc/methods.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Model, type Operation, checkLinearizable } from "../../support/linearizability.ts";
 
 type Control = Client<typeof ControlService>;
@@ -92,7 +92,7 @@ export class Workload {
     try {
       for (const { control } of this.#ends) {
         for (let register = 0; register < REGISTERS; register += 1) await again(() => this.#read(control, register));
-        const { services } = await again(() => gather(control.listServices({ filters: [] }, call())));
+        const { services } = await again(() => collectPages(control.listServices({ filters: [] }, call())));
         const there = new Set(services.map(({ service }) => service?.spec?.name));
         const lost = this.#created.filter((name) => !there.has(name));
         assert.deepEqual(lost, [], "services whose creation was acknowledged are gone");

@@ -2,7 +2,7 @@
 // code and an index for each list: "task.container.mounts.0.target".
 
 import { ServiceSpec } from "../../../proto/gen/specs.ts";
-import { type WholeServiceSpec, wholeServiceSpec } from "../../../proto/model/objects.ts";
+import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
 
 /** By path. */
 export type Values = Readonly<Record<string, unknown>>;
@@ -19,19 +19,19 @@ export interface Change {
 }
 
 export interface Step extends Change {
-  readonly before: WholeServiceSpec;
-  readonly after: WholeServiceSpec;
+  readonly before: NormalizedServiceSpec;
+  readonly after: NormalizedServiceSpec;
 }
 
-export function specWith(values: Values, from: object = {}): WholeServiceSpec {
+export function specWith(values: Values, from: object = {}): NormalizedServiceSpec {
   const partial = Object.entries(values).reduce<unknown>(
     (spec, [path, value]) => set(spec, path.split("."), value),
     from,
   );
-  return wholeServiceSpec(ServiceSpec.fromPartial(partial as ServiceSpec));
+  return normalizeServiceSpec(ServiceSpec.fromPartial(partial as ServiceSpec));
 }
 
-export function stepsOf(first: WholeServiceSpec, changes: readonly Change[]): readonly Step[] {
+export function stepsOf(first: NormalizedServiceSpec, changes: readonly Change[]): readonly Step[] {
   let current = first;
   return changes.map((change) => {
     const before = current;
@@ -41,7 +41,7 @@ export function stepsOf(first: WholeServiceSpec, changes: readonly Change[]): re
   });
 }
 
-export function valueAt(spec: WholeServiceSpec, path: string): unknown {
+export function valueAt(spec: NormalizedServiceSpec, path: string): unknown {
   return path.split(".").reduce<unknown>((part, name) => (part as Values | undefined)?.[name], spec);
 }
 

@@ -5,8 +5,8 @@ import { Readable } from "node:stream";
 import { stringify } from "yaml";
 import { Fields } from "../../../deploy/docker/fields.ts";
 import type { Json } from "../../../deploy/docker/json.ts";
-import { extended } from "../../../deploy/docker/swarm/api-json.ts";
-import type { WholeAnswer } from "../../../deploy/engine-api/http/answer.ts";
+import { mergeJson } from "../../../deploy/docker/swarm/api-json.ts";
+import type { BufferedResponse } from "../../../deploy/engine-api/http/answer.ts";
 import { Query } from "../../../deploy/engine-api/http/query.ts";
 import type { ApiRequest } from "../../../deploy/engine-api/http/request.ts";
 import type { Backend } from "../../../deploy/engine-api/route.ts";
@@ -17,7 +17,7 @@ import { FileKind } from "../../../proto/gen/files.ts";
 import { VersionResponse } from "../../../proto/gen/local.ts";
 import { FileSpec } from "../../../proto/gen/specs.ts";
 import { VERSION } from "../../../proto/model/levels.ts";
-import type { WholeServiceSpec } from "../../../proto/model/objects.ts";
+import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { LOCAL } from "../../support/network-control.ts";
 import { runCommand } from "../../support/run-command.ts";
 import { StackCluster } from "../../support/stack-cluster.ts";
@@ -52,8 +52,8 @@ export function combined(...all: readonly Requests[]): Requests {
     ...base,
     ...over,
     cli: [...(base.cli ?? []), ...(over.cli ?? [])],
-    api: extended(base.api ?? {}, over.api ?? {}),
-    stack: extended(base.stack ?? {}, over.stack ?? {}),
+    api: mergeJson(base.api ?? {}, over.api ?? {}),
+    stack: mergeJson(base.stack ?? {}, over.stack ?? {}),
   }));
 }
 
@@ -79,7 +79,7 @@ export class ServiceCluster extends StackCluster {
   }
 
   /** The stored spec of the only service, without the labels that tie it to a stack. */
-  get spec(): WholeServiceSpec {
+  get spec(): NormalizedServiceSpec {
     const [service] = this.fake.view.services.all();
     if (service === undefined) throw new Error("no service is stored");
     const own = (labels: Readonly<Record<string, string>>) =>
@@ -90,7 +90,7 @@ export class ServiceCluster extends StackCluster {
   }
 
   /** Throws Rejected. */
-  async create(frontEnd: FrontEnd, requests: Requests): Promise<WholeServiceSpec> {
+  async create(frontEnd: FrontEnd, requests: Requests): Promise<NormalizedServiceSpec> {
     const { api, cli = [], cliArgs = ["web:1"], cliUpdate } = combined(BASE, requests);
     if (frontEnd === "cli") {
       await this.run(["service", "create", "-d", ...cli, ...cliArgs]);
@@ -144,7 +144,7 @@ export class ServiceCluster extends StackCluster {
     };
     try {
       const answer = await SERVICE_ROUTES[route]?.(request as unknown as ApiRequest, backend as unknown as Backend);
-      const { Warnings } = JSON.parse((answer as WholeAnswer).body) as { Warnings: string[] | null };
+      const { Warnings } = JSON.parse((answer as BufferedResponse).body) as { Warnings: string[] | null };
       this.warnings += Warnings?.join("\n") ?? "";
     } catch (error) {
       throw isSwarmError(error, "InvalidArgument") ? new Rejected(error.message) : error;
@@ -152,6 +152,6 @@ export class ServiceCluster extends StackCluster {
   }
 }
 
-export async function created(frontEnd: FrontEnd, requests: Requests): Promise<WholeServiceSpec> {
+export async function created(frontEnd: FrontEnd, requests: Requests): Promise<NormalizedServiceSpec> {
   return (await ServiceCluster.start()).create(frontEnd, requests);
 }

@@ -2,7 +2,7 @@
 // comes from the commands that were sent, not from the status that the managers keep.
 
 import { UpdateStatus_State } from "../../../proto/gen/objects.ts";
-import type { WholeTask } from "../../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { type Change, created, missingOf, slotOf, titleOf, wanted } from "./change.ts";
 import { releaseOf } from "./specs.ts";
 import type { TrackRecord } from "./track-record.ts";
@@ -14,7 +14,7 @@ export function checkCanary(change: Change, { proven, acceptable }: TrackRecord,
   const { before, after, count, fail, view } = change;
   const { image } = after.service.spec.task.container;
   const { image: earlier } = before.service.spec.task.container;
-  const isCanary = (task: WholeTask): boolean => task.spec.container.image === image;
+  const isCanary = (task: NormalizedTask): boolean => task.spec.container.image === image;
   // Another update or a rollback ends a canary, and so does an update that had no slot to hold back.
   if (earlier !== image) canaries.delete(earlier);
   if (after.service.updateStatus?.state === UpdateStatus_State.COMPLETED) canaries.delete(image);

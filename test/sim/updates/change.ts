@@ -5,16 +5,21 @@ import type { ReadTx } from "../../../manager/store/tx.ts";
 import { NodeStatus_State, UpdateStatus_State } from "../../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { versionId } from "../../../proto/model/files.ts";
-import type { WholeNode, WholeService, WholeTask, WholeTaskSpec } from "../../../proto/model/objects.ts";
+import type {
+  NormalizedNode,
+  NormalizedService,
+  NormalizedTask,
+  NormalizedTaskSpec,
+} from "../../../proto/model/objects.ts";
 import { TaskState, wantsToRun } from "../../../proto/model/task-state.ts";
 import type { Containers, Moment } from "./containers.ts";
 import type { Situation } from "./situations.ts";
 import { isGood, releaseOf } from "./specs.ts";
 
 export interface Snapshot {
-  readonly service: WholeService;
-  readonly tasks: ReadonlyMap<string, WholeTask>;
-  readonly nodes: ReadonlyMap<string, WholeNode>;
+  readonly service: NormalizedService;
+  readonly tasks: ReadonlyMap<string, NormalizedTask>;
+  readonly nodes: ReadonlyMap<string, NormalizedNode>;
 }
 
 export interface Change {
@@ -28,35 +33,35 @@ export interface Change {
   readonly fail: (check: string, sentence: string) => void;
 }
 
-export function wanted({ tasks }: Snapshot): readonly WholeTask[] {
+export function wanted({ tasks }: Snapshot): readonly NormalizedTask[] {
   return [...tasks.values()].filter(({ desiredState }) => wantsToRun(desiredState));
 }
 
-export function created({ before, after }: Change): readonly WholeTask[] {
+export function created({ before, after }: Change): readonly NormalizedTask[] {
   return wanted(after).filter(({ id }) => !before.tasks.has(id));
 }
 
-export function slotOf({ slot, nodeId }: WholeTask): string {
+export function slotOf({ slot, nodeId }: NormalizedTask): string {
   return slot === 0 ? nodeId : String(slot);
 }
 
-export function titleOf(task: WholeTask): string {
+export function titleOf(task: NormalizedTask): string {
   return `task ${task.serviceName}.${slotOf(task)} (${task.id}, ${releaseOf(task.spec)})`;
 }
 
 /** It is of a good release and runs, and the managers know that. */
-export function isHealthy({ containers }: Change, { id, spec, status }: WholeTask): boolean {
+export function isHealthy({ containers }: Change, { id, spec, status }: NormalizedTask): boolean {
   return isGood(spec) && status.state === TaskState.RUNNING && containers.stateOf(id) === TaskState.RUNNING;
 }
 
 /** May the node keep the tasks that it has? */
-export function keepsTasks(node: WholeNode | undefined): boolean {
+export function keepsTasks(node: NormalizedNode | undefined): boolean {
   const isUp = node !== undefined && node.status.state !== NodeStatus_State.DOWN;
   return isUp && node.spec.availability !== NodeSpec_Availability.DRAIN;
 }
 
 /** Can the node start a task, as far as the managers know? */
-export function takesTasks(node: WholeNode | undefined): boolean {
+export function takesTasks(node: NormalizedNode | undefined): boolean {
   const isReady = node?.status.state === NodeStatus_State.READY && !node.description.diskNearlyFull;
   return isReady && node.spec.availability === NodeSpec_Availability.ACTIVE;
 }
@@ -72,7 +77,7 @@ export function reactionOf({ before, after }: Change): "rollback" | "pause" | un
 }
 
 /** The networks, secrets and configs that the spec refers to and that do not exist. */
-export function missingOf(view: ReadTx, { container, networks }: WholeTaskSpec): readonly string[] {
+export function missingOf(view: ReadTx, { container, networks }: NormalizedTaskSpec): readonly string[] {
   const files = (noun: "secret" | "config"): readonly string[] =>
     container[`${noun}s`]
       .filter((file) => view[`${noun}s`].get(file.id) === undefined || !view.fileVersions.get(versionId(file)))

@@ -2,9 +2,9 @@
 
 import type { ReadTx } from "../../../manager/store/tx.ts";
 import { UpdateStatus_State } from "../../../proto/gen/objects.ts";
-import type { WholeTaskSpec } from "../../../proto/model/objects.ts";
+import type { NormalizedTaskSpec } from "../../../proto/model/objects.ts";
 import { replicasOf } from "../../../proto/model/service-mode.ts";
-import { isUnderWay } from "../../../proto/model/update-plan.ts";
+import { isUpdateInProgress } from "../../../proto/model/update-plan.ts";
 import { type Canaries, checkCanary } from "./canary-checks.ts";
 import type { Change, Snapshot } from "./change.ts";
 import type { Containers, Moment } from "./containers.ts";
@@ -48,7 +48,7 @@ export class UpdateChecks {
     this.situations[situation] = (this.situations[situation] ?? 0) + 1;
   }
 
-  provenOf(serviceId: string): WholeTaskSpec | undefined {
+  provenOf(serviceId: string): NormalizedTaskSpec | undefined {
     return this.#watched.get(serviceId)?.record.proven;
   }
 
@@ -59,7 +59,7 @@ export class UpdateChecks {
     const now = this.#parts.now();
     const nodes = new Map(view.nodes.all().map((node) => [node.id, node]));
     const services = view.services.all().filter(({ pendingDelete }) => !pendingDelete);
-    if (now.elections > this.#elections && services.some(({ updateStatus }) => isUnderWay(updateStatus)))
+    if (now.elections > this.#elections && services.some(({ updateStatus }) => isUpdateInProgress(updateStatus)))
       this.count("elections during an update");
     this.#elections = now.elections;
     for (const service of services) {
@@ -89,7 +89,7 @@ export class UpdateChecks {
     const [before, after] = [change.before.service, change.after.service];
     if (releaseOf(before.spec.task) !== releaseOf(after.spec.task)) watched.wasScaled = false;
     else if (replicasOf(before.spec) !== replicasOf(after.spec)) watched.wasScaled = true;
-    if (isUnderWay(before.updateStatus) && after.updateStatus?.state === UpdateStatus_State.COMPLETED)
+    if (isUpdateInProgress(before.updateStatus) && after.updateStatus?.state === UpdateStatus_State.COMPLETED)
       this.count("completed updates");
   }
 }

@@ -9,9 +9,9 @@ import type { Random } from "../../../proto/base/random.ts";
 import { SteerUpdateRequest_Action as Steer, type UpdateServiceRequest } from "../../../proto/gen/control.ts";
 import { UpdateConfig_Order } from "../../../proto/gen/specs.ts";
 import { StackService, StackSpec } from "../../../proto/gen/stacks.ts";
-import type { WholeService, WholeServiceSpec } from "../../../proto/model/objects.ts";
-import { isPaused, isUnderWay } from "../../../proto/model/update-plan.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { isPaused, isUpdateInProgress } from "../../../proto/model/update-plan.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import { stackMessages } from "../../../proto/rpc/stack-messages.ts";
 import { LOCAL } from "../../support/network-control.ts";
 import type { Running } from "../machine.ts";
@@ -68,11 +68,11 @@ export class Commands {
     await (name === IN_STACK ? this.#deploy(leader, spec) : createService(this.#deps(leader.store), { spec }, LOCAL));
   }
 
-  async #send(leader: Running, service: WholeService): Promise<void> {
+  async #send(leader: Running, service: NormalizedService): Promise<void> {
     const { store } = leader;
     const random = this.#random;
     const { id, spec, updateStatus: status } = service;
-    const command = pick(random, isUnderWay(status) || isPaused(status) ? IN_UPDATE : AT_REST);
+    const command = pick(random, isUpdateInProgress(status) || isPaused(status) ? IN_UPDATE : AT_REST);
     this.#trace(`[${spec.name}] command: ${command}`);
     switch (command) {
       case "update":
@@ -80,7 +80,7 @@ export class Commands {
         const next = await this.#release(store, spec, drawKind(spec.name, random));
         const canary = command === "canary" ? random.int(1, 3) : undefined;
         if (canary !== undefined) this.#checks.canaries.set(next.task.container.image, canary);
-        if (isUnderWay(status)) this.#checks.count("updates during another update");
+        if (isUpdateInProgress(status)) this.#checks.count("updates during another update");
         if (spec.name === IN_STACK && canary === undefined && random.float() < 0.5) return this.#deploy(leader, next);
         return this.#update(store, id, { spec: next, canary });
       }
@@ -108,7 +108,7 @@ export class Commands {
   }
 
   /** Tries to remove what the previous release and the last working one refer to. */
-  async #removeEarlier(store: Store, { id, previousSpec, spec }: WholeService): Promise<void> {
+  async #removeEarlier(store: Store, { id, previousSpec, spec }: NormalizedService): Promise<void> {
     const current = new Set(resourcesOf(spec.task).map((resource) => resource.id));
     const proven = this.#checks.provenOf(id);
     for (const task of [proven, previousSpec?.task])
@@ -122,7 +122,7 @@ export class Commands {
       }
   }
 
-  async #release(store: Store, spec: WholeServiceSpec, kind: string): Promise<WholeServiceSpec> {
+  async #release(store: Store, spec: NormalizedServiceSpec, kind: string): Promise<NormalizedServiceSpec> {
     const number = (this.#releases += 1);
     return withRelease(spec, { kind, number, uses: await createResources(this.#deps(store), number) }, this.#random);
   }
@@ -132,14 +132,14 @@ export class Commands {
     await updateService(this.#deps(store), { id, version, spec: undefined, ...request }, LOCAL);
   }
 
-  async #deploy({ leading }: Running, spec: WholeServiceSpec): Promise<void> {
+  async #deploy({ leading }: Running, spec: NormalizedServiceSpec): Promise<void> {
     if (leading === undefined) return;
     const stack = { ...StackSpec.create({ name: STACK }), services: [{ ...StackService.create(), spec }] };
     const messages = stackMessages(stack, {
       requestId: spec.task.container.image.replace(":", "-"),
       timeoutMs: 40_000,
     });
-    await gather(leading.control.deployStack(messages, LOCAL));
+    await collectPages(leading.control.deployStack(messages, LOCAL));
     this.#checks.count("stack deploys");
   }
 

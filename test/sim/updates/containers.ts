@@ -1,7 +1,7 @@
 // What the workers of `--updates` really ran, and for how long. Agents write here before a manager hears of it.
 
 import type { Task } from "../../../proto/gen/objects.ts";
-import { TaskState, isEnded } from "../../../proto/model/task-state.ts";
+import { TaskState, isTerminal } from "../../../proto/model/task-state.ts";
 import type { HostRecord } from "../agent.ts";
 
 export interface Moment {
@@ -40,7 +40,7 @@ export class Containers implements HostRecord {
     container.state = state;
     if (state === TaskState.READY) container.wasPrepared = true;
     if (state === TaskState.RUNNING) container.started = this.#now();
-    if (!isEnded(state)) return;
+    if (!isTerminal(state)) return;
     container.ended = this.#now();
     this.#live.delete(id);
   }

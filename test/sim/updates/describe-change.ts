@@ -1,6 +1,6 @@
 // A commit as lines of the trace. Each begins with the service's name, so that `grep` shows the history of one service.
 
-import type { WholeService, WholeTask } from "../../../proto/model/objects.ts";
+import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { replicasOf } from "../../../proto/model/service-mode.ts";
 import { taskStateName } from "../../../proto/model/task-state.ts";
 import { currentPlan, failureActionName, orderWord } from "../../../proto/model/update-plan.ts";
@@ -19,14 +19,14 @@ function changed<T>(old: T | undefined, now: T, describe: (object: T) => string)
   return old === now || (old !== undefined && describe(old) === describe(now)) ? [] : [describe(now)];
 }
 
-function describeService(service: WholeService): string {
+function describeService(service: NormalizedService): string {
   const { spec, updateStatus: status } = service;
   const plan = currentPlan(service);
   const rules = `${orderWord(plan)}, ${plan.parallelism} at once, on failure ${failureActionName(plan.failureAction)}`;
   return `is ${releaseOf(spec.task)} x ${replicasOf(spec) ?? "global"} (${rules}, canary ${status?.canary ?? 0}): ${status?.message ?? ""}`;
 }
 
-function describeTask(task: WholeTask): string {
+function describeTask(task: NormalizedTask): string {
   const { desiredState, nodeId, status } = task;
   return `${titleOf(task)} wanted ${taskStateName(desiredState)}, is ${taskStateName(status.state)} ${nodeId} ${status.error}`;
 }

@@ -3,9 +3,9 @@
 
 import { why } from "../../../manager/control/why.ts";
 import { NodeSpec_Availability, UpdateConfig_Order } from "../../../proto/gen/specs.ts";
-import type { WholeTask } from "../../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
-import { isRollback, isUnderWay } from "../../../proto/model/update-plan.ts";
+import { isRollback, isUpdateInProgress } from "../../../proto/model/update-plan.ts";
 import { LOCAL } from "../../support/network-control.ts";
 import {
   type Change,
@@ -36,8 +36,8 @@ export class ProgressChecks {
     this.#checkWhy(change);
     this.#checkHoldUp(change);
     const { before, after, count } = change;
-    const hasBegun = isUnderWay(after.service.updateStatus) && !isUnderWay(before.service.updateStatus);
-    const isOnPausedNode = ({ slot, nodeId }: WholeTask): boolean =>
+    const hasBegun = isUpdateInProgress(after.service.updateStatus) && !isUpdateInProgress(before.service.updateStatus);
+    const isOnPausedNode = ({ slot, nodeId }: NormalizedTask): boolean =>
       slot === 0 && after.nodes.get(nodeId)?.spec.availability === NodeSpec_Availability.PAUSE;
     if (hasBegun && wanted(before).some(isOnPausedNode)) count("global updates with a task on a paused node");
   }
@@ -72,7 +72,7 @@ export class ProgressChecks {
   #checkWhy(change: Change): void {
     const { after, count, fail, view } = change;
     if (!isOnePerNode(after.service.spec.name) || !isStartFirst(after)) return;
-    if (!isUnderWay(after.service.updateStatus)) return;
+    if (!isUpdateInProgress(after.service.updateStatus)) return;
     for (const task of wanted(after)) {
       if (!isUnplaced(task) || !isGood(task.spec) || this.#blocked.has(task.id)) continue;
       const old = wanted(after).find((other) => slotOf(other) === slotOf(task) && isHealthy(change, other));
@@ -116,7 +116,7 @@ export class ProgressChecks {
   }
 }
 
-function isUnplaced({ status }: WholeTask): boolean {
+function isUnplaced({ status }: NormalizedTask): boolean {
   return status.state < TaskState.ASSIGNED && status.error !== "";
 }
 

@@ -5,7 +5,7 @@ import { createNetwork, removeNetwork } from "../../../manager/control/networks.
 import type { ServiceDeps } from "../../../manager/control/services.ts";
 import { FileKind } from "../../../proto/gen/files.ts";
 import { FileSpec, NetworkSpec } from "../../../proto/gen/specs.ts";
-import type { WholeTaskSpec } from "../../../proto/model/objects.ts";
+import type { NormalizedTaskSpec } from "../../../proto/model/objects.ts";
 import { LOCAL } from "../../support/network-control.ts";
 import type { Release } from "./specs.ts";
 
@@ -28,7 +28,7 @@ export async function createResources(deps: ServiceDeps, number: number): Promis
   return uses;
 }
 
-export function resourcesOf({ container, networks }: WholeTaskSpec): readonly Resource[] {
+export function resourcesOf({ container, networks }: NormalizedTaskSpec): readonly Resource[] {
   return [
     ...networks.map(({ target }): Resource => ({ noun: "network", id: target })),
     ...container.secrets.map(({ id }): Resource => ({ noun: "secret", id })),

@@ -12,7 +12,11 @@ import {
   UpdateConfig_FailureAction,
   UpdateConfig_Order,
 } from "../../../proto/gen/specs.ts";
-import { type WholeServiceSpec, type WholeTaskSpec, wholeServiceSpec } from "../../../proto/model/objects.ts";
+import {
+  type NormalizedServiceSpec,
+  type NormalizedTaskSpec,
+  normalizeServiceSpec,
+} from "../../../proto/model/objects.ts";
 
 export const MONITOR_MS = 2_000;
 export const STACK = "app";
@@ -30,11 +34,11 @@ export function pick<T>(random: Random, from: readonly T[]): T {
 }
 
 /** Identifies what a task runs: `secret set` makes another release with the same image. */
-export function releaseOf({ container }: WholeTaskSpec): string {
+export function releaseOf({ container }: NormalizedTaskSpec): string {
   return [container.image, ...container.secrets.map(({ name, version }) => `${name}@${version}`)].join("+");
 }
 
-export function isGood({ container }: WholeTaskSpec): boolean {
+export function isGood({ container }: NormalizedTaskSpec): boolean {
   return container.image.startsWith("good:");
 }
 
@@ -43,8 +47,8 @@ export function isOnePerNode(name: string): boolean {
   return name in HOST_PORTS || name === "reserved";
 }
 
-export function firstSpec(name: string, random: Random): WholeServiceSpec {
-  const base = wholeServiceSpec(ServiceSpec.create({ name }));
+export function firstSpec(name: string, random: Random): NormalizedServiceSpec {
+  const base = normalizeServiceSpec(ServiceSpec.create({ name }));
   const publishedPort = HOST_PORTS[name] ?? 0;
   const port = PortConfig.create({ targetPort: 80, publishedPort, publishMode: PortConfig_PublishMode.HOST });
   return {
@@ -71,7 +75,11 @@ export interface Release {
 }
 
 /** The spec with another release and new rules for updates and rollbacks. */
-export function withRelease(spec: WholeServiceSpec, { kind, number, uses }: Release, random: Random): WholeServiceSpec {
+export function withRelease(
+  spec: NormalizedServiceSpec,
+  { kind, number, uses }: Release,
+  random: Random,
+): NormalizedServiceSpec {
   const files = (name: string | undefined): FileReference[] =>
     name === undefined ? [] : [FileReference.create({ name })];
   const { task } = spec;

@@ -2,7 +2,7 @@
 // decide either way: it learns of tasks late, and it may lose the lead before it has noted anything.
 
 import { UpdateStatus_State } from "../../../proto/gen/objects.ts";
-import type { WholeTaskSpec } from "../../../proto/model/objects.ts";
+import type { NormalizedTaskSpec } from "../../../proto/model/objects.ts";
 import { replicasOf } from "../../../proto/model/service-mode.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
 import { isPaused } from "../../../proto/model/update-plan.ts";
@@ -15,11 +15,11 @@ const MARGIN_MS = 4_000;
 
 export class TrackRecord {
   /** The last release that certainly ran: in every slot, through the monitoring time. */
-  proven: WholeTaskSpec | undefined;
+  proven: NormalizedTaskSpec | undefined;
   /** That release, and the later ones that may count as having run. */
-  readonly acceptable: Map<string, WholeTaskSpec> = new Map();
+  readonly acceptable: Map<string, NormalizedTaskSpec> = new Map();
   /** Since when the service's release has run in every slot. */
-  #whole: { readonly spec: WholeTaskSpec; readonly since: Moment } | undefined;
+  #whole: { readonly spec: NormalizedTaskSpec; readonly since: Moment } | undefined;
 
   /** Call before the checks: it takes in the time up to this commit. */
   advance({ now }: Change): void {
@@ -52,7 +52,7 @@ export class TrackRecord {
       this.#whole = { spec: spec.task, since: now };
   }
 
-  #prove(spec: WholeTaskSpec): void {
+  #prove(spec: NormalizedTaskSpec): void {
     this.proven = spec;
     this.acceptable.clear();
     this.acceptable.set(releaseOf(spec), spec);

@@ -3,11 +3,11 @@
 
 import assert from "node:assert/strict";
 import { createControl } from "../../../manager/control/create-control.ts";
-import { signingStore, withAuthors } from "../../../manager/events/authors.ts";
-import type { HistoryKeeper, KeeperOptions } from "../../../manager/history/keeper.ts";
+import { authoredStore, withAuthors } from "../../../manager/events/authors.ts";
+import type { HistoryStore, HistoryStoreOptions } from "../../../manager/history/keeper.ts";
 import { leaderPasses } from "../../../manager/leader.ts";
 import { PassRunner } from "../../../manager/pass-runner.ts";
-import { createPast } from "../../../manager/past/past.ts";
+import { createHistoryQueries } from "../../../manager/past/past.ts";
 import { Store } from "../../../manager/store/store.ts";
 import { type Clock, systemClock } from "../../../proto/base/clock.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
@@ -15,8 +15,8 @@ import { type Random, seededRandom } from "../../../proto/base/random.ts";
 import { InfoResponse } from "../../../proto/gen/local.ts";
 import { ContainerStatus, NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { newId } from "../../../proto/model/ids.ts";
-import type { WholeTask } from "../../../proto/model/objects.ts";
-import { TaskState, isEnded, wantsToRun } from "../../../proto/model/task-state.ts";
+import type { NormalizedTask } from "../../../proto/model/objects.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task-state.ts";
 import { withStatus } from "../../../proto/model/task-times.ts";
 import { addCluster } from "../../support/cluster-state.ts";
 import { keepHistory } from "../../support/history.ts";
@@ -28,14 +28,14 @@ const STEP_MS = 1_000;
 const FLUSH_MS = 5_000;
 const REPORTS_AT_ONCE = 100;
 
-export type Files = Partial<Pick<KeeperOptions, "disk" | "dir" | "keepBytes">>;
+export type Files = Partial<Pick<HistoryStoreOptions, "disk" | "dir" | "keepBytes">>;
 type Parts = Pick<FastCluster, "clock" | "keeper" | "store"> & { readonly time: { nowMs: number } };
 
 export class FastCluster {
   readonly random: Random = seededRandom(19);
   readonly clock: Clock;
   readonly store: Store;
-  readonly keeper: HistoryKeeper;
+  readonly keeper: HistoryStore;
   readonly #time: Parts["time"];
   readonly #stage: Stage;
   readonly #runner = new PassRunner({
@@ -53,7 +53,7 @@ export class FastCluster {
     this.keeper = keeper;
     this.#time = time;
     const control = createControl({
-      store: signingStore(store, "m1"),
+      store: authoredStore(store, "m1"),
       clock,
       random: this.random,
       members: () => [],
@@ -61,7 +61,7 @@ export class FastCluster {
       rotateTokens: (rootCa) => rootCa,
       streams: { connect: () => assert.fail("no stream is wanted here") },
     });
-    const past = createPast({
+    const past = createHistoryQueries({
       nodeId: "",
       clock,
       history: keeper.history,
@@ -111,7 +111,7 @@ export class FastCluster {
     }
   }
 
-  fail(task: WholeTask): Promise<void> {
+  fail(task: NormalizedTask): Promise<void> {
     const failed = { ...task.status, state: TaskState.FAILED, error: "task: non-zero exit (1)" };
     return this.store.update((tx) => tx.tasks.update(withStatus(task, { ...failed, atMs: tx.atMs }, tx.atMs)));
   }
@@ -152,8 +152,8 @@ export class FastCluster {
   }
 }
 
-function nextState({ desiredState, status: { state } }: WholeTask): TaskState | undefined {
-  if (isEnded(state) || state < TaskState.ASSIGNED) return undefined;
+function nextState({ desiredState, status: { state } }: NormalizedTask): TaskState | undefined {
+  if (isTerminal(state) || state < TaskState.ASSIGNED) return undefined;
   if (!wantsToRun(desiredState)) return TaskState.SHUTDOWN;
   return [TaskState.READY, TaskState.STARTING, TaskState.RUNNING].find((next) => next > state && next <= desiredState);
 }

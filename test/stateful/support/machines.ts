@@ -7,8 +7,8 @@ import { untilUp } from "../../../deploy/lab/cluster.ts";
 import { nodeOf } from "../../../deploy/lab/lab.ts";
 import { errorText } from "../../../proto/base/errors.ts";
 import { ManagerStatus_Reachability, NodeStatus_State } from "../../../proto/gen/objects.ts";
-import { type WholeNode, wholeNode } from "../../../proto/model/objects.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import { type NormalizedNode, normalizeNode } from "../../../proto/model/objects.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import { bound, eventually } from "../../cluster/support/bound.ts";
 import { type Ran, runProgram } from "../../cluster/support/program.ts";
 import { type TestLab, openTestLab } from "../../cluster/support/test-lab.ts";
@@ -113,17 +113,17 @@ export class Machines {
   }
 
   /** Polls, because the watch stream does not say which managers lead or are reachable. */
-  #untilNodes<T>(what: string, pick: (nodes: readonly WholeNode[]) => T | undefined): Promise<T> {
+  #untilNodes<T>(what: string, pick: (nodes: readonly NormalizedNode[]) => T | undefined): Promise<T> {
     let seen = "";
     const ask = async (): Promise<T | undefined> => {
       const [answer] = await Promise.allSettled([
-        gather(this.lab.control.listNodes({ filters: [] }, { signal: bound() })),
+        collectPages(this.lab.control.listNodes({ filters: [] }, { signal: bound() })),
       ]);
       if (answer.status === "rejected") {
         seen = errorText(answer.reason);
         return undefined;
       }
-      const nodes = answer.value.nodes.map(wholeNode);
+      const nodes = answer.value.nodes.map(normalizeNode);
       seen = nodes.map(describe).join(", ");
       return pick(nodes);
     };
@@ -136,20 +136,20 @@ export class Machines {
   }
 }
 
-function nameOf(node: WholeNode): string {
+function nameOf(node: NormalizedNode): string {
   return node.description.hostname;
 }
 
-function describe(node: WholeNode): string {
+function describe(node: NormalizedNode): string {
   const role = node.managerStatus === undefined ? "worker" : `${isReachable(node) ? "" : "un"}reachable manager`;
   return `${nameOf(node)} (${role}) is ${isReady(node) ? "" : "not "}ready`;
 }
 
-function isReady(node: WholeNode): boolean {
+function isReady(node: NormalizedNode): boolean {
   return node.status.state === NodeStatus_State.READY;
 }
 
-function isReachable({ managerStatus }: WholeNode): boolean {
+function isReachable({ managerStatus }: NormalizedNode): boolean {
   return managerStatus?.leader === true || managerStatus?.reachability === ManagerStatus_Reachability.REACHABLE;
 }
 

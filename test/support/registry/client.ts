@@ -5,7 +5,7 @@ import { RegistryClient, type RegistryClientOptions } from "../../../agent/image
 import { type Clock, systemClock } from "../../../proto/base/clock.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
-import type { Outgoing } from "../../../agent/image/content.ts";
+import type { OutgoingImage } from "../../../agent/image/content.ts";
 import { RegistryLogin } from "../../../proto/gen/specs.ts";
 import type { SampleImage, SamplePart } from "./sample-image.ts";
 
@@ -42,8 +42,8 @@ export function loginOf(registry: string, username: string, password: string): R
 }
 
 /** An image as the store hands it to a push. */
-export function outgoing(image: SampleImage, repositories: readonly string[] = []): Outgoing {
-  const descriptor = ({ mediaType, digest, bytes }: SamplePart): Outgoing["root"] => ({
+export function outgoing(image: SampleImage, repositories: readonly string[] = []): OutgoingImage {
+  const descriptor = ({ mediaType, digest, bytes }: SamplePart): OutgoingImage["root"] => ({
     mediaType,
     digest,
     sizeBytes: bytes.length,

@@ -7,7 +7,7 @@ import { BuildError, blameIn } from "../../../agent/build/error.ts";
 import { Planner, type PlannerOptions } from "../../../agent/build/plan/planner.ts";
 import type { Plan } from "../../../agent/build/plan/types.ts";
 import { titlesOf } from "../../../agent/build/solve/titles.ts";
-import { together } from "../../../agent/build/work.ts";
+import { withWorkGroup } from "../../../agent/build/work.ts";
 import { systemClock as clock } from "../../../proto/base/clock.ts";
 
 const machine = { os: "linux", architecture: "arm64", variant: "" };
@@ -29,7 +29,7 @@ const image: PlannerOptions["image"] = (name) => {
 
 function plan(text: string, request: PlannerOptions["request"] = {}): Promise<Plan> {
   const file = { name: "Dockerfile", bytes: Buffer.from(text) };
-  return together(new AbortController().signal, (work) =>
+  return withWorkGroup(new AbortController().signal, (work) =>
     new Planner({
       dockerfile: parseDockerfile(file.bytes, file.name),
       blame: blameIn(file),

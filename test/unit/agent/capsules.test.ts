@@ -5,20 +5,20 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { CapsuleFolder } from "../../../agent/task/capsules.ts";
+import { CapsuleStore } from "../../../agent/task/capsules.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { Capsule, CapsulesOpen } from "../../../proto/gen/streams.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 
 function folder(t: TestContext): {
-  readonly capsules: CapsuleFolder;
+  readonly capsules: CapsuleStore;
   readonly clock: ManualClock;
   readonly dir: string;
 } {
   const dir = mkdtempSync(join(tmpdir(), "tsswarm-capsules-"));
   t.after(() => rmSync(dir, { recursive: true, force: true }));
   const clock = new ManualClock();
-  return { capsules: new CapsuleFolder({ dir, clock, logger: silentLogger }), clock, dir };
+  return { capsules: new CapsuleStore({ dir, clock, logger: silentLogger }), clock, dir };
 }
 
 function capsule(taskId: string, endedAtMs: number, change: Partial<Capsule> = {}): Capsule {
@@ -27,7 +27,7 @@ function capsule(taskId: string, endedAtMs: number, change: Partial<Capsule> = {
   return { ...Capsule.create(), taskId, endedAtMs, ...names, exitCode: 3, log, ...change };
 }
 
-async function read(capsules: CapsuleFolder, wanted: Partial<CapsulesOpen> = {}): Promise<readonly Capsule[]> {
+async function read(capsules: CapsuleStore, wanted: Partial<CapsulesOpen> = {}): Promise<readonly Capsule[]> {
   const found: Capsule[] = [];
   for await (const each of capsules.read({ ...CapsulesOpen.create(), ...wanted })) found.push(each);
   return found;

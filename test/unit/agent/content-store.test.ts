@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { ContentStore } from "../../../agent/image/content-store.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
-import { eventually } from "../../support/eventually.ts";
+import { spinUntil } from "../../support/eventually.ts";
 import { FakeOrigin } from "../../support/fake-origin.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 
@@ -27,11 +27,11 @@ test("removing an image does not wait for a layer of it that another pull is fet
   const unpin = content.pin([blob.digest]);
   const fetching = { origins: [origin], clock: new ManualClock(), random: seededRandom(1), onBytes: () => undefined };
   const fetched = content.ensure(blob, fetching, new AbortController().signal);
-  await eventually(() => origin.asked.length === 1);
+  await spinUntil(() => origin.asked.length === 1);
   let freed: number | undefined;
   const removed = content.remove([blob.digest], () => false).then((bytes) => (freed = bytes));
   try {
-    await eventually(() => freed === 0);
+    await spinUntil(() => freed === 0);
   } finally {
     goOn(undefined);
     await Promise.all([fetched, removed]);

@@ -12,7 +12,7 @@ import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { NodeDescription } from "../../../proto/gen/objects.ts";
 import { PortConfig, PortConfig_PublishMode } from "../../../proto/gen/specs.ts";
 import type { StreamFrame } from "../../../proto/gen/streams.ts";
-import type { WholeTask } from "../../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { FakeGround, type FakeCall } from "../../support/fake-runtime.ts";
 import { ManualClock, settled } from "../../support/manual-clock.ts";
 import { makeTask, taskId } from "../../support/tasks.ts";
@@ -20,7 +20,7 @@ import { makeTask, taskId } from "../../support/tasks.ts";
 const live = new AbortController().signal;
 const id = containerIdOf(taskId("t1"));
 const port = PortConfig.create({ targetPort: 80, publishedPort: 8080, publishMode: PortConfig_PublishMode.HOST });
-const task: WholeTask = { ...makeTask("t1"), ports: [port] };
+const task: NormalizedTask = { ...makeTask("t1"), ports: [port] };
 
 interface Bench {
   readonly dir: string;
@@ -28,7 +28,7 @@ interface Bench {
   readonly ground: FakeGround;
   readonly executor: () => ContainerExecutor;
   /** A controller of the task, as a (re)started agent gets it. */
-  readonly open: (of?: WholeTask) => Promise<Controller>;
+  readonly open: (of?: NormalizedTask) => Promise<Controller>;
   readonly restart: () => void;
 }
 

@@ -12,9 +12,9 @@ import { addressOf, answer, encoded, response } from "../../../agent/network/nam
 import { Forwarder, framed } from "../../../agent/network/names/dns-forward.ts";
 import { namesOf } from "../../../agent/network/names/dns-names.ts";
 import { findName } from "../../../agent/network/names/network-names.ts";
-import { Turns } from "../../../agent/network/names/dns-turns.ts";
+import { AnswerRotation } from "../../../agent/network/names/dns-turns.ts";
 import type { NetworkTable } from "../../../agent/network/part.ts";
-import { openCallSocket } from "../../../native/network/sockets.ts";
+import { openClientSocket } from "../../../native/network/sockets.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
 import { EndpointEntry, NetworkEntry, ServiceEntry } from "../../../proto/gen/networks.ts";
 import { EndpointSpec_Mode } from "../../../proto/gen/specs.ts";
@@ -113,7 +113,7 @@ test("answers turn, are for the family that was asked for, and nobody is to reme
 
 /** Which of so many tasks each of the chosen questions is led to. */
 function firsts(
-  turns: Turns,
+  turns: AnswerRotation,
   tasks: number,
   questions: readonly { readonly type: "A" | "AAAA"; readonly used: boolean }[],
 ) {
@@ -138,7 +138,7 @@ test("every task is met as often as the others, whatever else is asked in betwee
     for (const tasks of [2, 3, 4, 7]) {
       const rounds = Array.from({ length: tasks * tasks }, () => questions).flat();
       const met = new Map<string, number>();
-      for (const address of firsts(new Turns(seededRandom(tasks)), tasks, rounds))
+      for (const address of firsts(new AnswerRotation(seededRandom(tasks)), tasks, rounds))
         met.set(address, (met.get(address) ?? 0) + 1);
       assert.deepEqual(
         [...met.values()],
@@ -235,7 +235,7 @@ test("a query that gets its socket only after its time is over closes it and end
     const to = { servers: ["127.0.0.1"], udp: protocol === "udp", from };
     const failed = assert.rejects(forwarder.ask(encode(ask("a.example")), to), { code: "Unavailable" });
     await clock.advance(2_100);
-    const fd = openCallSocket({ protocol, family: "v4" });
+    const fd = openClientSocket({ protocol, family: "v4" });
     late.resolve(fd);
     await failed;
     assert.throws(() => fstatSync(fd), { code: "EBADF" }, protocol);

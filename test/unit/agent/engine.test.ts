@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { withImage } from "../../../agent/engine/config.ts";
-import { EVENTS_KEPT, EventBus } from "../../../agent/engine/events.ts";
-import { isRestarted, nextDelayMs } from "../../../agent/engine/kept/restart-rule.ts";
-import { EXECS_KEPT, Execs } from "../../../agent/engine/live/execs.ts";
+import { EVENTS_RETAINED, EventBus } from "../../../agent/engine/events.ts";
+import { shouldRestart, nextDelayMs } from "../../../agent/engine/kept/restart-rule.ts";
+import { EXECS_RETAINED, Execs } from "../../../agent/engine/live/execs.ts";
 import type { EngineExec } from "../../../agent/engine/types.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import { RestartRule_Condition as Condition, StoredState } from "../../../proto/gen/containers.ts";
@@ -15,7 +15,7 @@ test("restart rules answer as Docker's", () => {
   const restarting = (state: Partial<StoredState>, occasion: "end" | "daemon-start"): string =>
     Object.entries(Condition)
       .filter(([, condition]) =>
-        isRestarted({ condition, maxRetries: 2 }, { ...StoredState.create(), startedAtMs: 1, ...state }, occasion),
+        shouldRestart({ condition, maxRetries: 2 }, { ...StoredState.create(), startedAtMs: 1, ...state }, occasion),
       )
       .map(([name]) => name)
       .join(" ");
@@ -55,7 +55,7 @@ test("events are heard from the call on, the latest are kept, and a listener tha
   const heard = bus.follow(new AbortController().signal);
   publish("after");
   assert.equal((await heard.next()).value.id, "after");
-  const ids = Array.from({ length: EVENTS_KEPT + 1 }, (_, index) => String(index));
+  const ids = Array.from({ length: EVENTS_RETAINED + 1 }, (_, index) => String(index));
   for (const id of ids) publish(id);
   assert.deepEqual(
     bus.past().map(({ id }) => id),
@@ -66,7 +66,7 @@ test("events are heard from the call on, the latest are kept, and a listener tha
 
 test("the oldest exec that does not run makes room", () => {
   const execs = new Execs();
-  for (let index = 0; index <= EXECS_KEPT; index++)
+  for (let index = 0; index <= EXECS_RETAINED; index++)
     execs.add({ id: String(index), containerId: "c", view: () => ({ isRunning: index === 0 }) } as EngineExec);
   assert.deepEqual(execs.idsOf("c").slice(0, 2), ["0", "2"]);
   assert.throws(() => execs.find("1"), /No such exec instance/);

@@ -5,13 +5,13 @@ import { chmodSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync }
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { createCompose } from "../../../agent/container/compose.ts";
+import { createPreparer } from "../../../agent/container/compose.ts";
 import { requestOf } from "../../../agent/task/request.ts";
 import { type EtcFilesRequest, etcFiles } from "../../../agent/container/etc-files.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { Task } from "../../../proto/gen/objects.ts";
 import { ContainerSpec, Mount } from "../../../proto/gen/specs.ts";
-import { wholeTask } from "../../../proto/model/objects.ts";
+import { normalizeTask } from "../../../proto/model/objects.ts";
 
 const REQUEST: EtcFilesRequest = {
   hostname: "web-1",
@@ -81,10 +81,10 @@ test("composing writes the files, readable for every user, and tells the task wh
   writeFileSync(real, "nameserver 10.0.0.2\n");
   const hostsPath = join(dir, "machine-hosts");
   writeFileSync(hostsPath, "127.0.1.1 n1\n");
-  const compose = createCompose({ hostsPath, resolvConfPaths: [join(dir, "missing"), stub, real] });
+  const compose = createPreparer({ hostsPath, resolvConfPaths: [join(dir, "missing"), stub, real] });
   const request = (container: Partial<ContainerSpec>, onHostNetwork = false): Parameters<typeof compose>[0] => ({
     request: requestOf(
-      wholeTask({
+      normalizeTask({
         ...Task.create({ id: "t1", serviceName: "web", slot: 2 }),
         spec: {
           container: { ...ContainerSpec.create({ image: "web:1" }), ...container },
@@ -117,7 +117,7 @@ test("composing writes the files, readable for every user, and tells the task wh
   assert.equal(openFiles.soft, 1_024);
   assert.match(readFileSync("/proc/self/limits", "utf8"), new RegExp(`Max open files +\\S+ +${openFiles.hard} `));
 
-  const onHost = createCompose({ hostsPath, resolvConfPaths: [stub, real] });
+  const onHost = createPreparer({ hostsPath, resolvConfPaths: [stub, real] });
   await onHost(request({}, true));
   assert.equal(readFileSync(join(dir, "resolv.conf"), "utf8"), "nameserver 127.0.0.53\n");
   assert.equal(readFileSync(join(dir, "hosts"), "utf8"), "127.0.1.1 n1\n");

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { EVENT_FILE_BYTES, EventFiles } from "../../../agent/engine/event-files.ts";
-import { EventBus, askedBy } from "../../../agent/engine/events.ts";
+import { EventBus, attributeEventsTo } from "../../../agent/engine/events.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 
@@ -55,7 +55,7 @@ test("events that cannot be written are still told, and writing goes on when it 
 test("a request is the author of what it does, not of what follows later", async () => {
   const bus = new EventBus(systemClock);
   const later = Promise.withResolvers<string>();
-  const [restart] = await askedBy("ann", async () => {
+  const [restart] = await attributeEventsTo("ann", async () => {
     await publish(bus, "start");
     await publish(bus, "die");
     return [later.promise.then((action) => publish(bus, action))];

@@ -5,10 +5,10 @@ import { mkdtemp, open, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { KEPT_MS, MinuteFile } from "../../../agent/figures/minute-file.ts";
-import { figuresBetween } from "../../../agent/figures/rates.ts";
+import { RETENTION_MS, MinuteFile } from "../../../agent/figures/minute-file.ts";
+import { statsBetween } from "../../../agent/figures/rates.ts";
 import { type Figures, Usage } from "../../../proto/gen/figures.ts";
-import { MINUTE_MS, OTHERS, sumOf } from "../../../proto/model/figures.ts";
+import { MINUTE_MS, OTHER_SERVICES, totalUsage } from "../../../proto/model/figures.ts";
 import { MeasuredNode, START_MS, containerSample, nodeSample } from "../../support/measured-node.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 import { MemoryArchive } from "../../support/memory-archive.ts";
@@ -55,7 +55,7 @@ test("more than a week stays within 80 MiB, and every minute of the last one com
   assert.ok((await stat(file.path)).size <= 80 * 1024 ** 2);
   assert.deepEqual(await read(file, [made.length - week, made.length]), made.slice(-week));
   assert.deepEqual(await read(file, [5_000, 5_001]), [made[5_000]]);
-  assert.deepEqual(await read(file, [0, made.length - KEPT_MS / MINUTE_MS]), []);
+  assert.deepEqual(await read(file, [0, made.length - RETENTION_MS / MINUTE_MS]), []);
 });
 
 test("of too many services the busiest keep their names, and the sum is right", async (t) => {
@@ -63,8 +63,8 @@ test("of too many services the busiest keep their names, and the sum is right", 
   const minute = minuteOf(0, 1_000);
   await file.write(minute);
   const services = (await read(file, [0, 1]))[0]?.services ?? [];
-  assert.deepEqual([services[0], services.at(-1)?.name], [minute.services.at(-1), OTHERS]);
-  assert.deepEqual(sumOf(services), sumOf(minute.services));
+  assert.deepEqual([services[0], services.at(-1)?.name], [minute.services.at(-1), OTHER_SERVICES]);
+  assert.deepEqual(totalUsage(services), totalUsage(minute.services));
 });
 
 test("a torn write costs its own minute", async (t) => {
@@ -95,7 +95,7 @@ test("counters that begin again, and containers that are seen late, make no peak
     ports: [{ ...port, connections: 120 }],
   };
   assert.deepEqual(
-    figuresBetween({ before, after }, ended).services.map(
+    statsBetween({ before, after }, ended).services.map(
       ({ connections, cpus, name }) => `${name} ${cpus} ${connections}`,
     ),
     ["steady 0.5 2", "restarted 0.25 0", "adopted 0 0", "ended 0.25 0", "job 0.5 0"],

@@ -11,7 +11,7 @@ import { ContainerController } from "../../../agent/task/controller.ts";
 import { ContainerExecutor } from "../../../agent/task/executor.ts";
 import { type HealthCheck, healthCheckOf } from "../../../agent/container/health-config.ts";
 import { HEALTH_OUTPUT_BYTES_MAX, HealthLog } from "../../../agent/container/health-log.ts";
-import { probe } from "../../../agent/container/health-probe.ts";
+import { runHealthCheck } from "../../../agent/container/health-probe.ts";
 import { HEALTHY, type HealthState, afterCheck, untilNextMs } from "../../../agent/container/health-state.ts";
 import type { Executor } from "../../../agent/exec/executor.ts";
 import { TaskManager } from "../../../agent/task-manager.ts";
@@ -20,9 +20,9 @@ import { silentLogger } from "../../../proto/base/log.ts";
 import { systemRandom } from "../../../proto/base/random.ts";
 import { ContainerStatus_Health as Health, NodeDescription } from "../../../proto/gen/objects.ts";
 import type { HealthConfig } from "../../../proto/gen/specs.ts";
-import type { WholeTask } from "../../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
-import { eventually } from "../../support/eventually.ts";
+import { spinUntil } from "../../support/eventually.ts";
 import { FakeGround } from "../../support/fake-runtime.ts";
 import { ManualClock, settled } from "../../support/manual-clock.ts";
 import { makeTask, taskId } from "../../support/tasks.ts";
@@ -127,10 +127,10 @@ test("the log of checks keeps the last five", () => {
 interface Bench {
   readonly clock: ManualClock;
   readonly ground: FakeGround;
-  readonly statuses: WholeTask[];
+  readonly statuses: NormalizedTask[];
   /** The daemon ends and begins anew, with what its journal holds. */
   readonly restart: () => Promise<void>;
-  readonly last: () => WholeTask;
+  readonly last: () => NormalizedTask;
   readonly stop: () => void;
   readonly controller: () => ContainerController | undefined;
 }
@@ -142,7 +142,7 @@ async function withTask(body: (bench: Bench) => Promise<void>): Promise<void> {
   const clock = new ManualClock();
   const ground = new FakeGround(clock);
   ground.healthcheck = { ...CHECK, StartInterval: 1_000 * NS };
-  const statuses: WholeTask[] = [];
+  const statuses: NormalizedTask[] = [];
   let newest = makeTask("t1", { state: TaskState.ASSIGNED });
   let abort = new AbortController();
   let running: Promise<unknown> = Promise.resolve();
@@ -163,7 +163,7 @@ async function withTask(body: (bench: Bench) => Promise<void>): Promise<void> {
       },
     };
     abort = new AbortController();
-    const onStatus = (task: WholeTask): void => {
+    const onStatus = (task: NormalizedTask): void => {
       newest = task;
       statuses.push(task);
     };
@@ -183,7 +183,7 @@ async function withTask(body: (bench: Bench) => Promise<void>): Promise<void> {
       restart: async () => {
         await end();
         begin();
-        await eventually(() => clock.pending > 0);
+        await spinUntil(() => clock.pending > 0);
       },
       last: () => newest,
       stop: () => void manager?.update({ ...newest, desiredState: TaskState.SHUTDOWN }),
@@ -195,8 +195,8 @@ async function withTask(body: (bench: Bench) => Promise<void>): Promise<void> {
   }
 }
 
-async function until(bench: Bench, what: (task: WholeTask) => boolean): Promise<void> {
-  await eventually(
+async function until(bench: Bench, what: (task: NormalizedTask) => boolean): Promise<void> {
+  await spinUntil(
     () => what(bench.last()),
     () => JSON.stringify(bench.last().status),
   );
@@ -205,10 +205,10 @@ async function until(bench: Bench, what: (task: WholeTask) => boolean): Promise<
 /** The container runs, and its next check is waited for. */
 async function begun(bench: Bench): Promise<void> {
   await until(bench, ({ status }) => status.state >= TaskState.STARTING);
-  await eventually(() => bench.ground.processes.get(id)?.state === "running" && bench.clock.pending > 0);
+  await spinUntil(() => bench.ground.processes.get(id)?.state === "running" && bench.clock.pending > 0);
 }
 
-const healthOf = (task: WholeTask): Health | undefined => task.status.container?.health;
+const healthOf = (task: NormalizedTask): Health | undefined => task.status.container?.health;
 const states = (bench: Bench): TaskState[] => bench.statuses.map(({ status }) => status.state);
 
 test("a task runs only once it is healthy, and until then it says starting", async () => {
@@ -377,6 +377,6 @@ test("of a check's output only the beginning is kept", async () => {
     check: { args: ["true"], timeoutMs: 1_000 },
     clock: new ManualClock(),
   };
-  const result = await probe(options, new AbortController().signal);
+  const result = await runHealthCheck(options, new AbortController().signal);
   assert.equal(result.output, "x".repeat(HEALTH_OUTPUT_BYTES_MAX));
 });

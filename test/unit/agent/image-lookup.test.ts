@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Registries } from "../../../agent/image/content.ts";
 import { sha256 } from "../../../agent/image/image-config.ts";
-import { ImageLookup, type ImageLookupOptions, type LookupAnswer } from "../../../agent/image/lookup.ts";
+import { ImageLookup, type ImageLookupOptions, type LookupResult } from "../../../agent/image/lookup.ts";
 import type { FoundImage } from "../../../agent/image/store-calls.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { TagOnNode } from "../../../proto/gen/blobs.ts";
@@ -131,7 +131,7 @@ test("the volumes of an image in a registry come from its configuration, and a m
   const manifest = { config: { digest: digestOf(config), mediaType: "application/json", size: 1 } };
   const attestation = { digest: sha256("a"), platform: { os: "unknown", architecture: "unknown" } };
   const index = { manifests: [attestation, { digest: digestOf(manifest), platform: AMD64 }] };
-  const resolve = (...documents: readonly object[]): Promise<LookupAnswer> =>
+  const resolve = (...documents: readonly object[]): Promise<LookupResult> =>
     lookup(registryOf(...documents)).resolve({ ...WEB, withVolumes: true }, signal);
   assert.deepEqual((await resolve(config, manifest)).volumes, { paths: ["/var/lib/db"] });
   assert.deepEqual((await resolve(config, manifest, index)).volumes, { paths: ["/var/lib/db"] });
@@ -200,7 +200,7 @@ test("after a failed lookup a service keeps its digest, or its lack of one, what
 });
 
 test("after a failed lookup a service moves to another name's copy only if that is newer", async () => {
-  const move = (createdAtMs: number): Promise<LookupAnswer> => {
+  const move = (createdAtMs: number): Promise<LookupResult> => {
     const before = { id: "before", digest: RUNNING, from: "registry", createdAtMs: 5 } as const;
     const images = storeOf({ "web:0": before, "web:1": { ...STALE, createdAtMs } });
     return lookup(DOWN, undefined, { images }).resolve({ ...WEB, current: running({ image: "web:0" }) }, signal);
@@ -307,11 +307,11 @@ test("a pulled image that a manager tagged stays local, although the repository 
 });
 
 test("a local image that no manager reports is not up to date unless the registry says that it lacks it", async () => {
-  const resolve = (image: string, registries: Registries, more = {}): Promise<LookupAnswer> => {
+  const resolve = (image: string, registries: Registries, more = {}): Promise<LookupResult> => {
     const current = running({ image, local: { node: "m2", createdAtMs: 5 } });
     return lookup(registries, undefined, more).resolve({ ...WEB, reference: image, current }, signal);
   };
-  const outcome = ({ digest, failure, kept }: LookupAnswer): unknown[] => [digest, failure, kept];
+  const outcome = ({ digest, failure, kept }: LookupResult): unknown[] => [digest, failure, kept];
   const hosted = "example.com/web:1";
   for (const code of ["Unauthenticated", "PermissionDenied", "Unavailable"] as const) {
     const registries = failing(new SwarmError(code, "no answer"));

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { storedImage, type Images, type StoredImage } from "../../../agent/image/image-index.ts";
-import { findImage, needImage, planRemoval, tagToGive, withTags } from "../../../agent/image/naming.ts";
+import { findImage, requireImage, planRemoval, parseNewTag, withTags } from "../../../agent/image/naming.ts";
 import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
 
 function image(name: string, ...tags: readonly string[]): StoredImage {
@@ -61,8 +61,8 @@ test("a name that moves leaves its old image without one", () => {
   assert.deepEqual(next.get(job.id)?.tags, ["job:latest", "web:1"]);
   assert.deepEqual(next.get(web.id)?.tags, ["registry.example/web:1"]);
   assert.deepEqual(images.get(web.id)?.tags, ["registry.example/web:1", "web:1"], "what was given stays as it was");
-  assert.equal(tagToGive("docker.io/library/a"), "a:latest");
-  assert.throws(() => tagToGive(`a@${web.id}`), /digest reference/);
+  assert.equal(parseNewTag("docker.io/library/a"), "a:latest");
+  assert.throws(() => parseNewTag(`a@${web.id}`), /digest reference/);
 });
 
 test("removing a name leaves the image to its other names", () => {
@@ -109,7 +109,7 @@ test("what is not there cannot be removed", () => {
 test("who asks for the demo's image is told how to get it, and nobody else", () => {
   const said = (ref: string): string => {
     try {
-      needImage(images, ref);
+      requireImage(images, ref);
     } catch (error) {
       return errorText(error);
     }

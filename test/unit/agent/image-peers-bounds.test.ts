@@ -3,11 +3,11 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BlobDoor, type HeldParts, NODES_MAX } from "../../../agent/image/peers/blob-door.ts";
-import { ImageNews } from "../../../agent/image/peers/image-news.ts";
+import { BlobServer, type ContentSource, NODES_MAX } from "../../../agent/image/peers/blob-door.ts";
+import { TrackerClient } from "../../../agent/image/peers/image-news.ts";
 import { PeerOrigin } from "../../../agent/image/peers/peer-origin.ts";
-import { ANSWER_MS, SILENCE_MS, STALL_MS } from "../../../agent/image/peers/read-part.ts";
-import { FRESH_MS, Rights, STALE_MS } from "../../../agent/image/peers/rights.ts";
+import { FIRST_MESSAGE_TIMEOUT_MS, IDLE_TIMEOUT_MS, STALL_MS } from "../../../agent/image/peers/read-part.ts";
+import { FRESH_MS, ReadAuthorizer, STALE_MS } from "../../../agent/image/peers/rights.ts";
 import { abortable } from "../../../proto/base/abort.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
@@ -82,9 +82,9 @@ test("a node that does not answer soon is passed over, and so is one that falls 
   };
   const { asked, origin } = originOf(clock, { n1: hangs, n2: stops, n3: gives }, ["n2", "n3"]);
   const got = lengthOf(origin.blob(BLOB, { from: 0 }, never));
-  await clock.advance(ANSWER_MS);
+  await clock.advance(FIRST_MESSAGE_TIMEOUT_MS);
   assert.deepEqual(asked, ["n1 from 0", "n2 from 0"]);
-  await clock.advance(SILENCE_MS);
+  await clock.advance(IDLE_TIMEOUT_MS);
   assert.equal(await got, 300);
   assert.deepEqual(asked, ["n1 from 0", "n2 from 0", "n3 from 100"]);
   assert.equal(clock.pending, 0);
@@ -98,12 +98,12 @@ test("behind firewalls one silence is enough to find all others out, and the reg
   };
   const some = originOf(clock, { n1: hangs, n2: hangs, n3: hangs, n4: gives }, ["n4"]);
   const got = lengthOf(some.origin.blob(BLOB, { from: 0 }, never));
-  await clock.advance(ANSWER_MS);
+  await clock.advance(FIRST_MESSAGE_TIMEOUT_MS);
   assert.equal(await got, 300);
   assert.deepEqual(some.asked, ["n1 from 0", "n4 from 0"]);
   const none = originOf(clock, { n1: hangs, n2: hangs, n3: hangs }, []);
   const refused = assert.rejects(lengthOf(none.origin.blob(BLOB, { from: 0 }, never)), { code: "Unavailable" });
-  await clock.advance(ANSWER_MS);
+  await clock.advance(FIRST_MESSAGE_TIMEOUT_MS);
   await refused;
   assert.deepEqual(none.asked, ["n1 from 0", "nobody answers"]);
 });
@@ -116,7 +116,7 @@ test("a node whose machine answers is busy, and is given more time", async () =>
   };
   const { asked, origin } = originOf(clock, { n1: slow });
   const got = lengthOf(origin.blob(BLOB, { from: 0 }, never));
-  await clock.advance(ANSWER_MS + 5_000);
+  await clock.advance(FIRST_MESSAGE_TIMEOUT_MS + 5_000);
   assert.equal(await got, 300);
   assert.deepEqual(asked, ["n1 from 0", "n1 from 0"]);
 });
@@ -188,7 +188,7 @@ test("a right is asked for again after a while, and outlives the leader by a min
     asked += 1;
     return typeof answer === "boolean" ? Promise.resolve(answer) : Promise.reject(answer);
   };
-  const rights = new Rights({ ask, clock });
+  const rights = new ReadAuthorizer({ ask, clock });
   const check = (): Promise<void> => rights.check("n1", IMAGE.digest, never);
   await check();
   await check();
@@ -209,18 +209,18 @@ function as(nodeId: string, signal: AbortSignal = never): CallContext {
 
 interface Door {
   readonly clock: ManualClock;
-  readonly door: BlobDoor;
+  readonly door: BlobServer;
   readonly shelf: Shelf;
   fetch: object | undefined;
   refusal: SwarmError | undefined;
 }
 
-function doorOf(held?: HeldParts): Door {
+function doorOf(held?: ContentSource): Door {
   const clock = new ManualClock();
   const shelf = new Shelf();
   const state: { fetch: object | undefined; refusal: SwarmError | undefined } = { fetch: {}, refusal: undefined };
   const check = (): Promise<void> => (state.refusal === undefined ? Promise.resolve() : Promise.reject(state.refusal));
-  const door = new BlobDoor({ held: held ?? shelf, rights: { check }, fetchOf: () => state.fetch, clock });
+  const door = new BlobServer({ held: held ?? shelf, rights: { check }, fetchOf: () => state.fetch, clock });
   return Object.assign(state, { clock, door, shelf });
 }
 
@@ -253,12 +253,12 @@ test("a part that is still to come is waited for with signs of life, and no long
   await failing;
 });
 
-async function* pieces(door: BlobDoor, request: ReadBlobRequest): AsyncGenerator<Uint8Array> {
+async function* pieces(door: BlobServer, request: ReadBlobRequest): AsyncGenerator<Uint8Array> {
   for await (const { data: piece } of door.handlers.read(request, as("n2"))) yield piece;
 }
 
 test("a right that ends cuts off what is on its way", async () => {
-  const slow: HeldParts = {
+  const slow: ContentSource = {
     manifest: (digest) =>
       digest === IMAGE.digest
         ? Promise.resolve({ mediaType: "m", bytes: IMAGE.manifest })
@@ -306,7 +306,7 @@ test("a leader hears all that is here at first, then what changed, and of a fetc
   const here = [IMAGE.digest];
   const told: TellImagesRequest[] = [];
   const over = new AbortController();
-  const news = new ImageNews({ images: () => here, clock, logger: silentLogger });
+  const news = new TrackerClient({ images: () => here, clock, logger: silentLogger });
   news.gate = { port: 7_946, problem: "" };
   let failure: SwarmError | undefined;
   const client = {

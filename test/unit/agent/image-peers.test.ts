@@ -11,7 +11,7 @@ import { BlobsService } from "../../../proto/gen/blobs.ts";
 import { createClient } from "../../../proto/rpc/call.ts";
 import { tlsChannel } from "../../../proto/rpc/channel.ts";
 import { type TlsIdentity, peerCredentials } from "../../../proto/rpc/tls.ts";
-import { eventually } from "../../support/eventually.ts";
+import { spinUntil } from "../../support/eventually.ts";
 import { CountingRegistry, type ImageCluster, imageCluster, testImage } from "../../support/image-nodes.ts";
 
 const IMAGE = testImage("app", [3_000_000, 700_000, 10]);
@@ -57,7 +57,7 @@ test("the only node that reaches the registry does not wait for earlier nodes, a
     };
     // The leader sends the last node to those that asked before it.
     const earlier = Promise.all(isolated.map((node) => node.pull(IMAGE, silent, bound(), fast)));
-    await eventually(() => waiting > 0);
+    await spinUntil(() => waiting > 0);
     const registry = new CountingRegistry(IMAGE);
     await Promise.all([earlier, connected.pull(IMAGE, registry, bound(), fast)]);
     for (const { shelf } of nodes) for (const { descriptor } of IMAGE.layers) assert.ok(shelf.holds(descriptor.digest));
@@ -81,9 +81,9 @@ test("when the node at the registry fails, another goes on there, and each has w
     const broken = new CountingRegistry(IMAGE);
     const registry = new CountingRegistry(IMAGE);
     const failing = assert.rejects(first.pull(IMAGE, broken, bound()), { message: "unexpected end of the registry" });
-    await eventually(() => broken.sentBytes > 300_000);
+    await spinUntil(() => broken.sentBytes > 300_000);
     const rest = Promise.all(others.map((node) => node.pull(IMAGE, registry, bound())));
-    await eventually(() => broken.sentBytes > 1_500_000);
+    await spinUntil(() => broken.sentBytes > 1_500_000);
     broken.down = new SwarmError("Unavailable", "unexpected end of the registry");
     await failing;
     await rest;

@@ -18,8 +18,8 @@ import { test } from "node:test";
 import { LogShipper } from "../../../agent/index.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
-import { textIn } from "../../../proto/model/archive-use.ts";
-import { eventually } from "../../support/eventually.ts";
+import { recordText } from "../../../proto/model/archive-use.ts";
+import { spinUntil } from "../../support/eventually.ts";
 import { hastyClock } from "../../support/hasty-clock.ts";
 import { MemoryArchive } from "../../support/memory-archive.ts";
 
@@ -64,8 +64,10 @@ class Bench {
 
   async expect(id: string, lines: readonly number[]): Promise<void> {
     const sent = (): number[] =>
-      this.archive.records.filter(({ part }) => part === `task:${id}`).map((record) => Number(textIn(record, "line")));
-    await eventually(() => sent().at(-1) === lines.at(-1));
+      this.archive.records
+        .filter(({ part }) => part === `task:${id}`)
+        .map((record) => Number(recordText(record, "line")));
+    await spinUntil(() => sent().at(-1) === lines.at(-1));
     assert.deepEqual(sent(), lines);
   }
 
@@ -120,11 +122,11 @@ test("tasks are removed while Redis is away: the next daemon sends what the spoo
     bench.follow(id);
     await bench.remove(id);
   }
-  await eventually(() => readdirSync(join(bench.base, "spool")).length === 1);
+  await spinUntil(() => readdirSync(join(bench.base, "spool")).length === 1);
   await bench.restart();
   bench.archive.isAway = false;
   await bench.expect("small", [1, 2, 3]);
-  await eventually(() => readdirSync(join(bench.base, "spool")).length === 0);
+  await spinUntil(() => readdirSync(join(bench.base, "spool")).length === 0);
   assert.deepEqual(bench.lost, [3]);
 });
 

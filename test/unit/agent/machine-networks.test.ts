@@ -3,16 +3,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../../support/fast-check.ts";
-import { type UsedSubnet, allotSubnets, chooseAddress } from "../../../agent/network/machine/addresses.ts";
+import { type UsedSubnet, allocateSubnets, chooseAddress } from "../../../agent/network/machine/addresses.ts";
 import { BRIDGE, HOST, NONE, OPTION, entryOf } from "../../../agent/network/machine/network.ts";
-import { type FoundPlace, checkNetwork, checkPlaces } from "../../../agent/network/machine/validate.ts";
+import { type ResolvedAttachment, checkNetwork, checkAttachments } from "../../../agent/network/machine/validate.ts";
 import { Fields } from "../../../deploy/docker/fields.ts";
-import { type AskedNetwork, readNetwork } from "../../../deploy/docker/read-network.ts";
+import { type NetworkRequest, readNetwork } from "../../../deploy/docker/read-network.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { NetworkPlace } from "../../../proto/gen/containers.ts";
 import { NetworkEntry } from "../../../proto/gen/networks.ts";
 
-function asked(body: object): AskedNetwork {
+function asked(body: object): NetworkRequest {
   const network = readNetwork(Fields.of({ Name: "app", ...body }));
   checkNetwork(network);
   return network;
@@ -23,7 +23,7 @@ function ipam(...Config: readonly object[]): object {
 }
 
 function subnetsFor(body: object, used: readonly UsedSubnet[] = []): readonly string[] {
-  return allotSubnets(asked(body).spec, used).map(({ subnet }) => subnet);
+  return allocateSubnets(asked(body).spec, used).map(({ subnet }) => subnet);
 }
 
 test("a network that cannot be is refused by what is wrong with it", () => {
@@ -84,12 +84,12 @@ test("every address but the subnet's ends and the gateway is given once, however
 
 test("places that a container cannot have are refused in Docker's words", () => {
   const app = { ...NetworkEntry.create({ id: "1", name: "app" }), subnets: ["10.5.0.0/24"] };
-  const on = (network: NetworkEntry, place: Partial<NetworkPlace> = {}): FoundPlace => ({
+  const on = (network: NetworkEntry, place: Partial<NetworkPlace> = {}): ResolvedAttachment => ({
     network,
     place: { ...NetworkPlace.create(), ...place },
     scope: "local",
   });
-  const cases: readonly (readonly [readonly FoundPlace[], RegExp])[] = [
+  const cases: readonly (readonly [readonly ResolvedAttachment[], RegExp])[] = [
     [[on(app), on(entryOf(HOST))], /connected to host network/],
     [[on(app), on(entryOf(NONE))], /private \(none\) mode/],
     [[on(app), on(app)], /already attached/],
@@ -99,5 +99,5 @@ test("places that a container cannot have are refused in Docker's words", () => 
     [[on(app, { address: "fd55::1" })], /invalid IPv4 address/],
     [[on(app, { mac: "01:00:00:00:00:01" })], /invalid MAC address/],
   ];
-  for (const [places, sentence] of cases) assert.throws(() => checkPlaces(places), sentence);
+  for (const [places, sentence] of cases) assert.throws(() => checkAttachments(places), sentence);
 });

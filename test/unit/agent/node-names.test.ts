@@ -8,14 +8,14 @@ import { requestOf } from "../../../agent/task/request.ts";
 import { Task } from "../../../proto/gen/objects.ts";
 import { ContainerSpec, Mount } from "../../../proto/gen/specs.ts";
 import { levelForTask } from "../../../proto/model/features.ts";
-import { wholeTask } from "../../../proto/model/objects.ts";
+import { normalizeTask } from "../../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../../proto/model/stack.ts";
 
 const NAMES = { dockerSocket: "/run/ours.sock", hostGateway: () => Promise.resolve("192.0.2.1") };
 const NODE = { hostname: "n1", platform: { architecture: "amd64", os: "linux" } };
 
 function resolved(container: ContainerSpec, { hasDocker }: { readonly hasDocker: boolean }): Promise<ContainerSpec> {
-  const request = requestOf(wholeTask(Task.create({ id: "t1", spec: { container } })), NODE);
+  const request = requestOf(normalizeTask(Task.create({ id: "t1", spec: { container } })), NODE);
   return withNodeNames(request, NAMES, () => Promise.resolve(hasDocker));
 }
 

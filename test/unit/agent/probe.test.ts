@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../../support/fast-check.ts";
 import { bytesMin, decodeProbe, encodeProbe, sizesBetween } from "../../../agent/network/path/probe-packet.ts";
-import { type Asking, largest, probePath } from "../../../agent/network/path/probe-path.ts";
+import { type ProbeSender, largestPacketSize, probePath } from "../../../agent/network/path/probe-path.ts";
 import { ProbeTarget } from "../../../proto/gen/streams.ts";
 
 const TOKEN = Uint8Array.from({ length: 16 }, (_, at) => at);
@@ -20,7 +20,7 @@ const TARGET = ProbeTarget.create({
 });
 
 /** A way that packets of up to `mtu` bytes get through; 0: none. */
-function way(mtu: number, asked: number[] = []): Asking {
+function way(mtu: number, asked: number[] = []): ProbeSender {
   return {
     ask: ({ bytes }) => {
       asked.push(bytes);
@@ -64,14 +64,14 @@ test("sizes between two lie between them, rise, and leave nothing out where ther
 test("the largest packet that gets through is found to the byte", async () => {
   await fc.assert(
     fc.asyncProperty(fc.integer({ min: bytesMin(WHERE.address), max: 65_535 }), async (mtu) => {
-      assert.equal(await largest(way(mtu), WHERE, { rttMs: 1, bytes: 65_535 }), mtu);
+      assert.equal(await largestPacketSize(way(mtu), WHERE, { rttMs: 1, bytes: 65_535 }), mtu);
     }),
   );
 });
 
 test("a way that carries what is asked of it is not searched", async () => {
   const asked: number[] = [];
-  assert.equal(await largest(way(9_000, asked), WHERE, { rttMs: 1, bytes: 1_500 }), 1_500);
+  assert.equal(await largestPacketSize(way(9_000, asked), WHERE, { rttMs: 1, bytes: 1_500 }), 1_500);
   assert.deepEqual(asked, [1_500]);
 });
 
@@ -87,7 +87,7 @@ test("the bare way and the tunnel are judged apart", async () => {
 });
 
 test("what the kernel refuses to send is said in words", async () => {
-  const direct: Asking = { ask: () => Promise.resolve({ kind: "refused", code: "EPERM" }) };
+  const direct: ProbeSender = { ask: () => Promise.resolve({ kind: "refused", code: "EPERM" }) };
   const { error, mtu } = await probePath(TARGET, { direct, tunnel: undefined, tunnelMtu: 0 });
   assert.deepEqual([error, mtu], ["blocked by the sender's firewall: EPERM", 0]);
 });

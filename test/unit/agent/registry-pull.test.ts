@@ -7,7 +7,7 @@ import { type ErrorCode, isSwarmError } from "../../../proto/base/errors.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { parseImageReference } from "../../../proto/model/image-reference.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
-import { eventually } from "../../support/eventually.ts";
+import { spinUntil } from "../../support/eventually.ts";
 import { bytesOf, testClient } from "../../support/registry/client.ts";
 import { type MockRegistry, refusal, reply, startMockRegistry } from "../../support/registry/mock-registry.ts";
 import { type SampleImage, sampleImage } from "../../support/registry/sample-image.ts";
@@ -149,8 +149,8 @@ test("a body that stalls and a registry that keeps quiet are given up after a mi
     "Unavailable",
     /response from \S+ stalled/,
   );
-  await eventually(() => registry.calls(/blobs/).length === 1);
-  await eventually(() => clock.pending === 1);
+  await spinUntil(() => registry.calls(/blobs/).length === 1);
+  await spinUntil(() => clock.pending === 1);
   while (clock.pending > 0) await clock.advance(60_000);
   await stalled;
 
@@ -161,7 +161,7 @@ test("a body that stalls and a registry that keeps quiet are given up after a mi
     /no response from \S+ within 60 s/,
   );
   for (let tries = 1; tries <= 5; tries += 1) {
-    await eventually(() => registry.calls(/blobs/).length === 1 + tries);
+    await spinUntil(() => registry.calls(/blobs/).length === 1 + tries);
     await clock.advance(75_000);
   }
   await quiet;

@@ -6,12 +6,12 @@ import { type AddressInfo, type Server, connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { connectionFault } from "../../../agent/image/registry/connection-fault.ts";
+import { connectionError } from "../../../agent/image/registry/connection-fault.ts";
 import { proxyFor } from "../../../agent/image/registry/proxy.ts";
 import { checkInsecure, checkMirror } from "../../../agent/image/registry/settings.ts";
 import { type ErrorCode, isSwarmError } from "../../../proto/base/errors.ts";
 import { parseImageReference } from "../../../proto/model/image-reference.ts";
-import { eventually } from "../../support/eventually.ts";
+import { spinUntil } from "../../support/eventually.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 import { type TestCertificates, makeCertificates } from "../../support/registry/certificates.ts";
 import { bytesOf, loginOf, testClient } from "../../support/registry/client.ts";
@@ -162,7 +162,7 @@ test("a name that does not resolve and a port that nobody has are said as Docker
   const nobody = testClient().client.resolve(parseImageReference("127.0.0.1:1/web:1"), undefined, signal);
   await refused(nobody, "Unavailable", /^cannot pull .*dial tcp 127\.0\.0\.1:1: connect: connection refused$/);
   const error = Object.assign(new Error("getaddrinfo"), { code: "ENOTFOUND" });
-  const { message } = connectionFault(error, "GET", new URL("https://registry.test/v2/?secret=1"));
+  const { message } = connectionError(error, "GET", new URL("https://registry.test/v2/?secret=1"));
   assert.equal(message, 'Get "https://registry.test/v2/": lookup registry.test: no such host');
 });
 
@@ -217,7 +217,7 @@ test("a Hub that keeps quiet delays a name with a mirror for a second, and the n
   });
   hub.change(/^/, (answer) => ({ ...answer, then: "silence" }), 9);
   const first = client.resolve(parseImageReference("web:1"), undefined, signal);
-  await eventually(() => hub.requests.length === 1);
+  await spinUntil(() => hub.requests.length === 1);
   await clock.advance(1_000);
   assert.equal((await first).digest, image.root.digest);
   await client.resolve(parseImageReference("web:1"), undefined, signal);
@@ -231,7 +231,7 @@ test("a slow Hub has all the time it needs where its mirror cannot help", async 
   const { client } = testClient({ settings, hub: `${hub.url}/`, clock });
   hub.change(/^/, (answer) => ({ ...answer, then: "silence" }));
   const result = client.resolve(parseImageReference("web:1"), undefined, signal);
-  await eventually(() => hub.requests.length === 1);
+  await spinUntil(() => hub.requests.length === 1);
   await clock.advance(1_000);
   assert.equal((await result).digest, image.root.digest);
 });

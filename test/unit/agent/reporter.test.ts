@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Reporter } from "../../../agent/reporter.ts";
+import { StatusReporter } from "../../../agent/reporter.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { TaskStatusUpdate } from "../../../proto/gen/dispatcher.ts";
 import { TaskStatus } from "../../../proto/gen/objects.ts";
@@ -14,7 +14,7 @@ const failed = TaskStatus.create({ state: TaskState.FAILED });
 const ready = TaskStatus.create({ state: TaskState.READY });
 
 function begin(
-  reporter: Reporter,
+  reporter: StatusReporter,
   failure?: SwarmError,
 ): {
   readonly batches: (readonly TaskStatusUpdate[])[];
@@ -41,7 +41,7 @@ function begin(
 
 test("a task that runs is told at once and the next statuses gather for a window", async () => {
   const clock = new ManualClock();
-  const reporter = new Reporter({ clock });
+  const reporter = new StatusReporter({ clock });
   const run = begin(reporter);
   reporter.report("a", running);
   await settled();
@@ -65,7 +65,7 @@ test("a task that runs is told at once and the next statuses gather for a window
 
 test("a step on the way up waits a window for what follows, and goes with it or alone", async () => {
   const clock = new ManualClock();
-  const reporter = new Reporter({ clock });
+  const reporter = new StatusReporter({ clock });
   const run = begin(reporter);
   reporter.report("a", ready);
   await clock.advance(30);
@@ -83,7 +83,7 @@ test("a step on the way up waits a window for what follows, and goes with it or 
 });
 
 test("a step that fails and is tried again is told at once", async () => {
-  const reporter = new Reporter({ clock: new ManualClock() });
+  const reporter = new StatusReporter({ clock: new ManualClock() });
   const run = begin(reporter);
   const retried = TaskStatus.create({ state: TaskState.PREPARING, error: "no such image" });
   reporter.report("a", retried);
@@ -93,7 +93,7 @@ test("a step that fails and is tried again is told at once", async () => {
 });
 
 test("only the newest status of a task is kept while no manager is there", async () => {
-  const reporter = new Reporter({ clock: new ManualClock() });
+  const reporter = new StatusReporter({ clock: new ManualClock() });
   for (let round = 0; round < 1_000; round += 1) reporter.report("a", round % 2 === 0 ? ready : running);
   assert.equal(reporter.pending, 1);
   const run = begin(reporter);
@@ -104,7 +104,7 @@ test("only the newest status of a task is kept while no manager is there", async
 
 test("a batch that fails is sent again by the next session, unless a newer status took its place or the task is gone", async () => {
   const clock = new ManualClock();
-  const reporter = new Reporter({ clock });
+  const reporter = new StatusReporter({ clock });
   for (const id of ["a", "b", "c"]) reporter.report(id, ready);
   const first = begin(reporter, new SwarmError("Unavailable", "gone"));
   await clock.advance(100);
@@ -125,7 +125,7 @@ test("a batch that fails is sent again by the next session, unless a newer statu
 
 test("a manager that is met anew is told of every task", async () => {
   const clock = new ManualClock();
-  const reporter = new Reporter({ clock });
+  const reporter = new StatusReporter({ clock });
   reporter.report("a", running);
   const first = begin(reporter);
   await settled();
@@ -140,7 +140,7 @@ test("a manager that is met anew is told of every task", async () => {
 
 test("a batch stays below the size that a manager takes", async () => {
   const clock = new ManualClock();
-  const reporter = new Reporter({ clock });
+  const reporter = new StatusReporter({ clock });
   const long = TaskStatus.create({ state: TaskState.REJECTED, error: "x".repeat(1_000) });
   for (let index = 0; index < 3_000; index += 1) reporter.report(`task-${index}`, long);
   const run = begin(reporter);

@@ -12,7 +12,7 @@ import { seededRandom } from "../../../proto/base/random.ts";
 import { Node, NodeDescription } from "../../../proto/gen/objects.ts";
 import type { StreamOpen } from "../../../proto/gen/streams.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
-import { eventually } from "../../support/eventually.ts";
+import { spinUntil } from "../../support/eventually.ts";
 import { FakeExecutor, FakeMachine } from "../../support/fake-executor.ts";
 import { FakeManager } from "../../support/fake-manager.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
@@ -73,19 +73,19 @@ const stateOf = (manager: FakeManager, name: string): TaskState | undefined =>
 
 test("an agent registers, beats at the manager's pace, takes tasks and says how they fare", async () => {
   await withAgent(async ({ agent, clock, manager }) => {
-    await eventually(() => manager.beats.length === 1);
+    await spinUntil(() => manager.beats.length === 1);
     assert.equal(manager.sessions[0]?.description?.hostname, "w1");
     assert.equal(manager.sessions[0].sessionId, "");
     await clock.advance(5_000);
     assert.deepEqual(manager.beats, ["s1", "s1"]);
     manager.assignAll(makeTask("t1"));
     manager.assign({ updated: [makeTask("t2")] });
-    await eventually(() => agent.counts().running === 2);
+    await spinUntil(() => agent.counts().running === 2);
     await clock.advance(200);
     assert.equal(stateOf(manager, "t1"), TaskState.RUNNING);
     assert.equal(stateOf(manager, "t2"), TaskState.RUNNING);
     manager.assign({ removed: [taskId("t1")] });
-    await eventually(() => agent.counts().tasks === 1);
+    await spinUntil(() => agent.counts().tasks === 1);
     assert.equal(agent.connection.kind, "connected");
   });
 });
@@ -93,26 +93,26 @@ test("an agent registers, beats at the manager's pace, takes tasks and says how 
 test("a gap in the sequence begins a new session, and the complete set puts it right", async () => {
   await withAgent(async ({ agent, clock, manager }) => {
     manager.assignAll(makeTask("t1"));
-    await eventually(() => agent.counts().running === 1);
+    await spinUntil(() => agent.counts().running === 1);
     manager.assign({ updated: [makeTask("t2")], skip: true });
-    await eventually(() => agent.connection.kind === "connecting");
+    await spinUntil(() => agent.connection.kind === "connecting");
     assert.equal(agent.counts().tasks, 1);
     manager.drop();
     await clock.advance(1_000);
-    await eventually(() => manager.sessions.length === 2);
+    await spinUntil(() => manager.sessions.length === 2);
     manager.assignAll(makeTask("t1"), makeTask("t2"));
-    await eventually(() => agent.counts().running === 2);
+    await spinUntil(() => agent.counts().running === 2);
   });
 });
 
 test("while the manager is away tasks go on, and it hears of everything when it is back", async () => {
   await withAgent(async ({ agent, clock, machine, manager }) => {
     manager.assignAll(makeTask("t1"), makeTask("t2"));
-    await eventually(() => agent.counts().running === 2);
+    await spinUntil(() => agent.counts().running === 2);
     await clock.advance(200);
     manager.down = new SwarmError("Unavailable", "Cannot connect to m1:2377");
     manager.drop();
-    await eventually(() => agent.connection.kind === "connecting");
+    await spinUntil(() => agent.connection.kind === "connecting");
     machine.exit(taskId("t1"), { code: 1 });
     await clock.advance(60_000);
     assert.equal(agent.counts().running, 1);
@@ -122,7 +122,7 @@ test("while the manager is away tasks go on, and it hears of everything when it 
     manager.down = undefined;
     manager.batches.length = 0;
     await clock.advance(8_000);
-    await eventually(() => agent.connection.kind === "connected");
+    await spinUntil(() => agent.connection.kind === "connected");
     await clock.advance(200);
     assert.equal(stateOf(manager, "t1"), TaskState.FAILED);
     assert.equal(stateOf(manager, "t2"), TaskState.RUNNING);
@@ -132,15 +132,15 @@ test("while the manager is away tasks go on, and it hears of everything when it 
 test("an agent whose manager is gone goes to another", async () => {
   await withAgent(
     async ({ agent, clock, managers, dialled }) => {
-      await eventually(() => agent.connection.kind === "connected");
+      await spinUntil(() => agent.connection.kind === "connected");
       const first = dialled[0] ?? "";
       const manager = managers[first];
       assert.ok(manager !== undefined);
       manager.down = new SwarmError("Unavailable", "gone");
       manager.drop();
-      await eventually(() => agent.connection.kind === "connecting");
+      await spinUntil(() => agent.connection.kind === "connecting");
       await clock.advance(8_000);
-      await eventually(() => agent.connection.kind === "connected");
+      await spinUntil(() => agent.connection.kind === "connected");
       assert.notEqual(dialled.at(-1), first);
     },
     ["m1:2377", "m2:2377"],
@@ -158,18 +158,18 @@ test("an agent that is sent to the leader dials it at once", async () => {
         assert.ok(manager !== undefined);
         manager.redirect = { leaderAddr: "m3:2377", managers: all };
       }
-      await eventually(() => leader.beats.length === 1);
+      await spinUntil(() => leader.beats.length === 1);
       assert.deepEqual(agent.connection, { kind: "connected", manager: "m3:2377" });
       assert.deepEqual([...agent.managers].sort(), all);
       leader.down = new SwarmError("Unavailable", "gone");
       leader.drop();
-      await eventually(() => agent.connection.kind === "connecting");
+      await spinUntil(() => agent.connection.kind === "connecting");
       const next = managers["m1:2377"];
       assert.ok(next !== undefined && managers["m2:2377"] !== undefined);
       next.redirect = undefined;
       managers["m2:2377"].redirect = { leaderAddr: "m1:2377", managers: all };
       await clock.advance(1_000);
-      await eventually(() => next.beats.length > 0);
+      await spinUntil(() => next.beats.length > 0);
       assert.equal(dialled.at(-1), "m1:2377");
     },
     ["m1:2377", "m2:2377", "m3:2377"],
@@ -178,15 +178,15 @@ test("an agent that is sent to the leader dials it at once", async () => {
 
 test("an agent dials at once where it hears that a manager begins", async () => {
   await withAgent(async ({ agent, clock, dialled, manager }) => {
-    await eventually(() => agent.connection.kind === "connected");
+    await spinUntil(() => agent.connection.kind === "connected");
     manager.down = new SwarmError("Unavailable", "gone");
     manager.drop();
-    await eventually(() => agent.connection.kind === "connecting");
+    await spinUntil(() => agent.connection.kind === "connecting");
     await clock.advance(60_000);
     const before = dialled.length;
     manager.down = undefined;
     agent.dialNext("m1:2377");
-    await eventually(() => agent.connection.kind === "connected");
+    await spinUntil(() => agent.connection.kind === "connected");
     assert.equal(dialled.length, before + 1);
   });
 });
@@ -198,12 +198,12 @@ test("managers that send an agent to each other are asked at the pace of failure
       assert.ok(one !== undefined && two !== undefined);
       one.redirect = { leaderAddr: "m2:2377", managers: [] };
       two.redirect = { leaderAddr: "m1:2377", managers: [] };
-      await eventually(() => dialled.length === 4);
+      await spinUntil(() => dialled.length === 4);
       await clock.advance(60_000);
       assert.ok(dialled.length >= 8 && dialled.length <= 120, `${dialled.length} dials in a minute`);
       one.redirect = undefined;
       await clock.advance(8_000);
-      await eventually(() => one.beats.length > 0);
+      await spinUntil(() => one.beats.length > 0);
     },
     ["m1:2377", "m2:2377"],
   );
@@ -213,22 +213,22 @@ test("a status that a manager refuses ends the session and is brought by the nex
   await withAgent(async ({ agent, clock, manager }) => {
     manager.refuseStatuses = new SwarmError("Unavailable", "no leader");
     manager.assignAll(makeTask("t1"));
-    await eventually(() => agent.connection.kind === "connecting" && agent.connection.error === "no leader");
+    await spinUntil(() => agent.connection.kind === "connecting" && agent.connection.error === "no leader");
     manager.refuseStatuses = undefined;
     manager.drop();
     await clock.advance(1_000);
-    await eventually(() => stateOf(manager, "t1") === TaskState.RUNNING);
+    await spinUntil(() => stateOf(manager, "t1") === TaskState.RUNNING);
   });
 });
 
 test("a machine that changed is described anew under the same session", async () => {
   await withAgent(async ({ clock, executor, manager }) => {
-    await eventually(() => manager.beats.length > 0);
+    await spinUntil(() => manager.beats.length > 0);
     await clock.advance(40_000);
     assert.equal(manager.sessions.length, 1);
     executor.description = NodeDescription.create({ hostname: "w1", kernelVersion: "6.2" });
     await clock.advance(20_000);
-    await eventually(() => manager.sessions.length === 2);
+    await spinUntil(() => manager.sessions.length === 2);
     assert.equal(manager.sessions[1]?.sessionId, "s1");
     assert.equal(manager.sessions[1].description?.kernelVersion, "6.2");
   });
@@ -236,28 +236,28 @@ test("a machine that changed is described anew under the same session", async ()
 
 test("a disk that fills up is reported within a second", async () => {
   await withAgent(async ({ clock, executor, manager }) => {
-    await eventually(() => manager.beats.length > 0);
+    await spinUntil(() => manager.beats.length > 0);
     executor.description = { ...executor.description, diskNearlyFull: true };
     await clock.advance(1_000);
-    await eventually(() => manager.sessions.length === 2);
+    await spinUntil(() => manager.sessions.length === 2);
     assert.equal(manager.sessions.at(-1)?.description?.diskNearlyFull, true);
   });
 });
 
 test("the list of managers and the node's own object are taken over, and the list is kept on disk", async () => {
   await withAgent(async ({ agent, dir, manager }) => {
-    await eventually(() => agent.connection.kind === "connected");
+    await spinUntil(() => agent.connection.kind === "connected");
     manager.say({ managers: ["m1:2377", "m2:2377"], node: Node.create({ id: "n1" }) });
-    await eventually(() => agent.node?.id === "n1");
-    await eventually(() => agent.managers.length === 2);
+    await spinUntil(() => agent.node?.id === "n1");
+    await spinUntil(() => agent.managers.length === 2);
     manager.say({ managers: [] });
     manager.say({ managers: ["m1:2377", "m2:2377", "m3:2377"] });
-    await eventually(() => agent.managers.length === 3);
+    await spinUntil(() => agent.managers.length === 3);
     // A manager that names a wrong address of its own is still known by the one where it answers.
     manager.say({ managers: ["wrong:2377"] });
-    await eventually(() => agent.managers.includes("wrong:2377"));
+    await spinUntil(() => agent.managers.includes("wrong:2377"));
     assert.deepEqual([...agent.managers].sort(), ["m1:2377", "wrong:2377"]);
-    await eventually(() => agent.connection.kind === "connected");
+    await spinUntil(() => agent.connection.kind === "connected");
     const kept = JSON.parse(await readFile(join(dir, "managers.json"), "utf8")) as unknown;
     assert.ok(typeof kept === "object" && kept !== null && "managers" in kept);
   });
@@ -274,13 +274,13 @@ const exec = (name: string): StreamOpen => ({
 test("a stream that is asked for is opened once and joined to its task", async () => {
   await withAgent(async ({ agent, manager }) => {
     manager.assignAll(makeTask("t1"));
-    await eventually(() => agent.counts().running === 1);
+    await spinUntil(() => agent.counts().running === 1);
     manager.say({ streams: [{ streamId: "x1", open: exec("t1") }] });
     manager.say({ streams: [{ streamId: "x1", open: exec("t1") }] });
     const live = new AbortController().signal;
     await manager.input.put({ frame: { $case: "stdin", value: Buffer.from("hello") } }, live);
     await manager.input.put({ frame: { $case: "stdinClosed", value: {} } }, live);
-    await eventually(() => manager.frames.get("x1")?.at(-1)?.frame?.$case === "exit");
+    await spinUntil(() => manager.frames.get("x1")?.at(-1)?.frame?.$case === "exit");
     assert.deepEqual(
       manager.frames.get("x1")?.map(({ frame }) => frame?.$case),
       ["accept", "started", "stdout", "exit"],
@@ -290,9 +290,9 @@ test("a stream that is asked for is opened once and joined to its task", async (
 
 test("a stream of a task that is not here ends with an error that says so", async () => {
   await withAgent(async ({ agent, manager }) => {
-    await eventually(() => agent.connection.kind === "connected");
+    await spinUntil(() => agent.connection.kind === "connected");
     manager.say({ streams: [{ streamId: "x2", open: exec("t9") }] });
-    await eventually(() => manager.frames.get("x2")?.length === 2);
+    await spinUntil(() => manager.frames.get("x2")?.length === 2);
     const last = manager.frames.get("x2")?.at(-1)?.frame;
     assert.ok(last?.$case === "error");
     assert.equal(last.value.code, "NotFound");
@@ -303,7 +303,7 @@ test("a stream of a task that is not here ends with an error that says so", asyn
 test("leaving stops and removes every task, says so only then, and begins no session any more", async () => {
   await withAgent(async ({ agent, clock, machine, manager }) => {
     manager.assignAll(makeTask("t1"), makeTask("t2"));
-    await eventually(() => agent.counts().running === 2);
+    await spinUntil(() => agent.counts().running === 2);
     // The managers replace its tasks as soon as they know: none may run twice.
     let left = NaN;
     manager.onFarewell = () => void (left = machine.containers.size);

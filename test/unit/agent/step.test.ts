@@ -8,7 +8,7 @@ import { exitError } from "../../../agent/exec/exit-error.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { ContainerStatus } from "../../../proto/gen/objects.ts";
 import { Resources } from "../../../proto/gen/specs.ts";
-import { TaskState, isEnded, wantsToRun } from "../../../proto/model/task-state.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task-state.ts";
 import { FakeExecutor, FakeMachine } from "../../support/fake-executor.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 import { makeTask, taskId } from "../../support/tasks.ts";
@@ -49,7 +49,7 @@ test("from any state a task that should not run is shut down once, and an ended 
   fc.assert(
     fc.property(fc.constantFrom(...states), fc.constantFrom(...states), fc.nat(), (state, desired, holdMs) => {
       const decision = decide(makeTask("t1", { state, desired }), holdMs);
-      if (isEnded(state)) assert.equal(decision.kind, "pause");
+      if (isTerminal(state)) assert.equal(decision.kind, "pause");
       else if (!wantsToRun(desired)) assert.equal(decision.kind, "shutdown");
       if (decision.kind === "move") assert.ok(decision.state > state && decision.state <= TaskState.STARTING);
     }),

@@ -4,13 +4,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../../support/fast-check.ts";
-import { Directory } from "../../../agent/network/direct/directory.ts";
+import { AddressDirectory } from "../../../agent/network/direct/directory.ts";
 import { NameIndex } from "../../../agent/network/names/dns-index.ts";
 import { namesOf } from "../../../agent/network/names/dns-names.ts";
 import { findName } from "../../../agent/network/names/network-names.ts";
-import { MeshConcern } from "../../../agent/network/mesh/mesh-concern.ts";
+import { MeshChangeFilter } from "../../../agent/network/mesh/mesh-concern.ts";
 import { planMesh } from "../../../agent/network/mesh/mesh-plan.ts";
-import { OverlayPlans } from "../../../agent/network/overlay/overlay-plans.ts";
+import { OverlayPlanner } from "../../../agent/network/overlay/overlay-plans.ts";
 import { NO_CHANGES } from "../../../agent/network/table/seen.ts";
 import { NetworkTableCopy } from "../../../agent/network/table/table.ts";
 import {
@@ -98,11 +98,15 @@ function addressOn(networkId: string, at: number): string {
 
 function compare(run: {
   readonly table: NetworkTableCopy;
-  readonly followed: { readonly directory: Directory; readonly names: NameIndex; readonly overlays: OverlayPlans };
+  readonly followed: {
+    readonly directory: AddressDirectory;
+    readonly names: NameIndex;
+    readonly overlays: OverlayPlanner;
+  };
   readonly kernel: ReadonlyMap<string, ReadonlySet<string>>;
 }): void {
   const { followed, kernel, table } = run;
-  const fresh = { directory: new Directory(NODE), overlays: new OverlayPlans(NODE) };
+  const fresh = { directory: new AddressDirectory(NODE), overlays: new OverlayPlanner(NODE) };
   fresh.directory.follow(table, NO_CHANGES);
   fresh.overlays.follow(table, NO_CHANGES);
   const whole = namesOf(table, NODE);
@@ -141,9 +145,13 @@ test("whoever follows each change knows what one knows that sees the last table 
   fc.assert(
     fc.property(fc.array(fc.array(change, { maxLength: 4 }), { maxLength: 30 }), (messages) => {
       const table = new NetworkTableCopy();
-      const followed = { directory: new Directory(NODE), names: new NameIndex(NODE), overlays: new OverlayPlans(NODE) };
+      const followed = {
+        directory: new AddressDirectory(NODE),
+        names: new NameIndex(NODE),
+        overlays: new OverlayPlanner(NODE),
+      };
       const kernel = new Map<string, Set<string>>(NETWORKS.map(({ id }) => [id, new Set()]));
-      const concern = new MeshConcern();
+      const concern = new MeshChangeFilter();
       let mesh: unknown;
       [BEGINNING, ...messages].forEach((changes, index) => {
         const message = {
@@ -175,8 +183,8 @@ test("whoever follows each change knows what one knows that sees the last table 
 
 test("what a session that ended kept from somebody is made up for by the next one's whole table", () => {
   const table = new NetworkTableCopy();
-  const directory = new Directory(NODE);
-  const overlays = new OverlayPlans(NODE);
+  const directory = new AddressDirectory(NODE);
+  const overlays = new OverlayPlanner(NODE);
   const task: Item = {
     $case: "endpoint",
     value: {

@@ -10,7 +10,7 @@ import { seededRandom } from "../../../proto/base/random.ts";
 import { FileVersion, Task } from "../../../proto/gen/objects.ts";
 import { FileReference, Platform } from "../../../proto/gen/specs.ts";
 import { checkFileTemplate } from "../../../proto/model/file-template.ts";
-import { wholeTask } from "../../../proto/model/objects.ts";
+import { normalizeTask } from "../../../proto/model/objects.ts";
 import { webSpec } from "../../support/cluster-state.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 
@@ -23,7 +23,7 @@ const { task: spec } = webSpec({
 
 function filled(text: string | Buffer): string {
   const config = FileVersion.create({ id: "c.1", data: Buffer.from(text), templateDriver: "golang" });
-  const task = wholeTask(Task.create({ spec, slot: 3 }));
+  const task = normalizeTask(Task.create({ spec, slot: 3 }));
   const [, file] = filesOf(task, [SECRET, config], { hostname: "w1", platform: Platform.create() });
   return Buffer.from(file?.data ?? []).toString();
 }

@@ -6,7 +6,7 @@ import { TaskManager } from "../../../agent/task-manager.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
-import type { WholeTask } from "../../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { pullingMessage } from "../../../proto/model/pulling.ts";
 import { TaskState, taskStateName } from "../../../proto/model/task-state.ts";
 import { FakeExecutor, FakeMachine } from "../../support/fake-executor.ts";
@@ -21,14 +21,14 @@ interface Run {
   readonly clock: ManualClock;
   /** Names of the states, in order. */
   readonly states: string[];
-  readonly last: () => WholeTask["status"];
+  readonly last: () => NormalizedTask["status"];
   readonly desire: (desired: TaskState) => void;
   /** Settled when `run` has: "removed", or the reason. */
   readonly over: Promise<unknown>;
   readonly stop: () => Promise<void>;
 }
 
-function begin(task: WholeTask, machine = new FakeMachine()): Run {
+function begin(task: NormalizedTask, machine = new FakeMachine()): Run {
   const clock = new ManualClock();
   const states: string[] = [];
   const abort = new AbortController();

@@ -3,14 +3,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../../support/fast-check.ts";
-import { Directory, type Meaning } from "../../../agent/network/direct/directory.ts";
+import { AddressDirectory, type AddressTarget } from "../../../agent/network/direct/directory.ts";
 import type { NetworkTable } from "../../../agent/network/part.ts";
 import { NO_CHANGES } from "../../../agent/network/table/seen.ts";
 import { deadConnections, staleFlows } from "../../../agent/network/vip/vip-flows.ts";
 import {
-  type Leads,
+  type VipTargets,
   chainOf,
-  leadMessages,
+  vipChangeMessages,
   vipKeys,
   vipMessages,
   vipTexts,
@@ -104,8 +104,8 @@ function keysOf(list: unknown): readonly string[] {
 }
 
 /** What each address means after the tables were followed one after the other. */
-function meanings(...tables: readonly NetworkTable[]): ReadonlyMap<string, Meaning> {
-  const directory = new Directory("n1");
+function meanings(...tables: readonly NetworkTable[]): ReadonlyMap<string, AddressTarget> {
+  const directory = new AddressDirectory("n1");
   for (const table of tables) directory.follow(table, NO_CHANGES);
   const addresses = NUMBERS.flatMap((number) => [
     ...[`10.60.0.${number}`, `fd00:60::${number}`],
@@ -213,7 +213,7 @@ test("changes lead to what making it all anew leads to, and what is the same is 
       });
       const changed = new Kernel();
       changed.take(vipMessages(FRAME, { leads: from, turn }));
-      changed.take(leadMessages(changes, turn));
+      changed.take(vipChangeMessages(changes, turn));
       const anew = new Kernel();
       anew.take(vipMessages(FRAME, { leads: to, turn }));
       assert.deepEqual(changed.ruleCounts, anew.ruleCounts);
@@ -229,6 +229,6 @@ test("changes lead to what making it all anew leads to, and what is the same is 
   );
 });
 
-function leadsOf(known: ReadonlyMap<string, Meaning>): Leads {
+function leadsOf(known: ReadonlyMap<string, AddressTarget>): VipTargets {
   return new Map([...known].flatMap(([address, each]) => (each.kind === "task" ? [] : [[address, each]])));
 }

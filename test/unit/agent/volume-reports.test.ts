@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { status } from "@grpc/grpc-js";
-import { LocalVolumes, VolumeReporter, createVolumeDoor } from "../../../agent/index.ts";
+import { LocalVolumes, VolumeReporter, createVolumeHandlers } from "../../../agent/index.ts";
 import { findNode } from "../../../manager/control/nodes.ts";
 import { newStep } from "../../../manager/control/stack/deployments.ts";
 import { neededVolumes, reportVolumes } from "../../../manager/dispatcher/volume-reports.ts";
@@ -19,7 +19,7 @@ import type { ReportVolumesRequest } from "../../../proto/gen/volumes.ts";
 import { DeploymentState, withMeta } from "../../../proto/model/stack.ts";
 import { fromWire } from "../../../proto/rpc/status.ts";
 import { addService } from "../../support/cluster-state.ts";
-import { eventually } from "../../support/eventually.ts";
+import { spinUntil } from "../../support/eventually.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 import { copiesOf, mounting, putCopy, volumeStore } from "../../support/volume-state.ts";
 
@@ -44,8 +44,8 @@ class TestNode {
     this.store = store;
   }
 
-  get door(): ReturnType<typeof createVolumeDoor> {
-    return createVolumeDoor(this.volumes, () => this.reporter);
+  get door(): ReturnType<typeof createVolumeHandlers> {
+    return createVolumeHandlers(this.volumes, () => this.reporter);
   }
 
   async start(): Promise<void> {
@@ -128,7 +128,7 @@ test("named volumes are reported when a session starts, and after that only what
   assert.equal(node.requests.length, 1);
 
   await node.write("empty");
-  await eventually(() => {
+  await spinUntil(() => {
     void node.clock.advance(5_000);
     return copiesOf(node.store)["n1.empty"] === "hasData";
   });

@@ -6,14 +6,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Journal } from "../../../agent/journal.ts";
-import { Reporter } from "../../../agent/reporter.ts";
-import { Worker } from "../../../agent/worker.ts";
+import { StatusReporter } from "../../../agent/reporter.ts";
+import { TaskSupervisor } from "../../../agent/worker.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
-import type { WholeTask } from "../../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState, taskStateName } from "../../../proto/model/task-state.ts";
-import { eventually } from "../../support/eventually.ts";
+import { spinUntil } from "../../support/eventually.ts";
 import { FakeExecutor, FakeMachine } from "../../support/fake-executor.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 import { makeTask, taskId } from "../../support/tasks.ts";
@@ -21,7 +21,7 @@ import { local } from "../../support/volume-cluster.ts";
 
 interface Node {
   readonly machine: FakeMachine;
-  readonly worker: () => Worker;
+  readonly worker: () => TaskSupervisor;
   readonly clock: ManualClock;
   /** Waits until the worker's states are these, by task name; fails after a bound. */
   readonly reach: (states: Readonly<Record<string, string>>) => Promise<void>;
@@ -33,14 +33,14 @@ async function withNode(body: (node: Node) => Promise<void>): Promise<void> {
   const dir = await mkdtemp(join(tmpdir(), "tsswarm-worker-"));
   const machine = new FakeMachine();
   const clock = new ManualClock();
-  let worker: Worker;
+  let worker: TaskSupervisor;
   let abort = new AbortController();
   const begin = async (): Promise<void> => {
     abort = new AbortController();
     const journal = new Journal({ dir: join(dir, "journal"), logger: silentLogger });
-    const reporter = new Reporter({ clock });
+    const reporter = new StatusReporter({ clock });
     const executor = new FakeExecutor(machine);
-    worker = new Worker({ executor, journal, reporter, clock, random: seededRandom(1), logger: silentLogger });
+    worker = new TaskSupervisor({ executor, journal, reporter, clock, random: seededRandom(1), logger: silentLogger });
     await worker.start(abort.signal);
   };
   const end = async (): Promise<void> => {
@@ -56,7 +56,7 @@ async function withNode(body: (node: Node) => Promise<void>): Promise<void> {
       clock,
       worker: () => worker,
       reach: (wanted) =>
-        eventually(
+        spinUntil(
           () => JSON.stringify(sorted(states())) === JSON.stringify(sorted(wanted)),
           () => JSON.stringify({ states: states(), wanted }),
         ),
@@ -76,7 +76,7 @@ function sorted(record: Readonly<Record<string, string>>): [string, string][] {
   return Object.entries(record).sort(([a], [b]) => a.localeCompare(b));
 }
 
-const complete = (...updated: WholeTask[]): Parameters<Worker["assign"]>[0] => ({
+const complete = (...updated: NormalizedTask[]): Parameters<TaskSupervisor["assign"]>[0] => ({
   complete: true,
   updated,
   removed: [],
@@ -106,7 +106,7 @@ test("an incremental set leaves the others alone", async () => {
 });
 
 test("a task does not start while one that the managers gave up still stops on the same volume", async () => {
-  const withData = (name: string): WholeTask => {
+  const withData = (name: string): NormalizedTask => {
     const task = makeTask(name);
     return { ...task, spec: { ...task.spec, container: { ...task.spec.container, mounts: [local("data")] } } };
   };
@@ -136,7 +136,7 @@ test("a task that comes back while it is being removed begins anew after that", 
     await node.worker().assign(complete(makeTask("t1")));
     resolve(undefined);
     const starts = (): number => node.machine.callsOf(taskId("t1")).filter((call) => call === "start").length;
-    await eventually(() => starts() === 2);
+    await spinUntil(() => starts() === 2);
     await node.reach({ t1: "running" });
   });
 });
@@ -178,7 +178,7 @@ for (const step of ["prepare", "start", "shutdown"] as const) {
         await node.reach({ t1: "running" });
         await node.worker().assign(complete(makeTask("t1", { desired: TaskState.SHUTDOWN })));
       }
-      await eventually(() => node.machine.callsOf(taskId("t1")).includes(step));
+      await spinUntil(() => node.machine.callsOf(taskId("t1")).includes(step));
       await node.restart();
       await node.reach({ t1: step === "shutdown" ? "shutdown" : "running" });
     });

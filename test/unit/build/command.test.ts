@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { dirname } from "node:path";
 import { PassThrough } from "node:stream";
 import { after, test } from "node:test";
-import { folderAt } from "../../../deploy/cli/build/files/walk.ts";
+import { directoryLister } from "../../../deploy/cli/build/files/walk.ts";
 import { Display } from "../../../deploy/cli/build/progress/display.ts";
 import { frameOf } from "../../../deploy/cli/build/progress/frame.ts";
 import { Step } from "../../../deploy/cli/build/progress/steps.ts";
@@ -23,7 +23,7 @@ for (const [name, target] of Object.entries({ out: "/../etc", loop: "loop", "a/u
   fs.symlinkSync(target, `${root}/${name}`);
 
 function offered(paths: readonly string[], excludes: readonly string[] = []): string {
-  return Array.from(folderAt(root)({ paths, excludes }), ({ stat }) => stat.path).join(" ");
+  return Array.from(directoryLister(root)({ paths, excludes }), ({ stat }) => stat.path).join(" ");
 }
 
 test("what is asked for is offered, with what its links lead to within the context", () => {

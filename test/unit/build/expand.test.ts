@@ -5,7 +5,7 @@ import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 import { expandHeredoc, expandWord } from "../../../agent/build/dockerfile/expand.ts";
 import type { Scope } from "../../../agent/build/dockerfile/types.ts";
-import { Budget, wordsOf } from "../../../agent/build/plan/words.ts";
+import { Budget, createExpander } from "../../../agent/build/plan/words.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
 import { randomText } from "./support/random-text.ts";
 
@@ -25,7 +25,7 @@ test("what would grow or nest without end is refused", () => {
   for (const text of ["$v".repeat(100), "${v//a/$v}", "${v##*$v}"])
     assert.throws(() => expandWord(text, long), /too long/);
   assert.throws(() => expandWord("${u:-".repeat(10_000), long), /nested/);
-  const { one } = wordsOf(long, new Budget());
+  const { one } = createExpander(long, new Budget());
   assert.throws(() => Array<string>(1_000).fill("${v##*}").map(one), /too large/);
   assert.equal(expandWord(`\${v//${"*a".repeat(30)}b/}`, long).length, 10_000);
 });

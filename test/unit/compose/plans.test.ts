@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { loadProject } from "../../../deploy/compose/load.ts";
-import { make } from "../../../deploy/compose/stack/scope.ts";
+import { createMessage } from "../../../deploy/compose/stack/scope.ts";
 import { stackOf } from "../../../deploy/compose/stack/stack.ts";
 import { StackSpec } from "../../../proto/gen/stacks.ts";
 import { PREDEFINED_NETWORKS } from "../../../proto/model/network-driver.ts";
@@ -44,7 +44,7 @@ function externalsOf(stack: StackSpec): StackSpec {
     "networks",
     tasks.flatMap((task) => task.networks).map(({ target }) => target),
   );
-  return make(StackSpec, {
+  return createMessage(StackSpec, {
     name: "shop",
     networks: networks.filter((name) => !PREDEFINED_NETWORKS.includes(name)).map((name) => ({ name })),
     secrets: files("secrets"),

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Fields } from "../../../deploy/docker/fields.ts";
 import type { Json } from "../../../deploy/docker/json.ts";
-import { apiSpecJson, extended } from "../../../deploy/docker/swarm/api-json.ts";
+import { apiSpecJson, mergeJson } from "../../../deploy/docker/swarm/api-json.ts";
 import { readServiceSpec } from "../../../deploy/docker/swarm/read-service.ts";
 import { changedSpec } from "../../../deploy/engine-api/swarm/changed-spec.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
@@ -14,7 +14,7 @@ import {
   ServiceSpec,
   UpdateConfig_Order,
 } from "../../../proto/gen/specs.ts";
-import { type WholeServiceSpec, wholeServiceSpec } from "../../../proto/model/objects.ts";
+import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
 
 const [DIGEST, NEWER] = [`sha256:${"a".repeat(64)}`, `sha256:${"b".repeat(64)}`];
 const AMD64 = { architecture: "amd64", os: "linux" };
@@ -72,7 +72,7 @@ const FULL = {
 const list = <T>(...items: T[]): readonly T[] => items;
 
 /** As our own command makes one: with settings that Docker lacks, and defaults both said and unsaid. */
-const OWN = wholeServiceSpec(
+const OWN = normalizeServiceSpec(
   ServiceSpec.create({
     name: "web",
     labels: { a: "1", b: "2" },
@@ -97,10 +97,10 @@ const OWN = wholeServiceSpec(
   }),
 );
 
-const read = (json: unknown): WholeServiceSpec => readServiceSpec(Fields.of(json));
+const read = (json: unknown): NormalizedServiceSpec => readServiceSpec(Fields.of(json));
 
-function changed(change: Json, stored = OWN): WholeServiceSpec {
-  return changedSpec({ stored, asked: read(extended(apiSpecJson(stored), change)) });
+function changed(change: Json, stored = OWN): NormalizedServiceSpec {
+  return changedSpec({ stored, asked: read(mergeJson(apiSpecJson(stored), change)) });
 }
 
 test("every field that a client sends comes back as it was sent", () => {
@@ -163,7 +163,7 @@ test("digest and platforms come and go with the image", () => {
 
 test("a job keeps its schedule", () => {
   const value = { maxConcurrent: 1, totalCompletions: 1, schedule: { expression: "@daily" } };
-  const job = wholeServiceSpec(ServiceSpec.create({ mode: { $case: "replicatedJob", value } }));
+  const job = normalizeServiceSpec(ServiceSpec.create({ mode: { $case: "replicatedJob", value } }));
   assert.partialDeepStrictEqual(changed({ Mode: { ReplicatedJob: { TotalCompletions: 3 } } }, job).mode.value, {
     ...value,
     totalCompletions: 3,

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { suggest } from "../../../deploy/cli/completion/suggest.ts";
 import type { Context } from "../../../deploy/cli/context.ts";
-import { NOUNS, createProgram } from "../../../deploy/cli/program.ts";
+import { TOP_LEVEL_COMMANDS, createProgram } from "../../../deploy/cli/program.ts";
 
 const BIN = fileURLToPath(new URL("../../../deploy/bin", import.meta.url));
 const NAMES: Readonly<Record<string, readonly string[]>> = {
@@ -21,7 +21,7 @@ const NAMES: Readonly<Record<string, readonly string[]>> = {
 async function words(...typed: readonly string[]): Promise<readonly string[]> {
   const context = { signal: new AbortController().signal } as Context;
   const found = await suggest(createProgram(), typed, {
-    load: async (noun) => (await NOUNS.find(({ name }) => name === noun.name())?.load())?.(noun, context),
+    load: async (noun) => (await TOP_LEVEL_COMMANDS.find(({ name }) => name === noun.name())?.load())?.(noun, context),
     namesOf: (kind) => Promise.resolve(NAMES[kind] ?? []),
   });
   return found.map(({ word }) => word);

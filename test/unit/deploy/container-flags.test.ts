@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { Command } from "commander";
 import { test } from "node:test";
 import { createSpec } from "../../../deploy/cli/service/create.ts";
-import type { Given } from "../../../deploy/cli/service/flag-types.ts";
+import type { FlagValues } from "../../../deploy/cli/service/flag-types.ts";
 import { addContainerFlags } from "../../../deploy/cli/service/flags-container.ts";
 import { addFlags } from "../../../deploy/cli/service/flags.ts";
 import { updatedSpec } from "../../../deploy/cli/service/update.ts";
@@ -14,23 +14,23 @@ import { checkContainer } from "../../../manager/control/validate-container.ts";
 import { validateServiceSpec } from "../../../manager/control/validate-service.ts";
 import { checkTask } from "../../../manager/control/validate-task.ts";
 import { CONTAINER } from "../../../proto/fields/container.ts";
-import { type WholeServiceSpec, wholeServiceSpec } from "../../../proto/model/objects.ts";
+import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { specDifferences } from "../../../proto/model/spec-diff.ts";
 
 /** As the command line gives them. */
-function given(...words: readonly string[]): Given {
+function given(...words: readonly string[]): FlagValues {
   const command = addFlags(new Command(), "create").exitOverride();
   return command.parse(words, { from: "user" }).opts();
 }
 
-function created(...words: readonly string[]): WholeServiceSpec {
-  return wholeServiceSpec(
+function created(...words: readonly string[]): NormalizedServiceSpec {
+  return normalizeServiceSpec(
     createSpec({ image: "web:1", args: [], given: { name: "web", ...given(...words) }, shell: {} }),
   );
 }
 
-function updated(spec: WholeServiceSpec, ...words: readonly string[]): WholeServiceSpec {
-  return wholeServiceSpec(updatedSpec(spec, given(...words), {}));
+function updated(spec: NormalizedServiceSpec, ...words: readonly string[]): NormalizedServiceSpec {
+  return normalizeServiceSpec(updatedSpec(spec, given(...words), {}));
 }
 
 const WORDS = ["--health-cmd", "wget -q localhost", "--health-interval", "5s", "--health-retries", "2"];
@@ -96,7 +96,7 @@ test("init, the score of memory shortage, swap and swappiness are set and set ba
 
 test("swap is named alone, whatever the memory beside it becomes", () => {
   const MiB = 2 ** 20;
-  const swaps = (spec: WholeServiceSpec): readonly unknown[] => {
+  const swaps = (spec: NormalizedServiceSpec): readonly unknown[] => {
     const { Resources } = taskSpecJson(spec.task) as { readonly Resources: { readonly SwapBytes?: number } };
     return [spec.task.limits.memorySwapBytes, Resources.SwapBytes];
   };

@@ -8,7 +8,7 @@ import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { fc } from "../../support/fast-check.ts";
 import { pack } from "../../../deploy/cli/container/copy/pack.ts";
-import { type Side, targetOf } from "../../../deploy/cli/container/copy/target.ts";
+import { type CopySide, targetOf } from "../../../deploy/cli/container/copy/target.ts";
 import { unpack } from "../../../deploy/cli/container/copy/unpack.ts";
 import { showOutput } from "../../../deploy/cli/engine/output.ts";
 import { writeTar } from "../../../deploy/demo-image/tar-writer.ts";
@@ -41,7 +41,11 @@ test("a key that only begins the detach keys is passed on with the next", () => 
 });
 
 test("a copy lands where docker's does", () => {
-  const side = (typed: string, kind: Side["kind"]): Side => ({ typed, kind, path: typed.replace(/\/\.?$/, "") });
+  const side = (typed: string, kind: CopySide["kind"]): CopySide => ({
+    typed,
+    kind,
+    path: typed.replace(/\/\.?$/, ""),
+  });
   assert.equal(targetOf({ from: side("/a/", "folder"), to: side("/b", "folder") }), "/b/a");
   assert.equal(targetOf({ from: side("/a/.", "folder"), to: side("/b", "folder") }), "/b");
   assert.equal(targetOf({ from: side("/a", "folder"), to: side("/b/", "absent") }), "/b");

@@ -3,19 +3,24 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../../support/fast-check.ts";
-import { picture } from "../../../deploy/cli/service/convergence.ts";
+import { serviceProgress } from "../../../deploy/cli/service/convergence.ts";
 import type { Outcome } from "../../../deploy/cli/service/picture.ts";
 import { JobStatus, Meta, Service, Task, TaskStatus } from "../../../proto/gen/objects.ts";
 import { CronSchedule, ServiceSpec } from "../../../proto/gen/specs.ts";
-import { type WholeService, type WholeTask, wholeService, wholeTask } from "../../../proto/model/objects.ts";
+import {
+  type NormalizedService,
+  type NormalizedTask,
+  normalizeService,
+  normalizeTask,
+} from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
 
 const NODES = ["aaaaaaaaaaaaaaaaaaaaaaaaa", "bbbbbbbbbbbbbbbbbbbbbbbbb"] as const;
 
-function withMode(mode: ServiceSpec["mode"], jobStatus?: Partial<JobStatus>): WholeService {
+function withMode(mode: ServiceSpec["mode"], jobStatus?: Partial<JobStatus>): NormalizedService {
   const spec = ServiceSpec.create({ name: "work", mode });
   const status = jobStatus === undefined ? {} : { jobStatus: JobStatus.create(jobStatus) };
-  return wholeService(Service.create({ id: "s", spec, specVersion: 5, ...status }));
+  return normalizeService(Service.create({ id: "s", spec, specVersion: 5, ...status }));
 }
 
 function job(totalCompletions: number, maxConcurrent = 0, schedule?: CronSchedule): ServiceSpec["mode"] {
@@ -28,10 +33,10 @@ const BEGUN: Partial<JobStatus> = { iteration: 2, specVersion: 5 };
 
 let made = 0;
 
-function task(state: TaskState, more: Partial<Task> & { readonly error?: string } = {}): WholeTask {
+function task(state: TaskState, more: Partial<Task> & { readonly error?: string } = {}): NormalizedTask {
   const { error = "", ...fields } = more;
   made += 1;
-  return wholeTask(
+  return normalizeTask(
     Task.create({
       id: `t${made}`,
       serviceName: "work",
@@ -45,14 +50,14 @@ function task(state: TaskState, more: Partial<Task> & { readonly error?: string 
   );
 }
 
-function outcome(service: WholeService, tasks: readonly WholeTask[]): Outcome {
-  return picture(service, tasks, 0).outcome;
+function outcome(service: NormalizedService, tasks: readonly NormalizedTask[]): Outcome {
+  return serviceProgress(service, tasks, 0).outcome;
 }
 
 test("a global service has converged when each node that has a task runs one of the newest spec", () => {
   const [a, b] = NODES;
   const up = task(TaskState.RUNNING, { nodeId: a });
-  const view = picture(withMode(GLOBAL), [up, task(TaskState.PREPARING, { nodeId: b })], 0);
+  const view = serviceProgress(withMode(GLOBAL), [up, task(TaskState.PREPARING, { nodeId: b })], 0);
   assert.deepEqual([view.outcome.kind, view.summary], ["waiting", ["overall progress: 1 out of 2 tasks"]]);
   assert.deepEqual(
     view.slots.map(({ label, text }) => `${label}: ${text}`),
@@ -65,7 +70,7 @@ test("a global service has converged when each node that has a task runs one of 
 });
 
 test("a global service that has no task yet is waited for", () => {
-  const view = picture(withMode(GLOBAL), [], 0);
+  const view = serviceProgress(withMode(GLOBAL), [], 0);
   assert.deepEqual([view.outcome.kind, view.summary], ["waiting", ["overall progress: waiting for new tasks"]]);
 });
 
@@ -77,7 +82,7 @@ test("a node that lost its task is not waited for", () => {
 
 test("a job is complete when as many slots as it asks for have ended well", () => {
   const done = [1, 2].map((slot) => task(TaskState.COMPLETE, { slot }));
-  const view = picture(withMode(job(10, 3), BEGUN), [...done, task(TaskState.RUNNING, { slot: 3 })], 0);
+  const view = serviceProgress(withMode(job(10, 3), BEGUN), [...done, task(TaskState.RUNNING, { slot: 3 })], 0);
   assert.deepEqual(view.summary, ["job progress:  2 out of 10 complete", "active tasks: 1 out of 3 tasks"]);
   assert.deepEqual(
     view.slots.map(({ label, text }) => `${label}: ${text}`),
@@ -89,7 +94,7 @@ test("a job is complete when as many slots as it asks for have ended well", () =
 
 test("a job that needs less than it has done is complete, and shows no more than it needs", () => {
   const done = [1, 2, 3].map((slot) => task(TaskState.COMPLETE, { slot }));
-  const view = picture(withMode(job(2), BEGUN), done, 0);
+  const view = serviceProgress(withMode(job(2), BEGUN), done, 0);
   assert.deepEqual(view.summary, ["job progress: 2 out of 2 complete", "active tasks: 0 out of 0 tasks"]);
   assert.deepEqual(
     view.slots.map(({ label }) => label),
@@ -111,13 +116,13 @@ test("a global job is complete when it has ended well on each node that it began
   const service = withMode(GLOBAL_JOB, BEGUN);
   assert.equal(outcome(service, []).kind, "waiting");
   const done = task(TaskState.COMPLETE, { nodeId: a });
-  const view = picture(service, [done, task(TaskState.STARTING, { nodeId: b })], 0);
+  const view = serviceProgress(service, [done, task(TaskState.STARTING, { nodeId: b })], 0);
   assert.deepEqual([view.outcome.kind, view.summary], ["waiting", ["job progress: 1 out of 2 complete"]]);
   assert.equal(outcome(service, [done, task(TaskState.COMPLETE, { nodeId: b })]).kind, "complete");
 });
 
 test("a job that failed and may not try again, or failed three times in a place, ends the wait with the reason", () => {
-  const failed = (): WholeTask =>
+  const failed = (): NormalizedTask =>
     task(TaskState.FAILED, { slot: 1, error: "task: non-zero exit (1)", desiredState: TaskState.SHUTDOWN });
   const reason = { kind: "failed", reason: "task work.1: task: non-zero exit (1)" };
   const service = withMode(job(1), BEGUN);
@@ -164,7 +169,7 @@ test("a job is told to be complete exactly when enough slots have a task of the 
     fc.property(tasksOf, fc.integer({ min: 0, max: 5 }), (facts, total) => {
       const tasks = facts.map(({ slot, state, run }) => task(state, { slot, jobIteration: run }));
       const done = new Set(facts.filter(({ state, run }) => run === 2 && state === COMPLETE).map(({ slot }) => slot));
-      const view = picture(withMode(job(total), BEGUN), tasks, 0);
+      const view = serviceProgress(withMode(job(total), BEGUN), tasks, 0);
       assert.equal(view.outcome.kind === "complete", done.size >= total);
       assert.equal(view.running, Math.min(done.size, total));
     }),

@@ -16,7 +16,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { inspect } from "node:util";
-import { type Surroundings, forgetLogin, keepLogin, loginFor } from "../../../deploy/credentials/credentials.ts";
+import {
+  type CredentialContext,
+  removeCredentials,
+  storeCredentials,
+  readCredentials,
+} from "../../../deploy/credentials/credentials.ts";
 import { registryOf } from "../../../deploy/credentials/registry-name.ts";
 import { RegistryLogin } from "../../../proto/gen/specs.ts";
 
@@ -25,7 +30,10 @@ after(() => rmSync(top, { recursive: true, force: true }));
 
 let count = 0;
 /** A home of its own, with that configuration. */
-function home(config?: string | object, env: Record<string, string> = {}): Surroundings & { readonly file: string } {
+function home(
+  config?: string | object,
+  env: Record<string, string> = {},
+): CredentialContext & { readonly file: string } {
   const dir = join(top, String(++count));
   mkdirSync(join(dir, ".docker"), { recursive: true });
   const file = join(dir, ".docker/config.json");
@@ -66,7 +74,7 @@ test("logins are read as editors, old versions and other systems left them", asy
     },
   };
   const windows = home(`\uFEFF${JSON.stringify(config, null, 2).replaceAll("\n", "\r\n")}`);
-  const get = (registry: string): Promise<RegistryLogin | undefined> => loginFor(registry, windows);
+  const get = (registry: string): Promise<RegistryLogin | undefined> => readCredentials(registry, windows);
   assert.deepEqual(await get("docker.io"), login({ registry: "docker.io", username: "hub", password: "p:w" }));
   assert.deepEqual(await get("old.example"), login({ registry: "old.example", username: "old", password: "x" }));
   assert.deepEqual(await get("plain.example"), login({ registry: "plain.example", username: "plain", password: "y" }));
@@ -76,9 +84,9 @@ test("logins are read as editors, old versions and other systems left them", asy
   assert.equal(await get("empty.example"), undefined);
   assert.equal(await get("other.example"), undefined);
   await assert.rejects(get("bad.example"), /invalid "auth" for bad\.example: expected USER:PASSWORD in base64/);
-  assert.equal(await loginFor("docker.io", home()), undefined);
-  await assert.rejects(loginFor("docker.io", home("{")), /cannot read \S+config\.json/);
-  await assert.rejects(loginFor("docker.io", home({ auths: [] })), /"auths" in Docker's config\.json is not/);
+  assert.equal(await readCredentials("docker.io", home()), undefined);
+  await assert.rejects(readCredentials("docker.io", home("{")), /cannot read \S+config\.json/);
+  await assert.rejects(readCredentials("docker.io", home({ auths: [] })), /"auths" in Docker's config\.json is not/);
 });
 
 test("what cannot be read is told without its words", async () => {
@@ -86,22 +94,25 @@ test("what cannot be read is told without its words", async () => {
   const isQuiet = (error: Error): boolean =>
     /cannot read /.test(error.message) && !inspect(error).includes(secret.slice(0, 6));
   // People put what belongs under "auth" there alone.
-  await assert.rejects(loginFor("reg.example", home(undefined, { DOCKER_AUTH_CONFIG: secret })), isQuiet);
-  await assert.rejects(loginFor("reg.example", home(secret)), isQuiet);
+  await assert.rejects(readCredentials("reg.example", home(undefined, { DOCKER_AUTH_CONFIG: secret })), isQuiet);
+  await assert.rejects(readCredentials("reg.example", home(secret)), isQuiet);
   const lines = home('{\n"auths": {}\n"x": 1 }');
-  await assert.rejects(loginFor("reg.example", lines), /cannot read \S+config\.json: invalid JSON \(line 3 column 1\)/);
+  await assert.rejects(
+    readCredentials("reg.example", lines),
+    /cannot read \S+config\.json: invalid JSON \(line 3 column 1\)/,
+  );
 });
 
 test("the environment comes first, then one place alone", async () => {
   const inline = JSON.stringify({ auths: { "env.example": { auth: auth("env", "1") } } });
   const config = { auths: { "env.example": { auth: auth("file", "2") }, "reg.example": { auth: auth("file", "2") } } };
   const surroundings = home(config, { DOCKER_AUTH_CONFIG: inline });
-  assert.equal((await loginFor("env.example", surroundings))?.username, "env");
-  assert.equal((await loginFor("reg.example", surroundings))?.username, "file");
+  assert.equal((await readCredentials("env.example", surroundings))?.username, "env");
+  assert.equal((await readCredentials("reg.example", surroundings))?.username, "file");
   helper("none", 'cat > /dev/null; echo "credentials not found in native keychain"; exit 1');
-  assert.equal(await loginFor("reg.example", home({ ...config, credsStore: "none" })), undefined);
+  assert.equal(await readCredentials("reg.example", home({ ...config, credsStore: "none" })), undefined);
   const elsewhere = home(undefined, { DOCKER_CONFIG: join(surroundings.file, "..") });
-  assert.equal((await loginFor("reg.example", elsewhere))?.username, "file");
+  assert.equal((await readCredentials("reg.example", elsewhere))?.username, "file");
 });
 
 test("a login is written beside what else is there, for the owner alone, and through a link", async () => {
@@ -114,7 +125,10 @@ test("a login is written beside what else is there, for the owner alone, and thr
   writeFileSync(real, readFileSync(surroundings.file), { mode: 0o644 });
   rmSync(surroundings.file);
   symlinkSync("real.json", surroundings.file);
-  const kept = await keepLogin(login({ registry: "reg.example", username: "me", password: "ü:1" }), surroundings);
+  const kept = await storeCredentials(
+    login({ registry: "reg.example", username: "me", password: "ü:1" }),
+    surroundings,
+  );
   assert.deepEqual(kept, { kind: "file", path: surroundings.file });
   assert.ok(lstatSync(surroundings.file).isSymbolicLink());
   assert.equal(statSync(real).mode & 0o777, 0o600);
@@ -122,26 +136,26 @@ test("a login is written beside what else is there, for the owner alone, and thr
     readFileSync(real, "utf8"),
     `{\n\t"detachKeys": "ctrl-e",\n\t"auths": {\n\t\t"reg.example": {\n\t\t\t"auth": "${auth("me", "ü:1")}"\n\t\t}\n\t},\n\t"x": [\n\t\t1\n\t]\n}`,
   );
-  assert.equal((await loginFor("reg.example", surroundings))?.password, "ü:1");
-  await forgetLogin("reg.example", surroundings);
-  assert.equal(await loginFor("reg.example", surroundings), undefined);
+  assert.equal((await readCredentials("reg.example", surroundings))?.password, "ü:1");
+  await removeCredentials("reg.example", surroundings);
+  assert.equal(await readCredentials("reg.example", surroundings), undefined);
   assert.deepEqual(readdirSync(join(surroundings.file, "..")).sort(), ["config.json", "real.json"]);
 });
 
 test("a link to what is not there yet, a missing folder and a damaged file", async () => {
   const dangling = home();
   symlinkSync("../shared/docker.json", dangling.file);
-  await keepLogin(login({ registry: "docker.io", username: "me", password: "1" }), dangling);
+  await storeCredentials(login({ registry: "docker.io", username: "me", password: "1" }), dangling);
   assert.match(
     readFileSync(join(dangling.file, "../../shared/docker.json"), "utf8"),
     /https:\/\/index\.docker\.io\/v1\//,
   );
   const fresh = home();
   rmSync(join(fresh.file, ".."), { recursive: true });
-  await keepLogin(login({ registry: "docker.io", identityToken: "t" }), fresh);
-  assert.deepEqual(await loginFor("docker.io", fresh), login({ registry: "docker.io", identityToken: "t" }));
+  await storeCredentials(login({ registry: "docker.io", identityToken: "t" }), fresh);
+  assert.deepEqual(await readCredentials("docker.io", fresh), login({ registry: "docker.io", identityToken: "t" }));
   const damaged = home("{ no");
-  await assert.rejects(keepLogin(login({ registry: "docker.io" }), damaged), /cannot read /);
+  await assert.rejects(storeCredentials(login({ registry: "docker.io" }), damaged), /cannot read /);
   assert.equal(readFileSync(damaged.file, "utf8"), "{ no");
 });
 
@@ -152,21 +166,21 @@ test("a helper keeps, gives and forgets", async () => {
   );
   const surroundings = home({ credHelpers: { "docker.io": "box" }, credsStore: "other" });
   const given = login({ registry: "docker.io", username: "me", password: "secret" });
-  assert.equal(await loginFor("docker.io", surroundings), undefined);
-  assert.deepEqual(await keepLogin(given, surroundings), { kind: "helper", name: "box" });
-  assert.deepEqual(await loginFor("docker.io", surroundings), given);
+  assert.equal(await readCredentials("docker.io", surroundings), undefined);
+  assert.deepEqual(await storeCredentials(given, surroundings), { kind: "helper", name: "box" });
+  assert.deepEqual(await readCredentials("docker.io", surroundings), given);
   assert.equal(readFileSync(join(surroundings.file, "../../asked"), "utf8"), "https://index.docker.io/v1/\n");
   assert.doesNotMatch(readFileSync(surroundings.file, "utf8"), /secret|auth"/);
   const token = login({ registry: "docker.io", identityToken: "t" });
-  await keepLogin({ ...token, username: "me" }, surroundings);
-  assert.deepEqual(await loginFor("docker.io", surroundings), token);
-  await forgetLogin("docker.io", surroundings);
-  assert.equal(await loginFor("docker.io", surroundings), undefined);
+  await storeCredentials({ ...token, username: "me" }, surroundings);
+  assert.deepEqual(await readCredentials("docker.io", surroundings), token);
+  await removeCredentials("docker.io", surroundings);
+  assert.equal(await readCredentials("docker.io", surroundings), undefined);
 });
 
 test("a helper that is missing, refuses, hangs or does not end is told of", async () => {
   const from = (name: string): Promise<unknown> =>
-    loginFor("reg.example", { ...home({ credsStore: name }), helperMs: 500 });
+    readCredentials("reg.example", { ...home({ credsStore: name }), helperMs: 500 });
   helper("refuses", "echo locked; exit 3");
   helper("hangs", "exec sleep 60");
   helper("floods", "yes 2> /dev/null");

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { drainView } from "../../../deploy/cli/node/drain-view.ts";
-import type { WholeTask } from "../../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
 import { makeTask } from "../../support/tasks.ts";
 
@@ -33,11 +33,11 @@ test("what keeps a task is its successor's reason, or that others must stay", ()
 test("a stopped task counts until its successor runs, and only a successor without a chance is stuck", () => {
   const ended = makeTask("t1", { state: TaskState.SHUTDOWN, desired: TaskState.SHUTDOWN });
   const stopped = { ...ended, nodeId: "n1", runningAtMs: 1 };
-  const successor = (state: TaskState, error = ""): WholeTask => {
+  const successor = (state: TaskState, error = ""): NormalizedTask => {
     const task = makeTask("t2", { state });
     return { ...task, generation: 1, cause: "drain", status: { ...task.status, error } };
   };
-  const shown = (...tasks: readonly WholeTask[]): readonly unknown[] => {
+  const shown = (...tasks: readonly NormalizedTask[]): readonly unknown[] => {
     const view = drainView(names, tasks);
     return [view.left, view.stopped, view.isStuck];
   };

@@ -9,14 +9,14 @@ import { updatedSpec } from "../../../deploy/cli/service/update.ts";
 import { serviceSpecJson } from "../../../deploy/docker/spec.ts";
 import { Node, NodeStatus, NodeStatus_State, Service } from "../../../proto/gen/objects.ts";
 import { DisconnectPolicy, DisconnectPolicy_Action } from "../../../proto/gen/specs.ts";
-import { wholeNode, wholeService, wholeServiceSpec } from "../../../proto/model/objects.ts";
+import { normalizeNode, normalizeService, normalizeServiceSpec } from "../../../proto/model/objects.ts";
 
-function spec(given: Record<string, unknown>): ReturnType<typeof wholeServiceSpec> {
-  return wholeServiceSpec(createSpec({ image: "web:1", args: [], given: { name: "web", ...given }, shell: {} }));
+function spec(given: Record<string, unknown>): ReturnType<typeof normalizeServiceSpec> {
+  return normalizeServiceSpec(createSpec({ image: "web:1", args: [], given: { name: "web", ...given }, shell: {} }));
 }
 
 function shown(given: Record<string, unknown>): string {
-  return prettyService(wholeService(Service.create({ spec: spec(given) })), 0);
+  return prettyService(normalizeService(Service.create({ spec: spec(given) })), 0);
 }
 
 const { KEEP, REPLACE } = DisconnectPolicy_Action;
@@ -36,7 +36,7 @@ test("tasks of lost nodes are replaced, kept, or replaced after a time", () => {
 test("an update changes the policy and leaves the rest as it is", () => {
   const before = spec({ onDisconnect: "keep", restartMaxDelay: "1m" });
   assert.equal(before.task.restart.maxDelayMs, 60_000);
-  const after = wholeServiceSpec(updatedSpec(before, { onDisconnect: "replace-after=1h" }, {}));
+  const after = normalizeServiceSpec(updatedSpec(before, { onDisconnect: "replace-after=1h" }, {}));
   assert.deepEqual(after, { ...before, onDisconnect: { action: REPLACE, replaceAfterMs: 3_600_000 } });
 });
 
@@ -55,7 +55,7 @@ test("what was asked for is shown in both forms", () => {
 });
 
 test("a task on a node that is down says what becomes of it", () => {
-  const down = wholeNode(Node.create({ status: NodeStatus.create({ state: NodeStatus_State.DOWN, downAtMs: 0 }) }));
+  const down = normalizeNode(Node.create({ status: NodeStatus.create({ state: NodeStatus_State.DOWN, downAtMs: 0 }) }));
   const note = (onDisconnect: string): string => disconnectNote(down, spec({ onDisconnect }), 60_000);
   assert.equal(disconnectNote(undefined, spec({}), 0), "");
   assert.equal(note("replace"), "node is down");

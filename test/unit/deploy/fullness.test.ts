@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { test } from "node:test";
-import { Fullness } from "../../../deploy/node/fullness.ts";
+import { DiskPressure } from "../../../deploy/node/fullness.ts";
 import { ListNodesResponse } from "../../../proto/gen/control.ts";
 import { InfoResponse } from "../../../proto/gen/local.ts";
 import { Node } from "../../../proto/gen/objects.ts";
@@ -13,7 +13,7 @@ import { runCommand } from "../../support/run-command.ts";
 
 test("a disk is nearly full from 90 % on, until it is under 85 again", async () => {
   let usedPercent = 0;
-  const fullness = new Fullness(() =>
+  const fullness = new DiskPressure(() =>
     Promise.resolve({ blocks: 105, bfree: 105 - usedPercent, bavail: 100 - usedPercent, files: 0, ffree: 0 }),
   );
   const seen: boolean[] = [];
@@ -23,7 +23,7 @@ test("a disk is nearly full from 90 % on, until it is under 85 again", async () 
 
 test("a disk with free space and few free inodes is nearly full", async () => {
   const look = (ffree: number): Promise<boolean> =>
-    new Fullness(() => Promise.resolve({ blocks: 100, bfree: 90, bavail: 90, files: 1_000, ffree })).check();
+    new DiskPressure(() => Promise.resolve({ blocks: 100, bfree: 90, bavail: 90, files: 1_000, ffree })).check();
   assert.deepEqual([await look(101), await look(100)], [false, true]);
 });
 

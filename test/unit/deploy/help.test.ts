@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { readCommandLine } from "../../../deploy/cli/command-line.ts";
 import { EXAMPLES } from "../../../deploy/cli/examples.ts";
 import { helpText } from "../../../deploy/cli/help.ts";
-import { NOUNS, createProgram } from "../../../deploy/cli/program.ts";
+import { TOP_LEVEL_COMMANDS, createProgram } from "../../../deploy/cli/program.ts";
 import { pathOf } from "../../../deploy/cli/usage.ts";
 import { loadProgram, usageErrorOf } from "../../support/cli-program.ts";
 import { commandsOf } from "../../support/documents.ts";
@@ -23,7 +23,7 @@ test("the main help lists each command once, common ones first, without loading 
   ]);
   const listed = help.slice(0, help.indexOf("Global Options:")).match(/(?<=^ {2})\S+/gm) ?? [];
   assert.deepEqual(listed.slice(0, 4), ["swarm", "node", "service", "stack"]);
-  assert.deepEqual(listed.toSorted(), NOUNS.map(({ name }) => name).sort());
+  assert.deepEqual(listed.toSorted(), TOP_LEVEL_COMMANDS.map(({ name }) => name).sort());
 });
 
 test("each example parses, and runs the command that it documents", () => {

@@ -117,9 +117,9 @@ test("an image that is not there is an error, but for who forces it away", async
 
 test("help names all forms of a verb", async () => {
   const { helpText } = await import("../../../deploy/cli/help.ts");
-  const { NOUNS, createProgram } = await import("../../../deploy/cli/program.ts");
+  const { TOP_LEVEL_COMMANDS, createProgram } = await import("../../../deploy/cli/program.ts");
   const program = createProgram();
   const rmi = program.commands.find((each) => each.name() === "rmi") ?? assert.fail("there is an rmi");
-  (await NOUNS.find(({ name }) => name === "rmi")?.load())?.(rmi, {} as never);
+  (await TOP_LEVEL_COMMANDS.find(({ name }) => name === "rmi")?.load())?.(rmi, {} as never);
   assert.match(helpText(rmi, 80), /Aliases:\n {2}tsswarm image rm, tsswarm image remove, tsswarm rmi\n/);
 });

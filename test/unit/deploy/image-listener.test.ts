@@ -12,7 +12,7 @@ import { silentLogger } from "../../../proto/base/log.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
 import type { TellImagesRequest } from "../../../proto/gen/blobs.ts";
 import { makeClusterCa } from "../../support/cluster-ca.ts";
-import { eventually } from "../../support/eventually.ts";
+import { spinUntil } from "../../support/eventually.ts";
 import { Shelf } from "../../support/image-nodes.ts";
 
 test("a port that is taken costs the node nothing but the giving of images, and the leader hears why", async () => {
@@ -42,14 +42,14 @@ test("a port that is taken costs the node nothing but the giving of images, and 
       options: parseDaemonOptions(["--image-port", String(port)]),
     });
   const without = await open();
-  await eventually(() => (told.at(-1)?.problem ?? "") !== "");
+  await spinUntil(() => (told.at(-1)?.problem ?? "") !== "");
   assert.equal(told.at(-1)?.port, 0);
   assert.match(told.at(-1)?.problem ?? "", new RegExp(`cannot listen on port ${port}/tcp .*EADDRINUSE.*--image-port`));
   await without();
   other.close();
   await once(other, "close");
   const close = await open();
-  await eventually(() => told.at(-1)?.port === port);
+  await spinUntil(() => told.at(-1)?.port === port);
   assert.equal(told.at(-1)?.problem, "");
   await close();
   over.abort(new Error("the test is over"));

@@ -5,14 +5,18 @@ import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { type TestContext, test } from "node:test";
-import { wholeConfig } from "../../../agent/engine/config.ts";
+import { normalizeConfig } from "../../../agent/engine/config.ts";
 import type { ContainerView, DetailedSample } from "../../../agent/index.ts";
 import { sampleContainer } from "../../../agent/measure/container.ts";
 import { Meters } from "../../../agent/measure/meters.ts";
 import { parseMetricsAddr } from "../../../deploy/node/metrics/address.ts";
 import { ContainerLabels } from "../../../deploy/node/metrics/container-labels.ts";
 import { containerFamilies } from "../../../deploy/node/metrics/containers.ts";
-import { ANSWERS_MAX, MetricsServer, type MetricsServerOptions } from "../../../deploy/node/metrics/server.ts";
+import {
+  CONCURRENT_SCRAPES_MAX,
+  MetricsServer,
+  type MetricsServerOptions,
+} from "../../../deploy/node/metrics/server.ts";
 import { metricsText } from "../../../deploy/node/metrics/text.ts";
 import { parseDaemonOptions } from "../../../deploy/node/options.ts";
 import { usageV2 } from "../../../native/cgroup/cgroup-usage.ts";
@@ -20,7 +24,7 @@ import { CgroupMeter, type Container } from "../../../native/index.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { ContainerConfig } from "../../../proto/gen/containers.ts";
-import { Durations, type MetricFamily, counter, gauge } from "../../../proto/model/metrics.ts";
+import { DurationHistogram, type MetricFamily, counter, gauge } from "../../../proto/model/metrics.ts";
 import { eventually } from "../../cluster/support/bound.ts";
 import { DOCUMENTED, valuesOf } from "../../support/metrics.ts";
 import { readSources } from "../../support/source-tree.ts";
@@ -44,7 +48,9 @@ const V2 = {
 const textOf = (families: readonly MetricFamily[]): string => [...metricsText(families, "classic")].join("");
 
 function sampled(t: TestContext, id: string, files: Readonly<Record<string, string>> = V2): DetailedSample | undefined {
-  const config = wholeConfig(ContainerConfig.create({ networkMode: "host", container: { image: "web:1@sha256:ab" } }));
+  const config = normalizeConfig(
+    ContainerConfig.create({ networkMode: "host", container: { image: "web:1@sha256:ab" } }),
+  );
   const view = { id, name: `web.1.${id}`, owner: "task", config, state: { startedAtMs: 0 } } as ContainerView;
   const dir = folderOf(t);
   for (const [file, text] of Object.entries(files)) writeFileSync(`${dir}/${file}`, text);
@@ -71,7 +77,7 @@ test("--metrics-addr is off unless given, and has Docker's port unless it names 
 });
 
 test("a histogram counts a duration in each bucket that holds it", () => {
-  const times = new Durations();
+  const times = new DurationHistogram();
   for (const ms of [1, 999, 60_000]) times.add(ms);
   const text = textOf([times.histogram("t_seconds", "T.")]);
   const buckets = ["0.0005", "0.001", "1.0", "+Inf"].flatMap((le) => valuesOf(text, "t_seconds_bucket", `"${le}"`));
@@ -103,17 +109,17 @@ test("scrapes share a look, one too many is refused, and a failed look is not ke
   const first = Promise.withResolvers<MetricFamily[]>();
   let looks = 0;
   const url = await serve(t, () => (++looks === 1 ? first.promise : Promise.resolve(FAMILIES)));
-  const statuses = Array.from({ length: ANSWERS_MAX + 1 }, async () => (await fetch(url)).status);
+  const statuses = Array.from({ length: CONCURRENT_SCRAPES_MAX + 1 }, async () => (await fetch(url)).status);
   assert.equal(await Promise.race(statuses), 503);
   first.reject(new Error("no disk"));
-  assert.equal((await Promise.all(statuses)).filter((status) => status === 500).length, ANSWERS_MAX);
+  assert.equal((await Promise.all(statuses)).filter((status) => status === 500).length, CONCURRENT_SCRAPES_MAX);
   assert.equal(await (await fetch(url)).text(), CLASSIC);
 });
 
 test("scrapers that hang up give their places back", async (t) => {
   const look = Promise.withResolvers<MetricFamily[]>();
   const url = await serve(t, () => look.promise);
-  const sockets = Array.from({ length: ANSWERS_MAX + 1 }, () => connect(Number(url.port), url.hostname));
+  const sockets = Array.from({ length: CONCURRENT_SCRAPES_MAX + 1 }, () => connect(Number(url.port), url.hostname));
   for (const socket of sockets) socket.write("GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n".repeat(2));
   await Promise.race(sockets.map((socket) => once(socket, "data")));
   for (const socket of sockets) socket.destroy();

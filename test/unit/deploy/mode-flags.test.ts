@@ -7,16 +7,16 @@ import { withReplicas } from "../../../deploy/cli/service/flags-mode.ts";
 import { updatedSpec } from "../../../deploy/cli/service/update.ts";
 import { modeJson } from "../../../deploy/docker/mode.ts";
 import { CronSchedule_Concurrency } from "../../../proto/gen/specs.ts";
-import { type WholeServiceSpec, wholeServiceSpec } from "../../../proto/model/objects.ts";
+import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
 
-type Mode = WholeServiceSpec["mode"];
+type Mode = NormalizedServiceSpec["mode"];
 
-function spec(given: Readonly<Record<string, string>>): WholeServiceSpec {
-  return wholeServiceSpec(createSpec({ image: "web:1", args: [], given: { name: "web", ...given }, shell: {} }));
+function spec(given: Readonly<Record<string, string>>): NormalizedServiceSpec {
+  return normalizeServiceSpec(createSpec({ image: "web:1", args: [], given: { name: "web", ...given }, shell: {} }));
 }
 
-function updated(before: WholeServiceSpec, given: Readonly<Record<string, string>>): Mode {
-  return wholeServiceSpec(updatedSpec(before, given, {})).mode;
+function updated(before: NormalizedServiceSpec, given: Readonly<Record<string, string>>): Mode {
+  return normalizeServiceSpec(updatedSpec(before, given, {})).mode;
 }
 
 const CRON = { mode: "replicated-job", schedule: "*/5 * * * *" };

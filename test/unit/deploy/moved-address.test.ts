@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ownListener } from "../../../deploy/node/addresses.ts";
+import { localListenerAddr } from "../../../deploy/node/addresses.ts";
 import type { NodeAddresses } from "../../../deploy/node/config.ts";
-import { followAddress } from "../../../deploy/node/moved-address.ts";
+import { checkAdvertisedAddress } from "../../../deploy/node/moved-address.ts";
 
 const ETH0 = { interfaceName: "eth0", address: "192.168.1.7", cidr: "192.168.1.7/24" };
 const ETH1 = { interfaceName: "eth1", address: "10.0.0.7", cidr: "10.0.0.7/24" };
@@ -14,7 +14,7 @@ function known(advertiseAddr: string, more: Partial<NodeAddresses> = {}): NodeAd
 }
 
 function followed(addresses: NodeAddresses, flag = "", networks = [ETH0]): string {
-  const answer = followAddress(addresses, { flag, addresses: networks });
+  const answer = checkAdvertisedAddress(addresses, { flag, addresses: networks });
   return answer.kind === "moved" ? answer.addresses.advertiseAddr : answer.kind;
 }
 
@@ -22,7 +22,7 @@ test("an address that was found by the daemon, or by its interface, is found ane
   assert.equal(followed(known("192.168.9.5:2400", { askedAddr: "" })), "192.168.1.7:2400");
   assert.equal(followed(known("192.168.9.5:2377", { askedAddr: "eth1" }), "", [ETH0, ETH1]), "10.0.0.7:2377");
   assert.equal(followed(known("192.168.1.7:2377", { askedAddr: "" }), "", [ETH0, ETH1]), "same");
-  const both = followAddress(known("192.168.9.5:2377", { askedAddr: "", dataPathAddr: "192.168.9.5" }), {
+  const both = checkAdvertisedAddress(known("192.168.9.5:2377", { askedAddr: "", dataPathAddr: "192.168.9.5" }), {
     flag: "",
     addresses: [ETH0],
   });
@@ -42,7 +42,10 @@ test("a file that does not say who chose is followed where the address can only 
 
 test("nobody guesses among several addresses, or without any", () => {
   for (const networks of [[ETH0, ETH1], []]) {
-    const answer = followAddress(known("172.20.0.5:2377", { askedAddr: "" }), { flag: "", addresses: networks });
+    const answer = checkAdvertisedAddress(known("172.20.0.5:2377", { askedAddr: "" }), {
+      flag: "",
+      addresses: networks,
+    });
     assert.ok(answer.kind === "foreign");
     assert.match(answer.advice, /172\.20\.0\.5:2377 is not an address of this host.*--advertise-addr/);
   }
@@ -50,5 +53,5 @@ test("nobody guesses among several addresses, or without any", () => {
 
 test("a manager is reached on its own machine whatever it listens on", () => {
   const listeners = ["0.0.0.0:2377", "[::]:2377", "10.0.0.7:99", ":2377"];
-  assert.deepEqual(listeners.map(ownListener), ["127.0.0.1:2377", "[::1]:2377", "10.0.0.7:99", "127.0.0.1:2377"]);
+  assert.deepEqual(listeners.map(localListenerAddr), ["127.0.0.1:2377", "[::1]:2377", "10.0.0.7:99", "127.0.0.1:2377"]);
 });

@@ -15,12 +15,12 @@ import { serviceJson } from "../../../deploy/docker/objects.ts";
 import { NetworkDetails } from "../../../proto/gen/control.ts";
 import { Network, Service } from "../../../proto/gen/objects.ts";
 import { EndpointSpec_Mode, NetworkSpec, PortConfig } from "../../../proto/gen/specs.ts";
-import { type WholeServiceSpec, wholeService, wholeServiceSpec } from "../../../proto/model/objects.ts";
-import { portsInForce } from "../../../proto/model/port.ts";
+import { type NormalizedServiceSpec, normalizeService, normalizeServiceSpec } from "../../../proto/model/objects.ts";
+import { effectivePorts } from "../../../proto/model/port.ts";
 import { specDifferences } from "../../../proto/model/spec-diff.ts";
 
-function service(given: Readonly<Record<string, unknown>>): WholeServiceSpec {
-  return wholeServiceSpec(createSpec({ image: "web:1", args: [], given: { name: "web", ...given }, shell: {} }));
+function service(given: Readonly<Record<string, unknown>>): NormalizedServiceSpec {
+  return normalizeServiceSpec(createSpec({ image: "web:1", args: [], given: { name: "web", ...given }, shell: {} }));
 }
 
 test("the flags of network create set their fields", () => {
@@ -144,12 +144,12 @@ test("a network is printed as Docker prints it, with the tasks of all nodes", ()
 test("a service shows its virtual addresses and the ports in force", () => {
   const ports = [PortConfig.create({ targetPort: 80 })];
   const spec = { ...service({ network: ["n1"] }), endpoint: { mode: EndpointSpec_Mode.VIP, ports } };
-  const bare = wholeService(Service.create({ id: "s1" }));
-  assert.deepEqual(portsInForce({ ...bare, spec }), ports);
+  const bare = normalizeService(Service.create({ id: "s1" }));
+  assert.deepEqual(effectivePorts({ ...bare, spec }), ports);
   const inForce = [{ ...PortConfig.create(), targetPort: 80, publishedPort: 30_000 }];
   const endpoint = { virtualAddresses: [{ networkId: "n1", address: "10.0.0.2/16" }], ports: inForce };
   const json = serviceJson({ ...bare, spec, endpoint }) as Readonly<Record<string, unknown>>;
-  assert.deepEqual(portsInForce({ ...bare, spec, endpoint }), inForce);
+  assert.deepEqual(effectivePorts({ ...bare, spec, endpoint }), inForce);
   assert.deepEqual(json["Endpoint"], {
     Spec: { Mode: "vip", Ports: [{ Protocol: "tcp", TargetPort: 80, PublishMode: "ingress" }] },
     Ports: [{ Protocol: "tcp", TargetPort: 80, PublishedPort: 30_000, PublishMode: "ingress" }],

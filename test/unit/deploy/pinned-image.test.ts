@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Context } from "../../../deploy/cli/context.ts";
 import { createService } from "../../../deploy/cli/service/create.ts";
-import type { Given } from "../../../deploy/cli/service/flag-types.ts";
+import type { FlagValues } from "../../../deploy/cli/service/flag-types.ts";
 import { updateService } from "../../../deploy/cli/service/update.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { ResolveImageResponse } from "../../../proto/gen/local.ts";
@@ -61,7 +61,7 @@ function pinnedBy({ spec }: Said): readonly unknown[] {
 }
 
 test("a new service runs what its image stands for now, and is made though nobody can say", async () => {
-  const create = (given: Given) => (context: Context) =>
+  const create = (given: FlagValues) => (context: Context) =>
     createService(context, { image: "web:2", args: [], given: { ...given, detach: true } });
   assert.deepEqual(pinnedBy(await said(create({}), found)), ["web:2", NEW, [AMD], []]);
   const unknown = await said(create({}), () => ({ digest: "", platforms: [AMD], warning: "no registry answers" }));
@@ -77,7 +77,7 @@ test("a new service runs what its image stands for now, and is made though nobod
 });
 
 test("an update of the image asks anew, and any other leaves the digest and the platforms alone", async () => {
-  const update = (given: Given) => (context: Context) => updateService(context, "web", { ...given, detach: true });
+  const update = (given: FlagValues) => (context: Context) => updateService(context, "web", { ...given, detach: true });
   assert.deepEqual(pinnedBy(await said(update({ image: "web:1" }), found)), ["web:1", NEW, [AMD], [ARM]]);
   assert.deepEqual(pinnedBy(await said(update({ image: "web:1", resolveImage: false }), found)), [
     ...["web:1", "", []],

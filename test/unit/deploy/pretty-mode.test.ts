@@ -7,14 +7,14 @@ import { prettyService } from "../../../deploy/cli/service/pretty.ts";
 import { modeSections } from "../../../deploy/cli/service/pretty-mode.ts";
 import { JobStatus, Service } from "../../../proto/gen/objects.ts";
 import { CronSchedule, CronSchedule_Concurrency, ServiceSpec } from "../../../proto/gen/specs.ts";
-import { wholeService } from "../../../proto/model/objects.ts";
+import { normalizeService } from "../../../proto/model/objects.ts";
 
 const NOW_MS = Date.UTC(2030, 0, 1, 12);
 
 function shown(mode: ServiceSpec["mode"], status?: Partial<JobStatus>): readonly string[] {
   const spec = ServiceSpec.create({ name: "web", mode });
   const jobStatus = status === undefined ? {} : { jobStatus: JobStatus.create(status) };
-  const text = pretty(modeSections(wholeService(Service.create({ spec, ...jobStatus })), NOW_MS));
+  const text = pretty(modeSections(normalizeService(Service.create({ spec, ...jobStatus })), NOW_MS));
   return text.split("\n").map((line) => line.replace(/: +/, ": "));
 }
 
@@ -59,7 +59,7 @@ test("a job tells how far it is, and one with a schedule when it runs next", () 
 
 test("a job shows the restart policy in force, and no config of updates, which it cannot have", () => {
   const service = (mode: ServiceSpec["mode"]): string =>
-    prettyService(wholeService(Service.create({ spec: ServiceSpec.create({ name: "web", mode }) })), NOW_MS);
+    prettyService(normalizeService(Service.create({ spec: ServiceSpec.create({ name: "web", mode }) })), NOW_MS);
   const job = service({
     $case: "replicatedJob",
     value: { maxConcurrent: 0, totalCompletions: 1, schedule: undefined },

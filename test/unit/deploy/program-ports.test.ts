@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Context } from "../../../deploy/cli/context.ts";
-import { warnOfServices } from "../../../deploy/cli/service/program-ports.ts";
+import { checkPortConflicts } from "../../../deploy/cli/service/program-ports.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { ListNodesResponse } from "../../../proto/gen/control.ts";
 
@@ -18,7 +18,7 @@ async function said(answer: () => Promise<ListNodesResponse>): Promise<string> {
     signal: new AbortController().signal,
     stderr: { write: (more: string) => void (text += more) },
   };
-  await warnOfServices(context as unknown as Context, new Set(["s1"]));
+  await checkPortConflicts(context as unknown as Context, new Set(["s1"]));
   return text;
 }
 

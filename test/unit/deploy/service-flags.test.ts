@@ -16,12 +16,12 @@ import {
   UpdateConfig_FailureAction,
   UpdateConfig_Order,
 } from "../../../proto/gen/specs.ts";
-import { wholeServiceSpec } from "../../../proto/model/objects.ts";
+import { normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { replicasOf } from "../../../proto/model/service-mode.ts";
 import { splitWords } from "../../../proto/parse/words.ts";
 
-function spec(given: Record<string, unknown>, args: readonly string[] = []): ReturnType<typeof wholeServiceSpec> {
-  return wholeServiceSpec(
+function spec(given: Record<string, unknown>, args: readonly string[] = []): ReturnType<typeof normalizeServiceSpec> {
+  return normalizeServiceSpec(
     createSpec({ image: "web:1", args, given: { name: "web", ...given }, shell: { HOME: "/root" } }),
   );
 }
@@ -74,7 +74,7 @@ test("update adds, replaces and removes", () => {
     publish: ["published=8080,target=80,mode=host"],
     constraint: ["node.labels.zone==a"],
   });
-  const after = wholeServiceSpec(
+  const after = normalizeServiceSpec(
     updatedSpec(
       before,
       {
@@ -123,7 +123,7 @@ test("placement flags set their fields, and update adds and takes away", () => {
     genericResourceRm: ["gpu"],
     genericResourceAdd: ["fpga=1"],
   };
-  const { task } = wholeServiceSpec(updatedSpec(before, changes, {}));
+  const { task } = normalizeServiceSpec(updatedSpec(before, changes, {}));
   assert.equal(task.placement.strategy, Placement_Strategy.SPREAD);
   assert.deepEqual(task.placement.preferences, [{ spread: "node.labels.rack" }, { spread: "node.hostname" }]);
   assert.deepEqual(task.placement.platforms, [{ os: "linux", architecture: "amd64" }]);
@@ -261,7 +261,7 @@ test("a range of published ports may lead to one port inside, and -rm names that
   );
   const before = spec({ publish: ["8000-8001:80", "53:53/udp", "54:53"] });
   const left = (...publishRm: readonly string[]): readonly number[] =>
-    wholeServiceSpec(updatedSpec(before, { publishRm }, {})).endpoint.ports.map((port) => port.publishedPort);
+    normalizeServiceSpec(updatedSpec(before, { publishRm }, {})).endpoint.ports.map((port) => port.publishedPort);
   assert.deepEqual(left("80"), [53, 54]);
   // TCP, unless it says otherwise.
   assert.deepEqual(left("80/tcp", "53"), [53]);
@@ -287,14 +287,14 @@ test("quotes stand around whole fields, and one that does not is refused", () =>
 test("a host is taken away by name, or with one of its addresses", () => {
   const before = spec({ host: ["db:10.0.0.1", "db:10.0.0.2", "mydb:10.0.0.1"] });
   const left = (text: string): readonly string[] =>
-    wholeServiceSpec(updatedSpec(before, { hostRm: [text] }, {})).task.container.hosts;
+    normalizeServiceSpec(updatedSpec(before, { hostRm: [text] }, {})).task.container.hosts;
   assert.deepEqual(left("db"), ["10.0.0.1 mydb"]);
   assert.deepEqual(left("db:10.0.0.1"), ["10.0.0.2 db", "10.0.0.1 mydb"]);
 });
 
 test("a capability that is dropped is no longer added, and the other way round", () => {
   const capabilities = (before: ReturnType<typeof spec>, given: Record<string, unknown>): readonly unknown[] => {
-    const { capabilityAdd, capabilityDrop } = wholeServiceSpec(updatedSpec(before, given, {})).task.container;
+    const { capabilityAdd, capabilityDrop } = normalizeServiceSpec(updatedSpec(before, given, {})).task.container;
     return [capabilityAdd, capabilityDrop];
   };
   const before = spec({ capAdd: ["net_admin", "SYS_TIME"], capDrop: ["CAP_CHOWN", "SYS_TIME"] });

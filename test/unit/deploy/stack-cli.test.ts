@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { Readable } from "node:stream";
 import { test } from "node:test";
 import { SwarmError } from "../../../proto/base/errors.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import { LOCAL } from "../../support/network-control.ts";
 import { type Ran, type Stage, runCommand } from "../../support/run-command.ts";
 import { StackCluster } from "../../support/stack-cluster.ts";
@@ -99,7 +99,7 @@ test("an answer that is lost and a watch that breaks give one deploy, with each 
   const ran = await deploy(cluster, [], {
     control: {
       deployStack: async function* (requests) {
-        const answer = await gather(cluster.control.deployStack(requests, LOCAL));
+        const answer = await collectPages(cluster.control.deployStack(requests, LOCAL));
         if ((calls.deploy += 1) === 1) throw lost;
         yield answer;
       },

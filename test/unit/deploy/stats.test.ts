@@ -5,16 +5,16 @@ import { PassThrough } from "node:stream";
 import { type TestContext, test } from "node:test";
 import { type RangeFlags, rangeOf } from "../../../deploy/cli/stats/range.ts";
 import type { TaskStreams } from "../../../manager/control/exec.ts";
-import { ArchiveTurns, archivedMinutes } from "../../../manager/control/stats/archived.ts";
+import { RedisReadLimiter, redisMinutes } from "../../../manager/control/stats/archived.ts";
 import { stats } from "../../../manager/control/stats/stats.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { StatsMessage, Usage } from "../../../proto/gen/figures.ts";
 import { NodeDescription, NodeStatus, NodeStatus_State } from "../../../proto/gen/objects.ts";
-import { seriesOf } from "../../../proto/model/figures-record.ts";
-import { MINUTE_MS, inSteps } from "../../../proto/model/figures.ts";
+import { minuteSeries } from "../../../proto/model/figures-record.ts";
+import { MINUTE_MS, averageBySteps } from "../../../proto/model/figures.ts";
 import { addCluster, addNode, memoryStore } from "../../support/cluster-state.ts";
-import { eventually } from "../../support/eventually.ts";
+import { spinUntil } from "../../support/eventually.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 import { MeasuredNode, START_MS } from "../../support/measured-node.ts";
 import { MemoryArchive } from "../../support/memory-archive.ts";
@@ -63,7 +63,7 @@ test("the archive answers for nodes that are down or gone and for older times, a
     (await run("node stats host-gone host-up --since 1h --step 1h")).out,
     "host-gone 1 25.00%\nhost-up 1 25.00%\n",
   );
-  archive.lost(seriesOf("gone"), { records: 2, sinceMs: START_MS, untilMs: START_MS });
+  archive.lost(minuteSeries("gone"), { records: 2, sinceMs: START_MS, untilMs: START_MS });
   assert.match(
     (await run("node stats --at 10m")).err,
     /up to 2 minutes of stats from node host-gone never reached Redis/,
@@ -77,9 +77,9 @@ test("long steps take the archive's means of whole hours, and minutes for the re
   node.stop();
   const read = async (flags: RangeFlags): Promise<unknown> => {
     const wanted = { range: defined(rangeOf(flags, clock.now()), "a range"), withServices: true, services: ["web"] };
-    const records = (): ReturnType<typeof archivedMinutes> =>
-      archivedMinutes(archive, { nodeId: "n1", wanted }, LOCAL.signal);
-    const steps = await Array.fromAsync(inSteps(records(), wanted));
+    const records = (): ReturnType<typeof redisMinutes> =>
+      redisMinutes(archive, { nodeId: "n1", wanted }, LOCAL.signal);
+    const steps = await Array.fromAsync(averageBySteps(records(), wanted));
     return [
       (await Array.fromAsync(records())).length,
       ...steps.map(({ count, services }) => `${count} ${services[0]?.cpus}`),
@@ -91,7 +91,7 @@ test("long steps take the archive's means of whole hours, and minutes for the re
 });
 
 test("an archive that fails in the midst of an answer is not asked for every node", async () => {
-  const turns = new ArchiveTurns();
+  const turns = new RedisReadLimiter();
   let reads = 0;
   const read = (): Promise<never> => Promise.reject(new SwarmError("Unavailable", `read ${++reads}`));
   await Promise.all(Array.from({ length: 100 }, () => assert.rejects(turns.run(read, LOCAL.signal))));
@@ -142,10 +142,10 @@ test("top fits its terminal, sorts by keys and ends with q; in a pipe it prints 
   let screen = "";
   stdout.on("data", (data: Buffer) => (screen = data.toString()));
   const running = runCommand(["top"], { control, stdout, stdin });
-  await eventually(() => screen !== "");
+  await spinUntil(() => screen !== "");
   const byCpu = screen;
   stdin.write("m");
-  await eventually(() => screen !== byCpu);
+  await spinUntil(() => screen !== byCpu);
   const byMemory = screen;
   stdin.write("q");
   assert.equal((await running).code, 0);

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Context } from "../../../deploy/cli/context.ts";
-import { steadyWatch } from "../../../deploy/cli/service/steady-watch.ts";
+import { reconnectingWatch } from "../../../deploy/cli/service/steady-watch.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { Service } from "../../../proto/gen/objects.ts";
 
@@ -28,12 +28,12 @@ function watched(watches: readonly (readonly number[])[], { gone = false, stepMs
     signal: new AbortController().signal,
     now: () => (nowMs += stepMs),
   };
-  return steadyWatch(context as unknown as Context, "s1");
+  return reconnectingWatch(context as unknown as Context, "s1");
 }
 
 async function told(messages: AsyncIterable<unknown>): Promise<readonly string[]> {
   const all: string[] = [];
-  for await (const each of messages as ReturnType<typeof steadyWatch>)
+  for await (const each of messages as ReturnType<typeof reconnectingWatch>)
     all.push(`${each.message.version}${each.isSnapshot ? " anew" : ""}`);
   return all;
 }

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { PassThrough, Readable } from "node:stream";
 import { after, test } from "node:test";
 import { Command } from "commander";
-import { createVolumeDoor } from "../../../agent/index.ts";
+import { createVolumeHandlers } from "../../../agent/index.ts";
 import { LocalVolumes } from "../../../agent/volume/local.ts";
 import { createDaemonClient } from "../../../deploy/cli/client/client.ts";
 import type { Context } from "../../../deploy/cli/context.ts";
@@ -36,7 +36,7 @@ interface Said {
 }
 
 async function run(words: readonly string[], input = ""): Promise<Said> {
-  const door = createVolumeDoor(volumes, () => undefined);
+  const door = createVolumeHandlers(volumes, () => undefined);
   const calls = Object.entries(door).map(([name, handler]) => [
     name,
     (request: never) => (handler as (input: never, context: object) => unknown)(request, { signal }),

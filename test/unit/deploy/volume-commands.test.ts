@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createControl } from "../../../manager/control/create-control.ts";
-import { eventsOf } from "../../../manager/events/events-of.ts";
-import { rehearse, rehearseDrain } from "../../../manager/rehearsal.ts";
+import { commitEvents } from "../../../manager/events/events-of.ts";
+import { simulateService, simulateDrain } from "../../../manager/rehearsal.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
@@ -26,8 +26,8 @@ function setUp(
     ...parts,
     store: cluster.store,
     members: () => [],
-    playOut: (service, signal) => rehearse({ ...parts, view: cluster.view }, service, signal),
-    playOutDrain: (nodes, signal) => rehearseDrain({ ...parts, view: cluster.view }, nodes, signal),
+    playOut: (service, signal) => simulateService({ ...parts, view: cluster.view }, service, signal),
+    playOutDrain: (nodes, signal) => simulateDrain({ ...parts, view: cluster.view }, nodes, signal),
     rotateTokens: (rootCa) => rootCa,
     streams: { connect: () => assert.fail("no stream is wanted here") },
   });
@@ -108,7 +108,7 @@ test("a task on a node that is down does not count as converged", async () => {
 test("under empty, the plan, the update, service ps and an event say where the data stayed", async () => {
   const { cluster, run } = setUp(VolumePolicy.EMPTY);
   const events: ClusterEvent[] = [];
-  cluster.store.subscribe((commit) => events.push(...eventsOf({ ...commit, view: cluster.view })));
+  cluster.store.subscribe((commit) => events.push(...commitEvents({ ...commit, view: cluster.view })));
   const warning = /db\.1: the data of volume data stayed on host-a; the task uses a new, empty volume on host-b\n/;
   assert.match((await run("service update --plan --constraint-add node.id==b db")).err, warning);
   const update = await run("service update --quiet --update-monitor 1s --constraint-add node.id==b db");

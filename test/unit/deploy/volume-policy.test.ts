@@ -5,16 +5,16 @@ import { test } from "node:test";
 import { createSpec } from "../../../deploy/cli/service/create.ts";
 import { prettyService } from "../../../deploy/cli/service/pretty.ts";
 import { Fields } from "../../../deploy/docker/fields.ts";
-import { inForceJson } from "../../../deploy/docker/objects.ts";
+import { effectiveSettingsJson } from "../../../deploy/docker/objects.ts";
 import { apiSpecJson } from "../../../deploy/docker/swarm/api-json.ts";
 import { readClusterSpec } from "../../../deploy/docker/swarm/read-cluster.ts";
 import { readServiceSpec } from "../../../deploy/docker/swarm/read-service.ts";
 import { changedSpec } from "../../../deploy/engine-api/swarm/changed-spec.ts";
-import { checkKnown } from "../../../manager/older-leader.ts";
+import { checkLeaderSupports } from "../../../manager/older-leader.ts";
 import { VersionResponse } from "../../../proto/gen/local.ts";
 import { Service } from "../../../proto/gen/objects.ts";
 import { ClusterSpec, VolumePolicy } from "../../../proto/gen/specs.ts";
-import { type WholeServiceSpec, wholeService, wholeServiceSpec } from "../../../proto/model/objects.ts";
+import { type NormalizedServiceSpec, normalizeService, normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { specDifferences } from "../../../proto/model/spec-diff.ts";
 import { LOCAL, refusal, set } from "../../support/network-control.ts";
 import { runCommand } from "../../support/run-command.ts";
@@ -25,8 +25,8 @@ const { DEFAULT, EMPTY, WAIT } = VolumePolicy;
 const DATA = { mount: ["src=data,dst=/data"] };
 const WAITING_FILE = web("x-tsswarm: {on_volume_unavailable: wait}");
 
-function spec(given: Record<string, unknown>): WholeServiceSpec {
-  return wholeServiceSpec(createSpec({ image: "db:1", args: [], given: { name: "db", ...given }, shell: {} }));
+function spec(given: Record<string, unknown>): NormalizedServiceSpec {
+  return normalizeServiceSpec(createSpec({ image: "db:1", args: [], given: { name: "db", ...given }, shell: {} }));
 }
 
 test("an update keeps a service's policy unless it names one, and default is stored as absent", async () => {
@@ -114,9 +114,15 @@ test("an older leader or daemon gives an error instead of dropping the policy", 
   const leader = { level: 2, version: "0.2.0", addr: "10.0.0.1:2377" };
   const tooOld = refusal("FailedPrecondition", /^--on-volume-unavailable needs every manager at tsswarm 0\.3\.0/);
   for (const name of ["createService", "updateService", "planService", "updateCluster"])
-    assert.throws(() => checkKnown({ name, request: { spec: { onVolumeUnavailable: WAIT } } }, leader), tooOld);
-  assert.throws(() => checkKnown({ name: "deployStack", request: { part: shop(WAITING_FILE).spec } }, leader), tooOld);
-  checkKnown({ name: "deployStack", request: { part: shop(web()).spec } }, leader);
+    assert.throws(
+      () => checkLeaderSupports({ name, request: { spec: { onVolumeUnavailable: WAIT } } }, leader),
+      tooOld,
+    );
+  assert.throws(
+    () => checkLeaderSupports({ name: "deployStack", request: { part: shop(WAITING_FILE).spec } }, leader),
+    tooOld,
+  );
+  checkLeaderSupports({ name: "deployStack", request: { part: shop(web()).spec } }, leader);
   const local = { version: () => Promise.resolve(VersionResponse.create({ version: "0.2.0" })) };
   for (const line of ["service create FLAG db:1", "service update FLAG db", "swarm init FLAG", "swarm update FLAG"]) {
     const { code, err } = await runCommand(line.replace("FLAG", "--on-volume-unavailable=wait").split(" "), { local });
@@ -127,10 +133,12 @@ test("an older leader or daemon gives an error instead of dropping the policy", 
 
 test("inspect shows the policy and the orders in force", () => {
   const cluster = ClusterSpec.create({ onVolumeUnavailable: WAIT });
-  const service = (given: Record<string, unknown>): ReturnType<typeof wholeService> =>
-    wholeService(Service.create({ spec: spec(given) }));
+  const service = (given: Record<string, unknown>): ReturnType<typeof normalizeService> =>
+    normalizeService(Service.create({ spec: spec(given) }));
   const json = (given: Record<string, unknown>): string =>
-    Object.values((inForceJson(service(given), cluster) as { InForce: Record<string, string> }).InForce).join(" ");
+    Object.values((effectiveSettingsJson(service(given), cluster) as { InForce: Record<string, string> }).InForce).join(
+      " ",
+    );
   assert.equal(json({}), "stop-first stop-first start-first wait");
   assert.equal(json(DATA), "stop-first stop-first stop-first wait");
   assert.equal(json({ ...DATA, replicas: "2" }), "stop-first stop-first start-first wait");

@@ -5,11 +5,11 @@ import { readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { fc } from "../../support/fast-check.ts";
-import { BuildError, type CachePruning, type CacheRecord } from "../../../agent/index.ts";
+import { BuildError, type CachePruneOptions, type CacheRecord } from "../../../agent/index.ts";
 import { Progress } from "../../../deploy/engine-api/build/progress.ts";
 import { aborted } from "../../../proto/base/abort.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
-import { decoded } from "../../../proto/buildkit/messages.ts";
+import { decodeFrames } from "../../../proto/buildkit/messages.ts";
 import { BRIDGE, CONTROL } from "../../../proto/buildkit/methods.ts";
 import { Chunk, PruneRequest, SolveRequest } from "../../../proto/gen/buildkit.ts";
 import { testEachFile } from "../../raft/support/conformance.ts";
@@ -207,7 +207,7 @@ testAsRoot("the cache is listed and pruned by filters, age and size", async (t) 
     uses: 1,
   };
   const records: CacheRecord[] = [old, { ...old, id: "new", type: "exec.cachemount", lastUsedAtMs: 1_700_000_000_000 }];
-  const kept: CachePruning["keepBytes"][] = [];
+  const kept: CachePruneOptions["keepBytes"][] = [];
   const { api, client } = await scriptedBuilder(t, undefined, {
     cacheRecords: () => Promise.resolve(records),
     prune({ keepBytes, matches = () => true }) {
@@ -229,7 +229,7 @@ testAsRoot("the cache is listed and pruned by filters, age and size", async (t) 
 
 test("messages are the same however they are cut, and have a bound", async () => {
   const read = (pieces: Buffer[]): Promise<number[][]> =>
-    Array.fromAsync(decoded(ReadableStream.from(pieces), Chunk), ({ data }) => [...data]);
+    Array.fromAsync(decodeFrames(ReadableStream.from(pieces), Chunk), ({ data }) => [...data]);
   const same = async (all: number[][], size: number): Promise<void> => {
     const bytes = all.flatMap((data) => [0, 0, 0, 0, data.length + 2, 10, data.length, ...data]);
     assert.deepEqual(await read(bytes.map((_, at) => Buffer.from(bytes.slice(at * size, (at + 1) * size)))), all);

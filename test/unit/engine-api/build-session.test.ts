@@ -8,7 +8,7 @@ import { writeTar } from "../../../deploy/demo-image/tar-writer.ts";
 import { tunnel } from "../../../deploy/engine-api/build/session/tunnel.ts";
 import { aborted } from "../../../proto/base/abort.ts";
 import { CONTROL, SESSION } from "../../../proto/buildkit/methods.ts";
-import { sendFolder } from "../../../proto/buildkit/send-folder.ts";
+import { sendDirectory } from "../../../proto/buildkit/send-folder.ts";
 import { serveGrpc, streaming, unary } from "../../../proto/buildkit/server.ts";
 import { GrpcError, STATUS } from "../../../proto/buildkit/status.ts";
 import { Packet, PacketType, Stat } from "../../../proto/gen/buildkit.ts";
@@ -45,7 +45,7 @@ testAsRoot("of a folder only what is asked for is sent, and a long selection arr
   await openSession(
     streaming(SESSION.readFolder, (call) => {
       assert.deepEqual({ paths: call.metadata("followpaths"), excludes: call.metadata("exclude-patterns") }, selection);
-      return sendFolder(call, entries);
+      return sendDirectory(call, entries);
     }),
   );
   await solve();
@@ -64,7 +64,7 @@ for (const way of ["its own connection", "a call"])
         await using transfer = await context.open({ paths: [], excludes: [] }, signal);
         for await (const { data } of transfer.fetch([...entries.keys()])) receivedBytes += data.length;
       });
-      const handler = streaming(SESSION.readFolder, (call) => sendFolder(call, entries));
+      const handler = streaming(SESSION.readFolder, (call) => sendDirectory(call, entries));
       if (way === "a call") {
         const metadata = { "x-docker-expose-session-uuid": ["s"] };
         const [near, far] = duplexPair();

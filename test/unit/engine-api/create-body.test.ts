@@ -3,16 +3,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../../support/fast-check.ts";
-import { askedOf } from "../../../deploy/docker/container/asked.ts";
+import { requestedConfigOf } from "../../../deploy/docker/container/asked.ts";
 import { hostConfigJson } from "../../../deploy/docker/container/host-config.ts";
-import { type Creation, readCreation } from "../../../deploy/docker/container/read-create.ts";
+import { type CreateRequest, readCreateRequest } from "../../../deploy/docker/container/read-create.ts";
 import { withLimits } from "../../../deploy/docker/container/read-limits.ts";
 import { Fields } from "../../../deploy/docker/fields.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { ContainerConfig } from "../../../proto/gen/containers.ts";
 
-function read(HostConfig: object, more: object = {}): Creation {
-  return readCreation(Fields.of({ Image: "web", HostConfig, ...more }));
+function read(HostConfig: object, more: object = {}): CreateRequest {
+  return readCreateRequest(Fields.of({ Image: "web", HostConfig, ...more }));
 }
 
 const HOST = {
@@ -43,7 +43,7 @@ const HOST = {
 
 test("inspect gives back what was asked, and that makes the same container again", () => {
   const { config } = read(HOST);
-  const shown = hostConfigJson(config, askedOf(config));
+  const shown = hostConfigJson(config, requestedConfigOf(config));
   assert.deepEqual(shown, { ...shown, ...HOST });
   const again = read(shown);
   assert.deepEqual(
@@ -122,7 +122,7 @@ test("any value of any field is refused with a sentence, or can be stored and sh
   const property = fc.property(fc.constantFrom(...keys), values, (key, value) => {
     try {
       const made = read({ [key]: value }, { [key]: value }).config;
-      hostConfigJson(made, askedOf(ContainerConfig.decode(ContainerConfig.encode(made).finish())));
+      hostConfigJson(made, requestedConfigOf(ContainerConfig.decode(ContainerConfig.encode(made).finish())));
     } catch (error) {
       if (!isSwarmError(error, "InvalidArgument")) throw error;
     }

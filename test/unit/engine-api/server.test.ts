@@ -11,7 +11,7 @@ import { IDLE_MAX, IDLE_MS } from "../../../deploy/engine-api/http/connections.t
 import { BODY_MS } from "../../../deploy/engine-api/http/server.ts";
 import type { Routes } from "../../../deploy/engine-api/route.ts";
 import { aborted } from "../../../proto/base/abort.ts";
-import { eventually } from "../../support/eventually.ts";
+import { spinUntil } from "../../support/eventually.ts";
 import { settled } from "../../support/manual-clock.ts";
 import { RawConnection } from "../../support/raw-connection.ts";
 import { served } from "./served.ts";
@@ -132,7 +132,7 @@ test("a quiet stream has its header at once, is never cut, and ends when its cli
     assert.equal(waiting?.aborted, false);
     response.destroy();
     await clock.advance(60_000);
-    await eventually(() => waiting?.aborted === true && clock.pending === 0);
+    await spinUntil(() => waiting?.aborted === true && clock.pending === 0);
   }
 });
 
@@ -150,7 +150,7 @@ test("a reader that does not read holds its producer back, and nobody else", asy
   for (let count = 0; count < 20; count++) await api.ok("GET /things/a");
   assert.ok(made.pieces < 50, `${made.pieces} pieces`);
   response.destroy();
-  await eventually(() => made.hasEnded);
+  await spinUntil(() => made.hasEnded);
 });
 
 test("a stream that fails half way does not look whole", async (t) => {
@@ -183,7 +183,7 @@ test("an upload that its route gives up is answered, and one that its client giv
   refused.socket.write(`PUT /refused ${rest}GET /next HTTP/1.1\r\n\r\n`);
   await refused.until(/no tar[^]*page not found/);
   broken.socket.end(`PUT /taken ${rest.slice(0, 1_000)}`);
-  await eventually(() => outcome === "broken");
+  await spinUntil(() => outcome === "broken");
 });
 
 test("idle connections keep nobody out: the oldest gives way, and all go in time", async (t) => {
@@ -193,7 +193,7 @@ test("idle connections keep nobody out: the oldest gives way, and all go in time
     const connection = new RawConnection(api.socketPath);
     await once(connection.socket, "connect");
     if (idle.push(connection) % 2 === 0) connection.socket.write("GET /things/a HTTP/1.1\r\nHalf: a hea");
-    await eventually(() => clock.pending === idle.length);
+    await spinUntil(() => clock.pending === idle.length);
   }
   await api.ok("GET /things/a");
   await idle[0]?.ended;

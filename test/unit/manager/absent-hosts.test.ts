@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type AbsentHostsOptions, askAbsentHosts } from "../../../manager/dispatcher/absent-hosts.ts";
+import { type AbsentHostsOptions, probeAbsentHosts } from "../../../manager/dispatcher/absent-hosts.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 
 /** Nodes whose names begin with "m" are managers. */
@@ -29,7 +29,7 @@ class World {
       onVerdict: (id, isGone) => (isGone ? this.gone.add(id) : this.gone.delete(id)),
     };
     const hosts = nodes.map((id) => ({ nodeId: id, addr: id, isManager: id.startsWith("m") }));
-    this.running = askAbsentHosts(hosts, options, new AbortController().signal);
+    this.running = probeAbsentHosts(hosts, options, new AbortController().signal);
   }
 
   async goneAfter(ms: number): Promise<readonly string[]> {

@@ -17,10 +17,15 @@ import {
   UpdateConfig,
   UpdateConfig_Order,
 } from "../../../proto/gen/specs.ts";
-import { allot } from "../../../manager/addresses/subnets.ts";
+import { allocateSubnets } from "../../../manager/addresses/subnets.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
-import { type WholeServiceSpec, wholeNetwork, wholeNode, wholeServiceSpec } from "../../../proto/model/objects.ts";
-import { TaskState, isEnded } from "../../../proto/model/task-state.ts";
+import {
+  type NormalizedServiceSpec,
+  normalizeNetwork,
+  normalizeNode,
+  normalizeServiceSpec,
+} from "../../../proto/model/objects.ts";
+import { TaskState, isTerminal } from "../../../proto/model/task-state.ts";
 import { FakeCluster } from "../../support/fake-cluster.ts";
 
 interface Asked {
@@ -31,8 +36,8 @@ interface Asked {
   readonly order?: UpdateConfig_Order;
 }
 
-function spec(name: string, asked: Asked = {}): WholeServiceSpec {
-  const whole = wholeServiceSpec(ServiceSpec.create({ name }));
+function spec(name: string, asked: Asked = {}): NormalizedServiceSpec {
+  const whole = normalizeServiceSpec(ServiceSpec.create({ name }));
   const networks = (asked.networks ?? []).map((each) => ({
     ...NetworkAttachmentConfig.create(),
     ...(typeof each === "string" ? { target: each } : each),
@@ -367,18 +372,18 @@ test("subnets of networks overlap with nothing, and are of the pools", () => {
   fc.assert(
     fc.property(fc.array(range, { maxLength: 6 }), fc.integer({ min: 1, max: 12 }), (routes, count) => {
       const hosts = routes.map(({ prefix, second }) => `10.${second}.7.0/${prefix}`);
-      const node = wholeNode({
-        ...wholeNode({ id: "n1" } as never),
+      const node = normalizeNode({
+        ...normalizeNode({ id: "n1" } as never),
         description: { hostname: "h", dataPath: { addr: "", mtu: 0, segmentsTunnels: true, subnets: hosts } } as never,
       });
-      const networks: ReturnType<typeof wholeNetwork>[] = [];
+      const networks: ReturnType<typeof normalizeNetwork>[] = [];
       const view = {
         clusters: { all: () => [] },
         networks: { all: () => networks },
         nodes: { all: () => [node] },
       } as never;
       for (let index = 0; index < count; index += 1) {
-        const made = allot(view, NetworkSpec.create({ name: `x${index}` }), DEFAULTS.addressPools);
+        const made = allocateSubnets(view, NetworkSpec.create({ name: `x${index}` }), DEFAULTS.addressPools);
         const ofNetworks = networks.flatMap(({ ipam }) => ipam.map((each) => each.subnet));
         // Routes of a node may have all that is left of the pool: they do not count then.
         const isFull = fillPool([...hosts, ...ofNetworks]);
@@ -387,7 +392,7 @@ test("subnets of networks overlap with nothing, and are of the pools", () => {
         assert.ok(chosen?.prefix === 16);
         assert.ok(ranges.every((other) => other !== undefined && !overlaps(other, chosen)));
         assert.ok(!networks.some(({ vni }) => vni === made.vni));
-        networks.push(wholeNetwork({ ...Network.create({ id: `x${index}` }), ...made }));
+        networks.push(normalizeNetwork({ ...Network.create({ id: `x${index}` }), ...made }));
       }
     }),
     { numRuns: 60, examples: [[wholePool, 1]] },
@@ -459,7 +464,7 @@ test("whatever happens, no two share an address or a port, and who waits for one
           case "end": {
             const tasks = fake.view.tasks
               .all()
-              .filter(({ status }) => status.state >= TaskState.ASSIGNED && !isEnded(status.state));
+              .filter(({ status }) => status.state >= TaskState.ASSIGNED && !isTerminal(status.state));
             const task = tasks[each.pick % Math.max(1, tasks.length)];
             if (task !== undefined) fake.report(task, TaskState.FAILED);
           }

@@ -10,10 +10,10 @@ import { Group } from "../../../proto/base/group.ts";
 import { silentLogger as logger } from "../../../proto/base/log.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
 import { ClusterEvent } from "../../../proto/gen/events.ts";
-import { textIn } from "../../../proto/model/archive-use.ts";
+import { recordText } from "../../../proto/model/archive-use.ts";
 import { CLUSTER_EVENTS, CONTAINER_EVENTS, eventRecord } from "../../../proto/model/archived-events.ts";
 import { addNode, memoryStore } from "../../support/cluster-state.ts";
-import { eventually } from "../../support/eventually.ts";
+import { spinUntil } from "../../support/eventually.ts";
 import { hastyClock } from "../../support/hasty-clock.ts";
 import { keepHistory } from "../../support/history.ts";
 import { MemoryArchive } from "../../support/memory-archive.ts";
@@ -34,7 +34,7 @@ async function openBench(): Promise<Bench> {
   const clock = { ...hastyClock, now: () => nowMs };
   const [store, archive] = [memoryStore(clock), new MemoryArchive()];
   const { history } = await keepHistory({ store, clock });
-  const sent = (): string => archive.records.map((record) => textIn(record, "id")).join("");
+  const sent = (): string => archive.records.map((record) => recordText(record, "id")).join("");
   let leader = new Group(never);
   return {
     archive,
@@ -45,7 +45,7 @@ async function openBench(): Promise<Bench> {
         await addNode(store, letter);
       }
     },
-    expect: (letters) => eventually(() => sent() === letters, sent),
+    expect: (letters) => spinUntil(() => sent() === letters, sent),
     elect: () => {
       leader.stop();
       leader = new Group(never);

@@ -6,7 +6,7 @@ import { AllocatePass } from "../../../manager/allocator/allocate.ts";
 import { attachContainer, detachContainer, findAttachable } from "../../../manager/dispatcher/attachments.ts";
 import { NetworkCatalog } from "../../../manager/dispatcher/network-catalog.ts";
 import type { Store } from "../../../manager/store/store.ts";
-import { eventually } from "../../support/eventually.ts";
+import { spinUntil } from "../../support/eventually.ts";
 import { LOCAL, create, ipam, make, refusal, set } from "../../support/network-control.ts";
 
 /** Runs a new allocator after each commit, until the answer is called. */
@@ -38,7 +38,7 @@ test("containers and services share a network's addresses, also under the next l
   await assert.rejects(attach(store, "6", { asked: ["10.5.0.2"] }), /already in use: service web/);
   await detachContainer(store, { id: "2".repeat(64), nodeId: "n1" });
   assert.deepEqual(await attach(store, "5"), given[1]);
-  await eventually(() => store.view().attachments.count() === 4);
+  await spinUntil(() => store.view().attachments.count() === 4);
 });
 
 test("an attachment is its node's alone, keeps its network, and goes with its node", async () => {
@@ -54,5 +54,5 @@ test("an attachment is its node's alone, keeps its network, and goes with its no
     await assert.rejects(attach(store, "2", change), refusal("InvalidArgument", /attachment/));
   await assert.rejects(control.removeNetwork({ ref }, LOCAL), /in use by container c1 on node m1/);
   await store.update((tx) => tx.nodes.remove("n1"));
-  await eventually(() => store.view().attachments.count() === 0);
+  await spinUntil(() => store.view().attachments.count() === 0);
 });

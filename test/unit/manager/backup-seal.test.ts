@@ -3,17 +3,17 @@
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { test } from "node:test";
-import { sealBackup, unsealBackup } from "../../../manager/backup-seal.ts";
+import { encryptBackup, decryptBackup } from "../../../manager/backup-seal.ts";
 import { type Backup, decodeBackup, encodeBackup } from "../../../manager/backup.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
 
 const state = Buffer.from("hush".repeat(150_000));
 const plain = [...encodeBackup({ clusterId: "c1", index: 7, createdAtMs: 1 }, [state])];
 const sealed: Uint8Array[] = [];
-for await (const chunk of sealBackup(plain, "s\u00E9same", seededRandom(1))) sealed.push(chunk);
+for await (const chunk of encryptBackup(plain, "s\u00E9same", seededRandom(1))) sealed.push(chunk);
 
 const open = (chunks: readonly Uint8Array[], passphrase = "s\u00E9same"): Promise<Backup> =>
-  decodeBackup(unsealBackup(Readable.from([Buffer.concat(chunks)]), passphrase));
+  decodeBackup(decryptBackup(Readable.from([Buffer.concat(chunks)]), passphrase));
 
 test("it shows nothing, and opens however the accents of its passphrase were saved", async () => {
   assert.doesNotMatch(Buffer.concat(sealed).toString("latin1"), /hushhush|clusterId/);

@@ -7,7 +7,7 @@ import { seededRandom } from "../../../proto/base/random.ts";
 import { NodeRole } from "../../../proto/gen/specs.ts";
 import { newKeyAndRequest } from "../../../agent/identity-request.ts";
 import { nodeCaHandlers } from "../../../manager/ca/serve.ts";
-import { isNotTaken } from "../../../manager/store/not-taken.ts";
+import { isNotApplied } from "../../../manager/store/not-taken.ts";
 import { makeClusterCa } from "../../support/cluster-ca.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 
@@ -26,7 +26,7 @@ test("a node that is demoted while its certificate is signed gets no manager's c
   );
   const caller = { kind: "node", nodeId, role: "manager", clusterId: ca.clusterId, addr: "10.0.0.9:1" } as const;
   const asked = handlers.issueNodeCertificate(request, { caller, signal });
-  const refused = assert.rejects(asked, isNotTaken);
+  const refused = assert.rejects(asked, isNotApplied);
   await ca.store.update((tx) => {
     const node = tx.nodes.get(nodeId);
     assert.ok(node !== undefined);
@@ -54,7 +54,7 @@ test("a manager that is to be a worker gets no certificate until it is one", asy
       tx.nodes.update({ ...node, role, spec: { ...node.spec, role: wanted } });
     });
   await change(NodeRole.MANAGER, NodeRole.WORKER);
-  await assert.rejects(handlers.issueNodeCertificate(request, { caller, signal }), isNotTaken);
+  await assert.rejects(handlers.issueNodeCertificate(request, { caller, signal }), isNotApplied);
   await change(NodeRole.WORKER, NodeRole.WORKER);
   assert.equal((await handlers.issueNodeCertificate(request, { caller, signal })).role, NodeRole.WORKER);
 });

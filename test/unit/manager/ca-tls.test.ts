@@ -11,7 +11,7 @@ import { isSwarmError } from "../../../proto/base/errors.ts";
 import { NodeCaService } from "../../../proto/gen/ca.ts";
 import { Node } from "../../../proto/gen/objects.ts";
 import { NodeRole } from "../../../proto/gen/specs.ts";
-import { wholeNode } from "../../../proto/model/objects.ts";
+import { normalizeNode } from "../../../proto/model/objects.ts";
 import { createClient } from "../../../proto/rpc/call.ts";
 import { tlsChannel } from "../../../proto/rpc/channel.ts";
 import {
@@ -134,7 +134,7 @@ test("an expired certificate may be renewed by the node that it was made for, as
     const expired = await ca.certify({ role: "worker", nodeId, expiryMs: -60_000 });
     const removed = refusedWith("PermissionDenied", /is not, or is no longer, a member/);
     await assert.rejects(renew(server, clientCredentials(expired)), removed);
-    await ca.store.update((tx) => tx.nodes.create(wholeNode(Node.create({ id: nodeId }))));
+    await ca.store.update((tx) => tx.nodes.create(normalizeNode(Node.create({ id: nodeId }))));
     assert.equal(await renew(server, clientCredentials(expired)), nodeId);
     // Somebody else's authority, which says that it is for the same node.
     const foreign = await (await makeClusterCa({ seed: 2 })).certify({ role: "worker", nodeId, expiryMs: -60_000 });
@@ -149,8 +149,8 @@ test("a manager signs for itself when nobody can be asked, and a former one does
   const of = { view: ca.store.view(), clock: systemClock, random: seededRandom(8) };
   const [manager, worker] = ["m".repeat(25), "w".repeat(25)];
   await ca.store.update((tx) => {
-    tx.nodes.create(wholeNode(Node.create({ id: manager, role: NodeRole.MANAGER })));
-    tx.nodes.create(wholeNode(Node.create({ id: worker, role: NodeRole.WORKER })));
+    tx.nodes.create(normalizeNode(Node.create({ id: manager, role: NodeRole.MANAGER })));
+    tx.nodes.create(normalizeNode(Node.create({ id: worker, role: NodeRole.WORKER })));
   });
   const { caPem, certPem } = await certifySelf(of, { csrPem, nodeId: manager });
   const certificate = new X509Certificate(certPem);

@@ -6,9 +6,9 @@ import { test } from "node:test";
 import { Network, Node, NodeDescription, TaskStatus } from "../../../proto/gen/objects.ts";
 import { NetworkSpec } from "../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
-import { wholeNetwork, wholeNode } from "../../../proto/model/objects.ts";
+import { normalizeNetwork, normalizeNode } from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
-import { allot } from "../../../manager/addresses/subnets.ts";
+import { allocateSubnets } from "../../../manager/addresses/subnets.ts";
 import { checkDescription } from "../../../manager/dispatcher/check-description.ts";
 import { pathMtu } from "../../../manager/dispatcher/network-entries.ts";
 import { checkUpdates } from "../../../manager/dispatcher/reports.ts";
@@ -56,17 +56,17 @@ test("each field of a node's description has its bounds, and the one that is wro
 });
 
 test("what one node says of its paths neither narrows the networks of all nor takes their subnets", () => {
-  const node = (id: string, dataPath: object): ReturnType<typeof wholeNode> =>
-    wholeNode(Node.create({ id, description: { hostname: id, dataPath }, status: { addr: "10.9.0.1" } }));
+  const node = (id: string, dataPath: object): ReturnType<typeof normalizeNode> =>
+    normalizeNode(Node.create({ id, description: { hostname: id, dataPath }, status: { addr: "10.9.0.1" } }));
   // As a manager of the first release has stored it.
   assert.equal(pathMtu([node("a", { mtu: 1_500 }), node("b", { mtu: 1 })]).bare, 1_280);
   const halves = ["0.0.0.0/1", "128.0.0.0/1", "10.0.0.0/9", "10.128.0.0/9"];
   const nodes = [node("a", { subnets: halves })];
-  const networks: ReturnType<typeof wholeNetwork>[] = [];
+  const networks: ReturnType<typeof normalizeNetwork>[] = [];
   const view = { clusters: { all: () => [] }, networks: { all: () => networks }, nodes: { all: () => nodes } } as never;
   for (const name of ["x", "y"]) {
-    const made = allot(view, NetworkSpec.create({ name }), DEFAULTS.addressPools);
-    networks.push(wholeNetwork({ ...Network.create({ id: name }), ...made }));
+    const made = allocateSubnets(view, NetworkSpec.create({ name }), DEFAULTS.addressPools);
+    networks.push(normalizeNetwork({ ...Network.create({ id: name }), ...made }));
   }
   assert.deepEqual(
     networks.map(({ ipam }) => ipam[0]?.subnet),

@@ -12,15 +12,15 @@ import {
   TaskSpec,
   UpdateConfig,
 } from "../../../proto/gen/specs.ts";
-import { type WholeServiceSpec, wholeServiceSpec } from "../../../proto/model/objects.ts";
+import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
 import { FakeCluster } from "../../support/fake-cluster.ts";
 
-type Mode = WholeServiceSpec["mode"];
+type Mode = NormalizedServiceSpec["mode"];
 
-function withMode(mode: Mode, change: Partial<ServiceSpec> = {}): WholeServiceSpec {
+function withMode(mode: Mode, change: Partial<ServiceSpec> = {}): NormalizedServiceSpec {
   const task = TaskSpec.create({ container: ContainerSpec.create({ image: "web:1" }) });
-  return wholeServiceSpec({ ...ServiceSpec.create({ name: "web", task }), mode, ...change });
+  return normalizeServiceSpec({ ...ServiceSpec.create({ name: "web", task }), mode, ...change });
 }
 
 const GLOBAL: Mode = { $case: "global", value: {} };
@@ -51,10 +51,10 @@ test("every mode is let in, with what belongs to it", () => {
 
 test("what does not go with a mode is refused with the field and the reason", () => {
   const every = { expression: "* * * * *" };
-  const placement = { ...wholeServiceSpec(undefined).task.placement, maxReplicasPerNode: 1 };
+  const placement = { ...normalizeServiceSpec(undefined).task.placement, maxReplicasPerNode: 1 };
   const perNode = { task: TaskSpec.create({ container: ContainerSpec.create({ image: "a" }), placement }) };
   const update = UpdateConfig.create({ parallelism: 2 });
-  const cases: readonly (readonly [WholeServiceSpec, string, string | RegExp])[] = [
+  const cases: readonly (readonly [NormalizedServiceSpec, string, string | RegExp])[] = [
     [
       withMode(job({ maxConcurrent: 100_001 })),
       "replicated_job.max_concurrent",

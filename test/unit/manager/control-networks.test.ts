@@ -2,12 +2,12 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { allot, poolsOf } from "../../../manager/addresses/subnets.ts";
+import { allocateSubnets, poolsOf } from "../../../manager/addresses/subnets.ts";
 import { validateClusterSpec } from "../../../manager/control/validate-node.ts";
 import { validateNetworkSpec } from "../../../manager/control/validate-network.ts";
 import { ClusterSpec, NetworkSpec } from "../../../proto/gen/specs.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import { addCluster, addTask, memoryStore } from "../../support/cluster-state.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 import { LOCAL, set, refusal, spec, ipam, make, web, create } from "../../support/network-control.ts";
@@ -121,7 +121,7 @@ test("networks are listed by name and by Docker's filters", async () => {
   const used = await make(control, "db");
   await create(control, "web", { places: [{ target: "db" }] });
   const names = async (key: string, value: string): Promise<readonly (string | undefined)[]> =>
-    (await gather(control.listNetworks({ filters: [{ key, values: [value] }] }, LOCAL))).networks.map(
+    (await collectPages(control.listNetworks({ filters: [{ key, values: [value] }] }, LOCAL))).networks.map(
       (each) => each.spec?.name,
     );
   assert.deepEqual(await names("type", "builtin"), ["host", "ingress", "none"]);
@@ -269,7 +269,7 @@ test("identifiers are beyond those that Docker Swarm hands out, also beside netw
   await store.update((tx) => {
     tx.networks.create({ id: "old", spec: spec("old"), ipam: [], vni: 4_097, mtu: 0, meta });
     for (const id of ["a", "b"]) {
-      const { ipam: given, vni } = allot(tx, spec(id), poolsOf(tx));
+      const { ipam: given, vni } = allocateSubnets(tx, spec(id), poolsOf(tx));
       tx.networks.create({ id, spec: spec(id), ipam: given, vni, mtu: 0, meta });
       vnis.push(vni);
     }
@@ -289,7 +289,7 @@ test("pools of the cluster's own are what subnets come from", async () => {
   const subnets: (string | undefined)[] = [];
   await store.update((tx) => {
     for (const id of ["a", "b", "c"]) {
-      const { ipam: given, vni } = allot(tx, spec(id), poolsOf(tx));
+      const { ipam: given, vni } = allocateSubnets(tx, spec(id), poolsOf(tx));
       subnets.push(given[0]?.subnet);
       tx.networks.create({
         id,
@@ -301,7 +301,7 @@ test("pools of the cluster's own are what subnets come from", async () => {
       });
     }
     assert.throws(
-      () => allot(tx, spec("d"), poolsOf(tx)),
+      () => allocateSubnets(tx, spec("d"), poolsOf(tx)),
       refusal("ResourceExhausted", /10\.40\.0\.0\/22 in \/23 subnets, 10\.50\.0\.0\/24 in \/24 subnets are all in use/),
     );
   });

@@ -17,9 +17,9 @@ import {
   UpdateConfig_FailureAction,
 } from "../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
-import { type WholeService, wholeService } from "../../../proto/model/objects.ts";
+import { type NormalizedService, normalizeService } from "../../../proto/model/objects.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import { addNode, memoryStore, webSpec } from "../../support/cluster-state.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 
@@ -51,20 +51,20 @@ async function bench(): Promise<Bench> {
   return { store, control };
 }
 
-async function web({ control }: Bench): Promise<WholeService> {
-  return wholeService(await control.getService({ ref: "web" }, LOCAL));
+async function web({ control }: Bench): Promise<NormalizedService> {
+  return normalizeService(await control.getService({ ref: "web" }, LOCAL));
 }
 
 async function update(
   made: Bench,
   change: Partial<UpdateServiceRequest>,
   context: CallContext = LOCAL,
-): Promise<WholeService> {
+): Promise<NormalizedService> {
   const { meta } = await web(made);
   const request = { ...UpdateServiceRequest.create({ id: "web", version: meta.version }), ...change };
   const { service } = await made.control.updateService(request, context);
   assert.ok(service !== undefined);
-  return wholeService(service);
+  return normalizeService(service);
 }
 
 async function setStatus(made: Bench, status: Partial<UpdateStatus>): Promise<void> {
@@ -77,7 +77,7 @@ async function setStatus(made: Bench, status: Partial<UpdateStatus>): Promise<vo
 }
 
 async function history({ control }: Bench): Promise<readonly (readonly [number, string, string, string])[]> {
-  const { revisions } = await gather(control.listRevisions({ ref: "web" }, LOCAL));
+  const { revisions } = await collectPages(control.listRevisions({ ref: "web" }, LOCAL));
   return revisions.map(({ number, author, action, spec }) => [
     number,
     author,

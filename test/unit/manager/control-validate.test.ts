@@ -22,7 +22,7 @@ import {
   TaskSpec,
   Ulimit,
 } from "../../../proto/gen/specs.ts";
-import { wholeServiceSpec } from "../../../proto/model/objects.ts";
+import { normalizeServiceSpec } from "../../../proto/model/objects.ts";
 
 type Input<T extends { create: (...args: never[]) => unknown }> = Parameters<T["create"]>[0];
 
@@ -34,7 +34,7 @@ interface Change {
 
 function check({ spec = {}, container = {}, task = {} }: Change): void {
   validateServiceSpec(
-    wholeServiceSpec({
+    normalizeServiceSpec({
       ...ServiceSpec.create(),
       name: "web",
       ...spec,

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClusterControl } from "../../../manager/control/cluster-control.ts";
 import { createControl } from "../../../manager/control/create-control.ts";
-import type { MemberFacts } from "../../../manager/control/members.ts";
+import type { MemberInfo } from "../../../manager/control/members.ts";
 import type { Store } from "../../../manager/store/store.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
@@ -20,7 +20,7 @@ import {
 } from "../../../proto/gen/specs.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import { ManualClock, settled } from "../../support/manual-clock.ts";
 import { addCluster, addNode, addService, addTask, memoryStore, webSpec } from "../../support/cluster-state.ts";
 
@@ -31,7 +31,7 @@ const WORKER: CallContext = {
 };
 
 async function set(
-  members: readonly MemberFacts[] = [],
+  members: readonly MemberInfo[] = [],
 ): Promise<{ readonly store: Store; readonly control: ClusterControl }> {
   const clock = new ManualClock();
   const store = memoryStore(clock);
@@ -163,7 +163,7 @@ test("a removed service is gone for people at once and its name is free", async 
   assert.equal(id, service?.id);
   assert.equal(store.view().services.get(id)?.pendingDelete, true);
   await assert.rejects(control.getService({ ref: "web" }, LOCAL), refusal("NotFound", "service web not found"));
-  assert.deepEqual((await gather(control.listServices({ filters: [] }, LOCAL))).services, []);
+  assert.deepEqual((await collectPages(control.listServices({ filters: [] }, LOCAL))).services, []);
   await control.createService({ spec: webSpec() }, LOCAL);
 });
 
@@ -176,7 +176,7 @@ test("a list counts what runs and is wanted, on nodes that are there", async () 
   await addTask(store, "t2", { slot: 2, state: TaskState.STARTING });
   await addTask(store, "t3", { slot: 3, nodeId: "n2" });
   await addTask(store, "t4", { slot: 1, desiredState: TaskState.SHUTDOWN });
-  const { services } = await gather(control.listServices({ filters: [] }, LOCAL));
+  const { services } = await collectPages(control.listServices({ filters: [] }, LOCAL));
   assert.deepEqual(
     services.map((each) => [each.runningTasks, each.desiredTasks]),
     [[1, 3]],
@@ -191,9 +191,9 @@ test("filters are Docker's, and an unknown one is refused with those there are",
   await addTask(store, "t1");
   await addTask(store, "t2", { slot: 2, nodeId: "n2", desiredState: TaskState.SHUTDOWN });
   const nodes = async (...filter: [string, ...string[]]): Promise<string[]> =>
-    (await gather(control.listNodes(list(...filter), LOCAL))).nodes.map((node) => node.id);
+    (await collectPages(control.listNodes(list(...filter), LOCAL))).nodes.map((node) => node.id);
   const tasks = async (...filter: [string, ...string[]]): Promise<string[]> =>
-    (await gather(control.listTasks(list(...filter), LOCAL))).tasks.map((task) => task.id);
+    (await collectPages(control.listTasks(list(...filter), LOCAL))).tasks.map((task) => task.id);
   assert.deepEqual(await nodes("role", "manager"), ["n1"]);
   assert.deepEqual(await nodes("name", "host-n2", "host-n9"), ["n2"]);
   assert.deepEqual(await nodes("node.label", "zone=a"), ["n1"]);
@@ -203,15 +203,15 @@ test("filters are Docker's, and an unknown one is refused with those there are",
   assert.deepEqual(await tasks("service", "web"), ["t1", "t2"]);
   assert.deepEqual(await tasks("name", "web.2"), ["t2"]);
   await assert.rejects(
-    gather(control.listServices(list("colour", "red"), LOCAL)),
+    collectPages(control.listServices(list("colour", "red"), LOCAL)),
     refusal("InvalidArgument", "invalid filter 'colour': valid filters are id, label, mode, name"),
   );
   await assert.rejects(
-    gather(control.listNodes(list("role", "boss"), LOCAL)),
+    collectPages(control.listNodes(list("role", "boss"), LOCAL)),
     refusal("InvalidArgument", /manager, worker/),
   );
   await assert.rejects(
-    gather(control.listNodes(list("__proto__", "x"), LOCAL)),
+    collectPages(control.listNodes(list("__proto__", "x"), LOCAL)),
     refusal("InvalidArgument", /invalid filter/),
   );
 });
@@ -248,7 +248,7 @@ test("a node is updated, and is removed only when down or by force", async () =>
 
 const MANAGER = { ...NodeSpec.create(), role: NodeRole.MANAGER };
 
-function member(nodeId: string, change: Partial<MemberFacts> = {}): MemberFacts {
+function member(nodeId: string, change: Partial<MemberInfo> = {}): MemberInfo {
   return { nodeId, addr: `${nodeId}:2377`, isLeader: false, isReachable: true, isLearner: false, ...change };
 }
 
@@ -304,7 +304,7 @@ test("nodes are shown with the leader and the reachability of this moment", asyn
   for (const id of ["m1", "m2", "m3"]) await addNode(store, id, { spec: MANAGER });
   await addNode(store, "m4", { spec: MANAGER, managerStatus: lost });
   await addNode(store, "n1");
-  const { nodes } = await gather(control.listNodes({ filters: [] }, LOCAL));
+  const { nodes } = await collectPages(control.listNodes({ filters: [] }, LOCAL));
   const { REACHABLE, UNREACHABLE } = ManagerStatus_Reachability;
   assert.deepEqual(
     nodes.map(({ id, managerStatus }) => [id, managerStatus]),
@@ -414,7 +414,7 @@ test("the cluster keeps one login for each registry, the newest, and says no mor
   const next = await control.setRegistryLogin({ login: { ...login, username: "v", password: "second" } }, LOCAL);
   assert.deepEqual([next.id, next.spec], [id, { ...login, username: "v", password: "" }]);
   assert.equal(store.view().registryCredentials.get(id)?.spec.password, "second");
-  const { credentials } = await gather(control.listRegistryLogins({ filters: [] }, LOCAL));
+  const { credentials } = await collectPages(control.listRegistryLogins({ filters: [] }, LOCAL));
   assert.deepEqual(
     credentials.map(({ spec }) => spec),
     [next.spec],

@@ -14,9 +14,14 @@ import {
   RestartPolicy,
   ServiceSpec,
 } from "../../../proto/gen/specs.ts";
-import { awaitedUntil } from "../../../proto/model/disconnect.ts";
-import { type WholeServiceSpec, type WholeTask, wholeNode, wholeServiceSpec } from "../../../proto/model/objects.ts";
-import { TaskState, isEnded, wantsToRun } from "../../../proto/model/task-state.ts";
+import { disconnectDeadline } from "../../../proto/model/disconnect.ts";
+import {
+  type NormalizedServiceSpec,
+  type NormalizedTask,
+  normalizeNode,
+  normalizeServiceSpec,
+} from "../../../proto/model/objects.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task-state.ts";
 import { FakeCluster } from "../../support/fake-cluster.ts";
 
 const NODES = ["n1", "n2", "n3"] as const;
@@ -28,8 +33,8 @@ const POLICIES: Readonly<Record<string, DisconnectPolicy>> = {
 };
 const { DOWN, READY } = NodeStatus_State;
 
-function specOf(name: string, replicas = 3): WholeServiceSpec {
-  const base = wholeServiceSpec(ServiceSpec.create({ name, onDisconnect: POLICIES[name] }));
+function specOf(name: string, replicas = 3): NormalizedServiceSpec {
+  const base = normalizeServiceSpec(ServiceSpec.create({ name, onDisconnect: POLICIES[name] }));
   return { ...base, mode: { $case: "replicated", value: { replicas } } };
 }
 
@@ -42,11 +47,11 @@ function start(...services: readonly string[]): FakeCluster {
 }
 
 /** Tasks that are to run on nodes that are down. */
-function lostTasks(fake: FakeCluster, serviceId: string): readonly WholeTask[] {
+function lostTasks(fake: FakeCluster, serviceId: string): readonly NormalizedTask[] {
   return fake.wanted(serviceId).filter(({ nodeId }) => fake.view.nodes.get(nodeId)?.status.state === DOWN);
 }
 
-const idsOf = (tasks: readonly WholeTask[]): readonly string[] => tasks.map(({ id }) => id);
+const idsOf = (tasks: readonly NormalizedTask[]): readonly string[] => tasks.map(({ id }) => id);
 
 test("tasks of a node that is down are replaced at once, unless their service says otherwise", () => {
   const fake = start("replace", "keep", "after");
@@ -174,7 +179,7 @@ function play(fake: FakeCluster, each: Op): void {
         .filter(
           ({ nodeId, status }) =>
             status.state >= TaskState.ASSIGNED &&
-            !isEnded(status.state) &&
+            !isTerminal(status.state) &&
             fake.view.nodes.get(nodeId)?.status.state === READY,
         );
       const task = up[each.pick % Math.max(1, up.length)];
@@ -191,10 +196,10 @@ test("whatever happens, no task is replaced before its service allows it, and ea
       const look = (): void => {
         awaited = ["keep", "after"].flatMap((serviceId) =>
           lostTasks(fake, serviceId)
-            .filter(({ status }) => status.state >= TaskState.ASSIGNED && !isEnded(status.state))
+            .filter(({ status }) => status.state >= TaskState.ASSIGNED && !isTerminal(status.state))
             .flatMap(({ id, nodeId }) => {
               const node = fake.view.nodes.get(nodeId);
-              return node === undefined ? [] : [{ id, until: awaitedUntil(fake.service(serviceId).spec, node) }];
+              return node === undefined ? [] : [{ id, until: disconnectDeadline(fake.service(serviceId).spec, node) }];
             }),
         );
       };
@@ -225,17 +230,19 @@ test("whatever happens, no task is replaced before its service allows it, and ea
 });
 
 test("a node that is not down, or known to be so since no time, is clear", () => {
-  const node = (state: NodeStatus_State, downAtMs?: number): Parameters<typeof awaitedUntil>[1] =>
-    wholeNode(Node.create({ status: NodeStatus.create({ state, ...(downAtMs === undefined ? {} : { downAtMs }) }) }));
-  assert.equal(awaitedUntil(specOf("replace"), node(READY)), Infinity);
-  assert.equal(awaitedUntil(specOf("replace"), node(DOWN, 5)), -Infinity);
-  assert.equal(awaitedUntil(specOf("after"), node(DOWN, 5)), 5 + AFTER_MS);
-  assert.equal(awaitedUntil(specOf("after"), node(DOWN)), -Infinity);
-  assert.equal(awaitedUntil(specOf("keep"), node(DOWN)), Infinity);
+  const node = (state: NodeStatus_State, downAtMs?: number): Parameters<typeof disconnectDeadline>[1] =>
+    normalizeNode(
+      Node.create({ status: NodeStatus.create({ state, ...(downAtMs === undefined ? {} : { downAtMs }) }) }),
+    );
+  assert.equal(disconnectDeadline(specOf("replace"), node(READY)), Infinity);
+  assert.equal(disconnectDeadline(specOf("replace"), node(DOWN, 5)), -Infinity);
+  assert.equal(disconnectDeadline(specOf("after"), node(DOWN, 5)), 5 + AFTER_MS);
+  assert.equal(disconnectDeadline(specOf("after"), node(DOWN)), -Infinity);
+  assert.equal(disconnectDeadline(specOf("keep"), node(DOWN)), Infinity);
 });
 
 test("a policy that cannot be is refused with its field and what would be valid", () => {
-  const refusal = (change: Partial<WholeServiceSpec>): string => {
+  const refusal = (change: Partial<NormalizedServiceSpec>): string => {
     const base = specOf("web");
     const container = { ...base.task.container, image: "web:1" };
     try {
@@ -258,7 +265,7 @@ test("a policy that cannot be is refused with its field and what would be valid"
     /^on_disconnect\.replace_after_ms: .*5 is not valid: the keep action/,
   );
   assert.match(refusal({ onDisconnect: after(REPLACE, -1) }), /^on_disconnect\.replace_after_ms: .*from 0 to/);
-  const global: WholeServiceSpec["mode"] = { $case: "global", value: {} };
+  const global: NormalizedServiceSpec["mode"] = { $case: "global", value: {} };
   assert.match(refusal({ mode: global, onDisconnect: after(KEEP, 0) }), /^on_disconnect: .*belong to their nodes/);
   assert.equal(refusal({ mode: global }), "");
   const { task } = specOf("web");

@@ -10,12 +10,12 @@ import { RateLimit } from "../../../manager/dispatcher/rate-limit.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
 import { AssignmentChange_Action, AssignmentsMessage_Type } from "../../../proto/gen/dispatcher.ts";
 import { Task, TaskStatus } from "../../../proto/gen/objects.ts";
-import { type WholeTask, wholeTask } from "../../../proto/model/objects.ts";
+import { type NormalizedTask, normalizeTask } from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 
-function task(id: string, state: TaskState, change: Partial<Task> = {}): WholeTask {
-  return wholeTask(
+function task(id: string, state: TaskState, change: Partial<Task> = {}): NormalizedTask {
+  return normalizeTask(
     Task.create({
       id,
       nodeId: "n1",
@@ -133,7 +133,7 @@ test("a difference that grows too large leaves the rest for the next message", (
   const big = task("x", TaskState.ASSIGNED);
   const heavy = { ...big.spec, container: { ...big.spec.container, env: [`A=${"x".repeat(100_000)}`] } };
   const dirty = new Set(Array.from({ length: 25 }, (_, index) => `t${index}`));
-  const find = (id: string): WholeTask => ({ ...big, id, spec: heavy });
+  const find = (id: string): NormalizedTask => ({ ...big, id, spec: heavy });
   const sizes: number[] = [];
   for (let message = set.difference(dirty, find); message !== null; message = set.difference(dirty, find))
     sizes.push(message.changes.length);

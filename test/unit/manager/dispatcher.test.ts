@@ -18,9 +18,9 @@ import {
 import { NodeDescription, NodeStatus_State, RegistryCredential, TaskStatus } from "../../../proto/gen/objects.ts";
 import { DisconnectPolicy_Action, NodeSpec, NodeSpec_Availability, RegistryLogin } from "../../../proto/gen/specs.ts";
 import type { LevelGate } from "../../../manager/store/level-gate.ts";
-import { REGISTRY_LOGINS } from "../../../proto/model/features.ts";
+import { REGISTRY_CREDENTIALS } from "../../../proto/model/features.ts";
 import { VERSION } from "../../../proto/model/levels.ts";
-import { wholeRegistryCredential } from "../../../proto/model/objects.ts";
+import { normalizeRegistryCredential } from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { addCluster, addNode, addService, addTask, memoryStore, webSpec } from "../../support/cluster-state.ts";
@@ -423,7 +423,7 @@ test("streams end when the manager stops", async () => {
 });
 
 async function keepLogin({ store }: World, id: string, spec: Partial<RegistryLogin>): Promise<void> {
-  const credential = wholeRegistryCredential({
+  const credential = normalizeRegistryCredential({
     ...RegistryCredential.create({ id }),
     spec: { ...RegistryLogin.create(), ...spec },
   });
@@ -488,7 +488,7 @@ test("a full disk that the store had to leave out is written as soon as it may b
   assert.equal((await session.next()).node?.description?.diskNearlyFull, false);
   assert.ok(await session.idle());
   refusal = undefined;
-  await store.update((tx) => tx.require(REGISTRY_LOGINS));
+  await store.update((tx) => tx.require(REGISTRY_CREDENTIALS));
   await clock.advance(200);
   assert.equal(store.view().nodes.get("n1")?.description.diskNearlyFull, true);
   await finish();

@@ -4,18 +4,18 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../../support/fast-check.ts";
 import { DrainPass } from "../../../manager/orchestrator/drain.ts";
-import { everything } from "../../../manager/showing.ts";
+import { allCreateEvents } from "../../../manager/showing.ts";
 import { Store } from "../../../manager/store/store.ts";
 import { Node, NodeStatus, NodeStatus_State, Service, Task, TaskStatus } from "../../../proto/gen/objects.ts";
 import { NodeSpec_Availability, ServiceSpec, UpdateConfig, UpdateConfig_Order } from "../../../proto/gen/specs.ts";
 import {
-  type WholeServiceSpec,
-  wholeNode,
-  wholeService,
-  wholeServiceSpec,
-  wholeTask,
+  type NormalizedServiceSpec,
+  normalizeNode,
+  normalizeService,
+  normalizeServiceSpec,
+  normalizeTask,
 } from "../../../proto/model/objects.ts";
-import { TaskState, isEnded, wantsToRun } from "../../../proto/model/task-state.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task-state.ts";
 import { FakeCluster } from "../../support/fake-cluster.ts";
 import { FakeProposer } from "../../support/fake-proposer.ts";
 
@@ -25,9 +25,9 @@ const { START_FIRST, STOP_FIRST } = UpdateConfig_Order;
 function spec(
   replicas: number,
   change: { readonly cpus?: number; readonly minAvailable?: number; readonly update?: Partial<UpdateConfig> } = {},
-): WholeServiceSpec {
+): NormalizedServiceSpec {
   const { cpus = 0, minAvailable, update } = change;
-  const base = wholeServiceSpec({
+  const base = normalizeServiceSpec({
     ...ServiceSpec.create({ name: "web" }),
     mode: { $case: "replicated", value: { replicas } },
     update: { ...UpdateConfig.create(), ...update },
@@ -37,7 +37,7 @@ function spec(
   return { ...base, task: { ...base.task, reservations } };
 }
 
-function cluster(nodes: number, service: WholeServiceSpec): FakeCluster {
+function cluster(nodes: number, service: NormalizedServiceSpec): FakeCluster {
   const fake = new FakeCluster();
   for (let node = 1; node <= nodes; node += 1) fake.addNode(`n${node}`);
   fake.createService("s1", service);
@@ -53,7 +53,7 @@ function watched(fake: FakeCluster): () => number {
 }
 
 function left(fake: FakeCluster, node: string): number {
-  return fake.view.tasks.byNode(node).filter((task) => !isEnded(task.status.state)).length;
+  return fake.view.tasks.byNode(node).filter((task) => !isTerminal(task.status.state)).length;
 }
 
 test("a drained node is empty when its tasks run elsewhere, and none is missed meanwhile", () => {
@@ -217,16 +217,16 @@ test("a successor that runs moves on though nobody has stopped the task before i
   await store.update((tx) => {
     for (const [id, availability] of [["n1", ACTIVE] as const, ["n2", DRAIN] as const]) {
       const status = NodeStatus.create({ state: NodeStatus_State.READY });
-      tx.nodes.create(wholeNode(Node.create({ id, status, spec: { availability } })));
+      tx.nodes.create(normalizeNode(Node.create({ id, status, spec: { availability } })));
     }
-    tx.services.create(wholeService(Service.create({ id: "s1", spec: spec(1), specVersion: 1 })));
-    tx.tasks.create(wholeTask(Task.create({ ...inSlot, id: "first", nodeId: "n1", generation: 1 })));
+    tx.services.create(normalizeService(Service.create({ id: "s1", spec: spec(1), specVersion: 1 })));
+    tx.tasks.create(normalizeTask(Task.create({ ...inSlot, id: "first", nodeId: "n1", generation: 1 })));
     tx.tasks.create(
-      wholeTask(Task.create({ ...inSlot, id: "second", nodeId: "n2", generation: 2, replaces: "first" })),
+      normalizeTask(Task.create({ ...inSlot, id: "second", nodeId: "n2", generation: 2, replaces: "first" })),
     );
   });
   const pass = new DrainPass(() => "third");
-  for (const event of everything(store.view())) pass.observe(event);
+  for (const event of allCreateEvents(store.view())) pass.observe(event);
   await store.update((tx) => pass.run(tx, 0, 100));
   const wanted = store
     .view()

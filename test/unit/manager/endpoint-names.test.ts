@@ -2,17 +2,17 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type EndpointFacts, endpointEntry } from "../../../manager/dispatcher/network-entries.ts";
+import { type EndpointState, endpointEntry } from "../../../manager/dispatcher/network-entries.ts";
 import { Node, NodeStatus_State } from "../../../proto/gen/objects.ts";
-import { type WholeNode, wholeNode } from "../../../proto/model/objects.ts";
+import { type NormalizedNode, normalizeNode } from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
 import { makeTask } from "../../support/tasks.ts";
 
-function nodeIn(state: NodeStatus_State): WholeNode {
-  return wholeNode(Node.create({ description: { hostname: "w1" }, status: { state } }));
+function nodeIn(state: NodeStatus_State): NormalizedNode {
+  return normalizeNode(Node.create({ description: { hostname: "w1" }, status: { state } }));
 }
 
-const FACTS: EndpointFacts = {
+const FACTS: EndpointState = {
   node: nodeIn(NodeStatus_State.READY),
   isHostGone: false,
   withdrawn: false,

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { eventsOf } from "../../../manager/events/events-of.ts";
+import { commitEvents } from "../../../manager/events/events-of.ts";
 import type { ClusterEvent } from "../../../proto/gen/events.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { UpdateConfig_FailureAction } from "../../../proto/gen/specs.ts";
@@ -14,7 +14,7 @@ import { ManagerGroup, never } from "../../support/manager-group.ts";
 function watched() {
   const cluster = new FakeCluster();
   const events: ClusterEvent[] = [];
-  cluster.store.subscribe((commit) => events.push(...eventsOf({ ...commit, view: cluster.view })));
+  cluster.store.subscribe((commit) => events.push(...commitEvents({ ...commit, view: cluster.view })));
   cluster.addNode("n1");
   cluster.createService("s1", webSpec({ image: "web:1" }));
   cluster.settle();

@@ -18,15 +18,15 @@ import {
   UpdateConfig,
   UpdateConfig_FailureAction,
 } from "../../../proto/gen/specs.ts";
-import { releaseOf } from "../../../proto/model/levels.ts";
-import type { WholeServiceSpec, WholeTask } from "../../../proto/model/objects.ts";
+import { firstReleaseOfLevel } from "../../../proto/model/levels.ts";
+import type { NormalizedServiceSpec, NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
 import { webSpec } from "../../support/cluster-state.ts";
 import { FakeCluster } from "../../support/fake-cluster.ts";
 import { LOCAL, refusal } from "../../support/network-control.ts";
 
 const DB = { kind: FileKind.SECRET, ref: "db" };
-const using = (...references: readonly Partial<FileReference>[]): WholeServiceSpec =>
+const using = (...references: readonly Partial<FileReference>[]): NormalizedServiceSpec =>
   webSpec({ secrets: references.map((reference) => FileReference.create({ name: "db", ...reference })) });
 
 /** With the secret db, which holds "one", a node n1 of this release and a node of the first. */
@@ -42,7 +42,7 @@ class Site extends FakeCluster {
       site.addNode(id);
       site.changeNode(id, (node) => ({
         ...node,
-        description: { ...node.description, engineVersion: releaseOf(level) },
+        description: { ...node.description, engineVersion: firstReleaseOfLevel(level) },
       }));
     }
     await site.add({ name: "db" }, "one");
@@ -59,7 +59,7 @@ class Site extends FakeCluster {
     return unchanged;
   }
 
-  async serve(change: Partial<WholeServiceSpec> = {}): Promise<string> {
+  async serve(change: Partial<NormalizedServiceSpec> = {}): Promise<string> {
     const { service } = await createService(this.deps, { spec: { ...using({}), ...change } }, LOCAL);
     this.settle();
     return service?.id ?? "";
@@ -73,7 +73,7 @@ class Site extends FakeCluster {
 
   /** What the nodes are given for the tasks that run. */
   texts(serviceId: string): string {
-    const given = ({ id, nodeId }: WholeTask): string[] =>
+    const given = ({ id, nodeId }: NormalizedTask): string[] =>
       [...taskFiles(this.view, { nodeId, taskId: id })].map(({ data }) => Buffer.from(data).toString());
     return this.running(serviceId).flatMap(given).sort().join();
   }

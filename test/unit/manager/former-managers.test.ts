@@ -8,7 +8,7 @@ import { Store } from "../../../manager/store/store.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { Node } from "../../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec } from "../../../proto/gen/specs.ts";
-import { wholeNode } from "../../../proto/model/objects.ts";
+import { normalizeNode } from "../../../proto/model/objects.ts";
 import { FakeProposer } from "../../support/fake-proposer.ts";
 import { LogGroup, memberOf } from "../../support/log-group.ts";
 import { LOCAL, ManagerGroup } from "../../support/manager-group.ts";
@@ -55,7 +55,7 @@ test("a certificate of a former manager counts for nothing, one that was made si
   store.attach(new FakeProposer());
   const write = (id: string, role: NodeRole): Promise<unknown> =>
     store.update((tx) => {
-      const node = wholeNode(Node.create({ id, role, spec: { ...NodeSpec.create(), role } }));
+      const node = normalizeNode(Node.create({ id, role, spec: { ...NodeSpec.create(), role } }));
       const old = tx.nodes.get(id);
       if (old === undefined) tx.nodes.create(node);
       else tx.nodes.update({ ...node, meta: old.meta });

@@ -7,11 +7,11 @@ import { type Message, message } from "raft-ts";
 import { abortable } from "../../../proto/base/abort.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { RaftFrame, RaftFrameAck, RaftService } from "../../../proto/gen/raft.ts";
-import { THIS_PROGRAM } from "../../../proto/model/levels.ts";
+import { THIS_RELEASE } from "../../../proto/model/levels.ts";
 import { createClient } from "../../../proto/rpc/call.ts";
 import { Outbox } from "../../../manager/replication/grpc/outbox.ts";
 import { NO_MEMBERSHIP } from "../../../manager/replication/membership.ts";
-import { eventually } from "../../support/eventually.ts";
+import { spinUntil } from "../../support/eventually.ts";
 import { heartbeat, isTaken, turn, untilConnected, withPair } from "../../support/raft-ends.ts";
 
 test("messages arrive in their order, and the receiver knows who and where the sender is", async () => {
@@ -20,7 +20,7 @@ test("messages arrive in their order, and the receiver knows who and where the s
     await untilConnected(a, b);
     const sent = Array.from({ length: 500 }, (_, index) => heartbeat(index + 1));
     a.transport?.send(sent);
-    await eventually(() => b.got.filter((each) => each.commit > 0).length === sent.length);
+    await spinUntil(() => b.got.filter((each) => each.commit > 0).length === sent.length);
     assert.deepEqual(
       b.got.filter((each) => each.commit > 0),
       sent,
@@ -35,7 +35,7 @@ test("a stream is opened again when the peer is back, and what was lost is told"
     a.transport?.setPeers([b.member]);
     await untilConnected(a, b);
     await b.stopListening();
-    await eventually(() => {
+    await spinUntil(() => {
       a.transport?.send([heartbeat(1)]);
       return a.lost.includes(2);
     });
@@ -51,10 +51,10 @@ test("a removed member is told so, and no message of it is taken", async () => {
     a.transport?.setPeers([b.member]);
     await untilConnected(a, b);
     b.removedIds.add(1);
-    await eventually(() => a.wasRemoved);
+    await spinUntil(() => a.wasRemoved);
     b.got.length = 0;
     a.transport?.send([heartbeat(5)]);
-    await eventually(() => a.lost.length > 1);
+    await spinUntil(() => a.lost.length > 1);
     assert.deepEqual(b.got, []);
   });
 });
@@ -69,7 +69,7 @@ test("a node that is no manager any more is not heard, whatever number it takes,
       throw new SwarmError("PermissionDenied", "it is a worker");
     };
     b.got.length = 0;
-    await eventually(() => {
+    await spinUntil(() => {
       a.transport?.send([heartbeat(5)]);
       return a.lost.length > 2;
     });
@@ -84,7 +84,7 @@ for (const [what, options] of Object.entries({
   test(`${what} cannot send messages of Raft`, async () => {
     await withPair(async ({ a, b }) => {
       a.transport?.setPeers([b.member]);
-      await eventually(() => {
+      await spinUntil(() => {
         a.transport?.send([heartbeat(1)]);
         return a.lost.length > 2;
       });
@@ -98,7 +98,7 @@ test("a node cannot speak as a member that another node is", async () => {
   await withPair(async ({ a, b }) => {
     b.transport?.setPeers([{ ...a.member, nodeId: "somebody-else" }]);
     a.transport?.setPeers([b.member]);
-    await eventually(() => a.lost.length > 2);
+    await spinUntil(() => a.lost.length > 2);
     a.transport?.send([heartbeat(1)]);
     assert.deepEqual(b.introductions, []);
     assert.deepEqual(b.got, []);
@@ -142,7 +142,7 @@ test("a snapshot that is given up midway is lost at both ends, and no faster tha
     };
     const snapshot = { message: SNAP, membership: NO_MEMBERSHIP, chunks: endless() };
     assert.equal(await a.transport?.sendSnapshot(snapshot, giveUp.signal), false);
-    await eventually(() => b.snapshotFailure !== undefined);
+    await spinUntil(() => b.snapshotFailure !== undefined);
     assert.ok(read < 40, `${read} chunks were read after all`);
     assert.equal(a.progressTimers, 0);
     assert.equal(b.snapshot, undefined);
@@ -158,10 +158,10 @@ test("a part of a snapshot is not taken for all of it, though every chunk of the
       await abortable(new Promise<never>(() => undefined), giveUp.signal);
     };
     const sent = a.transport?.sendSnapshot({ message: SNAP, membership: NO_MEMBERSHIP, chunks: part() }, giveUp.signal);
-    await eventually(() => b.snapshotChunks === 3);
+    await spinUntil(() => b.snapshotChunks === 3);
     giveUp.abort(new SwarmError("Cancelled", "leadership was lost"));
     assert.equal(await sent, false);
-    await eventually(() => b.snapshotFailure !== undefined || b.snapshot !== undefined);
+    await spinUntil(() => b.snapshotFailure !== undefined || b.snapshot !== undefined);
     assert.equal(b.snapshot, undefined);
   });
 });
@@ -222,7 +222,7 @@ test("a listener that stops ends its quiet streams at once, and does not wait fo
     await b.stopListening(8_000);
     // A stream that has nothing to say has a frame every second.
     assert.ok(performance.now() - before < 700);
-    await eventually(() => b.transport?.lastHeardMs(1) === undefined);
+    await spinUntil(() => b.transport?.lastHeardMs(1) === undefined);
   });
 });
 
@@ -253,7 +253,7 @@ test("a message in another member's name is dropped, and the others of its frame
     a.transport?.setPeers([b.member]);
     await untilConnected(a, b);
     a.transport?.send([{ ...heartbeat(4), from: 9 }, heartbeat(5)]);
-    await eventually(() => b.got.some((each) => each.commit === 5));
+    await spinUntil(() => b.got.some((each) => each.commit === 5));
     assert.ok(b.got.every((each) => each.from === 1));
   });
 });
@@ -261,7 +261,7 @@ test("a message in another member's name is dropped, and the others of its frame
 test("a stream for a member that is at this address no longer is refused", async () => {
   await withPair(async ({ a, b }) => {
     a.transport?.setPeers([{ ...b.member, raftId: 5 }]);
-    await eventually(() => a.lost.length > 1);
+    await spinUntil(() => a.lost.length > 1);
     assert.deepEqual(b.introductions, []);
   });
 });
@@ -270,12 +270,12 @@ test("a stream that cannot even be dialled is tried again, until it can", async 
   await withPair(async ({ a, b }) => {
     a.cannotDial = true;
     a.transport?.setPeers([b.member]);
-    await eventually(() => a.dials >= 3);
+    await spinUntil(() => a.dials >= 3);
     a.cannotDial = false;
     await untilConnected(a, b);
     a.transport?.close();
     const { dials } = a;
-    await eventually(() => b.transport?.lastHeardMs(1) === undefined);
+    await spinUntil(() => b.transport?.lastHeardMs(1) === undefined);
     assert.equal(a.dials, dials);
   });
 });
@@ -300,8 +300,8 @@ test("each end learns what the other runs, and one that says nothing is of the f
   await withPair(async ({ a, b }) => {
     a.transport?.setPeers([b.member]);
     while (!(await isTaken(a, heartbeat(0)))) await turn();
-    assert.deepEqual(a.transport?.programOf(2), THIS_PROGRAM);
-    assert.deepEqual(b.transport?.programOf(1), THIS_PROGRAM);
+    assert.deepEqual(a.transport?.programOf(2), THIS_RELEASE);
+    assert.deepEqual(b.transport?.programOf(1), THIS_RELEASE);
     // As 74fe8e6 answers: bare acknowledgements.
     await b.stopListening();
     await b.open(2, {
@@ -309,7 +309,7 @@ test("each end learns what the other runs, and one that says nothing is of the f
         for await (const _ of frames) yield RaftFrameAck.decode(new Uint8Array(0));
       },
     });
-    await eventually(() => a.transport?.programOf(2)?.level === 1);
+    await spinUntil(() => a.transport?.programOf(2)?.level === 1);
   });
 });
 

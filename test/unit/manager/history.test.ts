@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../../support/fast-check.ts";
-import { judgeHistory, slotsSharing } from "../../../manager/orchestrator/history.ts";
-import { Timetable } from "../../../manager/orchestrator/timetable.ts";
+import { expiredTasks, slotsSharing } from "../../../manager/orchestrator/history.ts";
+import { TimerBuckets } from "../../../manager/orchestrator/timetable.ts";
 import { validateClusterSpec } from "../../../manager/control/validate-node.ts";
 import {
   Cluster,
@@ -23,33 +23,33 @@ import {
   ServiceSpec,
 } from "../../../proto/gen/specs.ts";
 import {
-  type WholeServiceSpec,
-  type WholeTask,
-  wholeCluster,
-  wholeNode,
-  wholeService,
-  wholeServiceSpec,
-  wholeTask,
+  type NormalizedServiceSpec,
+  type NormalizedTask,
+  normalizeCluster,
+  normalizeNode,
+  normalizeService,
+  normalizeServiceSpec,
+  normalizeTask,
 } from "../../../proto/model/objects.ts";
-import { TaskState, isEnded, wantsToRun } from "../../../proto/model/task-state.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task-state.ts";
 import { FakeCluster } from "../../support/fake-cluster.ts";
 
 const DAY_MS = 86_400_000;
 
-const bytesOf = (tasks: readonly WholeTask[]): number =>
+const bytesOf = (tasks: readonly NormalizedTask[]): number =>
   tasks.reduce((sum, task) => sum + Task.encode(task).finish().byteLength, 0);
 
-function specOf(replicas: number, change: Partial<WholeServiceSpec> = {}): WholeServiceSpec {
-  const base = wholeServiceSpec(ServiceSpec.create({ name: "web" }));
+function specOf(replicas: number, change: Partial<NormalizedServiceSpec> = {}): NormalizedServiceSpec {
+  const base = normalizeServiceSpec(ServiceSpec.create({ name: "web" }));
   const restart = RestartPolicy.create({ delayMs: 0 });
-  const mode: WholeServiceSpec["mode"] = { $case: "replicated", value: { replicas } };
+  const mode: NormalizedServiceSpec["mode"] = { $case: "replicated", value: { replicas } };
   return { ...base, mode, task: { ...base.task, restart }, ...change };
 }
 
-function cluster(settings: Partial<ClusterSpec>, spec: WholeServiceSpec = specOf(2)): FakeCluster {
+function cluster(settings: Partial<ClusterSpec>, spec: NormalizedServiceSpec = specOf(2)): FakeCluster {
   const fake = new FakeCluster();
   fake.commit((tx) =>
-    tx.clusters.create(wholeCluster(Cluster.create({ id: "c1", spec: { ...ClusterSpec.create(), ...settings } }))),
+    tx.clusters.create(normalizeCluster(Cluster.create({ id: "c1", spec: { ...ClusterSpec.create(), ...settings } }))),
   );
   for (const id of ["n1", "n2"]) fake.addNode(id);
   fake.createService("s1", spec);
@@ -79,8 +79,8 @@ function fail(fake: FakeCluster, slot: number, times: number): void {
   }
 }
 
-const ended = (fake: FakeCluster): readonly WholeTask[] =>
-  fake.tasksOf("s1").filter(({ status }) => isEnded(status.state));
+const ended = (fake: FakeCluster): readonly NormalizedTask[] =>
+  fake.tasksOf("s1").filter(({ status }) => isTerminal(status.state));
 
 /** A slot's tasks: how each is, and when it ended. */
 const slotTasks = fc
@@ -94,7 +94,7 @@ const slotTasks = fc
   )
   .map((all) =>
     all.map(({ kind, endedAtMs, errorBytes }, index) =>
-      wholeTask(
+      normalizeTask(
         Task.create({
           id: `t${index}`,
           serviceId: "s1",
@@ -115,9 +115,9 @@ const boundsOf = fc.record({ tasksMax: fc.nat(8), bytesMax: fc.nat(4_000), ageMa
 test("what is remembered of a slot keeps every bound, and what is forgotten breaks one", () => {
   fc.assert(
     fc.property(slotTasks, boundsOf, fc.integer({ min: 1, max: 4 }), fc.nat(2_000), (tasks, bounds, slots, now) => {
-      const { forgotten, next } = judgeHistory(tasks, { bounds, slots, now });
-      const isMovable = (task: WholeTask): boolean =>
-        isEnded(task.status.state) && !wantsToRun(task.desiredState) && task !== tasks.at(-1);
+      const { forgotten, next } = expiredTasks(tasks, { bounds, slots, now });
+      const isMovable = (task: NormalizedTask): boolean =>
+        isTerminal(task.status.state) && !wantsToRun(task.desiredState) && task !== tasks.at(-1);
       assert.ok(forgotten.every(isMovable), "only what is over, and never the newest");
       const left = tasks.filter((task) => !forgotten.includes(task));
       const history = left.filter(isMovable);
@@ -141,8 +141,8 @@ test("what is remembered of a slot keeps every bound, and what is forgotten brea
 });
 
 test("the slots of a service share its bytes by its spec", () => {
-  const service = (mode: ServiceSpec["mode"]): ReturnType<typeof wholeService> =>
-    wholeService(Service.create({ spec: ServiceSpec.create({ mode }) }));
+  const service = (mode: ServiceSpec["mode"]): ReturnType<typeof normalizeService> =>
+    normalizeService(Service.create({ spec: ServiceSpec.create({ mode }) }));
   assert.equal(slotsSharing(service({ $case: "replicated", value: { replicas: 4 } }), 9), 4);
   assert.equal(slotsSharing(service({ $case: "replicated", value: { replicas: 0 } }), 9), 1);
   assert.equal(slotsSharing(service({ $case: "global", value: {} }), 9), 9);
@@ -201,7 +201,7 @@ test("the newest task of a slot stays however old it is, for it says that the sl
 test("a timetable wakes each key at its time or a little later, and never before", () => {
   fc.assert(
     fc.property(fc.array(fc.record({ key: fc.string(), at: fc.nat(10_000) }), { maxLength: 40 }), (all) => {
-      const table = new Timetable();
+      const table = new TimerBuckets();
       const grainMs = 500;
       for (const { key, at } of all) table.add(key, { at, grainMs });
       const woken = new Map<string, number>();
@@ -268,7 +268,7 @@ test("a node that got a certificate and never came is forgotten after ten minute
   const fake = cluster({});
   for (const id of ["ghost", "late", "m1"]) {
     fake.addNode(id);
-    fake.changeNode(id, (node) => ({ ...node, description: wholeNode(Node.create()).description }));
+    fake.changeNode(id, (node) => ({ ...node, description: normalizeNode(Node.create()).description }));
     fake.setState(id, NodeStatus_State.UNKNOWN);
   }
   const managerStatus = ManagerStatus.create({ addr: "10.0.0.1:2377" });
@@ -344,7 +344,7 @@ test("settings that cannot be are refused with their field", () => {
 });
 
 test("of many keys that are due at once a bounded number is taken, and the others stay due", () => {
-  const table = new Timetable();
+  const table = new TimerBuckets();
   for (let key = 0; key < 25; key += 1) table.add(`${key}`, { at: key % 2, grainMs: 1 });
   const taken = [table.take(1, 10), table.take(1, 10)];
   assert.deepEqual([taken[0]?.length, taken[1]?.length, table.next()], [10, 10, 1]);

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../../support/fast-check.ts";
-import { CHILDREN_MAX, IMAGES_OF_NODE_MAX, ImageDirectory } from "../../../manager/dispatcher/image-directory.ts";
+import { CHILDREN_MAX, IMAGES_PER_NODE_MAX, ImageDirectory } from "../../../manager/dispatcher/image-directory.ts";
 import { ImageSources } from "../../../manager/dispatcher/image-sources.ts";
 import type { Store } from "../../../manager/store/store.ts";
 import { TellImagesRequest } from "../../../proto/gen/blobs.ts";
@@ -150,7 +150,7 @@ test("what a node says is bounded and checked, and what is complete takes the pl
   await tell(sources, "n1", { has: [IMAGE] });
   await tell(sources, "n1", { complete: true, has: [OTHER] });
   assert.deepEqual(await find(sources, "n2"), []);
-  const many = Array.from({ length: IMAGES_OF_NODE_MAX + 1 }, () => IMAGE);
+  const many = Array.from({ length: IMAGES_PER_NODE_MAX + 1 }, () => IMAGE);
   await assert.rejects(tell(sources, "n1", { has: many }), { code: "InvalidArgument" });
   await assert.rejects(tell(sources, "n1", { has: ["latest"] }), { code: "InvalidArgument" });
   await assert.rejects(tell(sources, "n1", { port: 70_000 }), { code: "InvalidArgument" });
@@ -176,7 +176,7 @@ test("whatever nodes say and ask, no two of them wait for each other", () => {
           waitsFor.set(id, found);
         } else {
           if (act !== "begin") waitsFor.delete(id);
-          // Who waits for a fetch hears of its end, also when it begins anew (BlobDoor).
+          // Who waits for a fetch hears of its end, also when it begins anew (BlobServer).
           for (const [each, found] of act === "begin" ? [] : waitsFor) {
             waitsFor.set(
               each,

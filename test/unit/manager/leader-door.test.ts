@@ -4,9 +4,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { GroupLog } from "../../../manager/group-log.ts";
-import { leaderDoor } from "../../../manager/leader-door.ts";
-import { Leadership } from "../../../manager/leadership.ts";
-import { noLeader } from "../../../manager/no-leader.ts";
+import { leaderProxy } from "../../../manager/leader-door.ts";
+import { LeaderLocator } from "../../../manager/leadership.ts";
+import { noLeaderError } from "../../../manager/no-leader.ts";
 import { type ManagerLink, Peers } from "../../../manager/peers.ts";
 import { raftHandlers } from "../../../manager/replication/grpc/raft-handlers.ts";
 import type { TransportReceiver } from "../../../manager/replication/transport.ts";
@@ -17,7 +17,7 @@ import { ControlService } from "../../../proto/gen/control.ts";
 import { NodeCaService } from "../../../proto/gen/ca.ts";
 import type { RaftFrame } from "../../../proto/gen/raft.ts";
 import { NodeRole } from "../../../proto/gen/specs.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import { webSpec } from "../../support/cluster-state.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 import { LOCAL, ManagerGroup, never } from "../../support/manager-group.ts";
@@ -26,7 +26,7 @@ test("a write whose answer was lost is reported as one that may have been made, 
   const group = await ManagerGroup.of(3, { seed: 21 });
   const { control } = group.managerOf("m2");
   const write = control.createService({ spec: webSpec() }, LOCAL);
-  const read = gather(control.listServices({ filters: [] }, LOCAL));
+  const read = collectPages(control.listServices({ filters: [] }, LOCAL));
   const outcome = assert.rejects(write, { code: "Internal", message: /may or may not have been made/ });
   await group.clock.advance(1);
   group.cutOff(group.machine("m1"));
@@ -34,7 +34,7 @@ test("a write whose answer was lost is reported as one that may have been made, 
   const { services } = await group.settle(read);
   assert.ok(services.length <= 1);
   group.heal();
-  const later = await group.settle(gather(control.listServices({ filters: [] }, LOCAL)));
+  const later = await group.settle(collectPages(control.listServices({ filters: [] }, LOCAL)));
   assert.ok(later.services.length >= services.length);
   await group.close();
 });
@@ -43,9 +43,11 @@ test("a call that one manager passed on is not passed on again", async () => {
   const group = await ManagerGroup.of(3, { seed: 22 });
   const follower = group.handlers(group.machine("m3"), ControlService);
   const forwarded = { ...LOCAL, forwardedBy: group.machine("m2").nodeId };
-  await assert.rejects(group.settle(gather(follower.listServices({ filters: [] }, forwarded))), { code: "NotLeader" });
+  await assert.rejects(group.settle(collectPages(follower.listServices({ filters: [] }, forwarded))), {
+    code: "NotLeader",
+  });
   const leader = group.handlers(group.machine("m1"), ControlService);
-  assert.deepEqual((await group.settle(gather(leader.listServices({ filters: [] }, forwarded)))).services, []);
+  assert.deepEqual((await group.settle(collectPages(leader.listServices({ filters: [] }, forwarded)))).services, []);
   await group.close();
 });
 
@@ -72,10 +74,13 @@ test("a node that is no manager any more neither commands nor speaks for others,
   const refused = { code: "PermissionDenied", message: /is not, or is no longer, a manager/ };
   const list = { filters: [] };
   await assert.rejects(
-    group.settle(gather(control.listServices(list, group.asNode({ nodeId, addr: "x:1" })))),
+    group.settle(collectPages(control.listServices(list, group.asNode({ nodeId, addr: "x:1" })))),
     refused,
   );
-  await assert.rejects(group.settle(gather(control.listServices(list, { ...LOCAL, forwardedBy: nodeId }))), refused);
+  await assert.rejects(
+    group.settle(collectPages(control.listServices(list, { ...LOCAL, forwardedBy: nodeId }))),
+    refused,
+  );
   const forged = { ...group.asNode(group.machine("m1")), forwardedBy: nodeId };
   const request = { csrPem: Buffer.from("none"), token: "", availability: 0 as const };
   await assert.rejects(group.settle(ca.issueNodeCertificate(request, forged)), refused);
@@ -128,9 +133,9 @@ test("a leader that is there and takes nothing is told apart from none", async (
   } as unknown as GroupLog;
   const refuse = (): Promise<never> => Promise.reject(new SwarmError("NotLeader", "the manager's disk is full"));
   const link = { client: () => ({ createService: refuse }), ready: () => Promise.resolve(), close: () => undefined };
-  const door = leaderDoor({
+  const door = leaderProxy({
     service: ControlService,
-    leadership: new Leadership({ log, store: new Store({ now: () => clock.now() }), clock }),
+    leadership: new LeaderLocator({ log, store: new Store({ now: () => clock.now() }), clock }),
     peers: new Peers(() => link as unknown as ManagerLink),
     local: () => assert.fail("another manager leads"),
     admit: () => undefined,
@@ -146,7 +151,7 @@ test("a leader that is there and takes nothing is told apart from none", async (
 });
 
 test("who cannot be reached is named, and a group that is about to elect is told apart from one that cannot", () => {
-  const view = (nodeId: string, reachable: boolean): Parameters<typeof noLeader>[0][number] => {
+  const view = (nodeId: string, reachable: boolean): Parameters<typeof noLeaderError>[0][number] => {
     const common = {
       addr: `${nodeId}:2377`,
       raftId: 1,
@@ -158,14 +163,14 @@ test("who cannot be reached is named, and a group that is about to elect is told
     return { ...common, nodeId, reachable, isSelf: nodeId === "m1" };
   };
   const name = (nodeId: string): string => nodeId;
-  const lost = noLeader([view("m1", true), view("m2", false), view("m3", false)], name);
+  const lost = noLeaderError([view("m1", true), view("m2", false), view("m3", false)], name);
   assert.equal(
     lost.message,
     "the cluster has no leader: 1 of 3 managers is reachable (m1; m2 and m3 are not); start or reconnect them, or run `tsswarm swarm init --force-new-cluster` on m1 if they are permanently lost",
   );
-  const learning = noLeader([{ ...view("m1", true), isLearner: true }, view("m2", false)], name);
+  const learning = noLeaderError([{ ...view("m1", true), isLearner: true }, view("m2", false)], name);
   assert.match(learning.message, /`tsswarm swarm init --force-new-cluster` on m1 if they are permanently lost$/);
-  const electing = noLeader([view("m1", true), view("m2", true), view("m3", false)], name);
+  const electing = noLeaderError([view("m1", true), view("m2", true), view("m3", false)], name);
   assert.match(electing.message, /2 of 3 managers are reachable \(m1 and m2; m3 is not\).*about to be elected/);
-  assert.match(noLeader([], name).message, /^this manager is still joining and has no cluster state yet/);
+  assert.match(noLeaderError([], name).message, /^this manager is still joining and has no cluster state yet/);
 });

@@ -2,15 +2,15 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Leader } from "../../../manager/leader.ts";
+import { ReconcileLoop } from "../../../manager/leader.ts";
 import { type Pass } from "../../../manager/pass.ts";
 import { PassRunner } from "../../../manager/pass-runner.ts";
-import { everything } from "../../../manager/showing.ts";
+import { allCreateEvents } from "../../../manager/showing.ts";
 import { Store } from "../../../manager/store/store.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
 import { Node, NodeStatus, NodeStatus_State, Service } from "../../../proto/gen/objects.ts";
-import { wholeNode, wholeService, wholeTask } from "../../../proto/model/objects.ts";
+import { normalizeNode, normalizeService, normalizeTask } from "../../../proto/model/objects.ts";
 import { Task } from "../../../proto/gen/objects.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
 import { FakeProposer } from "../../support/fake-proposer.ts";
@@ -30,7 +30,7 @@ async function leading(action: (lab: Lab) => Promise<void>): Promise<void> {
   const store = new Store({ now: () => clock.now() });
   const proposer = new FakeProposer();
   store.attach(proposer);
-  const leader = new Leader({ store, clock, random: seededRandom(1), logger: silentLogger, strict: true });
+  const leader = new ReconcileLoop({ store, clock, random: seededRandom(1), logger: silentLogger, strict: true });
   const stop = new AbortController();
   const done = leader.run(stop.signal);
   try {
@@ -44,11 +44,11 @@ async function leading(action: (lab: Lab) => Promise<void>): Promise<void> {
 
 async function addNode(store: Store, id: string): Promise<void> {
   const status = NodeStatus.create({ state: NodeStatus_State.READY });
-  await store.update((tx) => tx.nodes.create(wholeNode(Node.create({ id, status }))));
+  await store.update((tx) => tx.nodes.create(normalizeNode(Node.create({ id, status }))));
 }
 
 async function addService(store: Store, id: string): Promise<void> {
-  await store.update((tx) => tx.services.create(wholeService(Service.create({ id, specVersion: 1 }))));
+  await store.update((tx) => tx.services.create(normalizeService(Service.create({ id, specVersion: 1 }))));
 }
 
 function states(store: Store): readonly TaskState[] {
@@ -149,7 +149,7 @@ test("a new leader takes up what it finds", async () => {
   await addNode(store, "n1");
   await addService(store, "s1");
   const stop = new AbortController();
-  const done = new Leader({ store, clock, random: seededRandom(1), logger: silentLogger, strict: true }).run(
+  const done = new ReconcileLoop({ store, clock, random: seededRandom(1), logger: silentLogger, strict: true }).run(
     stop.signal,
   );
   await settled();
@@ -167,11 +167,11 @@ test("a pass that fails loses its own changes only, and is shown everything agai
   const store = new Store({ now: () => 0 });
   store.attach(new FakeProposer());
   const bad = passNamed("bad", (tx) => {
-    tx.tasks.create(wholeTask(Task.create({ id: "bad" })));
+    tx.tasks.create(normalizeTask(Task.create({ id: "bad" })));
     throw new Error("a bug");
   });
   const good = passNamed("good", (tx) => {
-    if (tx.tasks.get("good") === undefined) tx.tasks.create(wholeTask(Task.create({ id: "good" })));
+    if (tx.tasks.get("good") === undefined) tx.tasks.create(normalizeTask(Task.create({ id: "good" })));
     return null;
   });
   const last = passNamed("last", () => null);
@@ -192,7 +192,7 @@ test("a pass that fails loses its own changes only, and is shown everything agai
   await store.update((tx) => runner.run(tx, 6_000));
   assert.deepEqual(bad.seen, ["create good"]);
   const strict = new PassRunner({ passes, logger: silentLogger, strict: true });
-  strict.observe(everything(store.view()));
+  strict.observe(allCreateEvents(store.view()));
   await assert.rejects(
     store.update((tx) => strict.run(tx, 0)),
     /a bug/,

@@ -8,7 +8,7 @@ import { LoadBook } from "../../../manager/placement/load-book.ts";
 import { Store } from "../../../manager/store/store.ts";
 import { Node, NodeStatus, NodeStatus_State, Task } from "../../../proto/gen/objects.ts";
 import { NodeSpec, Placement } from "../../../proto/gen/specs.ts";
-import { wholeNode, wholeTask } from "../../../proto/model/objects.ts";
+import { normalizeNode, normalizeTask } from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
 import { FakeProposer } from "../../support/fake-proposer.ts";
 
@@ -23,11 +23,11 @@ async function placed(ssds: number): Promise<{ readonly perNode: Map<string, num
     for (let index = 0; index < NODES; index += 1) {
       const spec = { ...NodeSpec.create(), labels: { disk: index < ssds ? "ssd" : "hdd" } };
       const status = NodeStatus.create({ state: NodeStatus_State.READY });
-      tx.nodes.create(wholeNode(Node.create({ id: `n${index}`, spec, status })));
+      tx.nodes.create(normalizeNode(Node.create({ id: `n${index}`, spec, status })));
     }
   });
   const book = LoadBook.of(store.view());
-  const task = wholeTask(Task.create({ id: "t", serviceId: "s", slot: 1, desiredState: TaskState.RUNNING }));
+  const task = normalizeTask(Task.create({ id: "t", serviceId: "s", slot: 1, desiredState: TaskState.RUNNING }));
   const wish = { task, placement: { ...Placement.create(), constraints: ["node.labels.disk==ssd"] } };
   const chooser = chooserFor({ book, wish, filters: filtersFor(wish), now: 0 });
   const perNode = new Map<string, number>();

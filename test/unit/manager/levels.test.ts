@@ -6,9 +6,14 @@ import { test } from "node:test";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { StoreChanges } from "../../../proto/gen/control.ts";
 import { Cluster, Node, RegistryCredential, RestoreHold, Service } from "../../../proto/gen/objects.ts";
-import { type Feature, REGISTRY_LOGINS, RESTORE_HOLD } from "../../../proto/model/features.ts";
-import { LEVEL, VERSION, programOf } from "../../../proto/model/levels.ts";
-import { wholeCluster, wholeNode, wholeRegistryCredential, wholeService } from "../../../proto/model/objects.ts";
+import { type Feature, REGISTRY_CREDENTIALS, RESTORE_HOLD } from "../../../proto/model/features.ts";
+import { LEVEL, VERSION, releaseInfoOrFirst } from "../../../proto/model/levels.ts";
+import {
+  normalizeCluster,
+  normalizeNode,
+  normalizeRegistryCredential,
+  normalizeService,
+} from "../../../proto/model/objects.ts";
 import { decodeStored, encodeStored } from "../../../proto/model/stored-changes.ts";
 import { membershipHandlers } from "../../../manager/membership-handlers.ts";
 import type { Store } from "../../../manager/store/store.ts";
@@ -16,7 +21,7 @@ import { type GroupMember, LogGroup } from "../../support/log-group.ts";
 
 const EMPTY = RegistryCredential.create();
 /** It says nothing of itself. */
-const OLD = programOf(undefined);
+const OLD = releaseInfoOrFirst(undefined);
 
 /** Stands for a field that came with this level: the first release knows it, which no code here asks. */
 const HOSTNAME: Feature = {
@@ -30,8 +35,8 @@ const IMAGE: Feature = {
   fields: ["TaskSpec.container.image"],
 };
 
-function service(id: string, hostname: string): ReturnType<typeof wholeService> {
-  const plain = wholeService(Service.create({ id }));
+function service(id: string, hostname: string): ReturnType<typeof normalizeService> {
+  const plain = normalizeService(Service.create({ id }));
   const { task } = plain.spec;
   return { ...plain, spec: { ...plain.spec, task: { ...task, container: { ...task.container, hostname } } } };
 }
@@ -42,7 +47,7 @@ async function mixedGroup(
 ): Promise<{ group: LogGroup; lead: GroupMember; old: GroupMember }> {
   const group = await LogGroup.of(3, { seed, features });
   const lead = group.lead();
-  await group.settle(lead.store.update((tx) => tx.clusters.create(wholeCluster(Cluster.create({ id: "c" })))));
+  await group.settle(lead.store.update((tx) => tx.clusters.create(normalizeCluster(Cluster.create({ id: "c" })))));
   const [follower] = group.followers;
   assert.ok(follower !== undefined);
   return { group, lead, old: await group.restart(group.kill(follower.self.raftId), OLD) };
@@ -68,7 +73,9 @@ async function refusesToJoin(group: LogGroup, { self }: GroupMember): Promise<vo
 
 test("what an older manager does not know is refused by name until it is upgraded, and everything else goes on", async () => {
   const { group, lead, old } = await mixedGroup(1);
-  const node = wholeNode(Node.create({ id: old.self.nodeId, description: { hostname: "m2", engineVersion: "0.1.0" } }));
+  const node = normalizeNode(
+    Node.create({ id: old.self.nodeId, description: { hostname: "m2", engineVersion: "0.1.0" } }),
+  );
   await group.settle(lead.store.update((tx) => tx.nodes.create({ ...node, status: { ...node.status, message: "x" } })));
   assert.equal(lead.store.view().nodes.get(node.id)?.status.message, "", "an improvement is left out");
   await group.settle(add(lead.store, "plain", ""));
@@ -88,8 +95,10 @@ test("what an older manager does not know is refused by name until it is upgrade
 test("what is left out at first is stored, and closes the way back, once every manager knows it", async () => {
   const { group, lead, old } = await mixedGroup(5, [IMAGE]);
   const { task } = service("", "").spec;
-  const withImage = (id: string): ReturnType<typeof wholeService> =>
-    wholeService(Service.create({ id, spec: { task: { ...task, container: { ...task.container, image: "web" } } } }));
+  const withImage = (id: string): ReturnType<typeof normalizeService> =>
+    normalizeService(
+      Service.create({ id, spec: { task: { ...task, container: { ...task.container, image: "web" } } } }),
+    );
   const imageOf = async (store: Store, id: string): Promise<string | undefined> => {
     await group.settle(store.update((tx) => tx.services.create(withImage(id))));
     return store.view().services.get(id)?.spec.task.container.image;
@@ -133,9 +142,11 @@ test("no older manager joins while a restore is held, though the way back stays 
 });
 
 test("a kind of object that an older manager does not know is refused until that one is upgraded", async () => {
-  const { group, lead, old } = await mixedGroup(6, [REGISTRY_LOGINS]);
+  const { group, lead, old } = await mixedGroup(6, [REGISTRY_CREDENTIALS]);
   const keep = (store: Store): Promise<void> =>
-    group.settle(store.update((tx) => tx.registryCredentials.create(wholeRegistryCredential({ ...EMPTY, id: "r" }))));
+    group.settle(
+      store.update((tx) => tx.registryCredentials.create(normalizeRegistryCredential({ ...EMPTY, id: "r" }))),
+    );
   await assert.rejects(keep(lead.store), {
     code: "FailedPrecondition",
     message: /^storing registry credentials in the cluster needs every manager at tsswarm 0\.2\.0 or later; /,
@@ -154,7 +165,7 @@ test("a new leader takes an absent manager for what the store says of it, and on
   const { store } = group.lead();
   await assert.rejects(group.settle(add(store, "new", "h")), { message: /10\.0\.0\.\d:2377 runs an older version/ });
   const stored = { id: old.self.nodeId, description: { hostname: "m2", engineVersion: "0.2.1" } };
-  await group.settle(store.update((tx) => tx.nodes.create(wholeNode(Node.create(stored)))));
+  await group.settle(store.update((tx) => tx.nodes.create(normalizeNode(Node.create(stored)))));
   await group.settle(add(store, "new", "h"));
   await group.close();
 });

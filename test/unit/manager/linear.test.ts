@@ -5,8 +5,8 @@ import { test } from "node:test";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { ControlService } from "../../../proto/gen/control.ts";
-import { CONTROL_READS, linearRefusals } from "../../../manager/linear.ts";
-import { isNotTaken } from "../../../manager/store/not-taken.ts";
+import { CONTROL_READS, linearizableWrites } from "../../../manager/linear.ts";
+import { isNotApplied } from "../../../manager/store/not-taken.ts";
 import { LOCAL } from "../../support/manager-group.ts";
 
 /** A service that knows a node only once the store is at version 2. */
@@ -22,7 +22,7 @@ function serviceOver(log: { readonly readBarrier: (at: { version: number }) => P
       ? Promise.reject(new SwarmError("PermissionDenied", "node n is not a member of this cluster"))
       : Promise.resolve("a certificate");
   };
-  const service = linearRefusals({ renew }, { store, log: { readBarrier: () => log.readBarrier(store) } });
+  const service = linearizableWrites({ renew }, { store, log: { readBarrier: () => log.readBarrier(store) } });
   return { ask: () => service.renew(null, LOCAL), calls: () => calls };
 }
 
@@ -44,7 +44,7 @@ test("a refusal over the newest state stands, and without a majority nothing is 
   const alone = serviceOver({
     readBarrier: () => Promise.reject(new SwarmError("Unavailable", "the cluster has no leader")),
   });
-  await assert.rejects(alone.ask(), (error) => isNotTaken(error) && /no leader/.test(error.message));
+  await assert.rejects(alone.ask(), (error) => isNotApplied(error) && /no leader/.test(error.message));
 });
 
 test("every list is asked for again when the leader changes before it has answered", () => {

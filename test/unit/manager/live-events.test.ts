@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LiveEvents } from "../../../manager/events/live.ts";
 import { Network } from "../../../proto/gen/objects.ts";
-import { wholeNetwork } from "../../../proto/model/objects.ts";
+import { normalizeNetwork } from "../../../proto/model/objects.ts";
 import { RecordedStore } from "../../support/recorded-store.ts";
 
 const never = new AbortController().signal;
@@ -28,7 +28,7 @@ test("listeners share one reader, and one that is late or falls far behind misse
   await log.change(2);
   assert.equal(commits.callCount(), 1);
   listeners.push(listen());
-  const network = wholeNetwork(Network.create({ spec: {} }));
+  const network = normalizeNetwork(Network.create({ spec: {} }));
   for (let entry = 0; entry < 102; entry++) {
     await log.store.update(({ networks }) => {
       for (let place = 0; place < 200; place++) networks.create({ ...network, id: `${entry}.${place}` });

@@ -9,7 +9,7 @@ import type { StoreChange } from "../../../proto/gen/control.ts";
 import { NodeDescription, NodeStatus_State, type Task, TaskStatus } from "../../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import { webSpec } from "../../support/cluster-state.ts";
 import { LOCAL, type Machine, ManagerGroup, never } from "../../support/manager-group.ts";
 import { SimDisk } from "../../support/sim-disk.ts";
@@ -27,7 +27,7 @@ async function* streamOf<T>(all: readonly T[]): AsyncGenerator<T> {
 
 test("three managers become one group, and any of them takes writes and answers with the newest state", async () => {
   const group = await ManagerGroup.of(3, { seed: 1 });
-  const { nodes } = await group.settle(gather(group.managerOf("m2").control.listNodes({ filters: [] }, LOCAL)));
+  const { nodes } = await group.settle(collectPages(group.managerOf("m2").control.listNodes({ filters: [] }, LOCAL)));
   assert.deepEqual(
     nodes.map((node) => [node.managerStatus?.addr, node.managerStatus?.leader, node.role === NodeRole.MANAGER]).sort(),
     [
@@ -64,11 +64,13 @@ test("a command spans the loss of the leader, and what was acknowledged is there
   const answered = await group.settle(control.createService({ spec: { ...webSpec(), name: "next" } }, LOCAL), 4_000);
   assert.equal(answered.service?.spec?.name, "next");
   const names = async (name: string): Promise<unknown> => {
-    const { services } = await group.settle(gather(group.managerOf(name).control.listServices({ filters: [] }, LOCAL)));
+    const { services } = await group.settle(
+      collectPages(group.managerOf(name).control.listServices({ filters: [] }, LOCAL)),
+    );
     return services.map((each) => each.service?.spec?.name);
   };
   assert.deepEqual(await names("m3"), ["next", "web"]);
-  const { nodes } = await group.settle(gather(control.listNodes({ filters: [] }, LOCAL)));
+  const { nodes } = await group.settle(collectPages(control.listNodes({ filters: [] }, LOCAL)));
   const lost = nodes.find((node) => node.id === group.machine("m1").nodeId);
   await group.until("the lost manager counts as unreachable", () =>
     group
@@ -93,7 +95,7 @@ test("without a quorum the answer says who can be reached and what to do, and co
   assert.equal(await group.settle(group.managerOf("m1").hasMajority(never)), false);
   for (const call of [
     () => control.createService({ spec: webSpec() }, LOCAL),
-    () => gather(control.listServices({ filters: [] }, LOCAL)),
+    () => collectPages(control.listServices({ filters: [] }, LOCAL)),
   ] as readonly (() => Promise<unknown>)[]) {
     await assert.rejects(group.settle(call()), (error: Error) => {
       assert.match(
@@ -120,13 +122,15 @@ test("a leader that was cut off answers nothing old, and its calls are taken by 
   const group = await ManagerGroup.of(3, { seed: 4 });
   const old = group.managerOf("m1");
   group.cutOff(group.machine("m1"));
-  await assert.rejects(group.settle(gather(old.control.listServices({ filters: [] }, LOCAL))), { code: "Unavailable" });
+  await assert.rejects(group.settle(collectPages(old.control.listServices({ filters: [] }, LOCAL))), {
+    code: "Unavailable",
+  });
   await group.until("the others have a leader", () =>
     ["m2", "m3"].some((name) => group.managerOf(name).status().role === "leader"),
   );
   await group.settle(group.managerOf("m2").control.createService({ spec: webSpec() }, LOCAL));
   group.heal();
-  const { services } = await group.settle(gather(old.control.listServices({ filters: [] }, LOCAL)));
+  const { services } = await group.settle(collectPages(old.control.listServices({ filters: [] }, LOCAL)));
   assert.equal(services.length, 1);
   await group.close();
 });
@@ -211,7 +215,7 @@ test("one manager goes on alone by force, keeps what there was, and the lost one
   const found = await group.settle(manager.control.getService({ ref: "web" }, LOCAL));
   assert.equal(found.id, service?.id);
   await group.clock.advance(1_000);
-  const { nodes } = await group.settle(gather(manager.control.listNodes({ filters: [] }, LOCAL)));
+  const { nodes } = await group.settle(collectPages(manager.control.listNodes({ filters: [] }, LOCAL)));
   assert.deepEqual(
     nodes.map((node) => [node.id === machine.nodeId, node.role, node.spec?.role, node.managerStatus?.leader]).sort(),
     [
@@ -247,7 +251,7 @@ test("a backup from a follower begins a cluster of one with everything in it", a
   const cluster = await again.settle(manager.control.getCluster({}, LOCAL));
   assert.deepEqual([cluster.id, cluster.rootCa], [before.id, before.rootCa]);
   assert.equal((await again.settle(manager.control.getService({ ref: "web" }, LOCAL))).spec?.name, "web");
-  const { nodes } = await again.settle(gather(manager.control.listNodes({ filters: [] }, LOCAL)));
+  const { nodes } = await again.settle(collectPages(manager.control.listNodes({ filters: [] }, LOCAL)));
   assert.deepEqual(
     nodes.map((node) => [node.id, node.role]).filter(([, role]) => role === NodeRole.MANAGER),
     [[machine.nodeId, NodeRole.MANAGER]],
@@ -315,7 +319,7 @@ test("a new leader leaves tasks alone and gives nodes time; who does not come ba
   const sessionId = await register(group.machine("m1"), "m3");
   await group.settle(group.leader().control.createService({ spec }, LOCAL));
   const tasks = async (): Promise<readonly Task[]> =>
-    (await group.settle(gather(group.managerOf("m2").control.listTasks({ filters: [] }, LOCAL)))).tasks;
+    (await group.settle(collectPages(group.managerOf("m2").control.listTasks({ filters: [] }, LOCAL)))).tasks;
   const [task] = await tasks();
   assert.equal(task?.nodeId, nodeId);
   const status = { ...TaskStatus.create(), state: TaskState.RUNNING };

@@ -5,8 +5,8 @@ import { test } from "node:test";
 import { Manager } from "../../../manager/index.ts";
 import { RaftMembershipService } from "../../../proto/gen/raft.ts";
 import { NodeRole } from "../../../proto/gen/specs.ts";
-import { THIS_PROGRAM } from "../../../proto/model/levels.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import { THIS_RELEASE } from "../../../proto/model/levels.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import { webSpec } from "../../support/cluster-state.ts";
 import { LOCAL, ManagerGroup, never } from "../../support/manager-group.ts";
 
@@ -33,7 +33,7 @@ test("a join that fails at any call of the disk is done again", async () => {
     await group.join(machine);
     await group.untilVoter(machine);
     // Back to one, so that the group stays able to decide.
-    await group.settle(gather(group.leader().control.listNodes({ filters: [] }, LOCAL)));
+    await group.settle(collectPages(group.leader().control.listNodes({ filters: [] }, LOCAL)));
     await group.setRole(group.leader(), { nodeId: machine.nodeId, role: NodeRole.WORKER });
     await group.until("it is out", () => group.leader().status().members.length === 1);
     group.kill(machine);
@@ -47,16 +47,16 @@ test("only a manager's certificate of a node that is to be a manager joins, at a
   const group = await ManagerGroup.of(1, { seed: 32 });
   const membership = group.handlers(group.machine("m1"), RaftMembershipService);
   const stranger = group.asNode({ nodeId: "x".repeat(25), addr: "10.0.0.9:2377" });
-  const request = { addr: "10.0.0.9:2377", raftId: 0, program: THIS_PROGRAM };
+  const request = { addr: "10.0.0.9:2377", raftId: 0, program: THIS_RELEASE };
   await assert.rejects(group.settle(membership.join(request, stranger)), { code: "PermissionDenied" });
   const machine = group.addMachine();
   const cluster = await group.settle(group.leader().control.getCluster({}, LOCAL));
   await group.certify(machine, cluster.rootCa?.joinTokenManager ?? "");
-  const asked = { addr: machine.addr, raftId: 0, program: THIS_PROGRAM };
+  const asked = { addr: machine.addr, raftId: 0, program: THIS_RELEASE };
   const asWorker = group.asNode(machine, "worker");
   await assert.rejects(group.settle(membership.join(asked, asWorker)), { code: "PermissionDenied" });
   const caller = group.asNode(machine);
-  await assert.rejects(group.settle(membership.join({ addr: "nonsense", raftId: 0, program: THIS_PROGRAM }, caller)), {
+  await assert.rejects(group.settle(membership.join({ addr: "nonsense", raftId: 0, program: THIS_RELEASE }, caller)), {
     code: "InvalidArgument",
   });
   await assert.rejects(group.settle(membership.join(asked, caller)), {
@@ -80,7 +80,7 @@ test("a manager joins through any other one, and gets the state that there was b
   const machine = await group.addManager();
   const control = machine.manager?.control;
   assert.ok(control !== undefined);
-  const listed = await group.settle(gather(control.listServices({ filters: [] }, LOCAL)));
+  const listed = await group.settle(collectPages(control.listServices({ filters: [] }, LOCAL)));
   assert.equal(listed.services.length, 40);
   await group.close();
 });

@@ -21,7 +21,7 @@ import { newId } from "../../../proto/model/ids.ts";
 import { createClient } from "../../../proto/rpc/call.ts";
 import { type RpcChannel, tlsChannel } from "../../../proto/rpc/channel.ts";
 import { RpcServer } from "../../../proto/rpc/serve.ts";
-import { callerOf } from "../../../proto/rpc/tls-caller.ts";
+import { tlsCallerOf } from "../../../proto/rpc/tls-caller.ts";
 import {
   type ClientSecurity,
   type TlsIdentity,
@@ -29,9 +29,9 @@ import {
   clientCredentials,
   serverCredentials,
 } from "../../../proto/rpc/tls.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import { webSpec } from "../../support/cluster-state.ts";
-import { eventually } from "../../support/eventually.ts";
+import { spinUntil } from "../../support/eventually.ts";
 import { LOCAL, never } from "../../support/manager-group.ts";
 
 /** host:port on loopback where nobody listens. */
@@ -49,7 +49,7 @@ function freeAddr(): Promise<string> {
 }
 
 async function listen(addr: string, identity: TlsIdentity): Promise<RpcServer> {
-  const server = new RpcServer({ logger: silentLogger, callerOf });
+  const server = new RpcServer({ logger: silentLogger, callerOf: tlsCallerOf });
   await server.listenTls(
     addr,
     serverCredentials(() => identity),
@@ -99,7 +99,7 @@ test("a second manager joins over TLS, passes calls on, and refuses those who ma
     const { made, manager: first } = await Manager.create(options(addr, known), request, never);
     held.identity = { certPem: made.certificatePem, keyPem, caPem: made.caCertificatePem };
     serve(first, await listen(addr, held.identity));
-    await eventually(() => first.status().role === "leader");
+    await spinUntil(() => first.status().role === "leader");
     const token = (await first.control.getCluster({}, LOCAL)).rootCa?.joinTokenManager ?? "";
 
     const nobody = open(addr, anonymousCredentials({ caPem: made.caCertificatePem }));
@@ -117,7 +117,7 @@ test("a second manager joins over TLS, passes calls on, and refuses those who ma
       never,
     );
     serve(second, server);
-    await eventually(() => first.status().members.filter((member) => !member.isLearner).length === 2);
+    await spinUntil(() => first.status().members.filter((member) => !member.isLearner).length === 2);
 
     await second.control.createService({ spec: webSpec() }, LOCAL);
     await assert.rejects(second.control.createService({ spec: webSpec() }, LOCAL), { code: "AlreadyExists" });
@@ -127,11 +127,14 @@ test("a second manager joins over TLS, passes calls on, and refuses those who ma
       break;
     }
     const control = createClient(ControlService, open(secondAddr, clientCredentials(own)));
-    assert.equal((await gather(control.listNodes({ filters: [] }, { signal: never }))).nodes.length, 2);
+    assert.equal((await collectPages(control.listNodes({ filters: [] }, { signal: never }))).nodes.length, 2);
     const stranger = open(secondAddr, anonymousCredentials({ caPem: made.caCertificatePem }));
-    await assert.rejects(gather(createClient(ControlService, stranger).listNodes({ filters: [] }, { signal: never })), {
-      code: "PermissionDenied",
-    });
+    await assert.rejects(
+      collectPages(createClient(ControlService, stranger).listNodes({ filters: [] }, { signal: never })),
+      {
+        code: "PermissionDenied",
+      },
+    );
     const bad = { ...asked, token: `${token.slice(0, -3)}000` };
     await assert.rejects(createClient(NodeCaService, stranger).issueNodeCertificate(bad, { signal: never }), {
       code: "PermissionDenied",

@@ -11,7 +11,7 @@ import type { AssignmentsMessage } from "../../../proto/gen/dispatcher.ts";
 import { NodeDescription, NodeStatus_State, TaskStatus } from "../../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import { webSpec } from "../../support/cluster-state.ts";
 import { LOCAL, ManagerGroup, never } from "../../support/manager-group.ts";
 
@@ -24,7 +24,7 @@ test("init makes a cluster with one manager and a certificate that says so", asy
   assert.equal(manager.clusterId, made.clusterId);
   const { subject } = new X509Certificate(made.certificatePem);
   assert.deepEqual(subject.split("\n").sort(), [`CN=${made.nodeId}`, `O=${made.clusterId}`, "OU=swarm-manager"]);
-  const { nodes } = await group.settle(gather(manager.control.listNodes({ filters: [] }, LOCAL)));
+  const { nodes } = await group.settle(collectPages(manager.control.listNodes({ filters: [] }, LOCAL)));
   assert.deepEqual(
     nodes.map((node) => [node.id, node.role, node.managerStatus?.addr, node.managerStatus?.leader]),
     [[made.nodeId, NodeRole.MANAGER, "10.0.0.1:2377", true]],
@@ -74,7 +74,7 @@ test("a service becomes tasks on the node that registered, and runs when its age
     status: { ...TaskStatus.create(), state: TaskState.RUNNING },
   }));
   await group.settle(dispatcher.updateTaskStatus({ sessionId, updates }, agent));
-  const { services } = await group.settle(gather(manager.control.listServices({ filters: [] }, LOCAL)));
+  const { services } = await group.settle(collectPages(manager.control.listServices({ filters: [] }, LOCAL)));
   assert.deepEqual(
     services.map((each) => [each.service?.spec?.name, each.runningTasks, each.desiredTasks]),
     [["web", 3, 3]],

@@ -12,8 +12,8 @@ import {
   NodeSpec_Availability,
   ServiceSpec,
 } from "../../../proto/gen/specs.ts";
-import { type WholeServiceSpec, type WholeTask, wholeServiceSpec } from "../../../proto/model/objects.ts";
-import { TaskState, isEnded, wantsToRun } from "../../../proto/model/task-state.ts";
+import { type NormalizedServiceSpec, type NormalizedTask, normalizeServiceSpec } from "../../../proto/model/objects.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task-state.ts";
 import { FakeCluster } from "../../support/fake-cluster.ts";
 
 const NODES = ["n1", "n2", "n3", "n4"] as const;
@@ -51,7 +51,7 @@ const op: fc.Arbitrary<Op> = fc.oneof(
   fc.record({ kind: fc.constant("removeNode" as const), node }),
 );
 
-const MODES: Readonly<Record<string, WholeServiceSpec["mode"]>> = {
+const MODES: Readonly<Record<string, NormalizedServiceSpec["mode"]>> = {
   each: { $case: "global", value: {} },
   zone: { $case: "global", value: {} },
   job: {
@@ -61,11 +61,11 @@ const MODES: Readonly<Record<string, WholeServiceSpec["mode"]>> = {
   "each-job": { $case: "globalJob", value: { schedule: undefined } },
 };
 
-function start(modes: Readonly<Record<string, WholeServiceSpec["mode"]>>): FakeCluster {
+function start(modes: Readonly<Record<string, NormalizedServiceSpec["mode"]>>): FakeCluster {
   const fake = new FakeCluster();
   for (const id of NODES) fake.addNode(id);
   for (const [id, mode] of Object.entries(modes)) {
-    const base = wholeServiceSpec({ ...ServiceSpec.create({ name: id }), mode });
+    const base = normalizeServiceSpec({ ...ServiceSpec.create({ name: id }), mode });
     const constraints = id === "zone" ? ["node.labels.zone==a"] : [];
     fake.createService(id, { ...base, task: { ...base.task, placement: { ...base.task.placement, constraints } } });
   }
@@ -89,7 +89,7 @@ function play(fake: FakeCluster, each: Op): void {
     case "end": {
       const up = fake.view.tasks
         .all()
-        .filter(({ status }) => status.state >= TaskState.ASSIGNED && !isEnded(status.state));
+        .filter(({ status }) => status.state >= TaskState.ASSIGNED && !isTerminal(status.state));
       const task = up[each.pick % Math.max(1, up.length)];
       if (task !== undefined) fake.report(task, each.isWell ? TaskState.COMPLETE : TaskState.FAILED);
       break;
@@ -122,7 +122,7 @@ function heal(fake: FakeCluster): void {
   }
 }
 
-function ofRun(fake: FakeCluster, id: string): readonly WholeTask[] {
+function ofRun(fake: FakeCluster, id: string): readonly NormalizedTask[] {
   const iteration = fake.service(id).jobStatus?.iteration;
   return fake.tasksOf(id).filter((task) => task.jobIteration === iteration);
 }
@@ -132,7 +132,7 @@ test("in the end each node has its tasks, and each job is done as often as it wa
     fc.property(fc.array(op, { maxLength: 60 }), (ops) => {
       const fake = start(MODES);
       fake.afterRun = () => {
-        const wanted = fake.wanted("job").filter((task) => !isEnded(task.status.state));
+        const wanted = fake.wanted("job").filter((task) => !isTerminal(task.status.state));
         assert.ok(wanted.length <= AT_ONCE, `${wanted.length} tasks of the job are wanted at once`);
       };
       for (const each of ops) play(fake, each);
@@ -221,7 +221,7 @@ test("a schedule comes to the same whoever leads, and each run that is due begin
         }
         const status = fake.service("cron").jobStatus;
         assert.equal((status?.iteration ?? 0) + skipped, due);
-        const wanted = fake.wanted("cron").filter((task) => !isEnded(task.status.state));
+        const wanted = fake.wanted("cron").filter((task) => !isTerminal(task.status.state));
         const most = concurrency === CronSchedule_Concurrency.ALLOW ? 2 * (status?.iteration ?? 0) : 2;
         assert.ok(wanted.length <= most);
         const tasks = fake.tasksOf("cron");

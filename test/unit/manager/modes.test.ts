@@ -12,27 +12,27 @@ import {
   RestartPolicy_Condition,
   ServiceSpec,
 } from "../../../proto/gen/specs.ts";
-import { type WholeServiceSpec, wholeServiceSpec } from "../../../proto/model/objects.ts";
-import { TaskState, isEnded, wantsToRun } from "../../../proto/model/task-state.ts";
+import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task-state.ts";
 import { FakeCluster } from "../../support/fake-cluster.ts";
 
-function spec(mode: WholeServiceSpec["mode"], restart: Partial<RestartPolicy> = {}): WholeServiceSpec {
-  const base = wholeServiceSpec({ ...ServiceSpec.create({ name: "s" }), mode });
+function spec(mode: NormalizedServiceSpec["mode"], restart: Partial<RestartPolicy> = {}): NormalizedServiceSpec {
+  const base = normalizeServiceSpec({ ...ServiceSpec.create({ name: "s" }), mode });
   return { ...base, task: { ...base.task, restart: { ...RestartPolicy.create(), ...restart } } };
 }
 
-const GLOBAL: WholeServiceSpec["mode"] = { $case: "global", value: {} };
+const GLOBAL: NormalizedServiceSpec["mode"] = { $case: "global", value: {} };
 
-function job(totalCompletions: number, maxConcurrent = 0): WholeServiceSpec["mode"] {
+function job(totalCompletions: number, maxConcurrent = 0): NormalizedServiceSpec["mode"] {
   return { $case: "replicatedJob", value: { totalCompletions, maxConcurrent, schedule: undefined } };
 }
 
-function cron(concurrency: CronSchedule_Concurrency, completions = 1): WholeServiceSpec["mode"] {
+function cron(concurrency: CronSchedule_Concurrency, completions = 1): NormalizedServiceSpec["mode"] {
   const schedule = CronSchedule.create({ expression: "*/5 * * * *", concurrency });
   return { $case: "replicatedJob", value: { totalCompletions: completions, maxConcurrent: 0, schedule } };
 }
 
-function cluster(mode: WholeServiceSpec["mode"], restart: Partial<RestartPolicy> = {}): FakeCluster {
+function cluster(mode: NormalizedServiceSpec["mode"], restart: Partial<RestartPolicy> = {}): FakeCluster {
   const fake = new FakeCluster();
   for (const id of ["n1", "n2", "n3"]) fake.addNode(id);
   fake.createService("s1", spec(mode, restart));
@@ -394,7 +394,7 @@ test("another schedule moves the next run, and none makes the job run", () => {
   const fake = cluster(cron(CronSchedule_Concurrency.FORBID));
   work(fake);
   const schedule = CronSchedule.create({ expression: "0 0 1 1 *" });
-  const at = (mode: WholeServiceSpec["mode"]): void => {
+  const at = (mode: NormalizedServiceSpec["mode"]): void => {
     fake.updateService("s1", (found) => ({ ...found, mode }));
     work(fake);
   };
@@ -416,7 +416,7 @@ test("a job that is removed goes with all its tasks", () => {
   work(fake);
   assert.equal(fake.view.services.get("s1"), undefined);
   assert.equal(
-    fake.tasksOf("s1").filter((task) => wantsToRun(task.desiredState) || !isEnded(task.status.state)).length,
+    fake.tasksOf("s1").filter((task) => wantsToRun(task.desiredState) || !isTerminal(task.status.state)).length,
     0,
   );
 });

@@ -15,7 +15,7 @@ import { silentLogger } from "../../../proto/base/log.ts";
 import { NetworkTableMessage } from "../../../proto/gen/networks.ts";
 import { Network, NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { NetworkAttachmentConfig, NetworkSpec, PortConfig } from "../../../proto/gen/specs.ts";
-import { wholeNetwork } from "../../../proto/model/objects.ts";
+import { normalizeNetwork } from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
 import { addCluster, addNode, addService, addTask, memoryStore, webSpec } from "../../support/cluster-state.ts";
 import { ManualClock, settled } from "../../support/manual-clock.ts";
@@ -36,7 +36,7 @@ async function prepared(): Promise<{ readonly store: Store; readonly clock: Manu
 
 async function addNetwork(store: Store, id: string): Promise<void> {
   const spec = { ...NetworkSpec.create(), name: id, driver: "overlay", ingress: id === "ingress" };
-  await store.update((tx) => tx.networks.create(wholeNetwork({ ...Network.create(), id, spec })));
+  await store.update((tx) => tx.networks.create(normalizeNetwork({ ...Network.create(), id, spec })));
 }
 
 /** Takes all that there is to hear. */

@@ -13,9 +13,9 @@ import {
   ServiceSpec,
   UpdateConfig_FailureAction,
 } from "../../../proto/gen/specs.ts";
-import { type WholeServiceSpec, wholeServiceSpec } from "../../../proto/model/objects.ts";
+import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { replicasOf } from "../../../proto/model/service-mode.ts";
-import { TaskState, isEnded, wantsToRun } from "../../../proto/model/task-state.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task-state.ts";
 import { FakeCluster } from "../../support/fake-cluster.ts";
 
 const NODES = ["n1", "n2", "n3", "n4"] as const;
@@ -61,12 +61,12 @@ const op: fc.Arbitrary<Op> = fc.oneof(
 );
 
 /** s1 is plain; s2 reserves, has a fixed port and at most one task a node; s3 keeps to a zone. */
-function specOf(id: string): WholeServiceSpec {
-  const base = wholeServiceSpec(ServiceSpec.create({ name: id }));
+function specOf(id: string): NormalizedServiceSpec {
+  const base = normalizeServiceSpec(ServiceSpec.create({ name: id }));
   const { task } = base;
   // An update that paused would be at rest without being as specified.
   const update = { ...base.update, failureAction: UpdateConfig_FailureAction.CONTINUE };
-  const spec: WholeServiceSpec = { ...base, update, mode: { $case: "replicated", value: { replicas: 3 } } };
+  const spec: NormalizedServiceSpec = { ...base, update, mode: { $case: "replicated", value: { replicas: 3 } } };
   const port = PortConfig.create({ targetPort: 80, publishedPort: 8080, publishMode: PortConfig_PublishMode.HOST });
   if (id === "s2") {
     const reservations = { ...Resources.create(), nanoCpus: 3e9, memoryBytes: 100 };
@@ -116,7 +116,7 @@ function play(fake: FakeCluster, each: Op): void {
     case "end": {
       const up = fake.view.tasks
         .all()
-        .filter(({ status }) => status.state >= TaskState.ASSIGNED && !isEnded(status.state));
+        .filter(({ status }) => status.state >= TaskState.ASSIGNED && !isTerminal(status.state));
       const task = up[each.pick % Math.max(1, up.length)];
       if (task !== undefined) fake.report(task, each.state, "it ended");
       break;
@@ -198,7 +198,9 @@ test("a drained or lost node ends without wanted tasks, and others have no more 
       const blocked = left.filter((task) => drained && fake.follower(task)?.status.error !== "");
       assert.deepEqual(left, blocked);
       if (drained)
-        assert.ok(fake.view.tasks.byNode(lost).every((task) => isEnded(task.status.state) || blocked.includes(task)));
+        assert.ok(
+          fake.view.tasks.byNode(lost).every((task) => isTerminal(task.status.state) || blocked.includes(task)),
+        );
       const pending = fake.view.tasks.all().filter((task) => wantsToRun(task.desiredState) && task.nodeId === "");
       assert.ok(
         pending.every((task) => task.status.error.startsWith("no suitable node (")),

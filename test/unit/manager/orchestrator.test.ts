@@ -10,13 +10,13 @@ import {
   RestartPolicy,
   RestartPolicy_Condition,
 } from "../../../proto/gen/specs.ts";
-import { wholeServiceSpec, type WholeServiceSpec } from "../../../proto/model/objects.ts";
+import { normalizeServiceSpec, type NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { ServiceSpec } from "../../../proto/gen/specs.ts";
-import { TaskState, isEnded, wantsToRun } from "../../../proto/model/task-state.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task-state.ts";
 import { FakeCluster } from "../../support/fake-cluster.ts";
 
-function spec(replicas: number, restart: Partial<RestartPolicy> = {}): WholeServiceSpec {
-  const base = wholeServiceSpec({
+function spec(replicas: number, restart: Partial<RestartPolicy> = {}): NormalizedServiceSpec {
+  const base = normalizeServiceSpec({
     ...ServiceSpec.create({ name: "web" }),
     mode: { $case: "replicated", value: { replicas } },
   });
@@ -24,7 +24,7 @@ function spec(replicas: number, restart: Partial<RestartPolicy> = {}): WholeServ
   return { ...base, task: { ...base.task, container, restart: { ...RestartPolicy.create(), ...restart } } };
 }
 
-function image(name: string): (spec: WholeServiceSpec) => WholeServiceSpec {
+function image(name: string): (spec: NormalizedServiceSpec) => NormalizedServiceSpec {
   return (before) => ({ ...before, task: { ...before.task, container: { ...before.task.container, image: name } } });
 }
 
@@ -34,7 +34,7 @@ function cluster(nodes: number): FakeCluster {
   return fake;
 }
 
-function web(nodes: number, asked: WholeServiceSpec): FakeCluster {
+function web(nodes: number, asked: NormalizedServiceSpec): FakeCluster {
   const fake = cluster(nodes);
   fake.createService("s1", asked);
   fake.settle();
@@ -120,7 +120,7 @@ function attemptsInAMinute(policy: Partial<RestartPolicy>): number {
   while (fake.nowMs - startedMs < 60_000) {
     fake.run();
     for (const task of fake.wanted("s1")) {
-      if (task.status.state < TaskState.ASSIGNED || isEnded(task.status.state)) continue;
+      if (task.status.state < TaskState.ASSIGNED || isTerminal(task.status.state)) continue;
       fake.report(task, TaskState.REJECTED, "No such image: web:9");
       attempts += 1;
     }
@@ -232,7 +232,7 @@ test("an update replaces every task, one slot at a time, the old task stopping f
     for (const task of tasks) {
       const others = tasks.filter((other) => other.slot === task.slot && other !== task);
       if (task.desiredState !== TaskState.RUNNING) continue;
-      assert.ok(others.every((other) => isEnded(other.status.state) || other.desiredState === TaskState.READY));
+      assert.ok(others.every((other) => isTerminal(other.status.state) || other.desiredState === TaskState.READY));
     }
   };
   fake.run();
@@ -280,7 +280,7 @@ test("a forced update restarts all tasks and a changed host port does too", () =
 test("an update waits at the slot whose new task finds no place, and says why", () => {
   const fake = web(3, spec(3));
   const good = fake.running("s1").map((task) => task.id);
-  const reserve = (nanoCpus: number) => (before: WholeServiceSpec) => ({
+  const reserve = (nanoCpus: number) => (before: NormalizedServiceSpec) => ({
     ...before,
     task: { ...before.task, reservations: { ...before.task.reservations, nanoCpus } },
   });
@@ -302,7 +302,7 @@ test("a drained node ends empty, its tasks replaced elsewhere at once", () => {
   fake.settle();
   assert.equal(fake.nowMs, startedAt, "nobody waited for a restart's delay");
   assert.equal(fake.running("s1").length, 6);
-  assert.ok(fake.view.tasks.byNode("n1").every((task) => isEnded(task.status.state)));
+  assert.ok(fake.view.tasks.byNode("n1").every((task) => isTerminal(task.status.state)));
 });
 
 test("a replacement is not started before the task on the drained node has stopped, but for a time only", () => {
@@ -328,7 +328,7 @@ test("tasks of a node that goes down are replaced whatever the restart condition
     assert.ok(stale.every((task) => task.desiredState === TaskState.SHUTDOWN));
     fake.setState("n2", NodeStatus_State.READY);
     fake.settle();
-    assert.ok(fake.view.tasks.byNode("n2").every((task) => isEnded(task.status.state)));
+    assert.ok(fake.view.tasks.byNode("n2").every((task) => isTerminal(task.status.state)));
     assert.equal(fake.running("s1").length, 3);
   }
 });

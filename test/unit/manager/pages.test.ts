@@ -14,7 +14,7 @@ import { ControlService } from "../../../proto/gen/control.ts";
 import { createClient } from "../../../proto/rpc/call.ts";
 import { MESSAGE_BYTES_MAX, unixChannel } from "../../../proto/rpc/channel.ts";
 import type { Client } from "../../../proto/rpc/methods.ts";
-import { gather, pagesOf, portionsOf } from "../../../proto/rpc/pages.ts";
+import { collectPages, paginate, batchesOf } from "../../../proto/rpc/pages.ts";
 import { RpcServer, localCaller } from "../../../proto/rpc/serve.ts";
 import type { Store } from "../../../manager/store/store.ts";
 import { addCluster, addNode, addService, addTask, memoryStore, webSpec } from "../../support/cluster-state.ts";
@@ -58,16 +58,16 @@ const letters = { encode: (text: string) => ({ finish: () => Buffer.from(text) }
 test("a page has at most 200 items and a mebibyte, but one item always", () => {
   const small = Array.from({ length: 450 }, () => "x");
   assert.deepEqual(
-    [...portionsOf(small, letters)].map((page) => page.length),
+    [...batchesOf(small, letters)].map((page) => page.length),
     [200, 200, 50],
   );
   const large = ["x".repeat(600_000), "x".repeat(400_000), "x".repeat(100_000), "x".repeat(2_000_000), "x"];
   assert.deepEqual(
-    [...portionsOf(large, letters)].map((page) => page.map((text) => text.length)),
+    [...batchesOf(large, letters)].map((page) => page.map((text) => text.length)),
     [[600_000, 400_000], [100_000], [2_000_000], [1]],
   );
-  assert.deepEqual([...portionsOf([], letters)], []);
-  assert.deepEqual([...pagesOf([], letters)], [[]]);
+  assert.deepEqual([...batchesOf([], letters)], []);
+  assert.deepEqual([...paginate([], letters)], [[]]);
 });
 
 test("lists that no message could hold arrive whole and in order, of one state", async () => {
@@ -80,7 +80,7 @@ test("lists that no message could hold arrive whole and in order, of one state",
       await addTask(store, `t-${id}`, { serviceId: id, serviceName: id, spec: spec.task });
     }
     assert.ok(LONG.length * ids.length > MESSAGE_BYTES_MAX);
-    const { services } = await gather(control.listServices(list, { signal: never }));
+    const { services } = await collectPages(control.listServices(list, { signal: never }));
     assert.deepEqual(
       services.map(({ service, runningTasks }) => [service?.id, runningTasks]),
       ids.map((id) => [id, 1]),
@@ -106,16 +106,16 @@ test("lists that no message could hold arrive whole and in order, of one state",
 
 test("a list of nothing is a page, and what a filter refuses is refused before any", async () => {
   await withControl(async ({ control }) => {
-    assert.deepEqual(await gather(control.listTasks(list, { signal: never })), { tasks: [] });
-    assert.deepEqual(await gather(control.listNodes(list, { signal: never })), {
+    assert.deepEqual(await collectPages(control.listTasks(list, { signal: never })), { tasks: [] });
+    assert.deepEqual(await collectPages(control.listNodes(list, { signal: never })), {
       nodes: [],
       warnings: [],
       programPorts: [],
     });
     const unknown = { filters: [{ key: "service", values: ["nobody"] }] };
-    await assert.rejects(gather(control.listTasks(unknown, { signal: never })), { code: "NotFound" });
+    await assert.rejects(collectPages(control.listTasks(unknown, { signal: never })), { code: "NotFound" });
     const bad = { filters: [{ key: "colour", values: ["red"] }] };
-    await assert.rejects(gather(control.listServices(bad, { signal: never })), { code: "InvalidArgument" });
+    await assert.rejects(collectPages(control.listServices(bad, { signal: never })), { code: "InvalidArgument" });
   });
 });
 
@@ -129,7 +129,7 @@ test("tasks of a service and of a node are found by those filters together", asy
     }
     const found = async (...filters: readonly (readonly [string, ...string[]])[]): Promise<readonly string[]> => {
       const request = { filters: filters.map(([key, ...values]) => ({ key, values })) };
-      return (await gather(control.listTasks(request, { signal: never }))).tasks.map(({ id }) => id).sort();
+      return (await collectPages(control.listTasks(request, { signal: never }))).tasks.map(({ id }) => id).sort();
     };
     assert.deepEqual(await found(["service", "s1"]), ["s1-n1", "s1-n2"]);
     assert.deepEqual(await found(["service", "s1", "s2"], ["node", "n2"]), ["s1-n2", "s2-n2"]);

@@ -5,12 +5,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { UpdateStatus_State } from "../../../proto/gen/objects.ts";
 import { ServiceSpec, UpdateConfig, UpdateConfig_Order } from "../../../proto/gen/specs.ts";
-import { type WholeServiceSpec, wholeServiceSpec } from "../../../proto/model/objects.ts";
-import { TaskState, isEnded } from "../../../proto/model/task-state.ts";
+import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
+import { TaskState, isTerminal } from "../../../proto/model/task-state.ts";
 import type { ReadTx } from "../../../manager/store/tx.ts";
 import { FakeCluster } from "../../support/fake-cluster.ts";
 
-type Mode = WholeServiceSpec["mode"];
+type Mode = NormalizedServiceSpec["mode"];
 
 const GLOBAL: Mode = { $case: "global", value: {} };
 
@@ -24,7 +24,7 @@ function web(mode: Mode, update: Partial<UpdateConfig> = {}): FakeCluster {
   const config = { ...UpdateConfig.create(), monitorMs: 0, ...update };
   fake.createService(
     "s1",
-    wholeServiceSpec({ ...ServiceSpec.create({ name: "web" }), mode, update: config, rollback: config }),
+    normalizeServiceSpec({ ...ServiceSpec.create({ name: "web" }), mode, update: config, rollback: config }),
   );
   fake.settle();
   return fake;
@@ -38,7 +38,7 @@ function label(fake: FakeCluster, id: string, zone: string): void {
   fake.changeNode(id, (node) => ({ ...node, spec: { ...node.spec, labels: { zone } } }));
 }
 
-function constrained(...constraints: readonly string[]): (spec: WholeServiceSpec) => WholeServiceSpec {
+function constrained(...constraints: readonly string[]): (spec: NormalizedServiceSpec) => NormalizedServiceSpec {
   return (before) => ({
     ...before,
     task: { ...before.task, placement: { ...before.task.placement, constraints: [...constraints] } },
@@ -103,7 +103,7 @@ test("a global service leaves the nodes that a new constraint excludes one after
   fake.afterRun = (view) => {
     const leaving = view.tasks
       .byService("s1")
-      .filter((task) => task.desiredState >= TaskState.SHUTDOWN && !isEnded(task.status.state));
+      .filter((task) => task.desiredState >= TaskState.SHUTDOWN && !isTerminal(task.status.state));
     atOnce = Math.max(atOnce, leaving.length);
   };
   fake.updateService("s1", constrained("node.labels.zone==b"));

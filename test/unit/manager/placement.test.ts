@@ -19,9 +19,9 @@ import {
   Resources,
   ServiceSpec,
 } from "../../../proto/gen/specs.ts";
-import { type WholeServiceSpec, type WholeTask, wholeServiceSpec } from "../../../proto/model/objects.ts";
+import { type NormalizedServiceSpec, type NormalizedTask, normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { parseNodeResources } from "../../../proto/model/generic-resource.ts";
-import { TaskState, isEnded, wantsToRun } from "../../../proto/model/task-state.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task-state.ts";
 import { FakeCluster } from "../../support/fake-cluster.ts";
 
 interface Asked {
@@ -35,9 +35,9 @@ interface Asked {
   readonly port?: number;
 }
 
-function spec(asked: Asked): WholeServiceSpec {
+function spec(asked: Asked): NormalizedServiceSpec {
   const { name = "web", replicas = 1, cpus = 0, memoryBytes = 0, generic = [], placement = {}, port = 0 } = asked;
-  const base = wholeServiceSpec(ServiceSpec.create({ name, labels: asked.labels ?? {} }));
+  const base = normalizeServiceSpec(ServiceSpec.create({ name, labels: asked.labels ?? {} }));
   const host = PortConfig.create({ targetPort: 80, publishedPort: port, publishMode: PortConfig_PublishMode.HOST });
   return {
     ...base,
@@ -229,7 +229,7 @@ test("named resources are given to one task at a time, numbers are never exceede
       declare(fake, "n1", "gpu=A", "gpu=B", "gpu=C");
       declare(fake, "n2", "gpu=3");
       fake.afterRun = (view) => {
-        const holding = view.tasks.all().filter((task) => task.generic.length > 0 && !isEnded(task.status.state));
+        const holding = view.tasks.all().filter((task) => task.generic.length > 0 && !isTerminal(task.status.state));
         const names = holding.flatMap((task) => task.generic.flatMap(({ names: given }) => given));
         assert.equal(new Set(names).size, names.length, "no name is given twice");
         const counted = holding.flatMap((task) => task.generic.map((each) => each.count));
@@ -365,7 +365,7 @@ const made: fc.Arbitrary<Made> = fc
     return { fake, asked };
   });
 
-function pending(fake: FakeCluster, service: string): WholeTask | undefined {
+function pending(fake: FakeCluster, service: string): NormalizedTask | undefined {
   return fake.tasksOf(service).find(({ status, desiredState }) => {
     return status.state === TaskState.PENDING && wantsToRun(desiredState);
   });
@@ -404,7 +404,7 @@ test("where one task would go is where the next one goes, and asking changes not
       fake.run();
       const [task] = fake.tasksOf("s1");
       assert.ok(task !== undefined);
-      const asPending: WholeTask = {
+      const asPending: NormalizedTask = {
         ...task,
         nodeId: "",
         generic: [],

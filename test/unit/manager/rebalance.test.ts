@@ -7,7 +7,7 @@ import { rebalance } from "../../../manager/control/rebalance.ts";
 import { planMoves } from "../../../manager/placement/rebalance.ts";
 import { LoadBook } from "../../../manager/placement/load-book.ts";
 import { NodeSpec_Availability, ServiceSpec, type RebalancePolicy } from "../../../proto/gen/specs.ts";
-import { type WholeServiceSpec, type WholeTask, wholeServiceSpec } from "../../../proto/model/objects.ts";
+import { type NormalizedServiceSpec, type NormalizedTask, normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { pullingMessage } from "../../../proto/model/pulling.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
 import { FakeCluster } from "../../support/fake-cluster.ts";
@@ -15,8 +15,8 @@ import { ManualClock } from "../../support/manual-clock.ts";
 
 const { ACTIVE, PAUSE } = NodeSpec_Availability;
 
-function spec(name: string, replicas: number, rebalance?: RebalancePolicy): WholeServiceSpec {
-  return wholeServiceSpec({
+function spec(name: string, replicas: number, rebalance?: RebalancePolicy): NormalizedServiceSpec {
+  return normalizeServiceSpec({
     ...ServiceSpec.create({ name }),
     mode: { $case: "replicated", value: { replicas } },
     ...(rebalance === undefined ? {} : { rebalance }),
@@ -162,7 +162,7 @@ test("a move is not given up while more of its image comes", () => {
   fake.fate = (task) =>
     task.cause === "rebalance" && task.status.state === TaskState.ASSIGNED ? task.status.state : undefined;
   allow(fake, "s1", 2);
-  const moved = (): WholeTask | undefined => fake.wanted("s1").find(({ cause }) => cause === "rebalance");
+  const moved = (): NormalizedTask | undefined => fake.wanted("s1").find(({ cause }) => cause === "rebalance");
   while (moved()?.status.state !== TaskState.ASSIGNED) assert.ok(fake.run() || fake.step());
   const pull = (done: number): void => {
     const task = moved();

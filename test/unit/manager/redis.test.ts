@@ -3,12 +3,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setRedis } from "../../../manager/control/redis.ts";
-import { LoginSet } from "../../../manager/dispatcher/login-set.ts";
+import { CredentialSet } from "../../../manager/dispatcher/login-set.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
 import { Cluster, Node } from "../../../proto/gen/objects.ts";
 import type { SetRedisRequest } from "../../../proto/gen/redis.ts";
 import { DAY_MS } from "../../../proto/model/archive.ts";
-import { wholeCluster, wholeNode } from "../../../proto/model/objects.ts";
+import { normalizeCluster, normalizeNode } from "../../../proto/model/objects.ts";
 import { memoryStore } from "../../support/cluster-state.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 import { MemoryArchive } from "../../support/memory-archive.ts";
@@ -19,9 +19,9 @@ test("a Redis that fails its try changes nothing, what is not named stays, and o
   const set = (request: Partial<SetRedisRequest>): Promise<unknown> =>
     setRedis(deps, { remove: false, ...request }, new AbortController().signal);
   await store.update((tx) => {
-    tx.clusters.create(wholeCluster(Cluster.create({ id: "c1" })));
+    tx.clusters.create(normalizeCluster(Cluster.create({ id: "c1" })));
     for (const id of ["0.1.0", "0.2.0"])
-      tx.nodes.create(wholeNode(Node.create({ id, description: { engineVersion: id } })));
+      tx.nodes.create(normalizeNode(Node.create({ id, description: { engineVersion: id } })));
   });
 
   await assert.rejects(set({ retentionMs: DAY_MS }), /has no Redis/);
@@ -34,8 +34,8 @@ test("a Redis that fails its try changes nothing, what is not named stays, and o
   await set({ retentionMs: DAY_MS });
 
   const value = { url: "rediss://b", caPem: "ca", retentionMs: DAY_MS, clusterId: "c1" };
-  assert.partialDeepStrictEqual(new LoginSet("0.2.0").changes(store.view()), [{ item: { value } }]);
-  assert.deepEqual(new LoginSet("0.1.0").changes(store.view()), []);
+  assert.partialDeepStrictEqual(new CredentialSet("0.2.0").changes(store.view()), [{ item: { value } }]);
+  assert.deepEqual(new CredentialSet("0.1.0").changes(store.view()), []);
   assert.ok(Buffer.concat([...store.save()]).includes(value.url));
   assert.ok(!Buffer.concat([...store.save("without secrets")]).includes(value.url));
 });

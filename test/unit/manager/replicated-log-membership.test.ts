@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { Service } from "../../../proto/gen/objects.ts";
-import { wholeService } from "../../../proto/model/objects.ts";
+import { normalizeService } from "../../../proto/model/objects.ts";
 import { forceNewCluster } from "../../../manager/replication/replicated-log-offline.ts";
 import { LogGroup } from "../../support/log-group.ts";
 
@@ -81,7 +81,7 @@ test("a few large entries make a snapshot as many small ones do", () =>
     const { storage, store } = group.lead();
     const labels = { large: "x".repeat(1_048_576) };
     await group.settle(
-      store.update((tx) => tx.services.create(wholeService(Service.create({ id: "large", spec: { labels } })))),
+      store.update((tx) => tx.services.create(normalizeService(Service.create({ id: "large", spec: { labels } })))),
     );
     const grow = (): Promise<void> =>
       store.update((tx) => {

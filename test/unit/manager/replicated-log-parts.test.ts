@@ -7,8 +7,8 @@ import type { Entry } from "raft-ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
 import type { StoreChanges } from "../../../proto/gen/control.ts";
-import { Gathering } from "../../../manager/replication/gathering.ts";
-import { HandOver, type LeaderHealth } from "../../../manager/replication/hand-over.ts";
+import { ProposalBatching } from "../../../manager/replication/gathering.ts";
+import { LeaderHealthCheck, type LeaderHealth } from "../../../manager/replication/hand-over.ts";
 import { NO_MEMBERSHIP } from "../../../manager/replication/membership.ts";
 import { Proposals, type Submitted } from "../../../manager/replication/proposals.ts";
 import { newRaftId } from "../../../manager/replication/raft-id.ts";
@@ -60,7 +60,7 @@ test("a late wake-up is one tick, and it comes after what waited in the sockets"
 test("a leader hands over for a slow loop, a slow or a full disk, and not again at once", async () => {
   const clock = new ManualClock();
   const well: LeaderHealth = { loopDelayMs: 5, appendSinceMs: undefined, full: undefined };
-  const judge = new HandOver(clock);
+  const judge = new LeaderHealthCheck(clock);
   assert.equal(judge.check(well), undefined);
   for (let tick = 0; tick < 4; tick += 1) assert.equal(judge.check({ ...well, loopDelayMs: 400 }), undefined);
   assert.match(judge.check({ ...well, loopDelayMs: 400 }) ?? "", /event loop is delayed by 400 ms/);
@@ -157,7 +157,7 @@ test("proposals wait for those that have arrived with them, then for the end of 
   const clock = new ManualClock();
   let sinceMs: number | undefined;
   let turns = 0;
-  const gathering = new Gathering({ clock, busySinceMs: () => sinceMs, wake: () => (turns += 1) });
+  const gathering = new ProposalBatching({ clock, busySinceMs: () => sinceMs, wake: () => (turns += 1) });
   assert.ok(gathering.shouldWait() && gathering.shouldWait());
   await clock.advance(0);
   assert.equal(turns, 1, "one turn comes for all that waited");
@@ -189,7 +189,7 @@ test("proposals wait whole milliseconds: clocks that round would bring up the sa
   };
   clock.after = after;
   const busySinceMs = (): number => clock.monotonicMs() - 9.75;
-  const gathering = new Gathering({ clock, busySinceMs, wake: () => undefined });
+  const gathering = new ProposalBatching({ clock, busySinceMs, wake: () => undefined });
   assert.ok(gathering.shouldWait() && gathering.shouldWait());
   assert.deepEqual(waits, [0, 1]);
 });

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isSwarmError } from "../../../proto/base/errors.ts";
-import { THIS_PROGRAM } from "../../../proto/model/levels.ts";
+import { THIS_RELEASE } from "../../../proto/model/levels.ts";
 import { LogGroup, memberOf } from "../../support/log-group.ts";
 
 /** Writes through the member's store and moves the clock until its fate is known. */
@@ -25,7 +25,7 @@ test("a single member leads itself, commits and reads", async () => {
         isSelf: true,
         reachable: true,
         isCaughtUp: true,
-        program: THIS_PROGRAM,
+        program: THIS_RELEASE,
       },
     ]);
   } finally {

@@ -7,7 +7,7 @@ import { RestartPolicy, RestartPolicy_Condition, ServiceSpec } from "../../../pr
 import { Task } from "../../../proto/gen/objects.ts";
 import { pullingMessage } from "../../../proto/model/pulling.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
-import { type WholeTask, wholeServiceSpec, wholeTask } from "../../../proto/model/objects.ts";
+import { type NormalizedTask, normalizeServiceSpec, normalizeTask } from "../../../proto/model/objects.ts";
 import {
   afterRestart,
   mayRestart,
@@ -21,15 +21,15 @@ const DOCKERS = RestartPolicy.create({});
 function ended(
   ranMs: number | null,
   options: { readonly quickFailures: number; readonly state?: TaskState },
-): WholeTask {
+): NormalizedTask {
   const { quickFailures, state = TaskState.FAILED } = options;
   const runningAtMs = ranMs === null ? 0 : 1_000_000;
   const endedAtMs = 1_000_000 + (ranMs ?? 0);
   const whole = Task.create({ id: "t", spec: {}, status: { state }, quickFailures, runningAtMs, endedAtMs });
-  return wholeTask(whole);
+  return normalizeTask(whole);
 }
 
-function countAfter(task: WholeTask): number {
+function countAfter(task: NormalizedTask): number {
   return afterRestart(task, { policy: DOCKERS, now: task.endedAtMs }).quickFailures;
 }
 
@@ -103,7 +103,7 @@ test("a task that completed leaves no failures to count", () => {
 test("attempts are used up though growing delays outlast their window, and come back when the program has run well", () => {
   const fake = new FakeCluster();
   fake.addNode("n1");
-  const base = wholeServiceSpec(ServiceSpec.create({ name: "web" }));
+  const base = normalizeServiceSpec(ServiceSpec.create({ name: "web" }));
   const restart = RestartPolicy.create({ maxAttempts: 5, windowMs: 20_000, delayMs: 1_000 });
   fake.createService("s1", { ...base, task: { ...base.task, restart } });
   const failures = (): number => {
@@ -131,7 +131,7 @@ test("attempts are used up though growing delays outlast their window, and come 
 test("an image that cannot be had is tried less and less often, also where a program would be started again at once", () => {
   const fake = new FakeCluster();
   fake.addNode("n1");
-  const base = wholeServiceSpec(ServiceSpec.create({ name: "web" }));
+  const base = normalizeServiceSpec(ServiceSpec.create({ name: "web" }));
   const restart = RestartPolicy.create({ maxAttempts: 3, delayMs: 0 });
   fake.createService("s1", { ...base, task: { ...base.task, restart } });
   const startedMs = fake.nowMs;

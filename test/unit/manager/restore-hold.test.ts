@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { taskReport } from "../../../agent/task-report.ts";
 import { applyRestore, restoreStatus } from "../../../manager/control/restore.ts";
-import { censusWrites, nodeReported } from "../../../manager/dispatcher/census-writes.ts";
+import { restoreReportWrites, nodeReported } from "../../../manager/dispatcher/census-writes.ts";
 import { beginHold, dropEarlierHold, inheritHomes } from "../../../manager/restore-hold.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
 import { NodeEntry, ServiceEntry } from "../../../proto/gen/networks.ts";
@@ -16,23 +16,23 @@ import {
   NetworkAttachmentConfig,
   NodeSpec_Availability,
 } from "../../../proto/gen/specs.ts";
-import { type WholeServiceSpec, type WholeTask, wholeFileVersion } from "../../../proto/model/objects.ts";
-import { holdOf } from "../../../proto/model/restore.ts";
-import { TaskState, isEnded } from "../../../proto/model/task-state.ts";
+import { type NormalizedServiceSpec, type NormalizedTask, normalizeFileVersion } from "../../../proto/model/objects.ts";
+import { restoreHoldOf } from "../../../proto/model/restore.ts";
+import { TaskState, isTerminal } from "../../../proto/model/task-state.ts";
 import { addCluster, webSpec } from "../../support/cluster-state.ts";
 import { FakeCluster } from "../../support/fake-cluster.ts";
 import { NFS, VolumeCluster, local } from "../../support/volume-cluster.ts";
 
 const DATA = { mounts: [Mount.create({ type: Mount_Type.BIND, source: "/srv/db", target: "/data" })] };
 
-function spec(name: string, container: Parameters<typeof webSpec>[0] = {}, replicas = 1): WholeServiceSpec {
+function spec(name: string, container: Parameters<typeof webSpec>[0] = {}, replicas = 1): NormalizedServiceSpec {
   const base = webSpec(container);
   const networks = [NetworkAttachmentConfig.create({ target: "net" })];
   return { ...base, name, task: { ...base.task, networks }, mode: { $case: "replicated", value: { replicas } } };
 }
 
 /** The services ran on n1 when the backup was made. It is restored, and neither n1 nor n2 has reported. */
-async function restored(...specs: readonly WholeServiceSpec[]): Promise<FakeCluster> {
+async function restored(...specs: readonly NormalizedServiceSpec[]): Promise<FakeCluster> {
   const cluster = new FakeCluster();
   await addCluster(cluster.store);
   cluster.addNode("n1");
@@ -54,35 +54,37 @@ async function hold(cluster: FakeCluster): Promise<void> {
 }
 
 function report(cluster: FakeCluster, nodeId: string, tasks: readonly Task[], nodes: readonly NodeEntry[] = []): void {
-  const writes = censusWrites(cluster.view, nodeId, new Map(tasks.map((task) => [task.id, task])));
+  const writes = restoreReportWrites(cluster.view, nodeId, new Map(tasks.map((task) => [task.id, task])));
   for (const write of [...writes, nodeReported(nodeId, nodes)]) cluster.commit(write);
   cluster.settle();
 }
 
-function saved(cluster: FakeCluster, service: string, slot = 1): WholeTask {
+function saved(cluster: FakeCluster, service: string, slot = 1): NormalizedTask {
   const task = cluster.tasksOf(service).find((each) => each.slot === slot);
   assert.ok(task !== undefined);
   return task;
 }
 
-function younger(task: WholeTask, id: string, env: readonly string[] = []): WholeTask {
+function younger(task: NormalizedTask, id: string, env: readonly string[] = []): NormalizedTask {
   const taskSpec = { ...task.spec, forceUpdate: 1, container: { ...task.spec.container, env } };
   return { ...task, id, generation: task.generation + 1, spec: taskSpec };
 }
 
-function at(address: string): WholeTask["networks"] {
+function at(address: string): NormalizedTask["networks"] {
   return [{ networkId: "net", addresses: [address] }];
 }
 
 /** As a node before 0.3.0 reports it. */
-function bare({ id, status }: WholeTask): Task {
+function bare({ id, status }: NormalizedTask): Task {
   return { ...Task.create({ id }), status };
 }
 
 /** The ids of the tasks of a service that nodes have and that have not ended. */
 function live(cluster: FakeCluster, service: string): readonly string[] {
   const tasks = cluster.tasksOf(service);
-  return tasks.filter(({ status }) => status.state >= TaskState.ASSIGNED && !isEnded(status.state)).map(({ id }) => id);
+  return tasks
+    .filter(({ status }) => status.state >= TaskState.ASSIGNED && !isTerminal(status.state))
+    .map(({ id }) => id);
 }
 
 function waitsFor(cluster: FakeCluster, service: string): string {
@@ -97,7 +99,7 @@ test("no slot gets a task before every node has reported; then a restarted task 
   assert.match(waitsFor(cluster, "web"), /is waiting for a task report from host-n2/);
   report(cluster, "n2", [restarted]);
   assert.deepEqual(live(cluster, "web"), ["young"]);
-  assert.equal(holdOf(cluster.view), undefined);
+  assert.equal(restoreHoldOf(cluster.view), undefined);
   assert.equal(cluster.store.needsLevel, 0, "older managers can still open the state");
 });
 
@@ -125,7 +127,7 @@ test("a changed task is kept through a change of leader, an empty slot starts, a
     [1, false],
     [2, false],
   ]);
-  assert.equal(holdOf(cluster.view), undefined);
+  assert.equal(restoreHoldOf(cluster.view), undefined);
 });
 
 test("further replicas, and a task on a node that the backup has drained, are kept", async () => {
@@ -172,7 +174,7 @@ test("a task with data waits for a node that is down or not in the backup, and o
 
 test("an older node's unknown task holds back the slots that it may fill, and no others", async () => {
   const cluster = await restored(spec("db", DATA), spec("gone"), spec("crashed"), spec("up", DATA));
-  const failed = (task: WholeTask): Task =>
+  const failed = (task: NormalizedTask): Task =>
     bare({ ...task, status: { ...task.status, state: TaskState.FAILED, atMs: cluster.nowMs - 1_000 } });
   const up = saved(cluster, "up");
   report(cluster, "n1", [failed(saved(cluster, "db")), failed(saved(cluster, "crashed")), bare(up)]);
@@ -195,7 +197,7 @@ test("updating a service to what runs adopts its kept task, and removing a servi
   cluster.removeService("api");
   cluster.settle();
   assert.deepEqual([live(cluster, "web"), cluster.tasksOf("api")], [["w"], []]);
-  assert.equal(holdOf(cluster.view), undefined);
+  assert.equal(restoreHoldOf(cluster.view), undefined);
 });
 
 test("a task that had no node in the backup may be running, and a backup of a hold begins a fresh one", async () => {
@@ -232,7 +234,7 @@ test("the status names the services whose secrets the backup did not hold", asyn
     "db",
     spec("db", { secrets: [FileReference.create({ id: "s", name: "password", version: 1 })] }),
   );
-  cluster.commit((tx) => tx.fileVersions.create(wholeFileVersion(FileVersion.create({ id: "s.1", fileId: "s" }))));
+  cluster.commit((tx) => tx.fileVersions.create(normalizeFileVersion(FileVersion.create({ id: "s.1", fileId: "s" }))));
   assert.deepEqual(restoreStatus(cluster.view).servicesWithoutSecrets, [{ service: "db", secrets: ["password"] }]);
 });
 
@@ -277,14 +279,14 @@ test("a lost node holds back neither a global service nor replicas that share th
 });
 
 /** A later task of the slot that a power cut ended, as its node reports it. */
-function ended(task: WholeTask, id: string, laterMs: number): readonly Task[] {
+function ended(task: NormalizedTask, id: string, laterMs: number): readonly Task[] {
   const meta = { ...task.meta, createdAtMs: task.meta.createdAtMs + laterMs };
   const failed = { ...younger(task, id), meta, status: { ...task.status, state: TaskState.FAILED } };
   return [...taskReport([failed], undefined)].flatMap(({ tasks }) => tasks);
 }
 
 /** The database ran on a when the backup was made. */
-async function restoredDatabase(): Promise<{ readonly cluster: VolumeCluster; readonly before: WholeTask }> {
+async function restoredDatabase(): Promise<{ readonly cluster: VolumeCluster; readonly before: NormalizedTask }> {
   const cluster = new VolumeCluster();
   const before = cluster.start("db", [local("data")]);
   assert.equal(before.nodeId, "a");
@@ -303,7 +305,7 @@ for (const order of ["abc", "cba", "bca"])
     ]);
     for (const id of order) report(cluster, id, ended(before, `on${id}`, laterMs.get(id) ?? 0));
     assert.equal(cluster.first("db").nodeId, "b");
-    assert.equal(holdOf(cluster.view), undefined);
+    assert.equal(restoreHoldOf(cluster.view), undefined);
   });
 
 test("a younger task that has ended does not take the home from a task that still runs", async () => {

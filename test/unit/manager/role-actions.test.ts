@@ -6,7 +6,7 @@ import type { MemberView } from "../../../manager/group-log.ts";
 import { roleActions } from "../../../manager/role-actions.ts";
 import { Node } from "../../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec } from "../../../proto/gen/specs.ts";
-import { type WholeNode, wholeNode } from "../../../proto/model/objects.ts";
+import { type NormalizedNode, normalizeNode } from "../../../proto/model/objects.ts";
 
 const { MANAGER, WORKER } = NodeRole;
 const none: ReadonlySet<string> = new Set();
@@ -14,9 +14,9 @@ const none: ReadonlySet<string> = new Set();
 function node(
   id: string,
   roles: { readonly wants: NodeRole; readonly is: NodeRole; readonly addr?: string },
-): WholeNode {
+): NormalizedNode {
   const { addr, is, wants } = roles;
-  return wholeNode({
+  return normalizeNode({
     ...Node.create(),
     id,
     spec: { ...NodeSpec.create(), role: wants },
@@ -41,7 +41,7 @@ const self = member("m1", 1, { isSelf: true, isLeader: true });
 const me = node("m1", { wants: MANAGER, is: MANAGER, addr: "m1:2377" });
 
 test("a node that is to be a manager gets its role, joins by itself, counts once it has caught up, and is written down", () => {
-  const steps: readonly (readonly [WholeNode, MemberView | undefined, unknown])[] = [
+  const steps: readonly (readonly [NormalizedNode, MemberView | undefined, unknown])[] = [
     [node("n", { wants: MANAGER, is: WORKER }), undefined, [{ kind: "makeManager", nodeId: "n" }]],
     [node("n", { wants: MANAGER, is: MANAGER }), undefined, []],
     [node("n", { wants: MANAGER, is: MANAGER }), member("n", 2, { isLearner: true, isCaughtUp: false }), []],

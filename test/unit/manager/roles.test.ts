@@ -7,8 +7,8 @@ import { isSwarmError } from "../../../proto/base/errors.ts";
 import { type Node, NodeDescription } from "../../../proto/gen/objects.ts";
 import { RaftMembershipService } from "../../../proto/gen/raft.ts";
 import { NodeRole } from "../../../proto/gen/specs.ts";
-import { THIS_PROGRAM } from "../../../proto/model/levels.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import { THIS_RELEASE } from "../../../proto/model/levels.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import { LOCAL, type Machine, ManagerGroup } from "../../support/manager-group.ts";
 import { SimDisk } from "../../support/sim-disk.ts";
 
@@ -79,11 +79,11 @@ test("a node that was to be a manager and gave up leaves nothing behind, one tha
   const session = group.dispatcher(group.machine("m1")).session({ description, sessionId: "" }, group.asNode(known));
   await group.settle(session[Symbol.asyncIterator]().next());
   for (const machine of [wrong, known]) {
-    const joining = membership.join({ addr: machine.addr, raftId: 0, program: THIS_PROGRAM }, group.asNode(machine));
+    const joining = membership.join({ addr: machine.addr, raftId: 0, program: THIS_RELEASE }, group.asNode(machine));
     await assert.rejects(group.settle(joining), { code: "FailedPrecondition", message: /cannot reach this node/ });
     await group.settle(membership.leave({}, group.asNode(machine)));
   }
-  const { nodes } = await group.settle(gather(group.leader().control.listNodes({ filters: [] }, LOCAL)));
+  const { nodes } = await group.settle(collectPages(group.leader().control.listNodes({ filters: [] }, LOCAL)));
   assert.deepEqual(
     nodes.map((node) => [node.id, node.role]).filter(([id]) => id !== group.machine("m1").nodeId),
     [[known.nodeId, NodeRole.WORKER]],

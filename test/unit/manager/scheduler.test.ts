@@ -15,7 +15,7 @@ import {
   Resources,
   ServiceSpec,
 } from "../../../proto/gen/specs.ts";
-import { type WholeServiceSpec, wholeServiceSpec } from "../../../proto/model/objects.ts";
+import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
 import { FakeCluster } from "../../support/fake-cluster.ts";
 
@@ -27,8 +27,8 @@ interface Asked {
   readonly ports?: readonly Partial<PortConfig>[];
 }
 
-function spec({ replicas = 1, cpus = 0, memoryBytes = 0, placement = {}, ports = [] }: Asked): WholeServiceSpec {
-  const base = wholeServiceSpec(ServiceSpec.create({ name: "web" }));
+function spec({ replicas = 1, cpus = 0, memoryBytes = 0, placement = {}, ports = [] }: Asked): NormalizedServiceSpec {
+  const base = normalizeServiceSpec(ServiceSpec.create({ name: "web" }));
   const host = { ...PortConfig.create(), targetPort: 80, publishMode: PortConfig_PublishMode.HOST };
   return {
     ...base,

@@ -2,18 +2,18 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LoginSet } from "../../../manager/dispatcher/login-set.ts";
-import { eventsOf } from "../../../manager/events/events-of.ts";
-import { compared } from "../../../manager/past/compared.ts";
+import { CredentialSet } from "../../../manager/dispatcher/login-set.ts";
+import { commitEvents } from "../../../manager/events/events-of.ts";
+import { diffSubject } from "../../../manager/past/compared.ts";
 import { UpdateServiceRequest } from "../../../proto/gen/control.ts";
 import { NodeRole, RegistryLogin, UpdateConfig, UpdateConfig_FailureAction } from "../../../proto/gen/specs.ts";
 import { StackService, StackSpec } from "../../../proto/gen/stacks.ts";
-import { loginsInOrder } from "../../../proto/model/logins.ts";
-import type { WholeServiceSpec } from "../../../proto/model/objects.ts";
+import { credentialsForPull } from "../../../proto/model/logins.ts";
+import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { DeploymentState } from "../../../proto/model/stack.ts";
 import { TaskState, wantsToRun } from "../../../proto/model/task-state.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
-import { offerLogins } from "../../../proto/rpc/service-logins.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
+import { offerCredentials } from "../../../proto/rpc/service-logins.ts";
 import { webSpec } from "../../support/cluster-state.ts";
 import { LOCAL } from "../../support/network-control.ts";
 import { StackCluster } from "../../support/stack-cluster.ts";
@@ -22,7 +22,7 @@ const registry = "registry.example";
 const loginOf = (username: string): RegistryLogin => RegistryLogin.create({ registry, username, password: "hush" });
 
 /** One task on `node`. Nodes reject the tag "bad". */
-function specOf(name: string, { node = "n1", tag = "1" } = {}): WholeServiceSpec {
+function specOf(name: string, { node = "n1", tag = "1" } = {}): NormalizedServiceSpec {
   const spec = webSpec({ image: `${registry}/${name}:${tag}` });
   return {
     ...spec,
@@ -42,17 +42,17 @@ class Logins extends StackCluster {
         : undefined;
   }
 
-  async create(spec: WholeServiceSpec, user?: string): Promise<void> {
+  async create(spec: NormalizedServiceSpec, user?: string): Promise<void> {
     await this.control.createService({ spec, login: user === undefined ? undefined : loginOf(user) }, LOCAL);
   }
 
-  async update(spec: WholeServiceSpec, user: string): Promise<void> {
+  async update(spec: NormalizedServiceSpec, user: string): Promise<void> {
     const { id, meta } = this.service(spec.name);
     const request = UpdateServiceRequest.create({ id, version: meta.version });
     await this.control.updateService({ ...request, spec, login: loginOf(user) }, LOCAL);
   }
 
-  async deployWith(user: string, specs: readonly WholeServiceSpec[]): Promise<DeploymentState> {
+  async deployWith(user: string, specs: readonly NormalizedServiceSpec[]): Promise<DeploymentState> {
     const services = specs.map((spec) => ({ ...StackService.create(), spec }));
     const stack = { ...StackSpec.create({ name: "shop" }), services };
     return (await this.deploy(stack, { logins: { logins: [loginOf(user)] } })).state;
@@ -67,18 +67,20 @@ class Logins extends StackCluster {
   /** The users that a pull tries, for a service or for any other. */
   order(name?: string): readonly string[] {
     const serviceId = name === undefined ? "" : this.service(name).id;
-    return loginsInOrder(this.fake.view.registryCredentials.all(), { registry, serviceId }).map((one) => one.username);
+    return credentialsForPull(this.fake.view.registryCredentials.all(), { registry, serviceId }).map(
+      (one) => one.username,
+    );
   }
 
   sentTo(nodeId: string): readonly string[] {
-    const changes = new LoginSet(nodeId).changes(this.fake.view);
+    const changes = new CredentialSet(nodeId).changes(this.fake.view);
     return changes.flatMap(({ item }) =>
       item?.$case === "registryCredential" ? (item.value.spec?.username ?? "") : [],
     );
   }
 
   async listed(): Promise<readonly string[]> {
-    const { credentials } = await gather(this.control.listRegistryLogins({ filters: [] }, LOCAL));
+    const { credentials } = await collectPages(this.control.listRegistryLogins({ filters: [] }, LOCAL));
     return credentials.map(({ spec }) => spec?.username ?? "");
   }
 
@@ -233,10 +235,10 @@ test("an older node gets one login: the service's and the cluster's in turn whil
 test("with an older manager a login is stored only for a registry that has none", async () => {
   const cluster = new Logins();
   cluster.downgrade("n1", NodeRole.WORKER);
-  assert.equal((await offerLogins(cluster.control, [loginOf("job")], LOCAL)).logins.length, 1);
+  assert.equal((await offerCredentials(cluster.control, [loginOf("job")], LOCAL)).logins.length, 1);
   cluster.downgrade("n1", NodeRole.MANAGER);
-  assert.deepEqual(await offerLogins(cluster.control, [loginOf("first")], LOCAL), { logins: [], warnings: [] });
-  const { logins, warnings } = await offerLogins(cluster.control, [loginOf("second")], LOCAL);
+  assert.deepEqual(await offerCredentials(cluster.control, [loginOf("first")], LOCAL), { logins: [], warnings: [] });
+  const { logins, warnings } = await offerCredentials(cluster.control, [loginOf("second")], LOCAL);
   assert.deepEqual([logins, await cluster.listed()], [[], ["first"]]);
   assert.match(warnings.join(), /were not stored.*tsswarm login --cluster registry\.example/);
 });
@@ -245,11 +247,11 @@ test("services, events, history and watches show nothing of these logins", async
   const cluster = new Logins();
   const said: unknown[] = [];
   cluster.fake.store.subscribe((commit) => {
-    const events = eventsOf({ ...commit, view: cluster.fake.view });
+    const events = commitEvents({ ...commit, view: cluster.fake.view });
     assert.ok(events.every(({ type }) => type !== "login"));
     said.push(
       events,
-      commit.events.map(({ kind, object }) => compared(kind, object)),
+      commit.events.map(({ kind, object }) => diffSubject(kind, object)),
     );
   });
   await cluster.deployWith("private-user", [specOf("shop_web")]);

@@ -4,28 +4,28 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PassRunner } from "../../../manager/pass-runner.ts";
 import { visit } from "../../../manager/pass.ts";
-import { Showing, everything } from "../../../manager/showing.ts";
+import { Resync, allCreateEvents } from "../../../manager/showing.ts";
 import { Store } from "../../../manager/store/store.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { Node, Service, Task } from "../../../proto/gen/objects.ts";
-import { wholeNode, wholeService, wholeTask } from "../../../proto/model/objects.ts";
+import { normalizeNode, normalizeService, normalizeTask } from "../../../proto/model/objects.ts";
 import { FakeProposer } from "../../support/fake-proposer.ts";
 
 async function filled(): Promise<Store> {
   const store = new Store({ now: () => 0 });
   store.attach(new FakeProposer());
   await store.update((tx) => {
-    tx.nodes.create(wholeNode(Node.create({ id: "n" })));
-    for (const id of ["a", "b"]) tx.services.create(wholeService(Service.create({ id })));
+    tx.nodes.create(normalizeNode(Node.create({ id: "n" })));
+    for (const id of ["a", "b"]) tx.services.create(normalizeService(Service.create({ id })));
     for (let index = 0; index < 12; index += 1)
-      tx.tasks.create(wholeTask(Task.create({ id: `t${index}`, serviceId: ["a", "gone", "b"][index % 3] ?? "" })));
+      tx.tasks.create(normalizeTask(Task.create({ id: `t${index}`, serviceId: ["a", "gone", "b"][index % 3] ?? "" })));
   });
   return store;
 }
 
 test("everything is shown once, in pieces, and the tasks of a service follow it", async () => {
   const view = (await filled()).view();
-  const showing = new Showing(view);
+  const showing = new Resync(view);
   const ids: string[] = [];
   for (let piece = 0; !showing.isOver; piece += 1) {
     assert.ok(piece < 10);
@@ -35,7 +35,7 @@ test("everything is shown once, in pieces, and the tasks of a service follow it"
   }
   assert.deepEqual(
     ids,
-    everything(view).map(({ object }) => object.id),
+    allCreateEvents(view).map(({ object }) => object.id),
   );
   assert.equal(new Set(ids).size, 15);
   assert.deepEqual(new Set(ids.slice(ids.indexOf("a") + 1, ids.indexOf("a") + 5)), new Set(["t0", "t3", "t6", "t9"]));
@@ -43,9 +43,9 @@ test("everything is shown once, in pieces, and the tasks of a service follow it"
 
 test("an object that comes while a showing goes on is shown where its turn has not come", async () => {
   const store = await filled();
-  const showing = new Showing(store.view());
+  const showing = new Resync(store.view());
   showing.next(store.view(), 1);
-  await store.update((tx) => tx.tasks.create(wholeTask(Task.create({ id: "late", serviceId: "b" }))));
+  await store.update((tx) => tx.tasks.create(normalizeTask(Task.create({ id: "late", serviceId: "b" }))));
   const ids = showing.next(store.view(), 100).map(({ object }) => object.id);
   assert.ok(ids.includes("late"));
 });
@@ -73,7 +73,7 @@ test("a new leader's runs go on until all was shown", async () => {
   for (let batch = 0; batch < 5; batch += 1)
     await store.update((tx) => {
       for (let index = 0; index < 150; index += 1)
-        tx.nodes.create(wholeNode(Node.create({ id: `n${batch}-${index}` })));
+        tx.nodes.create(normalizeNode(Node.create({ id: `n${batch}-${index}` })));
     });
   const seen = new Set<string>();
   const pass = {

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { withSpec } from "../../../manager/control/update-service.ts";
 import { validateServiceSpec } from "../../../manager/control/validate-service.ts";
 import { Service } from "../../../proto/gen/objects.ts";
-import { wholeService } from "../../../proto/model/objects.ts";
+import { normalizeService } from "../../../proto/model/objects.ts";
 import { FIRST_VERSION, specChanges } from "../../network/support/spec-changes.ts";
 import { type Step, specWith, stepsOf, valueAt } from "../../network/support/spec-steps.ts";
 import { memoryStore } from "../../support/cluster-state.ts";
@@ -54,7 +54,7 @@ test("each change gives its field another value, and is valid unless it is liste
       validateServiceSpec(after);
       withSpec(
         { ...memoryStore(new ManualClock()).view(), atMs: 0 },
-        wholeService({ ...Service.create(), spec: before }),
+        normalizeService({ ...Service.create(), spec: before }),
         after,
       );
     };

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { RestartPolicy_Condition, ServiceSpec, UpdateConfig_FailureAction } from "../../../proto/gen/specs.ts";
 import { StackDependency_Condition, StackService, StackSpec } from "../../../proto/gen/stacks.ts";
 import { Action, DeploymentState, STACK_LABEL } from "../../../proto/model/stack.ts";
-import { isEnded } from "../../../proto/model/task-state.ts";
+import { isTerminal } from "../../../proto/model/task-state.ts";
 import { addCluster } from "../../support/cluster-state.ts";
 import { LOCAL, make, spec as networkSpec } from "../../support/network-control.ts";
 import { StackCluster } from "../../support/stack-cluster.ts";
@@ -137,7 +137,7 @@ test("a renamed service never runs beside the one whose data it has, forward or 
   const cluster = new StackCluster();
   cluster.fake.afterRun = (view) => {
     assert.ok(
-      view.tasks.all().filter(({ spec, status }) => spec.container.mounts.length > 0 && !isEnded(status.state))
+      view.tasks.all().filter(({ spec, status }) => spec.container.mounts.length > 0 && !isTerminal(status.state))
         .length <= 1,
     );
   };

@@ -4,14 +4,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { replaceTask } from "../../../manager/orchestrator/new-task.ts";
 import { RestartPolicy, RestartPolicy_Condition, ServiceSpec } from "../../../proto/gen/specs.ts";
-import { type WholeTask, wholeServiceSpec } from "../../../proto/model/objects.ts";
-import { TaskState, isEnded, wantsToRun } from "../../../proto/model/task-state.ts";
+import { type NormalizedTask, normalizeServiceSpec } from "../../../proto/model/objects.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task-state.ts";
 import { FakeCluster } from "../../support/fake-cluster.ts";
 
 function web(condition: RestartPolicy_Condition = RestartPolicy_Condition.ANY): FakeCluster {
   const fake = new FakeCluster();
   for (const id of ["n1", "n2"]) fake.addNode(id);
-  const base = wholeServiceSpec({
+  const base = normalizeServiceSpec({
     ...ServiceSpec.create({ name: "web" }),
     mode: { $case: "replicated", value: { replicas: 2 } },
   });
@@ -21,7 +21,7 @@ function web(condition: RestartPolicy_Condition = RestartPolicy_Condition.ANY): 
 }
 
 /** Replaces the task of slot 1; answers it and its successor. */
-function replaceFirst(fake: FakeCluster): { readonly old: WholeTask; readonly id: string } {
+function replaceFirst(fake: FakeCluster): { readonly old: NormalizedTask; readonly id: string } {
   const [old] = fake.running("s1");
   assert.ok(old !== undefined);
   const id = "successor0000000000000000";
@@ -31,7 +31,7 @@ function replaceFirst(fake: FakeCluster): { readonly old: WholeTask; readonly id
   return { old, id };
 }
 
-function now(fake: FakeCluster, id: string): WholeTask {
+function now(fake: FakeCluster, id: string): NormalizedTask {
   const task = fake.view.tasks.get(id);
   assert.ok(task !== undefined, `task ${id} is there`);
   return task;
@@ -64,7 +64,7 @@ test("a successor that fails is followed by another, and the task before runs on
   assert.equal(next.restarts, 1);
   assert.equal(now(fake, old.id).desiredState, TaskState.RUNNING);
   fake.settle();
-  assert.ok(isEnded(now(fake, old.id).status.state));
+  assert.ok(isTerminal(now(fake, old.id).status.state));
   assert.equal(fake.running("s1").length, 2);
 });
 

@@ -3,18 +3,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../../support/fast-check.ts";
-import { isNotTaken } from "../../../manager/store/not-taken.ts";
+import { isNotApplied } from "../../../manager/store/not-taken.ts";
 import { Store, type StoreCommit } from "../../../manager/store/store.ts";
 import type { ReadTx, WriteTx } from "../../../manager/store/tx.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { Network, Service, Task } from "../../../proto/gen/objects.ts";
 import { NetworkSpec } from "../../../proto/gen/specs.ts";
 import {
-  type WholeService,
-  type WholeTask,
-  wholeNetwork,
-  wholeService,
-  wholeTask,
+  type NormalizedService,
+  type NormalizedTask,
+  normalizeNetwork,
+  normalizeService,
+  normalizeTask,
 } from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
 import { FakeProposer } from "../../support/fake-proposer.ts";
@@ -28,13 +28,13 @@ function makeStore(): { readonly store: Store; readonly proposer: FakeProposer }
   return { store, proposer };
 }
 
-function service(id: string, name = id): WholeService {
-  const whole = wholeService(Service.create({ id }));
+function service(id: string, name = id): NormalizedService {
+  const whole = normalizeService(Service.create({ id }));
   return { ...whole, spec: { ...whole.spec, name } };
 }
 
-function task(id: string, fields: Partial<Task> = {}): WholeTask {
-  return wholeTask(Task.create({ id, serviceId: "s1", slot: 1, ...fields }));
+function task(id: string, fields: Partial<Task> = {}): NormalizedTask {
+  return normalizeTask(Task.create({ id, serviceId: "s1", slot: 1, ...fields }));
 }
 
 function rename(tx: WriteTx, change: { readonly id: string; readonly to: string }): void {
@@ -75,7 +75,7 @@ test("indexes follow every change", async () => {
     tx.tasks.create(task("t1"));
     tx.tasks.create(task("t2", { slot: 2, nodeId: "n1" }));
   });
-  const ids = (tasks: readonly WholeTask[]): string[] => tasks.map(({ id }) => id).sort();
+  const ids = (tasks: readonly NormalizedTask[]): string[] => tasks.map(({ id }) => id).sort();
   const view = store.view();
   assert.deepEqual(ids(view.tasks.byService("s1")), ["t1", "t2"]);
   assert.deepEqual(ids(view.tasks.byNode("n1")), ["t2"]);
@@ -155,8 +155,8 @@ test("a transaction is at most 200 objects and 1.5 MiB", async () => {
   await assert.rejects(large, (error) => isSwarmError(error, "InvalidArgument"));
   assert.equal(proposer.log.length, 0);
   await store.update((tx) => {
-    const spec = wholeTask(Task.create()).spec;
-    const long = (id: string): WholeTask => ({
+    const spec = normalizeTask(Task.create()).spec;
+    const long = (id: string): NormalizedTask => ({
       ...task(id),
       spec: { ...spec, container: { ...spec.container, dir: "x".repeat(500_000) } },
     });
@@ -355,7 +355,7 @@ function play(tx: WriteTx, steps: readonly Action[]): void {
       else rename(tx, { id, to });
     } else if (kind === "network") {
       const key = `n${id}`;
-      const object = wholeNetwork(Network.create({ id: key, spec: NetworkSpec.create({ name: to }) }));
+      const object = normalizeNetwork(Network.create({ id: key, spec: NetworkSpec.create({ name: to }) }));
       if (tx.networks.get(key) === undefined) tx.networks.create(object);
       else if (remove) tx.networks.remove(key);
       else tx.networks.update(object);
@@ -371,7 +371,7 @@ function play(tx: WriteTx, steps: readonly Action[]): void {
 /** Every index must say what a look through all tasks says. */
 function checkIndexes(view: ReadTx): void {
   const all = view.tasks.all();
-  const ids = (tasks: readonly WholeTask[]): string[] => tasks.map(({ id }) => id).sort();
+  const ids = (tasks: readonly NormalizedTask[]): string[] => tasks.map(({ id }) => id).sort();
   for (const key of ["", "s1", "x", "y", "z"]) {
     assert.deepEqual(ids(view.tasks.byNode(key)), ids(all.filter((each) => each.nodeId === key)));
     assert.deepEqual(ids(view.tasks.byService(key)), ids(all.filter((each) => each.serviceId === key)));
@@ -429,7 +429,7 @@ for (const fate of ["dropped", "ambiguous"] as const) {
     assert.equal(first.status, "rejected");
     for (const other of others)
       assert.ok(
-        other.status === "rejected" && isNotTaken(other.reason),
+        other.status === "rejected" && isNotApplied(other.reason),
         "it may be tried again, and s1 is still there",
       );
     assert.notEqual(store.view().services.get("s1"), undefined);

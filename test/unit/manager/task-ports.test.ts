@@ -16,14 +16,14 @@ import {
   UpdateConfig,
   UpdateConfig_Order,
 } from "../../../proto/gen/specs.ts";
-import type { WholeServiceSpec } from "../../../proto/model/objects.ts";
+import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
 import { FakeCluster } from "../../support/fake-cluster.ts";
 import { type Asked, web } from "../../support/network-control.ts";
 
 type Version = Asked & { readonly image?: string; readonly replicas?: number };
 
-function specOf(name: string, { image = "web:1", replicas = 3, ...asked }: Version): WholeServiceSpec {
+function specOf(name: string, { image = "web:1", replicas = 3, ...asked }: Version): NormalizedServiceSpec {
   const spec = web(name, asked);
   return {
     ...spec,

@@ -13,9 +13,9 @@ import {
   UpdateConfig_FailureAction,
   UpdateConfig_Order,
 } from "../../../proto/gen/specs.ts";
-import { type WholeServiceSpec, type WholeTask, wholeServiceSpec } from "../../../proto/model/objects.ts";
-import { TaskState, isEnded, wantsToRun } from "../../../proto/model/task-state.ts";
-import { currentPlan, isPaused, isUnderWay } from "../../../proto/model/update-plan.ts";
+import { type NormalizedServiceSpec, type NormalizedTask, normalizeServiceSpec } from "../../../proto/model/objects.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task-state.ts";
+import { currentPlan, isPaused, isUpdateInProgress } from "../../../proto/model/update-plan.ts";
 import { FakeCluster } from "../../support/fake-cluster.ts";
 
 const NEW = "web:2";
@@ -61,7 +61,7 @@ const anyFate = fc.constantFrom<Fate[]>(
   "never runs",
 );
 
-function withImage(name: string): (spec: WholeServiceSpec) => WholeServiceSpec {
+function withImage(name: string): (spec: NormalizedServiceSpec) => NormalizedServiceSpec {
   return (before) => ({ ...before, task: { ...before.task, container: { ...before.task.container, image: name } } });
 }
 
@@ -69,7 +69,7 @@ function withImage(name: string): (spec: WholeServiceSpec) => WholeServiceSpec {
 function start({ replicas, update, rollback, restart, fates, canary }: Case): FakeCluster {
   const fake = new FakeCluster();
   for (const id of ["n1", "n2", "n3"]) fake.addNode(id);
-  const base = wholeServiceSpec({
+  const base = normalizeServiceSpec({
     ...ServiceSpec.create({ name: "web" }),
     mode: { $case: "replicated", value: { replicas } },
     update,
@@ -84,9 +84,9 @@ function start({ replicas, update, rollback, restart, fates, canary }: Case): Fa
   return fake;
 }
 
-function fateOf(task: WholeTask, fate: Fate, nowMs: number): State | undefined {
+function fateOf(task: NormalizedTask, fate: Fate, nowMs: number): State | undefined {
   const { state } = task.status;
-  if (isEnded(state) || !wantsToRun(task.desiredState)) return undefined;
+  if (isTerminal(state) || !wantsToRun(task.desiredState)) return undefined;
   const ranMs = state === TaskState.RUNNING ? nowMs - task.runningAtMs : -1;
   switch (fate) {
     case "runs":
@@ -111,7 +111,11 @@ function play(fake: FakeCluster, beforeRun: (run: number) => void = () => undefi
     beforeRun(run);
     if (fake.run() || fake.step()) continue;
     const { updateStatus } = fake.service("s1");
-    if (updateStatus !== undefined && updateStatus.state !== UpdateStatus_State.UNKNOWN && !isUnderWay(updateStatus))
+    if (
+      updateStatus !== undefined &&
+      updateStatus.state !== UpdateStatus_State.UNKNOWN &&
+      !isUpdateInProgress(updateStatus)
+    )
       return;
     fake.nowMs += 500;
   }

@@ -12,9 +12,9 @@ import {
   UpdateConfig_Order,
 } from "../../../proto/gen/specs.ts";
 import { LOST_CONTAINER } from "../../../proto/model/lost-container.ts";
-import { type WholeServiceSpec, type WholeTask, wholeServiceSpec } from "../../../proto/model/objects.ts";
+import { type NormalizedServiceSpec, type NormalizedTask, normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { pullingMessage } from "../../../proto/model/pulling.ts";
-import { TaskState, isEnded, wantsToRun } from "../../../proto/model/task-state.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task-state.ts";
 import { FakeCluster } from "../../support/fake-cluster.ts";
 
 const { START_FIRST } = UpdateConfig_Order;
@@ -32,7 +32,7 @@ interface Asked {
 function web({ replicas = 4, nodes = 3, update = {}, rollback = {}, restart }: Asked = {}): FakeCluster {
   const fake = new FakeCluster();
   for (let node = 1; node <= nodes; node += 1) fake.addNode(`n${node}`);
-  const base = wholeServiceSpec({
+  const base = normalizeServiceSpec({
     ...ServiceSpec.create({ name: "web" }),
     mode: { $case: "replicated", value: { replicas } },
     update: { ...UpdateConfig.create(), monitorMs: 0, ...update },
@@ -44,7 +44,7 @@ function web({ replicas = 4, nodes = 3, update = {}, rollback = {}, restart }: A
   return fake;
 }
 
-function image(name: string): (spec: WholeServiceSpec) => WholeServiceSpec {
+function image(name: string): (spec: NormalizedServiceSpec) => NormalizedServiceSpec {
   return (before) => ({ ...before, task: { ...before.task, container: { ...before.task.container, image: name } } });
 }
 
@@ -54,7 +54,7 @@ function status(fake: FakeCluster): UpdateStatus {
   return updateStatus;
 }
 
-function imageOf(task: WholeTask): string {
+function imageOf(task: NormalizedTask): string {
   return task.spec.container.image;
 }
 
@@ -66,7 +66,7 @@ function images(fake: FakeCluster): readonly string[] {
 function play(fake: FakeCluster, bad: string): void {
   for (let round = 0; round < 500; round += 1) {
     for (const task of fake.wanted("s1"))
-      if (imageOf(task) === bad && task.status.state >= TaskState.ASSIGNED && !isEnded(task.status.state))
+      if (imageOf(task) === bad && task.status.state >= TaskState.ASSIGNED && !isTerminal(task.status.state))
         fake.report(task, TaskState.REJECTED, `No such image: ${bad}`);
     if (!fake.run() && !fake.step()) return;
   }
@@ -300,7 +300,7 @@ test("a rollback of a start-first update drops the successor and keeps the task 
 
 test("an update that finds no room beside the old tasks goes on in their place when it is told to stop first", () => {
   const fake = web({ replicas: 3, update: { order: START_FIRST, parallelism: 2 } });
-  const full = (spec: WholeServiceSpec): WholeServiceSpec => {
+  const full = (spec: NormalizedServiceSpec): NormalizedServiceSpec => {
     const { task } = image("web:2")(spec);
     return { ...spec, task: { ...task, reservations: { ...task.reservations, nanoCpus: 5e9 } } };
   };

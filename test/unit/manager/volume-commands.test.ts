@@ -15,7 +15,7 @@ import type { Filter } from "../../../proto/gen/control.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { ForgetVolumeRequest, UseVolumeRequest, type VolumeHomeResponse } from "../../../proto/gen/volumes.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import { addService, addTask } from "../../support/cluster-state.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 import { copiesOf, mounting, putCopy, volumeStore } from "../../support/volume-state.ts";
@@ -121,7 +121,7 @@ const streams: TaskStreams = {
 async function list(store: Store, ...filters: readonly Filter[]): Promise<readonly string[]> {
   const deps = { store, streams, clock: new ManualClock() };
   const { signal } = new AbortController();
-  const { volumes, warnings } = await gather(listClusterVolumes(deps, { filters, sizes: true }, signal));
+  const { volumes, warnings } = await collectPages(listClusterVolumes(deps, { filters, sizes: true }, signal));
   const rows = volumes.map((row) => [row.name, row.hostname, row.sizeBytes ?? "?", ...row.users, row.status].join(" "));
   return filters.length === 0 ? [...rows, ...warnings.map((warning) => warning.replace(/:.*/, ""))] : rows;
 }

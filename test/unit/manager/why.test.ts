@@ -4,22 +4,22 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { planService } from "../../../manager/control/plan.ts";
 import { why } from "../../../manager/control/why.ts";
-import { rehearse } from "../../../manager/rehearsal.ts";
+import { simulateService } from "../../../manager/rehearsal.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
 import { type PlanServiceResponse, PlannedTask_Action, type WhyResponse } from "../../../proto/gen/control.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { NodeSpec_Availability, Placement, Resources, ServiceSpec } from "../../../proto/gen/specs.ts";
-import { type WholeServiceSpec, wholeServiceSpec } from "../../../proto/model/objects.ts";
+import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { FakeCluster } from "../../support/fake-cluster.ts";
 
 const CONTEXT: CallContext = { caller: { kind: "local" }, signal: new AbortController().signal };
 
-function spec(placement: Partial<Placement> = {}, replicas = 1): WholeServiceSpec {
-  const base = wholeServiceSpec(ServiceSpec.create({ name: "web" }));
+function spec(placement: Partial<Placement> = {}, replicas = 1): NormalizedServiceSpec {
+  const base = normalizeServiceSpec(ServiceSpec.create({ name: "web" }));
   const container = { ...base.task.container, image: "web:1" };
   return {
     ...base,
@@ -138,14 +138,15 @@ test("a task that waits says for what: its delay, the task before it, a node tha
   await assert.rejects(ask(fake, "nobody"), { code: "NotFound", message: "service or task nobody not found" });
 });
 
-async function plan(fake: FakeCluster, id: string, wanted: WholeServiceSpec): Promise<PlanServiceResponse> {
+async function plan(fake: FakeCluster, id: string, wanted: NormalizedServiceSpec): Promise<PlanServiceResponse> {
   const random = seededRandom(5);
   const clock = { ...systemClock, now: () => fake.nowMs };
   return planService(
     {
       store: fake.store,
       random,
-      playOut: (service, signal) => rehearse({ view: fake.view, clock, random, logger: silentLogger }, service, signal),
+      playOut: (service, signal) =>
+        simulateService({ view: fake.view, clock, random, logger: silentLogger }, service, signal),
     },
     { id, spec: wanted },
     CONTEXT,

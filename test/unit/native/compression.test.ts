@@ -5,7 +5,7 @@ import { spawnSync } from "node:child_process";
 import { test } from "node:test";
 import { gzipSync, zstdCompressSync } from "node:zlib";
 import { decompress } from "../../../native/archive/compression.ts";
-import { byProgram } from "../../../native/archive/outside-decompressor.ts";
+import { decompressExternally } from "../../../native/archive/outside-decompressor.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 
 const NOISE = Buffer.from(Array.from({ length: 5_000 }, (_, index) => (index * index * 31) % 251));
@@ -71,7 +71,7 @@ for (const program of ["xz", "bzip2"] as const) {
 
   test(`a machine without ${program} is told which package has it`, async () => {
     await assert.rejects(
-      all(byProgram(pieces(WHOLE, 1_000), program, "/nowhere")),
+      all(decompressExternally(pieces(WHOLE, 1_000), program, "/nowhere")),
       (error) =>
         isSwarmError(error, "FailedPrecondition") && /install the package (?:xz-utils|bzip2),/.test(error.message),
     );

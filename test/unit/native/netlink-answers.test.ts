@@ -8,7 +8,7 @@ import {
   NETLINK_NETFILTER,
   NETLINK_ROUTE,
   NETLINK_SOCK_DIAG,
-  NetlinkAnswers,
+  NetlinkReplies,
 } from "../../../native/network/netlink-answers.ts";
 import type { ReceivedMessage } from "../../../native/network/netlink-bytes.ts";
 
@@ -21,9 +21,9 @@ function message(type: number, change: Partial<ReceivedMessage> = {}): ReceivedM
   return { type, flags: 0, sequence: 7, payload: Buffer.alloc(4), ...change };
 }
 
-function asking({ protocol = NETLINK_ROUTE, type = 18 } = {}): NetlinkAnswers {
+function asking({ protocol = NETLINK_ROUTE, type = 18 } = {}): NetlinkReplies {
   const asked = { type, flags: 0x300, header: Buffer.alloc(16), attributes: [] };
-  return new NetlinkAnswers({ protocol, waiting: new Map([[7, asked]]), first: 7 });
+  return new NetlinkReplies({ protocol, waiting: new Map([[7, asked]]), first: 7 });
 }
 
 test("a list that changed meanwhile is not whole, also when only its end says so", () => {

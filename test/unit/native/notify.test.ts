@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { sendNotice } from "../../../native/notify.ts";
+import { sdNotify } from "../../../native/notify.ts";
 import { NotifySocket } from "../../support/notify-socket.ts";
 
 /** More than any kernel keeps for a reader that does not read. */
@@ -25,7 +25,7 @@ test("a message arrives at a socket by its path, and at one that has no file", (
     for (const name of [join(folder, "notify"), `@tsswarm-test-${process.pid}`]) {
       const reader = new NotifySocket(name);
       try {
-        assert.equal(sendNotice(name, "READY=1\nSTATUS=ü"), true);
+        assert.equal(sdNotify(name, "READY=1\nSTATUS=ü"), true);
         assert.equal(reader.read(), "READY=1\nSTATUS=ü");
         assert.equal(reader.read(), undefined);
       } finally {
@@ -41,7 +41,7 @@ test("a reader that does not read holds nobody up: messages are dropped, and the
     const reader = new NotifySocket(name);
     try {
       let sent = 0;
-      while (sent < MESSAGES_MAX && sendNotice(name, "WATCHDOG=1")) sent += 1;
+      while (sent < MESSAGES_MAX && sdNotify(name, "WATCHDOG=1")) sent += 1;
       assert.ok(sent > 0 && sent < MESSAGES_MAX, `${sent} messages were taken`);
     } finally {
       reader.close();
@@ -50,10 +50,7 @@ test("a reader that does not read holds nobody up: messages are dropped, and the
 });
 
 test("a socket that is not there, or can be none, is refused by its name", () => {
-  assert.throws(
-    () => sendNotice("/nowhere/notify", "READY=1"),
-    /cannot send to the socket \/nowhere\/notify: .*ENOENT/,
-  );
+  assert.throws(() => sdNotify("/nowhere/notify", "READY=1"), /cannot send to the socket \/nowhere\/notify: .*ENOENT/);
   for (const name of ["vsock:2:1", "notify", "@", `/${"x".repeat(107)}`, `@${"x".repeat(108)}`])
-    assert.throws(() => sendNotice(name, "READY=1"), { code: "InvalidArgument", message: /invalid unix socket/ });
+    assert.throws(() => sdNotify(name, "READY=1"), { code: "InvalidArgument", message: /invalid unix socket/ });
 });

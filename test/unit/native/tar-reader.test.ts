@@ -7,7 +7,14 @@ import { writeTar } from "../../../deploy/demo-image/tar-writer.ts";
 import { TAR_LIMITS, type TarEntry, type TarLimits } from "../../../native/archive/tar-entry.ts";
 import { TarReader } from "../../../native/archive/tar-reader.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
-import { memberBlocks, padded, paxRecord, sealed, tarHeader, type TarMember } from "../../../proto/base/tar-blocks.ts";
+import {
+  memberBlocks,
+  padToBlock,
+  paxRecord,
+  withChecksum,
+  tarHeader,
+  type TarMember,
+} from "../../../proto/base/tar-blocks.ts";
 
 interface Found {
   readonly entry: TarEntry;
@@ -125,7 +132,7 @@ test("an extended header gives names, ids, times, sizes and attributes, all as b
   const sized = Buffer.concat([
     ...memberBlocks({ path: "PaxHeader", type: "x", data: paxRecord("size", Buffer.from("3")) }),
     tarHeader({ path: "big", size: 0 }),
-    padded(Buffer.from("xyz")),
+    padToBlock(Buffer.from("xyz")),
     END,
   ]);
   assert.equal(read(sized)[0]?.content, "xyz");
@@ -163,9 +170,9 @@ test("GNU long names and links, old directories and the ustar prefix are underst
     ...memberBlocks({ path: "././@LongLink", type: "K", data: Buffer.from(`${long}2\0`) }),
     ...memberBlocks({ path: "cut", type: "2", linkPath: "cut" }),
     ...memberBlocks({ path: "label", type: "V" }),
-    sealed(old),
-    sealed(prefixed),
-    sealed(gnu),
+    withChecksum(old),
+    withChecksum(prefixed),
+    withChecksum(gnu),
     END,
   ]);
   assert.deepEqual(
@@ -185,7 +192,7 @@ test("numbers in base 256 are read, also negative ones", () => {
   block[108] = 0x80;
   block.writeUInt32BE(3_000_000_000, 112);
   block.fill(0xff, 136, 148);
-  const found = read(Buffer.concat([sealed(block), END]));
+  const found = read(Buffer.concat([withChecksum(block), END]));
   assert.equal(found[0]?.entry.uid, 3_000_000_000);
   assert.equal(found[0].entry.mtimeNs, -1_000_000_000n);
 });
@@ -201,8 +208,8 @@ test("sparse files of all four forms come out with their holes", () => {
   oldForm.write("00000004064", 483, "latin1");
   const map = Buffer.from("2\n1000\n5\n2000\n5\n");
   const archive = Buffer.concat([
-    sealed(oldForm),
-    padded(data),
+    withChecksum(oldForm),
+    padToBlock(data),
     ...memberBlocks({
       path: "0.0",
       data,
@@ -210,7 +217,7 @@ test("sparse files of all four forms come out with their holes", () => {
     }),
     ...memberBlocks({
       path: "1.0",
-      data: Buffer.concat([padded(map), data]),
+      data: Buffer.concat([padToBlock(map), data]),
       pax: {
         "GNU.sparse.major": "1",
         "GNU.sparse.minor": "0",
@@ -274,7 +281,7 @@ test("damaged headers are refused, saying what is wrong and where", () => {
   const bad = (change: (block: Buffer) => void): Buffer => {
     const block = tarHeader({ path: "a", size: 0 });
     change(block);
-    return Buffer.concat([...memberBlocks({ path: "first" }), sealed(block), END]);
+    return Buffer.concat([...memberBlocks({ path: "first" }), withChecksum(block), END]);
   };
   const extended = (body: string): Buffer =>
     Buffer.concat([...memberBlocks({ path: "x", type: "x", data: Buffer.from(body) }), END]);
@@ -308,7 +315,7 @@ test("bad maps of sparse files are refused", () => {
     writeTar([{ path: "s", data: Buffer.from("0123456789"), pax: { "GNU.sparse.map": map, "GNU.sparse.size": size } }]);
   const text = (map: string): Buffer =>
     writeTar([
-      { path: "s", data: padded(Buffer.from(map)), pax: { "GNU.sparse.major": "1", "GNU.sparse.realsize": "100" } },
+      { path: "s", data: padToBlock(Buffer.from(map)), pax: { "GNU.sparse.major": "1", "GNU.sparse.realsize": "100" } },
     ]);
   assert.match(refusal(one("50,5,10,5")), /out of order/);
   assert.match(refusal(one("0,5,96,5")), /past the end of the file/);
@@ -357,7 +364,7 @@ test("whatever the bytes, the reader tells entries or throws SwarmError", () => 
         const block = at - (at % 512);
         // With the checksum put right the damage gets past the first check.
         if (reseal && archive.toString("latin1", block + 257, block + 262) === "ustar") {
-          sealed(archive.subarray(block, block + 512));
+          withChecksum(archive.subarray(block, block + 512));
         }
       }
       survive(archive);

@@ -4,8 +4,8 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { FEATURES, FeatureFinder, type Feature, levelForTask, placesOf } from "../../../proto/model/features.ts";
-import { LEVEL, VERSION, levelOfVersion, releaseOf } from "../../../proto/model/levels.ts";
+import { FEATURES, FeatureFinder, type Feature, levelForTask, pathsOf } from "../../../proto/model/features.ts";
+import { LEVEL, VERSION, levelOfVersion, firstReleaseOfLevel } from "../../../proto/model/levels.ts";
 import { RELEASES } from "../../releases/releases.ts";
 import { protoFields } from "../../support/proto-fields.ts";
 
@@ -51,7 +51,7 @@ function below(known: ReadonlySet<string>, message: string, from: readonly strin
 
 function placesAt(isWanted: (level: number) => boolean): ReadonlySet<string> {
   const fields = FEATURES.filter(({ level }) => isWanted(level)).flatMap((feature) => feature.fields);
-  return new Set(fields.flatMap(placesOf).map((steps) => steps.join(".")));
+  return new Set(fields.flatMap(pathsOf).map((steps) => steps.join(".")));
 }
 
 for (const { level, version } of RELEASES)
@@ -71,7 +71,7 @@ for (const { level, version } of RELEASES)
 test("each level but the current one has a release, and each feature a level", () => {
   assert.deepEqual(
     RELEASES.map(({ level, version }) => [level, version]),
-    Array.from({ length: LEVEL - 1 }, (_, index) => [index + 1, releaseOf(index + 1)]),
+    Array.from({ length: LEVEL - 1 }, (_, index) => [index + 1, firstReleaseOfLevel(index + 1)]),
   );
   for (const { level, what } of FEATURES) assert.ok(level > 1 && level <= LEVEL, `the level of ${what}`);
 });

@@ -17,13 +17,13 @@ import type { StreamFrame } from "../../../proto/gen/streams.ts";
 import { createClient } from "../../../proto/rpc/call.ts";
 import type { CallContext, Caller } from "../../../proto/rpc/caller.ts";
 import { type RpcChannel, tlsChannel } from "../../../proto/rpc/channel.ts";
-import { headersFor, originalCaller } from "../../../proto/rpc/forwarded.ts";
+import { callerHeaders, originalCaller } from "../../../proto/rpc/forwarded.ts";
 import type { Client, Handlers } from "../../../proto/rpc/methods.ts";
 import { RpcServer } from "../../../proto/rpc/serve.ts";
-import { callerOf } from "../../../proto/rpc/tls-caller.ts";
+import { tlsCallerOf } from "../../../proto/rpc/tls-caller.ts";
 import { anonymousCredentials, clientCredentials, serverCredentials } from "../../../proto/rpc/tls.ts";
 import { makeClusterCa } from "../../support/cluster-ca.ts";
-import { eventually } from "../../support/eventually.ts";
+import { spinUntil } from "../../support/eventually.ts";
 
 type Door = Client<typeof DispatcherService>;
 
@@ -82,7 +82,7 @@ async function withDoors(body: (ends: Ends) => Promise<void>): Promise<void> {
     neededVolumes: () => Promise.resolve({ names: [] }),
     leave: () => Promise.resolve({}),
   };
-  const server = new RpcServer({ logger: silentLogger, callerOf });
+  const server = new RpcServer({ logger: silentLogger, callerOf: tlsCallerOf });
   server.add(DispatcherService, handlers, ACCESS);
   const port = await server.listenTls(
     "127.0.0.1:0",
@@ -173,7 +173,7 @@ test("who leaves a stream that was passed on ends it at the other end", async ()
   await withDoors(async ({ manager, told }) => {
     for await (const _ of manager.session({ ...request, description: undefined }, { signal, forwardedFor: WORKER }))
       break;
-    await eventually(() => told[0]?.signal.aborted === true);
+    await spinUntil(() => told[0]?.signal.aborted === true);
   });
 });
 
@@ -197,6 +197,6 @@ test("a header that does not say who called is refused", () => {
     plain({ ...WORKER, addr: "x".repeat(8_192) }),
   ])
     assert.throws(() => read(value), { code: "InvalidArgument" }, value);
-  assert.deepEqual(originalCaller(MANAGER, headersFor(WORKER)), { caller: WORKER, forwardedBy: "m1" });
-  assert.deepEqual(originalCaller(MANAGER, headersFor(undefined)), { caller: MANAGER });
+  assert.deepEqual(originalCaller(MANAGER, callerHeaders(WORKER)), { caller: WORKER, forwardedBy: "m1" });
+  assert.deepEqual(originalCaller(MANAGER, callerHeaders(undefined)), { caller: MANAGER });
 });

@@ -3,7 +3,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseDaemonOptions } from "../../../deploy/node/options.ts";
-import { parseAskedResource, parseNodeResources, resourceVariables } from "../../../proto/model/generic-resource.ts";
+import {
+  parseRequestedResource,
+  parseNodeResources,
+  resourceVariables,
+} from "../../../proto/model/generic-resource.ts";
 
 test("a node declares a number or names", () => {
   const declared = [
@@ -27,7 +31,7 @@ test("what cannot be declared or asked for is refused by name", () => {
     [["gpu=a$b"], /is not a valid name/],
   ] as const)
     assert.throws(() => parseNodeResources(texts), { code: "InvalidArgument", message });
-  assert.throws(() => parseAskedResource("gpu=UUID1"), { message: /a service must request a number/ });
+  assert.throws(() => parseRequestedResource("gpu=UUID1"), { message: /a service must request a number/ });
 });
 
 test("a container is told what it was given as docker tells it", () => {

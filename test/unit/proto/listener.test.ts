@@ -11,15 +11,15 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { DispatcherService } from "../../../proto/gen/dispatcher.ts";
-import { UNPROVEN_OF_SOURCE_MAX } from "../../../proto/rpc/listener.ts";
+import { UNAUTHENTICATED_PER_SOURCE_MAX } from "../../../proto/rpc/listener.ts";
 import { createClient } from "../../../proto/rpc/call.ts";
 import { tlsChannel } from "../../../proto/rpc/channel.ts";
 import type { Handlers } from "../../../proto/rpc/methods.ts";
 import { RpcServer, localCaller } from "../../../proto/rpc/serve.ts";
-import { callerOf } from "../../../proto/rpc/tls-caller.ts";
+import { tlsCallerOf } from "../../../proto/rpc/tls-caller.ts";
 import { clientCredentials, serverCredentials } from "../../../proto/rpc/tls.ts";
 import { makeClusterCa } from "../../support/cluster-ca.ts";
-import { eventually } from "../../support/eventually.ts";
+import { spinUntil } from "../../support/eventually.ts";
 
 const HEADERS = { "content-type": "application/grpc", te: "trailers" } as const;
 const worker = ["worker"] as const;
@@ -38,7 +38,7 @@ async function serving(
 ): Promise<void> {
   const ca = await makeClusterCa({ seed: 9 });
   const tls = await ca.certify({ role: "manager", nodeId: "m1" });
-  const server = new RpcServer({ logger: silentLogger, callerOf });
+  const server = new RpcServer({ logger: silentLogger, callerOf: tlsCallerOf });
   const handlers = { heartbeat: () => Promise.resolve({ periodMs: 7 }) } as unknown as Handlers<DispatcherService>;
   const missing = (): never => assert.fail("nobody calls it");
   const all = Object.fromEntries(Object.keys(ACCESS).map((name) => [name, missing]));
@@ -66,7 +66,7 @@ test("closing ends connections whose other end does not", async () => {
     await sleep(50);
     const beforeMs = performance.now();
     await server.close(50);
-    await eventually(() => session.destroyed);
+    await spinUntil(() => session.destroyed);
     // By itself it ends after ten seconds.
     assert.ok(performance.now() - beforeMs < 5_000);
   });
@@ -93,13 +93,13 @@ test("connections on which no node calls give way to new ones, and a node's stay
     await beat();
     const state = channel.client.getChannel().getConnectivityState(false);
     const sockets: Socket[] = [];
-    for (let count = 0; count < UNPROVEN_OF_SOURCE_MAX + 5; count += 1) {
+    for (let count = 0; count < UNAUTHENTICATED_PER_SOURCE_MAX + 5; count += 1) {
       const socket = connect(port, "127.0.0.1");
       socket.on("error", () => undefined).resume();
       await new Promise((resolve) => socket.once("connect", resolve));
       sockets.push(socket);
     }
-    await eventually(() => sockets.filter((socket) => socket.closed).length === 5);
+    await spinUntil(() => sockets.filter((socket) => socket.closed).length === 5);
     assert.ok(
       sockets.slice(0, 5).every((socket) => socket.closed),
       "the oldest ones",

@@ -2,15 +2,15 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { logBounds } from "../../../proto/model/log-driver.ts";
+import { logLimits } from "../../../proto/model/log-driver.ts";
 
 test("who says nothing keeps five files of ten megabytes, and options say otherwise", () => {
-  assert.deepEqual(logBounds({ logDriver: "", logOptions: {} }), { maxBytes: 10_485_760, maxFiles: 5 });
-  assert.deepEqual(logBounds({ logDriver: "local", logOptions: { "max-size": "1m", "max-file": "3" } }), {
+  assert.deepEqual(logLimits({ logDriver: "", logOptions: {} }), { maxBytes: 10_485_760, maxFiles: 5 });
+  assert.deepEqual(logLimits({ logDriver: "local", logOptions: { "max-size": "1m", "max-file": "3" } }), {
     maxBytes: 1_048_576,
     maxFiles: 3,
   });
-  assert.equal(logBounds({ logDriver: "none", logOptions: {} }), undefined);
+  assert.equal(logLimits({ logDriver: "none", logOptions: {} }), undefined);
 });
 
 test("what is not known or not possible is refused with what would be", () => {
@@ -26,5 +26,5 @@ test("what is not known or not possible is refused with what would be", () => {
     ["none", { "max-size": "1m" }, /^log driver none takes no options, but "max-size" was given$/],
   ];
   for (const [logDriver, logOptions, message] of refused)
-    assert.throws(() => logBounds({ logDriver, logOptions }), { code: "InvalidArgument", message });
+    assert.throws(() => logLimits({ logDriver, logOptions }), { code: "InvalidArgument", message });
 });

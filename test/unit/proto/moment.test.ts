@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseMoment, printMoment } from "../../../proto/base/moment.ts";
+import { parseTimestamp, printTimestamp } from "../../../proto/base/moment.ts";
 
 /** Nothing waits in here, so no other test sees the zone. */
 function check(zone: string, now: string, cases: Readonly<Record<string, string>>): void {
@@ -10,7 +10,7 @@ function check(zone: string, now: string, cases: Readonly<Record<string, string>
   process.env["TZ"] = zone;
   try {
     for (const [text, wanted] of Object.entries(cases))
-      assert.equal(printMoment(parseMoment(text, { name: "at", nowMs: Date.parse(now) })), wanted, text);
+      assert.equal(printTimestamp(parseTimestamp(text, { name: "at", nowMs: Date.parse(now) })), wanted, text);
   } finally {
     if (before === undefined) delete process.env["TZ"];
     else process.env["TZ"] = before;
@@ -56,5 +56,5 @@ test("times that a day has twice or not at all are the last that the clock showe
 
 test("what is no moment is refused by the name of its flag", () => {
   for (const text of ["", "-", "24:00", "3:1", "yesterday noon", "2026-02-30", "2026-01-02T25:00", "9".repeat(20)])
-    assert.throws(() => parseMoment(text, { name: "at", nowMs: 0 }), /invalid value for "at"/, text);
+    assert.throws(() => parseTimestamp(text, { name: "at", nowMs: 0 }), /invalid value for "at"/, text);
 });

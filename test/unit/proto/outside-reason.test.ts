@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Capsule, CapsuleCheck } from "../../../proto/gen/streams.ts";
-import { archivedCapsule, offerCapsule } from "../../../proto/model/capsules.ts";
-import { outsideReason } from "../../../proto/model/outside-reason.ts";
+import { capsuleFromRecord, offerCapsule } from "../../../proto/model/capsules.ts";
+import { redactReason } from "../../../proto/model/outside-reason.ts";
 import { MemoryArchive } from "../../support/memory-archive.ts";
 
 test("a reason keeps the program and the device, without arguments and login", () => {
@@ -16,7 +16,7 @@ test("a reason keeps the program and the device, without arguments and login", (
     ['exec: "KEY=pw": executable file not found in $PATH', 'exec: "KEY ...": cannot be run'],
     ["mounting //me:p@w@nas/share: invalid argument", "mounting //nas/share: invalid argument"],
   ] as const)
-    assert.equal(outsideReason(reason), told);
+    assert.equal(redactReason(reason), told);
 });
 
 test("so does a capsule whose health check could not be run", () => {
@@ -27,6 +27,6 @@ test("so does a capsule whose health check could not be run", () => {
     nodeName: "",
     capsule: { ...Capsule.create({ error }), checks: [CapsuleCheck.create({ output: error })] },
   });
-  const kept = JSON.stringify(archive.records.map(archivedCapsule));
+  const kept = JSON.stringify(archive.records.map(capsuleFromRecord));
   assert.deepEqual(kept.match(/ping|hunter2/g), ["ping", "ping", "ping"]);
 });

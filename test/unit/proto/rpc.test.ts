@@ -20,7 +20,7 @@ import { BULK_BLOBS } from "../../../proto/rpc/bulk-blobs.ts";
 import { createClient } from "../../../proto/rpc/call.ts";
 import { unixChannel } from "../../../proto/rpc/channel.ts";
 import type { Client, Handlers } from "../../../proto/rpc/methods.ts";
-import { connectionText } from "../../../proto/rpc/connection-text.ts";
+import { describeConnectionError } from "../../../proto/rpc/connection-text.ts";
 import { RpcServer, localCaller } from "../../../proto/rpc/serve.ts";
 
 type DispatcherHandlers = Handlers<typeof DispatcherService>;
@@ -258,14 +258,20 @@ test("a missing socket is a sentence that names it", async () => {
 
 test("why a connection did not come to be is said in plain words", () => {
   const wrapped = (text: string): string =>
-    connectionText(`No connection established. Last error: Error: connect ${text}. Resolution note: `);
+    describeConnectionError(`No connection established. Last error: Error: connect ${text}. Resolution note: `);
   assert.equal(wrapped("ECONNREFUSED 10.0.0.1:2377"), "connection refused");
   assert.equal(wrapped("EHOSTUNREACH 10.0.0.1:2377"), "no route to host");
   assert.equal(wrapped("EACCES /run/x.sock"), "connect EACCES /run/x.sock");
-  assert.equal(connectionText("Deadline exceeded after 5.003s,waiting for name resolution"), "name resolution failed");
-  assert.equal(connectionText("Name resolution failed for target dns:x"), "name resolution failed");
-  assert.equal(connectionText("Deadline exceeded after 2.001s,remote_addr=10.0.0.1:2377"), "waited for 2.001 s");
-  assert.equal(connectionText("the manager is stopping"), "the manager is stopping");
+  assert.equal(
+    describeConnectionError("Deadline exceeded after 5.003s,waiting for name resolution"),
+    "name resolution failed",
+  );
+  assert.equal(describeConnectionError("Name resolution failed for target dns:x"), "name resolution failed");
+  assert.equal(
+    describeConnectionError("Deadline exceeded after 2.001s,remote_addr=10.0.0.1:2377"),
+    "waited for 2.001 s",
+  );
+  assert.equal(describeConnectionError("the manager is stopping"), "the manager is stopping");
 });
 
 test("pieces of images that are written by hand are read as the generated code's", () => {

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { imageDigestOf, imageText, imageTitle } from "../../../proto/model/service-image.ts";
+import { imageDigestOf, imageWithDigest, shortImageName } from "../../../proto/model/service-image.ts";
 
 const DIGEST = `sha256:${"ab".repeat(32)}`;
 
@@ -18,6 +18,6 @@ test("an image is its name and its digest; tables have the tag alone", () => {
   ];
   for (const [image, imageDigest, digest, text, title] of cases) {
     const spec = { image, imageDigest };
-    assert.deepEqual([imageDigestOf(spec), imageText(spec), imageTitle(spec)], [digest, text, title]);
+    assert.deepEqual([imageDigestOf(spec), imageWithDigest(spec), shortImageName(spec)], [digest, text, title]);
   }
 });

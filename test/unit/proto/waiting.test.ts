@@ -2,14 +2,14 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { abortable, aborted, childOf, withDeadline } from "../../../proto/base/abort.ts";
+import { abortable, aborted, childSignal, withDeadline } from "../../../proto/base/abort.ts";
 import { AssertionError } from "../../../proto/base/assert.ts";
 import { Backoff } from "../../../proto/base/backoff.ts";
 import { Group } from "../../../proto/base/group.ts";
-import { Notice } from "../../../proto/base/notice.ts";
+import { Notifier } from "../../../proto/base/notice.ts";
 import { Queue } from "../../../proto/base/queue.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
-import { Slots } from "../../../proto/base/slots.ts";
+import { Semaphore } from "../../../proto/base/slots.ts";
 import { ManualClock, settled } from "../../support/manual-clock.ts";
 
 const live = new AbortController().signal;
@@ -43,7 +43,7 @@ test("a stopped group ends without an error, unless an assertion failed", async 
 });
 
 test("several notices before a wait count as one", async () => {
-  const notice = new Notice();
+  const notice = new Notifier();
   notice.raise();
   notice.raise();
   await notice.wait(live);
@@ -88,7 +88,7 @@ test("a queue that ends with an error throws it after what is left", async () =>
 });
 
 test("slots bound what goes on at once, keep the order, and let go of who gives up", async () => {
-  const slots = new Slots(2);
+  const slots = new Semaphore(2);
   const order: number[] = [];
   const gates = [0, 1, 2, 3].map(() => Promise.withResolvers<undefined>());
   const abort = new AbortController();
@@ -126,7 +126,7 @@ test("a deadline breaks off with its name, and leaves no timer when the work is 
 
 test("a child aborts with its parent or alone, and a released one no more with its parent", () => {
   const parent = new AbortController();
-  const [alone, released, child] = [childOf(parent.signal), childOf(parent.signal), childOf(parent.signal)];
+  const [alone, released, child] = [childSignal(parent.signal), childSignal(parent.signal), childSignal(parent.signal)];
   alone.abort(new Error("alone"));
   released.release();
   assert.equal(parent.signal.aborted, false);

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CapsuleFolder } from "../../../agent/task/capsules.ts";
+import { CapsuleStore } from "../../../agent/task/capsules.ts";
 import { readHealth } from "../../../agent/container/health-file.ts";
 import { readRecord } from "../../../agent/container/record.ts";
 import { readIdentity } from "../../../agent/identity-files.ts";
@@ -16,7 +16,7 @@ import { readLogs } from "../../../native/index.ts";
 import { containerIdOf } from "../../../proto/base/container-id.ts";
 import { silentLogger as logger } from "../../../proto/base/log.ts";
 import type { Capsule } from "../../../proto/gen/streams.ts";
-import type { WholeTask } from "../../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
 import { stateOf } from "../../releases/fixture.ts";
 import { RELEASES } from "../../releases/releases.ts";
@@ -26,7 +26,7 @@ const never = new AbortController().signal;
 const clock = new ManualClock();
 
 /** The one that was told to run, and the one that failed. */
-async function tasksIn(state: string): Promise<{ readonly web: WholeTask; readonly once: WholeTask }> {
+async function tasksIn(state: string): Promise<{ readonly web: NormalizedTask; readonly once: NormalizedTask }> {
   const tasks = await new Journal({ dir: `${state}/agent/journal`, logger }).load();
   const [once, web] = ["once", "web"].map((name) => tasks.find(({ serviceName }) => serviceName === name));
   assert.ok(web !== undefined && once !== undefined);
@@ -95,7 +95,7 @@ for (const { commit: release, level } of RELEASES) {
     const dir = `${await stateOf(t, release)}/capsules`;
     const found: Capsule[] = [];
     const wanted = { service: "once", task: "", withLog: true };
-    for await (const capsule of new CapsuleFolder({ dir, clock, logger }).read(wanted)) found.push(capsule);
+    for await (const capsule of new CapsuleStore({ dir, clock, logger }).read(wanted)) found.push(capsule);
     const [capsule] = found;
     assert.deepEqual([found.length, capsule?.taskName, capsule?.exitCode], [1, "once.1", 3]);
     assert.equal(Buffer.from(capsule?.log[0]?.data ?? []).toString(), "no luck");

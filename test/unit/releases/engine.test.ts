@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { CacheRecords } from "../../../agent/build/cache/records.ts";
 import { EventFiles } from "../../../agent/engine/event-files.ts";
-import { hasRestartRule, readRecords } from "../../../agent/engine/kept/records.ts";
+import { hasRestartPolicy, readRecords } from "../../../agent/engine/kept/records.ts";
 import { ImageStore } from "../../../agent/index.ts";
 import { Records } from "../../../agent/network/machine/records.ts";
 import { claimStateLevel } from "../../../deploy/node/state-level.ts";
@@ -32,9 +32,9 @@ for (const { commit: release } of RELEASES.filter(({ level }) => level >= 2)) {
     const all = readdirSync(`${state}/engine`).map((id) => readRecords(join(state, "engine", id)));
     const [tool, ended] = ["tool", "ended"].map((name) => all.find((records) => records?.stored.name === name));
     assert.ok(all.length === 2 && tool !== undefined && ended !== undefined);
-    assert.deepEqual([tool.state.isRunning, hasRestartRule(tool.stored)], [true, true]);
+    assert.deepEqual([tool.state.isRunning, hasRestartPolicy(tool.stored)], [true, true]);
     assert.deepEqual(Object.values(tool.stored.networkNames).sort(), ["near", "open"]);
-    assert.deepEqual([ended.state.isRunning, ended.state.exitCode, hasRestartRule(ended.stored)], [false, 4, false]);
+    assert.deepEqual([ended.state.isRunning, ended.state.exitCode, hasRestartPolicy(ended.stored)], [false, 4, false]);
     assert.partialDeepStrictEqual(new Records({ dir: `${state}/networks`, logger }).read(), [
       { spec: { name: "near", labels: { kind: "kept" } }, ipam: [{ subnet: "10.60.0.0/24", gateway: "10.60.0.1" }] },
     ]);

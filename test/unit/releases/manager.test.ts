@@ -11,9 +11,9 @@ import { Store } from "../../../manager/store/store.ts";
 import { FileKind } from "../../../proto/gen/files.ts";
 import { PortConfig_PublishMode, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { DeploymentState } from "../../../proto/model/stack.ts";
-import { levelOfStored, unstamped } from "../../../proto/model/stored-changes.ts";
+import { levelOfStored, stripLevelStamp } from "../../../proto/model/stored-changes.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import { PASSPHRASE, backupOf, managerDiskOf, stateOf } from "../../releases/fixture.ts";
 import { RELEASES } from "../../releases/releases.ts";
 import { LOCAL, type Machine, ManagerGroup, never } from "../../support/manager-group.ts";
@@ -22,7 +22,7 @@ import type { SimDisk } from "../../support/sim-disk.ts";
 async function checkContents(group: ManagerGroup, level: number): Promise<void> {
   const { control } = group.leader();
   const noFilters = { filters: [] };
-  const { services } = await group.settle(gather(control.listServices(noFilters, LOCAL)));
+  const { services } = await group.settle(collectPages(control.listServices(noFilters, LOCAL)));
   const names = level === 1 ? ["once", "web", "yearly"] : ["db", "once", "shop_idle", "web", "yearly"];
   assert.deepEqual(services.map(({ service }) => service?.spec?.name).sort(), names);
   const web = await group.settle(control.getService({ ref: "web" }, LOCAL));
@@ -44,13 +44,13 @@ async function checkContents(group: ManagerGroup, level: number): Promise<void> 
   assert.equal(mode?.$case === "replicatedJob" ? mode.value.schedule?.expression : mode?.$case, "@yearly");
   const { network: app } = await group.settle(control.getNetwork({ ref: "app" }, LOCAL));
   assert.deepEqual([app?.spec?.labels, networks?.map(({ target }) => target)], [{ kind: "kept" }, [app?.id]]);
-  const { nodes } = await group.settle(gather(control.listNodes(noFilters, LOCAL)));
+  const { nodes } = await group.settle(collectPages(control.listNodes(noFilters, LOCAL)));
   const labels = nodes.map(({ description, spec }) => [description?.hostname, spec?.labels] as const);
   assert.deepEqual(Object.fromEntries(labels.filter(([hostname]) => hostname !== "")), {
     m1: {},
     w1: { disk: "fast" },
   });
-  const { tasks } = await group.settle(gather(control.listTasks(noFilters, LOCAL)));
+  const { tasks } = await group.settle(collectPages(control.listTasks(noFilters, LOCAL)));
   const failed = tasks.find(({ serviceName }) => serviceName === "once");
   assert.deepEqual([failed?.status?.state, failed?.status?.container?.exitCode], [TaskState.FAILED, 3]);
   assert.equal(tasks.filter(({ serviceName }) => serviceName === "web").length, 2);
@@ -75,7 +75,7 @@ async function checkLevel2(group: ManagerGroup, { hasSecrets }: { readonly hasSe
   if (!hasSecrets) return;
   const { webhooks } = await group.settle(control.listWebhooks({}, LOCAL));
   assert.partialDeepStrictEqual(webhooks, [{ origin: "http://10.77.0.1:9", events: ["disk"] }]);
-  const { credentials } = await group.settle(gather(control.listRegistryLogins({ filters: [] }, LOCAL)));
+  const { credentials } = await group.settle(collectPages(control.listRegistryLogins({ filters: [] }, LOCAL)));
   assert.partialDeepStrictEqual(credentials, [{ spec: { registry: "10.77.0.1:5000", username: "ann" } }]);
 }
 
@@ -153,6 +153,6 @@ for (const { commit: release, level } of RELEASES) {
     // The stamp names the version that wrote it.
     const saved = Buffer.concat([...store.save()]);
     assert.deepEqual([levelOfStored(state), levelOfStored(saved)], [level, level]);
-    assert.ok(Buffer.from(unstamped(saved)).equals(unstamped(state)));
+    assert.ok(Buffer.from(stripLevelStamp(saved)).equals(stripLevelStamp(state)));
   });
 }

@@ -9,12 +9,12 @@ import { Stat } from "../../../../proto/gen/buildkit.ts";
 import { type BuildJob, isRemoteContext } from "../../../../proto/model/build-job.ts";
 import type { Context } from "../../context.ts";
 import { readBounded, readInput } from "../../small-files.ts";
-import { type Folder, folderAt } from "./walk.ts";
+import { type DirectoryLister, directoryLister } from "./walk.ts";
 
 export interface Sources {
   /** Frontend options that tell the daemon which sources to request. */
   readonly options: Readonly<Record<string, string>>;
-  readonly folders: ReadonlyMap<string, Folder>;
+  readonly folders: ReadonlyMap<string, DirectoryLister>;
   readonly archive: AsyncIterable<Buffer> | undefined;
   /** Lets the daemon reuse files that it received from this context earlier. */
   readonly sharedKey: string;
@@ -31,12 +31,12 @@ export async function openSources(context: Context, job: BuildJob): Promise<Sour
   const { file = "" } = job;
   if (job.context === "-" && file === "-") throw invalid("can't use stdin for both build context and dockerfile");
   const options: Record<string, string> = {};
-  const folders = new Map<string, Folder>();
+  const folders = new Map<string, DirectoryLister>();
   const input = job.context === "-" ? await sniffed(addAbortSignal(context.signal, context.stdin)) : undefined;
   const archive = input?.isArchive === true ? input.pieces : undefined;
   if (archive !== undefined) options["context"] = "http://buildkit-session/stdin";
   else if (isRemoteContext(job.context)) options["context"] = job.context;
-  else folders.set("context", input === undefined ? localFolder(job.context) : inMemory([]));
+  else folders.set("context", input === undefined ? localDirectory(job.context) : inMemory([]));
 
   let files: Files = [];
   if (input?.isArchive === false) {
@@ -44,7 +44,7 @@ export async function openSources(context: Context, job: BuildJob): Promise<Sour
     files = [["Dockerfile", await readInput(input.pieces)]];
   } else if (job.dockerfileText !== undefined) files = [["Dockerfile", Buffer.from(job.dockerfileText)]];
   else if (file === "-") files = [["Dockerfile", await readInput(addAbortSignal(context.signal, context.stdin))]];
-  else if (folders.has("context") || isAbsolute(file)) files = withIgnoreFile(file || usualDockerfile(job.context));
+  else if (folders.has("context") || isAbsolute(file)) files = withIgnoreFile(file || defaultDockerfile(job.context));
   options["filename"] = files[0]?.[0] ?? (file || "Dockerfile");
   if (files.length > 0) options["dockerfilekey"] = "dockerfile";
   folders.set("dockerfile", inMemory(files));
@@ -52,7 +52,7 @@ export async function openSources(context: Context, job: BuildJob): Promise<Sour
   for (const [name, place] of Object.entries(job.contexts)) {
     const key = `named-${hashOf(place)}`;
     options[`context:${name}`] = isRemoteContext(place) ? place : `local:${key}`;
-    if (!isRemoteContext(place)) folders.set(key, localFolder(place));
+    if (!isRemoteContext(place)) folders.set(key, localDirectory(place));
   }
   return { options, folders, archive, sharedKey: hashOf(job.context) };
 }
@@ -63,15 +63,15 @@ function hashOf(path: string): string {
     .digest("hex");
 }
 
-function localFolder(path: string): Folder {
+function localDirectory(path: string): DirectoryLister {
   const found = statSync(path, { throwIfNoEntry: false });
-  if (found?.isDirectory() === true) return folderAt(realpathSync(path));
+  if (found?.isDirectory() === true) return directoryLister(realpathSync(path));
   const why =
     found === undefined ? "not found" : 'is not a directory: use -f for a Dockerfile, or "- < FILE" for an archive';
   throw invalid(`unable to prepare context: path ${JSON.stringify(path)} ${why}`);
 }
 
-function usualDockerfile(folder: string): string {
+function defaultDockerfile(folder: string): string {
   const found = ["Dockerfile", "dockerfile"].map((name) => join(folder, name)).find((path) => existsSync(path));
   if (found !== undefined) return found;
   throw invalid(
@@ -85,7 +85,7 @@ function withIgnoreFile(path: string): Files {
   return [path, ...(existsSync(ignoreFile) ? [ignoreFile] : [])].map((each) => [basename(each), readBounded(each)]);
 }
 
-function inMemory(files: Files): Folder {
+function inMemory(files: Files): DirectoryLister {
   // The daemon may reuse a cached file that has the same size and modification time.
   const mtimeNs = `${Date.now()}000000`;
   return () =>

@@ -6,30 +6,32 @@ import { diskErrorCode } from "../../../../proto/base/disk.ts";
 import { errorText, invalid } from "../../../../proto/base/errors.ts";
 import { goMode } from "../../../../proto/buildkit/file-mode.ts";
 import type { OfferedEntry } from "../../../../proto/buildkit/send-folder.ts";
-import { type Ignore, compileIgnore } from "../../../../proto/model/dockerignore.ts";
-import { type Wanted, wantedIn } from "./wanted.ts";
+import { type IgnoreMatcher, compileIgnore } from "../../../../proto/model/dockerignore.ts";
+import { type PathSelection, selectPaths } from "./wanted.ts";
 
-export type Folder = (selection: Readonly<Record<"paths" | "excludes", readonly string[]>>) => Iterable<OfferedEntry>;
+export type DirectoryLister = (
+  selection: Readonly<Record<"paths" | "excludes", readonly string[]>>,
+) => Iterable<OfferedEntry>;
 
 const PIECE_BYTES = 256 * 1024;
 
 interface Walk {
   readonly root: string;
-  readonly ignore: Ignore;
+  readonly ignore: IgnoreMatcher;
   /** The first path seen for each hard-linked file. */
   readonly linked: Map<string, string>;
   /** Ignored parent directories. They are listed once an exception includes something inside them. */
   readonly pending: OfferedEntry[];
 }
 
-export function folderAt(root: string): Folder {
+export function directoryLister(root: string): DirectoryLister {
   return ({ paths, excludes }) => {
     const ignore = compileIgnore(excludes);
-    return below({ root, ignore, linked: new Map(), pending: [] }, "", wantedIn(root, paths, ignore));
+    return below({ root, ignore, linked: new Map(), pending: [] }, "", selectPaths(root, paths, ignore));
   };
 }
 
-function* below(walk: Walk, prefix: string, wanted: Wanted): Generator<OfferedEntry> {
+function* below(walk: Walk, prefix: string, wanted: PathSelection): Generator<OfferedEntry> {
   const { root, ignore, pending } = walk;
   for (const name of (wanted.isWhole ? namesIn(walk, prefix) : [...wanted.inside.keys()]).sort()) {
     const path = prefix + name;

@@ -3,48 +3,48 @@
 
 import { lstatSync, readdirSync, readlinkSync } from "node:fs";
 import { join } from "node:path";
-import type { Ignore } from "../../../../proto/model/dockerignore.ts";
-import { compilePattern, hasWildcards } from "../../../../proto/model/path-pattern.ts";
+import type { IgnoreMatcher } from "../../../../proto/model/dockerignore.ts";
+import { compileGlob, hasWildcards } from "../../../../proto/model/path-pattern.ts";
 
 const LINKS_MAX = 40;
 
-export interface Wanted {
+export interface PathSelection {
   /** Whether the entire subtree is selected. */
   isWhole: boolean;
-  readonly inside: Map<string, Wanted>;
+  readonly inside: Map<string, PathSelection>;
 }
 
-interface Place extends Wanted {
-  readonly inside: Map<string, Place>;
+interface PathNode extends PathSelection {
+  readonly inside: Map<string, PathNode>;
   readonly path: string;
-  readonly parent: Place | undefined;
+  readonly parent: PathNode | undefined;
 }
 
 /** Selects everything if there are no patterns. */
-export function wantedIn(root: string, patterns: readonly string[], ignore: Ignore): Wanted {
-  const top: Place = { isWhole: patterns.length === 0, inside: new Map(), path: "", parent: undefined };
+export function selectPaths(root: string, patterns: readonly string[], ignore: IgnoreMatcher): PathSelection {
+  const top: PathNode = { isWhole: patterns.length === 0, inside: new Map(), path: "", parent: undefined };
   const statOf = (path: string): ReturnType<typeof lstatSync> => lstatSync(join(root, path), { throwIfNoEntry: false });
-  const isDirectory = ({ path }: Place): boolean => statOf(path)?.isDirectory() === true;
+  const isDirectory = ({ path }: PathNode): boolean => statOf(path)?.isDirectory() === true;
 
   /** Records each step and returns the resolved entry, which is never a symlink. */
-  const enter = (from: Place, name: string, links = { left: LINKS_MAX }): Place | undefined => {
+  const enter = (from: PathNode, name: string, links = { left: LINKS_MAX }): PathNode | undefined => {
     if (name === "" || name === ".") return from;
     if (name === "..") return from.parent ?? top;
     const path = join(from.path, name);
     const stat = ignore.skipsFolder(path) || !isDirectory(from) ? undefined : statOf(path);
     if (stat === undefined) return undefined;
-    const place = from.inside.get(name) ?? { isWhole: false, inside: new Map<string, Place>(), path, parent: from };
+    const place = from.inside.get(name) ?? { isWhole: false, inside: new Map<string, PathNode>(), path, parent: from };
     from.inside.set(name, place);
     if (!stat.isSymbolicLink()) return place;
     if (links.left-- === 0) return undefined;
     const target = readlinkSync(join(root, path));
     return target
       .split("/")
-      .reduce<Place | undefined>((at, step) => at && enter(at, step, links), target.startsWith("/") ? top : from);
+      .reduce<PathNode | undefined>((at, step) => at && enter(at, step, links), target.startsWith("/") ? top : from);
   };
-  const namesIn = (place: Place, pattern: string): readonly string[] => {
+  const namesIn = (place: PathNode, pattern: string): readonly string[] => {
     if (!hasWildcards(pattern)) return [pattern, pattern.replaceAll(/\\(.)/gs, "$1")];
-    return isDirectory(place) ? [pattern, ...readdirSync(join(root, place.path)).filter(compilePattern(pattern))] : [];
+    return isDirectory(place) ? [pattern, ...readdirSync(join(root, place.path)).filter(compileGlob(pattern))] : [];
   };
 
   for (const pattern of patterns) {

@@ -1,6 +1,6 @@
 // Draws build progress on a terminal like buildx: one row per step, plus the latest output of running steps.
 
-import { plainLine } from "../../../../proto/base/plain-text.ts";
+import { sanitizeLine } from "../../../../proto/base/plain-text.ts";
 import { ellipsis } from "../../format/ellipsis.ts";
 import { type Step, statusText, timeTaken } from "./steps.ts";
 
@@ -56,7 +56,7 @@ function fitted(rows: readonly Row[], room: number): readonly Row[] {
 
 function drawn({ text, time, style }: Row, { columns, hasColours }: View): string {
   const room = Math.max(1, columns - time.length - 2);
-  const cut = ellipsis(` => ${plainLine(text.slice(0, 4 * columns))}`, room);
+  const cut = ellipsis(` => ${sanitizeLine(text.slice(0, 4 * columns))}`, room);
   const line = time === "" ? cut : `${cut.padEnd(room)} ${time}`;
   return hasColours ? `\x1b[${STYLES[style]}m${line}\x1b[0m` : line;
 }

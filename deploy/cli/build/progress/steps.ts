@@ -2,7 +2,7 @@
 
 import { StringDecoder } from "node:string_decoder";
 import { stripVTControlCharacters } from "node:util";
-import { plainText } from "../../../../proto/base/plain-text.ts";
+import { sanitizeText } from "../../../../proto/base/plain-text.ts";
 import { printDecimalBytes } from "../../../../proto/base/units.ts";
 import type { Moment, Vertex, VertexLog, VertexStatus } from "../../../../proto/gen/buildkit.ts";
 
@@ -64,7 +64,7 @@ export class Step {
       stripVTControlCharacters(written)
         .split("\r")
         .findLast((part) => part !== "") ?? "";
-    return { stamp: this.#stamp, text: plainText(text) };
+    return { stamp: this.#stamp, text: sanitizeText(text) };
   }
 }
 

@@ -1,6 +1,6 @@
 // Formats the end of a build: warnings, the last output of the failed step and a Dockerfile excerpt.
 
-import { plainLine, plainText } from "../../../../proto/base/plain-text.ts";
+import { sanitizeLine, sanitizeText } from "../../../../proto/base/plain-text.ts";
 import type { Excerpt } from "../../../../proto/buildkit/status.ts";
 import type { VertexWarning } from "../../../../proto/gen/buildkit.ts";
 import type { Step } from "./steps.ts";
@@ -11,7 +11,7 @@ export function failedStepLines({ state, vertex, lastLines }: Step): readonly st
   if (state !== "ERROR") return [];
   return [
     "------",
-    ` > ${plainLine(vertex.name)}:`,
+    ` > ${sanitizeLine(vertex.name)}:`,
     ...lastLines.map(({ stamp, text }) => `${stamp} ${text}`),
     "------",
   ];
@@ -22,7 +22,7 @@ export function warningLines(warnings: readonly VertexWarning[]): readonly strin
   const title = ` ${warnings.length} warning${warnings.length === 1 ? "" : "s"} found:`;
   const place = ([range]: VertexWarning["ranges"]): string =>
     range?.start === undefined ? "" : ` (line ${range.start.line})`;
-  return [title, ...warnings.map(({ text, ranges }) => ` - ${plainLine(text)}${place(ranges)}`)];
+  return [title, ...warnings.map(({ text, ranges }) => ` - ${sanitizeLine(text)}${place(ranges)}`)];
 }
 
 export function excerptLines({ name, text, firstLine, lastLine }: Excerpt): readonly string[] {
@@ -30,8 +30,8 @@ export function excerptLines({ name, text, firstLine, lastLine }: Excerpt): read
   const lines = text.split(/\r?\n/).slice(from - 1, lastLine + LINES_AROUND);
   const rows = lines.map((line, at) => {
     const number = from + at;
-    return `${String(number).padStart(4)} | ${number >= firstLine && number <= lastLine ? ">>>" : "   "} ${plainText(line)}`;
+    return `${String(number).padStart(4)} | ${number >= firstLine && number <= lastLine ? ">>>" : "   "} ${sanitizeText(line)}`;
   });
   const rule = "-".repeat(20);
-  return [`${plainLine(name)}:${firstLine}`, rule, ...rows, rule];
+  return [`${sanitizeLine(name)}:${firstLine}`, rule, ...rows, rule];
 }

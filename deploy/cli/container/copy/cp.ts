@@ -7,7 +7,7 @@ import { SwarmError, isSwarmError, invalid } from "../../../../proto/base/errors
 import { printDecimalBytes } from "../../../../proto/base/units.ts";
 import { type Context, warn, writeAll } from "../../context.ts";
 import { pack } from "./pack.ts";
-import { type Side, namesFolder, targetOf } from "./target.ts";
+import { type CopySide, denotesDirectory, targetOf } from "./target.ts";
 
 interface CopyFlags {
   readonly archive?: boolean;
@@ -25,7 +25,7 @@ interface Copy extends CopyFlags {
 /** A host path that contains a colon must start with "/" or ".". */
 const IN_CONTAINER = /^([^./:][^:]*):(.*)$/s;
 /** The directory bit of Go's file modes, which the API uses. */
-const FOLDER_BIT = 2 ** 31;
+const DIRECTORY_BIT = 2 ** 31;
 
 export function addCp(command: Command, context: Context): void {
   command
@@ -57,7 +57,7 @@ export function addCp(command: Command, context: Context): void {
 
 async function copyOut(context: Context, copy: Copy): Promise<void> {
   const { container, inside, outside } = copy;
-  const from = await innerSide(context, copy, copy.followLink ?? namesFolder(inside));
+  const from = await containerSide(context, copy, copy.followLink ?? denotesDirectory(inside));
   if (from.kind === "absent")
     throw new SwarmError("NotFound", `Could not find the file ${inside} in container ${container}`);
   const containers = await context.containers();
@@ -67,7 +67,7 @@ async function copyOut(context: Context, copy: Copy): Promise<void> {
       await writeAll(context.stdout, piece);
     return;
   }
-  const to = outerSide(outside, true);
+  const to = hostSide(outside, true);
   if (to.kind === "other" && !isReplaceable(to.path))
     throw invalid(`invalid output path: "${outside}" must be a directory or a regular file`);
   const path = targetOf({ from, to });
@@ -81,7 +81,7 @@ async function copyOut(context: Context, copy: Copy): Promise<void> {
 
 async function copyIn(context: Context, copy: Copy): Promise<void> {
   const { container, inside, outside } = copy;
-  const to = await innerSide(context, copy, true);
+  const to = await containerSide(context, copy, true);
   const containers = await context.containers();
   const put = (path: string, archive: AsyncIterable<Uint8Array>): Promise<void> =>
     containers.writeArchive(container, { path, archive: copy.counted(archive), keepOwners: copy.archive === true });
@@ -89,7 +89,7 @@ async function copyIn(context: Context, copy: Copy): Promise<void> {
     if (to.kind !== "folder") throw invalid(`destination "${container}:${inside}" must be a directory`);
     return put(to.path, context.stdin);
   }
-  const from = outerSide(outside, copy.followLink ?? namesFolder(outside));
+  const from = hostSide(outside, copy.followLink ?? denotesDirectory(outside));
   if (from.kind === "absent") throw new SwarmError("NotFound", `${from.path}: no such file or directory`);
   const path = targetOf({ from, to });
   if (to.kind === "folder" && path === to.path) return put(path, pack({ path: from.path, name: "" }));
@@ -101,7 +101,7 @@ function isReplaceable(path: string): boolean {
   return lstatSync(path).isFile();
 }
 
-function outerSide(typed: string, follows: boolean): Side {
+function hostSide(typed: string, follows: boolean): CopySide {
   const named = resolve(typed);
   const path = follows && existsSync(named) ? realpathSync(named) : named;
   const found = lstatSync(path, { throwIfNoEntry: false });
@@ -109,12 +109,12 @@ function outerSide(typed: string, follows: boolean): Side {
   return { typed, path, kind: found.isDirectory() ? "folder" : "other" };
 }
 
-async function innerSide(context: Context, copy: Copy, follows: boolean): Promise<Side> {
+async function containerSide(context: Context, copy: Copy, follows: boolean): Promise<CopySide> {
   const [typed, path] = [copy.inside, resolve("/", copy.inside)];
   try {
     const { mode, linkTarget } = await (await context.containers()).statPath(copy.container, path);
-    if (!follows || linkTarget === "") return { typed, path, kind: mode >= FOLDER_BIT ? "folder" : "other" };
-    return { ...(await innerSide(context, { ...copy, inside: resolve(dirname(path), linkTarget) }, false)), typed };
+    if (!follows || linkTarget === "") return { typed, path, kind: mode >= DIRECTORY_BIT ? "folder" : "other" };
+    return { ...(await containerSide(context, { ...copy, inside: resolve(dirname(path), linkTarget) }, false)), typed };
   } catch (error) {
     if (isSwarmError(error, "NotFound")) return { typed, path, kind: "absent" };
     throw error;

@@ -3,7 +3,7 @@
 import { basename, join } from "node:path";
 import { SwarmError } from "../../../../proto/base/errors.ts";
 
-export interface Side {
+export interface CopySide {
   /** The path as typed, because a trailing "/" or "/." is significant. */
   readonly typed: string;
   /** Absolute, with the symlink resolved if it is followed. */
@@ -12,19 +12,19 @@ export interface Side {
 }
 
 /** "dir/" and "dir/." denote a directory, even if "dir" is a symlink to one. */
-export function namesFolder(typed: string): boolean {
+export function denotesDirectory(typed: string): boolean {
   return /(^|\/)\.{0,2}$/.test(typed);
 }
 
 /** Returns the path of the copy. Throws InvalidArgument. */
-export function targetOf({ from, to }: Readonly<Record<"from" | "to", Side>>): string {
-  const notFolder = [from, to].find(({ kind, typed }) => kind === "other" && namesFolder(typed));
+export function targetOf({ from, to }: Readonly<Record<"from" | "to", CopySide>>): string {
+  const notFolder = [from, to].find(({ kind, typed }) => kind === "other" && denotesDirectory(typed));
   if (notFolder !== undefined) throw new SwarmError("InvalidArgument", `${notFolder.typed}: not a directory`);
   if (to.kind === "folder")
     return /^\.{0,2}$/.test(basename(from.typed)) ? to.path : join(to.path, basename(from.typed));
   if (to.kind === "other" && from.kind === "folder")
     throw new SwarmError("InvalidArgument", `cannot copy a directory to a file: ${to.typed}`);
-  if (from.kind === "other" && namesFolder(to.typed))
+  if (from.kind === "other" && denotesDirectory(to.typed))
     throw new SwarmError("InvalidArgument", `no such directory: ${to.typed}`);
   return to.path;
 }

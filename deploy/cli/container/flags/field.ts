@@ -2,13 +2,13 @@
 
 import { type Command, Option } from "commander";
 import { parseBytes, parseDuration } from "../../../../proto/base/units.ts";
-import { collect, labelsOf, readableBy, wholeNumber } from "../../options.ts";
+import { collect, labelsOf, validatedBy, parseIntegerFlag } from "../../options.ts";
 
 /** Parses a flag's value. Throws InvalidArgument. */
-export type Reader = ((text: string) => unknown) | { readonly many: (texts: readonly string[]) => unknown };
+export type FlagParser = ((text: string) => unknown) | { readonly many: (texts: readonly string[]) => unknown };
 
 /** Without a parser, the value is passed on unchanged. */
-export type FieldFlag = readonly [flag: string, field: string, help: string, read?: Reader];
+export type FieldFlag = readonly [flag: string, field: string, help: string, read?: FlagParser];
 
 export function addFieldFlags(command: Command, flags: readonly FieldFlag[]): Command {
   for (const [flag, , help, read] of flags) {
@@ -19,14 +19,14 @@ export function addFieldFlags(command: Command, flags: readonly FieldFlag[]): Co
         help,
         collectIf((text) => read.many([text])),
       );
-    else command.option(flag, help, readableBy(read));
+    else command.option(flag, help, validatedBy(read));
   }
   return command;
 }
 
 /** Like `collect`, but validates each value with `read`. */
 export function collectIf(read: (text: string) => unknown): typeof collect {
-  return (text, previous) => collect(readableBy(read)(text), previous);
+  return (text, previous) => collect(validatedBy(read)(text), previous);
 }
 
 /** Returns the fields for the flags that were given. */
@@ -40,15 +40,15 @@ export function fieldsOf(flags: readonly FieldFlag[], given: object): Readonly<R
   return Object.fromEntries(entries);
 }
 
-export const TEXTS: Reader = { many: (texts) => texts };
-export const PAIRS: Reader = { many: labelsOf };
+export const TEXTS: FlagParser = { many: (texts) => texts };
+export const PAIRS: FlagParser = { many: labelsOf };
 
-export function each(read: (text: string) => unknown): Reader {
+export function each(read: (text: string) => unknown): FlagParser {
   return { many: (texts) => texts.map(read) };
 }
 
 export function integer(min: number, max: number = 2 ** 31 - 1): (text: string) => number {
-  return (text) => wholeNumber(text, { flag: "this flag", min, max });
+  return (text) => parseIntegerFlag(text, { flag: "this flag", min, max });
 }
 
 export function bytesOrUnlimited(text: string): number {

@@ -3,7 +3,7 @@
 import { isIP } from "node:net";
 import { invalid } from "../../../../proto/base/errors.ts";
 import { labelsOf } from "../../options.ts";
-import { csvFields } from "../../../../proto/base/csv.ts";
+import { parseCsvFields } from "../../../../proto/base/csv.ts";
 import { integer } from "./field.ts";
 
 export interface NetworkFlags {
@@ -30,7 +30,7 @@ export function networks(flags: NetworkFlags): { readonly mode: string; readonly
 
 /** Parses "NAME" or "name=NAME,alias=db,ip=...". Throws InvalidArgument. */
 export function endpointOf(text: string, flags: NetworkFlags = {}): readonly [name: string, settings: object] {
-  const fields = text.includes("=") ? csvFields(text) : [{ key: "name", value: text }];
+  const fields = text.includes("=") ? parseCsvFields(text) : [{ key: "name", value: text }];
   const strange = fields.find(({ key }) => !KEYS.includes(key));
   if (strange !== undefined) throw invalid(`invalid field key ${strange.key}: must be one of ${KEYS.join(", ")}`);
   const all = (wanted: string): string[] => fields.filter(({ key }) => key === wanted).map(({ value = "" }) => value);

@@ -88,7 +88,7 @@ export const HOST_FLAGS: readonly FieldFlag[] = [
   ["--volumes-from <list>", "VolumesFrom", "Mount the volumes of other containers", TEXTS],
 ];
 
-const REFUSED: readonly (readonly [names: string, reason: string])[] = [
+const UNSUPPORTED: readonly (readonly [names: string, reason: string])[] = [
   [
     "gpus",
     "vendor container toolkits are not supported; pass the GPU's devices with --device and its libraries with -v",
@@ -106,7 +106,7 @@ const REFUSED: readonly (readonly [names: string, reason: string])[] = [
 
 export const ABSENT_FLAGS: Readonly<Record<string, string>> = {
   ...Object.fromEntries(
-    REFUSED.flatMap(([names, reason]) => names.split(" ").map((name) => [`--${name} <value>`, reason])),
+    UNSUPPORTED.flatMap(([names, reason]) => names.split(" ").map((name) => [`--${name} <value>`, reason])),
   ),
   "--use-api-socket": "use -v /var/run/docker.sock:/var/run/docker.sock",
 };

@@ -6,7 +6,7 @@ import type { Context } from "../../context.ts";
 import { checkPlatform } from "../../image/platform.ts";
 import { type TransferOptions, addContentTrust } from "../../image/transfer.ts";
 import { FLAG_EXIT } from "../../command-line.ts";
-import { addAbsentFlags, collect, labelsOf, readableBy, variablesOf } from "../../options.ts";
+import { addUnsupportedFlags, collect, labelsOf, validatedBy, variablesOf } from "../../options.ts";
 import { consoleSize } from "../../terminal.ts";
 import { readLines } from "../../text.ts";
 import { addFieldFlags, collectIf, fieldsOf } from "./field.ts";
@@ -32,7 +32,7 @@ export interface CreateFlags extends NetworkFlags, PortFlags, TransferOptions {
   readonly volume?: readonly string[];
 }
 
-export interface Wanted {
+export interface CreateArguments {
   readonly image: string;
   readonly words: readonly string[];
   readonly flags: CreateFlags;
@@ -41,7 +41,7 @@ export interface Wanted {
 export type Streams = Readonly<Record<"stdin" | "stdout" | "stderr", boolean>>;
 
 export function addCreateFlags(command: Command): Command {
-  addContentTrust(addAbsentFlags(command, ABSENT_FLAGS, FLAG_EXIT));
+  addContentTrust(addUnsupportedFlags(command, ABSENT_FLAGS, FLAG_EXIT));
   return addFieldFlags(command, [...CONFIG_FLAGS, ...HEALTH_FLAGS, ...LOG_FLAGS, ...HOST_FLAGS])
     .argument("<image>")
     .argument("[command...]")
@@ -60,7 +60,7 @@ export function addCreateFlags(command: Command): Command {
     .addOption(new Option("--net <network>").argParser(collect).hideHelp())
     .addOption(new Option("--net-alias <list>").argParser(collect).hideHelp())
     .option("--no-healthcheck", "Disable any container-specified HEALTHCHECK")
-    .option("--platform <string>", "Platform of the image", readableBy(checkPlatform))
+    .option("--platform <string>", "Platform of the image", validatedBy(checkPlatform))
     .option("-p, --publish <list>", "Publish container ports on the host", collectIf(bindingsOf))
     .addOption(
       new Option("--pull <string>", "When to pull the image")
@@ -72,7 +72,7 @@ export function addCreateFlags(command: Command): Command {
 }
 
 /** Throws InvalidArgument. */
-export function createRequest(context: Context, { image, words, flags }: Wanted): object {
+export function createRequest(context: Context, { image, words, flags }: CreateArguments): object {
   const { stdin, stdout, stderr } = streamsOf(flags);
   const { anonymous, binds } = volumes(flags.volume ?? []);
   const { exposed, bindings } = ports(flags);

@@ -4,33 +4,35 @@
 import { BuildError } from "../../../../agent/index.ts";
 import { AssertionError } from "../../../../proto/base/assert.ts";
 import { isSwarmError } from "../../../../proto/base/errors.ts";
-import { type Answer, begun, progressStream } from "../../http/answer.ts";
+import { type ApiResponse, prefetchFirst, progressStream } from "../../http/answer.ts";
 import type { ApiRequest } from "../../http/request.ts";
 import { withStatuses } from "../../http/statuses.ts";
 import type { Backend, Route } from "../../route.ts";
-import { type AskedBuild, refusal } from "../asked.ts";
+import { type ParsedBuildRequest, invalidBuildRequest } from "../asked.ts";
 import { Progress, type TimedEvent } from "../progress.ts";
 import { type RunningBuild, classicMessages, failureMessage, quietMessages } from "./lines.ts";
-import { leftOut, readBuild } from "./query.ts";
+import { ignoredLimits, readBuild } from "./query.ts";
 
 /** NotFound maps to 500 because clients read 404 as an unknown route. */
 export const build: Route = withStatuses({ NotFound: 500, FailedPrecondition: 500 }, async (request, backend) => {
   const { query } = request;
   const version = query.string("version") || "1";
   if (version === "2") return buildTraced(request, backend);
-  if (version !== "1") throw refusal(`invalid version "${version}": it must be 1 or 2`);
+  if (version !== "1") throw invalidBuildRequest(`invalid version "${version}": it must be 1 or 2`);
   const running = start(readBuild(request), backend, request.signal);
-  const messages = query.boolean("q") ? quietMessages(running) : classicMessages(running, leftOut(query));
-  return progressStream(await begun(withFailure(messages)));
+  const messages = query.boolean("q") ? quietMessages(running) : classicMessages(running, ignoredLimits(query));
+  return progressStream(await prefetchFirst(withFailure(messages)));
 });
 
-async function buildTraced(request: ApiRequest, backend: Backend): Promise<Answer> {
+async function buildTraced(request: ApiRequest, backend: Backend): Promise<ApiResponse> {
   const { withSession, tracedMessages } = await import("./traced.ts");
   const running = start(await withSession(readBuild(request), request, backend), backend, request.signal);
-  return progressStream(await begun(request.query.boolean("q") ? quietMessages(running) : tracedMessages(running)));
+  return progressStream(
+    await prefetchFirst(request.query.boolean("q") ? quietMessages(running) : tracedMessages(running)),
+  );
 }
 
-function start(asked: AskedBuild, { machine, clock }: Backend, signal: AbortSignal): RunningBuild<TimedEvent> {
+function start(asked: ParsedBuildRequest, { machine, clock }: Backend, signal: AbortSignal): RunningBuild<TimedEvent> {
   const progress = new Progress(clock);
   const result = machine
     .builder()

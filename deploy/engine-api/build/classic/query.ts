@@ -8,21 +8,21 @@ import { Fields } from "../../../docker/fields.ts";
 import { parseJson } from "../../http/body.ts";
 import type { Query } from "../../http/query.ts";
 import type { ApiRequest } from "../../http/request.ts";
-import { platformOf, readLogin } from "../../images/asked.ts";
-import { type AskedBuild, imageOutput, readBytes, readHosts, refusal } from "../asked.ts";
+import { platformOf, readAuthConfig } from "../../images/asked.ts";
+import { type ParsedBuildRequest, imageOutput, readBytes, readHosts, invalidBuildRequest } from "../asked.ts";
 
-const IN_JSON = ["buildargs", "labels", "cachefrom", "ulimits", "outputs"];
-const LEFT_OUT = ["cpushares", "cpuperiod", "cpuquota", "cpusetcpus", "cpusetmems", "memswap"];
+const JSON_PARAMETERS = ["buildargs", "labels", "cachefrom", "ulimits", "outputs"];
+const IGNORED_LIMITS = ["cpushares", "cpuperiod", "cpuquota", "cpusetcpus", "cpusetmems", "memswap"];
 
-export function readBuild(request: ApiRequest): AskedBuild {
+export function readBuild(request: ApiRequest): ParsedBuildRequest {
   const { query } = request;
-  const given = Fields.of(Object.fromEntries(IN_JSON.map((key) => [key, parseJson(query.string(key), key)])));
+  const given = Fields.of(Object.fromEntries(JSON_PARAMETERS.map((key) => [key, parseJson(query.string(key), key)])));
   if (query.boolean("squash"))
-    throw refusal("--squash is not supported: copy the files into a final FROM scratch stage instead");
+    throw invalidBuildRequest("--squash is not supported: copy the files into a final FROM scratch stage instead");
   if (given.objects("outputs").some((output) => output.string("Type") !== "moby"))
-    throw refusal("POST /build only produces images: use buildx for --output");
+    throw invalidBuildRequest("POST /build only produces images: use buildx for --output");
   const url = query.string("remote");
-  const logins = readLogins(request);
+  const logins = readRegistryConfig(request);
   // Null marks an argument that has no value in the client's environment.
   const args = given.object("buildargs").json;
   return {
@@ -42,8 +42,10 @@ export function readBuild(request: ApiRequest): AskedBuild {
 }
 
 /** Returns the requested limits that are not applied to builds. */
-export function leftOut(query: Query): string[] {
-  return LEFT_OUT.filter((key) => query.string(key) !== "" && (key.startsWith("cpuset") || query.string(key) !== "0"));
+export function ignoredLimits(query: Query): string[] {
+  return IGNORED_LIMITS.filter(
+    (key) => query.string(key) !== "" && (key.startsWith("cpuset") || query.string(key) !== "0"),
+  );
 }
 
 function readRun(query: Query, given: Fields): RunOptions {
@@ -58,10 +60,10 @@ function readRun(query: Query, given: Fields): RunOptions {
   };
 }
 
-function readLogins(request: ApiRequest): RegistryLogin[] {
+function readRegistryConfig(request: ApiRequest): RegistryLogin[] {
   const name = "X-Registry-Config";
   return Fields.of({ [name]: parseJson(Buffer.from(request.header(name), "base64").toString(), name) })
     .objectEntries(name)
-    .map(([address, fields]) => ({ ...readLogin(fields), registry: registryOf(address) }))
+    .map(([address, fields]) => ({ ...readAuthConfig(fields), registry: registryOf(address) }))
     .filter((login) => login.password + login.identityToken + login.registryToken !== "");
 }

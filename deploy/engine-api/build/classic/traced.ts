@@ -4,18 +4,22 @@
 import { StatusResponse } from "../../../../proto/gen/buildkit.ts";
 import type { ApiRequest } from "../../http/request.ts";
 import type { Backend } from "../../route.ts";
-import { type AskedBuild, refusal } from "../asked.ts";
+import { type ParsedBuildRequest, invalidBuildRequest } from "../asked.ts";
 import { statusMessages } from "../grpc/status.ts";
 import type { TimedEvent } from "../progress.ts";
-import { clientFolder } from "../session/folder.ts";
+import { clientDirectory } from "../session/folder.ts";
 import { clientSecrets } from "../session/secrets.ts";
 import { sessionsOf } from "../session/sessions.ts";
 import type { RunningBuild } from "./lines.ts";
 
-export async function withSession(asked: AskedBuild, request: ApiRequest, backend: Backend): Promise<AskedBuild> {
+export async function withSession(
+  asked: ParsedBuildRequest,
+  request: ApiRequest,
+  backend: Backend,
+): Promise<ParsedBuildRequest> {
   const { query } = request;
   if (query.string("remote") === "upload-request" || query.string("buildid").startsWith("upload-request:"))
-    throw refusal(
+    throw invalidBuildRequest(
       "uploading the context in a separate request is not supported: install buildx, or set DOCKER_BUILDKIT=0",
     );
   if (query.string("session") === "") return asked;
@@ -26,8 +30,8 @@ export async function withSession(asked: AskedBuild, request: ApiRequest, backen
     ...secrets,
     login: async (registry, signal) => (await asked.login?.(registry, signal)) ?? secrets.login(registry, signal),
     ...(query.string("remote") === "client-session" && {
-      context: clientFolder(session, "context"),
-      dockerfile: { ...asked.dockerfile, from: clientFolder(session, "dockerfile") },
+      context: clientDirectory(session, "context"),
+      dockerfile: { ...asked.dockerfile, from: clientDirectory(session, "dockerfile") },
     }),
   };
 }

@@ -2,12 +2,12 @@
 
 import type { BuildEvent } from "../../../../agent/index.ts";
 import { Plan } from "../../../../proto/gen/buildkit.ts";
-import { placeOf } from "./status.ts";
+import { sourceLocationOf } from "./status.ts";
 
 export type Warning = Extract<BuildEvent, { kind: "warning" }>;
 
 export function checkResult(found: readonly Warning[]): Plan {
-  const places = found.map(({ text, source }) => ({ text, ...placeOf(source) }));
+  const places = found.map(({ text, source }) => ({ text, ...sourceLocationOf(source) }));
   const warnings = places.map(({ text, ranges }, sourceIndex) => ({
     ruleName: text,
     location: { sourceIndex, ranges },

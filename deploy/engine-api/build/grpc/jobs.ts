@@ -3,7 +3,7 @@
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import type { Clock } from "../../../../proto/base/clock.ts";
 import type { PlanRequest, ReturnRequest, SolveRequest } from "../../../../proto/gen/buildkit.ts";
-import { refusal } from "../asked.ts";
+import { invalidBuildRequest } from "../asked.ts";
 import { Progress } from "../progress.ts";
 
 const JOBS_MAX = 1_024;
@@ -42,7 +42,7 @@ export class Jobs {
 
   #add(ref: string): Job {
     if (ref === "" || ref.length > REF_LENGTH_MAX)
-      throw refusal(`invalid build ID: it must be 1 to ${REF_LENGTH_MAX} characters`);
+      throw invalidBuildRequest(`invalid build ID: it must be 1 to ${REF_LENGTH_MAX} characters`);
     if (this.#jobs.size >= JOBS_MAX) {
       const old = this.#jobs.values().find(({ state }) => state === "ended");
       if (old === undefined)

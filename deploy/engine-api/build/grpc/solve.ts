@@ -4,14 +4,14 @@
 
 import type { BuildEvent, BuildRequest, BuildResult } from "../../../../agent/index.ts";
 import { abortable } from "../../../../proto/base/abort.ts";
-import { only } from "../../../../proto/buildkit/messages.ts";
+import { singleMessage } from "../../../../proto/buildkit/messages.ts";
 import { BRIDGE, CONTROL } from "../../../../proto/buildkit/methods.ts";
-import { type Asked, type Handler, streaming, unary } from "../../../../proto/buildkit/server.ts";
+import { type GrpcCallContext, type Handler, streaming, unary } from "../../../../proto/buildkit/server.ts";
 import { GrpcError, STATUS, excerptIn } from "../../../../proto/buildkit/status.ts";
 import type { Plan, PlanRequest, Pong, SolveRequest, SolveResponse } from "../../../../proto/gen/buildkit.ts";
 import { fullReference, parseImageReference } from "../../../../proto/model/image-reference.ts";
 import type { Backend } from "../../route.ts";
-import { imageOutput, refusal } from "../asked.ts";
+import { imageOutput, invalidBuildRequest } from "../asked.ts";
 import { sessionsOf } from "../session/sessions.ts";
 import { type Warning, checkResult } from "./check.ts";
 import { type Job, Jobs } from "./jobs.ts";
@@ -42,13 +42,13 @@ interface Scope {
 
 export function solveHandlers(backend: Backend): Handler[] {
   const jobs = new Jobs(backend.clock);
-  const jobOf = (call: Asked): Job => jobs.getOrCreate(call.metadata("buildkit-controlapi-buildid")[0]);
+  const jobOf = (call: GrpcCallContext): Job => jobs.getOrCreate(call.metadata("buildkit-controlapi-buildid")[0]);
   return [
     unary(CONTROL.solve, (request, { signal }) =>
       solve(request, { backend, jobs, job: jobs.getOrCreate(request.ref), signal }),
     ),
     streaming(CONTROL.status, async (call) => {
-      const { progress } = jobs.getOrCreate((await only(call)).name);
+      const { progress } = jobs.getOrCreate((await singleMessage(call)).name);
       for await (const message of statusMessages(progress.read(call.signal))) await call.send(message);
     }),
     unary(BRIDGE.ping, () => PONG),
@@ -66,7 +66,7 @@ export function solveHandlers(backend: Backend): Handler[] {
 
 async function solve(request: SolveRequest, scope: Scope): Promise<SolveResponse> {
   const { job } = scope;
-  if (job.state !== "named") throw refusal(`build ${job.ref} was already requested`);
+  if (job.state !== "named") throw invalidBuildRequest(`build ${job.ref} was already requested`);
   job.state = "solving";
   job.asked.resolve(request);
   try {
@@ -111,7 +111,7 @@ async function build(
   progress: BuildRequest["progress"] = (event) => job.progress.report(event, signal),
 ): Promise<BuildResult> {
   if (plan.frontend !== "dockerfile.v0")
-    throw refusal("tsswarm only builds Dockerfiles: LLB and other frontends are not supported");
+    throw invalidBuildRequest("tsswarm only builds Dockerfiles: LLB and other frontends are not supported");
   const request = await abortable(job.asked.promise, signal);
   const session = await sessionsOf(backend).find(request.session, signal);
   const client = { session, signal, spoolDir: backend.options.stateDir };

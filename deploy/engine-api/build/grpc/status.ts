@@ -1,11 +1,11 @@
 // Converts build events and failures to BuildKit messages.
 
-import { BuildError, type SourcePlace } from "../../../../agent/index.ts";
+import { BuildError, type SourceLocation } from "../../../../agent/index.ts";
 import { type Excerpt, GrpcError, STATUS, nearLines } from "../../../../proto/buildkit/status.ts";
 import { type Moment, StatusResponse, Vertex, type VertexWarning } from "../../../../proto/gen/buildkit.ts";
 import type { TimedEvent } from "../progress.ts";
 
-export function momentOf(ms: number): Moment {
+export function toTimestamp(ms: number): Moment {
   return { seconds: Math.floor(ms / 1_000), nanos: Math.floor((ms % 1_000) * 1_000_000) };
 }
 
@@ -18,7 +18,7 @@ export async function* statusMessages(events: AsyncIterable<TimedEvent>): AsyncG
   for await (const event of events) {
     if (event.kind === "running" || (event.step.name === "" && event.kind !== "warning")) continue;
     const key = event.step.id + (event.kind === "status" ? event.text : "");
-    const started = starts.get(key) ?? momentOf(event.atMs);
+    const started = starts.get(key) ?? toTimestamp(event.atMs);
     starts.set(key, started);
     yield { ...StatusResponse.create(), ...messageOf(event, started) };
   }
@@ -27,7 +27,7 @@ export async function* statusMessages(events: AsyncIterable<TimedEvent>): AsyncG
 function messageOf(event: Exclude<TimedEvent, { kind: "running" }>, started: Moment): Partial<StatusResponse> {
   const vertex = event.step.id;
   const step = Vertex.create({ digest: vertex, name: event.step.name, started });
-  const timestamp = momentOf(event.atMs);
+  const timestamp = toTimestamp(event.atMs);
   switch (event.kind) {
     case "started":
       return { vertexes: [step] };
@@ -46,12 +46,12 @@ function messageOf(event: Exclude<TimedEvent, { kind: "running" }>, started: Mom
     }
     case "warning":
       return {
-        warnings: [{ vertex, level: 1, text: event.text, ...placeOf(event.source) }],
+        warnings: [{ vertex, level: 1, text: event.text, ...sourceLocationOf(event.source) }],
       };
   }
 }
 
-export function placeOf(source: SourcePlace | undefined): Pick<VertexWarning, "info" | "ranges"> {
+export function sourceLocationOf(source: SourceLocation | undefined): Pick<VertexWarning, "info" | "ranges"> {
   if (source === undefined) return { info: undefined, ranges: [] };
   const excerpt = excerptOf(source);
   return {
@@ -64,6 +64,6 @@ export function withExcerpt(error: unknown): unknown {
   return error instanceof BuildError ? new GrpcError(STATUS.unknown, error.message, excerptOf(error.source)) : error;
 }
 
-function excerptOf({ name, bytes, lines }: SourcePlace): Excerpt {
+function excerptOf({ name, bytes, lines }: SourceLocation): Excerpt {
   return { name, text: new TextDecoder().decode(bytes), firstLine: lines.first, lastLine: lines.last };
 }

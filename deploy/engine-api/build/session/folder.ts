@@ -1,13 +1,13 @@
 // Reads a build context from the client, either as an archive or as a directory. For a directory, the client lists the
 // selected entries and sends files on request.
 
-import type { ContextSource, FolderTransfer, RemoteEntry } from "../../../../agent/index.ts";
+import type { ContextSource, DirectoryTransfer, RemoteEntry } from "../../../../agent/index.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import type { ClientCall } from "../../../../proto/buildkit/client.ts";
 import { unixMode } from "../../../../proto/buildkit/file-mode.ts";
 import { SESSION } from "../../../../proto/buildkit/methods.ts";
 import { Packet, PacketType } from "../../../../proto/gen/buildkit.ts";
-import { refusal } from "../asked.ts";
+import { invalidBuildRequest } from "../asked.ts";
 import type { Session } from "./sessions.ts";
 
 /** About 1,000,000 entries with typical name lengths. */
@@ -28,7 +28,7 @@ export function clientArchive({ client }: Session, url: URL, signal: AbortSignal
   return { kind: "tar", stream: pieces() };
 }
 
-export function clientFolder({ client, sharedKey }: Session, name: string): ContextSource {
+export function clientDirectory({ client, sharedKey }: Session, name: string): ContextSource {
   return {
     kind: "remote",
     sharedKey: sharedKey === "" ? "" : `${sharedKey}:${name}`,
@@ -54,22 +54,24 @@ async function readList(call: Call): Promise<RemoteEntry[]> {
     listBytes += ENTRY_BYTES + stat.path.length + stat.linkPath.length;
     for (const [name, value] of Object.entries(stat.xattrs)) listBytes += ENTRY_BYTES + name.length + value.length;
     if (listBytes > LIST_BYTES_MAX)
-      throw refusal(`the build context has too many files (over ${entries.length}): exclude some in .dockerignore`);
+      throw invalidBuildRequest(
+        `the build context has too many files (over ${entries.length}): exclude some in .dockerignore`,
+      );
     entries.push({ ...stat, mode: unixMode(stat.mode), mtimeNs: BigInt(stat.mtimeNs) });
   }
 }
 
-function transfer(call: Call, entries: readonly RemoteEntry[]): FolderTransfer {
+function transfer(call: Call, entries: readonly RemoteEntry[]): DirectoryTransfer {
   let awaited = new Set<number>();
   return {
     entries,
     async *fetch(indexes) {
       awaited = new Set(indexes);
       // Not awaited: the client stops reading requests until its files are read. Sending never rejects.
-      void ask(call, [...awaited]);
+      void requestFiles(call, [...awaited]);
       while (awaited.size > 0) {
         const { index, data } = await next(call, PacketType.DATA);
-        if (!awaited.has(index)) throw refusal(`the client sent entry ${index}, which was not requested`);
+        if (!awaited.has(index)) throw invalidBuildRequest(`the client sent entry ${index}, which was not requested`);
         if (data.length === 0) awaited.delete(index);
         yield { index, data };
       }
@@ -82,7 +84,7 @@ function transfer(call: Call, entries: readonly RemoteEntry[]): FolderTransfer {
   };
 }
 
-async function ask(call: Call, indexes: readonly number[]): Promise<void> {
+async function requestFiles(call: Call, indexes: readonly number[]): Promise<void> {
   for (const index of indexes) await call.send(Packet.create({ type: PacketType.REQUEST, index }));
 }
 
@@ -96,5 +98,5 @@ async function next(call: Call, type: PacketType): Promise<Packet> {
   if (read.done === true) throw new SwarmError("Unavailable", "the client aborted the file transfer");
   if (read.value.type === type) return read.value;
   const why = read.value.type === PacketType.ERROR ? Buffer.from(read.value.data).toString() : "unexpected packet";
-  throw refusal(`error from sender: ${why}`);
+  throw invalidBuildRequest(`error from sender: ${why}`);
 }

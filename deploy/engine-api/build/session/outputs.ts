@@ -4,11 +4,11 @@ import { type FileHandle, constants, open } from "node:fs/promises";
 import { type TarEntry, TarReader } from "../../../../native/index.ts";
 import { goMode } from "../../../../proto/buildkit/file-mode.ts";
 import { SESSION } from "../../../../proto/buildkit/methods.ts";
-import { type OfferedEntry, sendFolder } from "../../../../proto/buildkit/send-folder.ts";
+import { type OfferedEntry, sendDirectory } from "../../../../proto/buildkit/send-folder.ts";
 import { Stat } from "../../../../proto/gen/buildkit.ts";
 import type { Session } from "./sessions.ts";
 
-const PIECE_BYTES = 256 * 1024;
+const CHUNK_BYTES = 256 * 1024;
 /** Creates an unnamed file, so a killed daemon leaves nothing behind. */
 const O_TMPFILE = 0o20_000_000 | constants.O_DIRECTORY;
 const metadata = { "buildkit-attachable-exporter-id": ["0"] };
@@ -32,19 +32,19 @@ export async function writeArchive(tar: AsyncIterable<Uint8Array>, { session, si
   using call = session.client.open(SESSION.writeArchive, { signal, metadata });
   for await (const piece of tar) {
     signal.throwIfAborted();
-    for (let at = 0; at < piece.length; at += PIECE_BYTES)
-      await call.send({ data: piece.subarray(at, at + PIECE_BYTES) });
+    for (let at = 0; at < piece.length; at += CHUNK_BYTES)
+      await call.send({ data: piece.subarray(at, at + CHUNK_BYTES) });
   }
   await call.finish();
 }
 
 /** The client requests files in any order, so they are spooled to disk first. */
-export async function writeFolder(tar: AsyncIterable<Uint8Array>, to: Destination): Promise<void> {
+export async function writeDirectory(tar: AsyncIterable<Uint8Array>, to: Destination): Promise<void> {
   await using file = await open(to.spoolDir, O_TMPFILE | constants.O_RDWR, 0o600);
   const spooled = await spool(tar, file);
   const sorted = [...spooled].sort(([a], [b]) => (a < b ? -1 : 1));
   using call = to.session.client.open(SESSION.writeFolder, { signal: to.signal, metadata });
-  await sendFolder(
+  await sendDirectory(
     call,
     sorted.values().map(([key, one]) => offer(key, one, file)),
   );
@@ -98,9 +98,9 @@ function offer(key: string, { entry, start }: Spooled, file: FileHandle): Offere
     sizeBytes,
   });
   async function* read(): AsyncGenerator<Uint8Array> {
-    for (let at = 0; at < sizeBytes; at += PIECE_BYTES) {
+    for (let at = 0; at < sizeBytes; at += CHUNK_BYTES) {
       // Ranges that were never written are holes and read as zeros.
-      const piece = Buffer.alloc(Math.min(PIECE_BYTES, sizeBytes - at));
+      const piece = Buffer.alloc(Math.min(CHUNK_BYTES, sizeBytes - at));
       yield (await file.read(piece, { position: start + at })).buffer;
     }
   }

@@ -9,10 +9,10 @@ import { tunnel } from "./tunnel.ts";
 
 export function clientSecrets({ client }: Session): Required<Pick<BuildRequest, "secret" | "ssh" | "login">> {
   return {
-    secret: async (name, signal) => (await offered(client.unary(SESSION.secret, { name }, { signal })))?.data,
+    secret: async (name, signal) => (await ifProvided(client.unary(SESSION.secret, { name }, { signal })))?.data,
     async ssh(name, signal) {
       // buildx has no specific status code for an agent that it was not given.
-      const found = await offered(client.unary(SESSION.checkAgent, { name }, { signal }), STATUS.unknown);
+      const found = await ifProvided(client.unary(SESSION.checkAgent, { name }, { signal }), STATUS.unknown);
       if (found === undefined) return undefined;
       return async (connection, until) => {
         using call = client.open(SESSION.forwardAgent, { signal: until, metadata: { "buildkit.ssh.id": [name] } });
@@ -21,7 +21,7 @@ export function clientSecrets({ client }: Session): Required<Pick<BuildRequest, 
     },
     async login(registry, signal) {
       const name = registry === "docker.io" ? "registry-1.docker.io" : registry;
-      const found = await offered(client.unary(SESSION.credentials, { name }, { signal }));
+      const found = await ifProvided(client.unary(SESSION.credentials, { name }, { signal }));
       if (found === undefined || found.secret === "") return undefined;
       const { username, secret } = found;
       return RegistryLogin.create(
@@ -32,7 +32,7 @@ export function clientSecrets({ client }: Session): Required<Pick<BuildRequest, 
 }
 
 /** Returns undefined if the client does not provide the value. */
-async function offered<T>(answer: Promise<T>, ...alsoNone: number[]): Promise<T | undefined> {
+async function ifProvided<T>(answer: Promise<T>, ...alsoNone: number[]): Promise<T | undefined> {
   try {
     return await answer;
   } catch (error) {

@@ -10,10 +10,10 @@ import { CONTROL } from "../../../../proto/buildkit/methods.ts";
 import { type Handler, streaming } from "../../../../proto/buildkit/server.ts";
 import { http2 } from "../../http/answer.ts";
 import type { Backend, Route } from "../../route.ts";
-import { refusal } from "../asked.ts";
+import { invalidBuildRequest } from "../asked.ts";
 import { tunnel } from "./tunnel.ts";
 
-const ARRIVAL_MS = 60_000;
+const SESSION_TIMEOUT_MS = 60_000;
 
 export interface Session {
   readonly client: GrpcClient;
@@ -46,7 +46,12 @@ class Sessions {
   async find(id: string, parent: AbortSignal): Promise<Session> {
     const open = this.#open.get(id);
     if (open !== undefined) return open;
-    const deadline = { clock: this.#clock, ms: ARRIVAL_MS, what: "waiting for the client's POST /session", parent };
+    const deadline = {
+      clock: this.#clock,
+      ms: SESSION_TIMEOUT_MS,
+      what: "waiting for the client's POST /session",
+      parent,
+    };
     const arrived = await withDeadline(deadline, (signal) =>
       abortable(once(this.#arrivals, `session ${id}`, { signal }), signal),
     );
@@ -54,34 +59,34 @@ class Sessions {
   }
 }
 
-const ofDaemons = new WeakMap<Backend, Sessions>();
+const sessionsByBackend = new WeakMap<Backend, Sessions>();
 
 export function sessionsOf(backend: Backend): Sessions {
-  const sessions = ofDaemons.get(backend) ?? new Sessions(backend.clock);
-  ofDaemons.set(backend, sessions);
+  const sessions = sessionsByBackend.get(backend) ?? new Sessions(backend.clock);
+  sessionsByBackend.set(backend, sessions);
   return sessions;
 }
 
 export const acceptSession: Route = (request, backend) =>
   http2(
     request,
-    keeperOf((name) => request.header(name), backend),
+    sessionRegistrar((name) => request.header(name), backend),
   );
 
 /** Serves a session tunneled through a gRPC call. buildx opens an extra one when builds share a directory. */
 export function sessionHandler(backend: Backend): Handler {
   return streaming(CONTROL.session, async (call) => {
     const [ours, theirs] = duplexPair();
-    const kept = keeperOf((name) => call.metadata(name).join(), backend)(ours);
+    const kept = sessionRegistrar((name) => call.metadata(name).join(), backend)(ours);
     await Promise.race([kept, tunnel(theirs, call)]);
     ours.destroy();
   });
 }
 
-function keeperOf(header: (name: string) => string, backend: Backend): (connection: Duplex) => Promise<void> {
+function sessionRegistrar(header: (name: string) => string, backend: Backend): (connection: Duplex) => Promise<void> {
   const sessions = sessionsOf(backend);
   const id = header("x-docker-expose-session-uuid");
-  if (id === "") throw refusal("missing header X-Docker-Expose-Session-Uuid");
+  if (id === "") throw invalidBuildRequest("missing header X-Docker-Expose-Session-Uuid");
   if (sessions.has(id)) throw new SwarmError("AlreadyExists", `session ${id} already exists`);
   const sharedKey = header("x-docker-expose-session-sharedkey");
   return (connection) => sessions.keep(id, { client: new GrpcClient(connection), sharedKey });

@@ -4,18 +4,18 @@
 import assert from "node:assert/strict";
 import { relative } from "node:path";
 import { parse } from "yaml";
-import { type Project, type Request, loadProject } from "../../../../deploy/compose/load.ts";
+import { type Project, type LoadRequest, loadProject } from "../../../../deploy/compose/load.ts";
 import { printProject } from "../../../../deploy/compose/print.ts";
 import { stackOf } from "../../../../deploy/compose/stack/stack.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
-import { type WholeServiceSpec, wholeServiceSpec } from "../../../../proto/model/objects.ts";
+import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 
 /** A text alone is compose.yml. */
 export type Texts = string | Readonly<Record<string, string>>;
 
 type Mapping = Readonly<Record<string, unknown>>;
 
-export function projectOf(texts: Texts, more: Partial<Request> = {}): Project {
+export function projectOf(texts: Texts, more: Partial<LoadRequest> = {}): Project {
   const all = new Map(Object.entries(typeof texts === "string" ? { "compose.yml": texts } : texts));
   const text = (path: string): string => {
     const found = all.get(relative("/app", path));
@@ -32,21 +32,21 @@ export function web(...lines: readonly string[]): string {
   return `services:\n  web:\n    image: nginx\n${lines.map((line) => `    ${line}\n`).join("")}`;
 }
 
-export function printedServices(texts: Texts, more: Partial<Request> = {}): Readonly<Record<string, Mapping>> {
+export function printedServices(texts: Texts, more: Partial<LoadRequest> = {}): Readonly<Record<string, Mapping>> {
   return (parse(printProject(projectOf(texts, more))) as { readonly services: Record<string, Mapping> }).services;
 }
 
 /** Without its image. */
-export function printedWeb(texts: Texts, more: Partial<Request> = {}): Mapping {
+export function printedWeb(texts: Texts, more: Partial<LoadRequest> = {}): Mapping {
   const { image: _image, ...rest } = printedServices(texts, more)["web"] ?? assert.fail("there is no service web");
   return rest;
 }
 
-export function shop(texts: Texts, more: Partial<Request> = {}): ReturnType<typeof stackOf> {
+export function shop(texts: Texts, more: Partial<LoadRequest> = {}): ReturnType<typeof stackOf> {
   return stackOf(projectOf(texts, more), "shop");
 }
 
-export function specOf(texts: Texts, name = "shop_web"): WholeServiceSpec {
+export function specOf(texts: Texts, name = "shop_web"): NormalizedServiceSpec {
   const found = shop(texts).spec.services.find(({ spec }) => spec?.name === name)?.spec;
-  return wholeServiceSpec(found ?? assert.fail(`there is no service ${name}`));
+  return normalizeServiceSpec(found ?? assert.fail(`there is no service ${name}`));
 }

@@ -5,7 +5,7 @@ import { basename, dirname, join } from "node:path";
 import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 import { diskFiles } from "../../../../deploy/cli/stack/disk.ts";
-import type { Request } from "../../../../deploy/compose/load.ts";
+import type { LoadRequest } from "../../../../deploy/compose/load.ts";
 import { isMapping } from "../../../../deploy/compose/place.ts";
 import { conformanceFiles } from "../../../raft/support/conformance.ts";
 
@@ -15,7 +15,7 @@ export interface Case {
   readonly isAccepted: boolean;
   /** What Docker printed. */
   readonly expected: string;
-  readonly request: Request;
+  readonly request: LoadRequest;
 }
 
 const HOME = "/nonexistent";

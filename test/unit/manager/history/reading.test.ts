@@ -2,10 +2,10 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { printReach } from "../../../../proto/base/moment.ts";
+import { printEarliestTimestamp } from "../../../../proto/base/moment.ts";
 import { zstdDecompressSync } from "node:zlib";
 import { FileVersion } from "../../../../proto/gen/objects.ts";
-import { wholeFileVersion } from "../../../../proto/model/objects.ts";
+import { normalizeFileVersion } from "../../../../proto/model/objects.ts";
 import { RecordedStore, indexesIn, segmentPaths } from "../../../support/recorded-store.ts";
 
 const never = new AbortController().signal;
@@ -26,7 +26,7 @@ test("every commit and moment is answered before and after it is written, and id
   );
   assert.deepEqual(await indexesIn(own.history, { from: { afterIndex: 8 } }), [9, 10, 11]);
   await assert.rejects(own.history.stateAt(log.timeOf(1) - 1, never), ({ message }: Error) =>
-    message.includes(`reaches back to ${printReach(log.timeOf(1))};`),
+    message.includes(`reaches back to ${printEarliestTimestamp(log.timeOf(1))};`),
   );
 });
 
@@ -82,7 +82,7 @@ test("who led is known in segments after that of the election", async () => {
 test("a secret's content is in no entry, state or answer, and no block is on the disk unsealed", async () => {
   const log = new RecordedStore();
   const { disk, history, keeper } = await log.open({ store: log.store });
-  const version = wholeFileVersion(FileVersion.create({ id: "password.1", data: Buffer.from("hunter2") }));
+  const version = normalizeFileVersion(FileVersion.create({ id: "password.1", data: Buffer.from("hunter2") }));
   await log.store.update((tx) => tx.fileVersions.create(version));
   await log.change(4);
   for (const upTo of [1, 5]) {

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DownHosts } from "../../../../manager/dispatcher/down-hosts.ts";
-import { type HostAnswer, PROBE_MS, SILENCE_MS } from "../../../../manager/dispatcher/host-watch.ts";
+import { type HostAnswer, PROBE_MS, HOST_DEAD_MS } from "../../../../manager/dispatcher/host-watch.ts";
 import { ManualClock } from "../../../support/manual-clock.ts";
 
 test("a host is silent only after an unbroken silence, and is then no longer probed", async () => {
@@ -23,9 +23,9 @@ test("a host is silent only after an unbroken silence, and is then no longer pro
     for (let left = ms; left > 0; left -= PROBE_MS) await clock.advance(PROBE_MS);
   };
   await pass("answered", 60_000);
-  await pass("silent", SILENCE_MS - 2 * PROBE_MS);
+  await pass("silent", HOST_DEAD_MS - 2 * PROBE_MS);
   await pass("answered", 2 * PROBE_MS);
-  await pass("silent", SILENCE_MS - 2 * PROBE_MS);
+  await pass("silent", HOST_DEAD_MS - 2 * PROBE_MS);
   assert.equal(host.isSilent, false);
   await pass("silent", 3 * PROBE_MS);
   assert.equal(host.isSilent, true);

@@ -3,14 +3,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NodeSpec_Availability, VolumePolicy } from "../../../../proto/gen/specs.ts";
-import type { WholeServiceSpec } from "../../../../proto/model/objects.ts";
+import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { TaskState } from "../../../../proto/model/task-state.ts";
 import { VolumeCluster, local, specOf } from "../../../support/volume-cluster.ts";
 
 const { ACTIVE, DRAIN } = NodeSpec_Availability;
 const DATA = local("data");
 
-function reserving(spec: WholeServiceSpec, memoryBytes: number): WholeServiceSpec {
+function reserving(spec: NormalizedServiceSpec, memoryBytes: number): NormalizedServiceSpec {
   return { ...spec, task: { ...spec.task, reservations: { ...spec.task.reservations, memoryBytes } } };
 }
 
