@@ -5,7 +5,7 @@
 import { abortable, withDeadline } from "../proto/base/abort.ts";
 import type { Clock } from "../proto/base/clock.ts";
 import { SwarmError } from "../proto/base/errors.ts";
-import { Group } from "../proto/base/group.ts";
+import { Group } from "../proto/base/task-group.ts";
 import type { ImageSourcesService } from "../proto/gen/blobs.ts";
 import {
   AssignmentChange_Action,
@@ -15,7 +15,7 @@ import {
   type SessionMessage,
 } from "../proto/gen/dispatcher.ts";
 import type { NetworkTableMessage, NetworksService } from "../proto/gen/networks.ts";
-import type { AttachmentClient } from "../proto/model/guest-link.ts";
+import type { AttachmentClient } from "../proto/model/network/attachment-client.ts";
 import type { ImageOpen, ProbeOpen, StreamFrame } from "../proto/gen/streams.ts";
 import { NodeDescription } from "../proto/gen/objects.ts";
 import type { RedisSetting } from "../proto/gen/redis.ts";
@@ -26,10 +26,10 @@ import {
   normalizeTask,
 } from "../proto/model/objects.ts";
 import type { Client } from "../proto/rpc/methods.ts";
-import type { ClusterCredentials, CredentialChanges } from "./cluster-logins.ts";
-import type { StatusReporter } from "./reporter.ts";
+import type { ClusterCredentials, CredentialChanges } from "./cluster-credentials.ts";
+import type { StatusReporter } from "./status-reporter.ts";
 import { type KnownNetworks, taskReport } from "./task-report.ts";
-import type { Assignment, ServeVolumes, TaskSupervisor } from "./worker.ts";
+import type { Assignment, ServeVolumes, TaskSupervisor } from "./task-supervisor.ts";
 
 const REPLY_TIMEOUT_MS = 5_000;
 /** Longer than the 20 s that the manager waits for the other nodes. */

@@ -4,13 +4,13 @@
 import { AssertionError } from "../proto/base/assert.ts";
 import { childSignal } from "../proto/base/abort.ts";
 import { SwarmError, errorText, isSwarmError } from "../proto/base/errors.ts";
-import { Group } from "../proto/base/group.ts";
+import { Group } from "../proto/base/task-group.ts";
 import type { Logger } from "../proto/base/log.ts";
 import { Queue } from "../proto/base/queue.ts";
 import type { DispatcherService, StreamRequest } from "../proto/gen/dispatcher.ts";
 import type { StreamFrame } from "../proto/gen/streams.ts";
 import type { Client } from "../proto/rpc/methods.ts";
-import type { TaskSupervisor } from "./worker.ts";
+import type { TaskSupervisor } from "./task-supervisor.ts";
 
 /** Limit on concurrent streams. Further ones are rejected with an error. */
 const STREAMS_MAX = 256;

@@ -8,14 +8,14 @@ import { Backoff } from "../proto/base/backoff.ts";
 import type { Clock } from "../proto/base/clock.ts";
 import { SwarmError, errorText } from "../proto/base/errors.ts";
 import type { Logger } from "../proto/base/log.ts";
-import { Notifier } from "../proto/base/notice.ts";
+import { Notifier } from "../proto/base/notifier.ts";
 import type { Random } from "../proto/base/random.ts";
 import type { TaskStatus } from "../proto/gen/objects.ts";
 import type { StreamFrame, StreamOpen } from "../proto/gen/streams.ts";
 import { DEFAULTS } from "../proto/model/defaults.ts";
 import type { NormalizedTask } from "../proto/model/objects.ts";
-import { isPulling } from "../proto/model/pulling.ts";
-import { isTerminal, taskStateName, wantsToRun } from "../proto/model/task-state.ts";
+import { isPulling } from "../proto/model/task/pulling.ts";
+import { isTerminal, taskStateName, wantsToRun } from "../proto/model/task/state.ts";
 import type { Controller, Executor } from "./exec/executor.ts";
 import { step } from "./exec/step.ts";
 

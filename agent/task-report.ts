@@ -6,7 +6,7 @@ import type { NetworkEntry, NodeEntry, ServiceEntry } from "../proto/gen/network
 import { Task } from "../proto/gen/objects.ts";
 import type { NormalizedTask } from "../proto/model/objects.ts";
 import { writesLocalVolume } from "../proto/model/restore.ts";
-import { isTerminal } from "../proto/model/task-state.ts";
+import { isTerminal } from "../proto/model/task/state.ts";
 
 /** The manager rejects messages of 4 MiB. */
 const PAGE_BYTES = 1_048_576;

@@ -268,7 +268,7 @@ await complete(
       "package-lock.json",
     ],
     outputs: ["dist/tsswarm.js", "dist/tsswarmd.js", "dist/demo-image.tar"],
-    make: () => run(join(ROOT, NODE), ["deploy/bundle.mjs"]),
+    make: () => run(join(ROOT, NODE), ["deploy/packaging/bundle.mjs"]),
   }),
 );
 for (const name of TOOLS[profile] ?? []) await complete(unpackTools(name));

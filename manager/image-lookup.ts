@@ -3,9 +3,9 @@
 
 import type { PinnedImage } from "../proto/gen/local.ts";
 import type { RegistryLogin } from "../proto/gen/specs.ts";
-import { tagOfImage } from "../proto/model/image-reference.ts";
-import { credentialsForPull } from "../proto/model/logins.ts";
-import { pinnedImageOf } from "../proto/model/service-image.ts";
+import { tagOfImage } from "../proto/model/image/reference.ts";
+import { credentialsForPull } from "../proto/model/image/registry-credentials.ts";
+import { pinnedImageOf } from "../proto/model/image/service-image.ts";
 import type { ReadTx } from "./store/tx.ts";
 
 export interface ImageLookupState {

@@ -8,9 +8,9 @@ export type {
   ManagerMember,
   ManagerState,
   RestoreGroupRequest,
-} from "./api.ts";
+} from "./types.ts";
 export type { PostWebhook } from "./alerts/sender.ts";
-export type { BootstrapRequest, BootstrapResult } from "./bootstrap.ts";
+export type { BootstrapRequest, BootstrapResult } from "./membership/bootstrap.ts";
 export type { ClusterControl } from "./control/cluster-control.ts";
 export { Manager } from "./manager.ts";
 export type { ImageLookupState } from "./image-lookup.ts";

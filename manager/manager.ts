@@ -2,7 +2,7 @@
 // forward them to it. The daemon owns the sockets, registers the manager on its servers and runs it.
 
 import { SwarmError, errorText, isSwarmError } from "../proto/base/errors.ts";
-import { Group } from "../proto/base/group.ts";
+import { Group } from "../proto/base/task-group.ts";
 import { type HeldImage, ImageSourcesService, type NeededImage } from "../proto/gen/blobs.ts";
 import { NodeCaService } from "../proto/gen/ca.ts";
 import { ControlService } from "../proto/gen/control.ts";
@@ -10,52 +10,58 @@ import { DispatcherService } from "../proto/gen/dispatcher.ts";
 import { HistorySegmentsService } from "../proto/gen/history-segments.ts";
 import { NetworksService } from "../proto/gen/networks.ts";
 import { RaftMembershipService } from "../proto/gen/raft.ts";
-import type { MetricFamily } from "../proto/model/metrics.ts";
+import type { MetricFamily } from "../proto/model/monitoring/metrics.ts";
 import type { Caller } from "../proto/rpc/caller.ts";
 import type { Handlers } from "../proto/rpc/methods.ts";
-import type { RpcServer } from "../proto/rpc/serve.ts";
-import { ACCESS } from "./access.ts";
-import { checkForwarder, checkOperator, checkPeer } from "./admission.ts";
+import type { RpcServer } from "../proto/rpc/server.ts";
+import { ACCESS } from "./rpc/access.ts";
+import { checkForwarder, checkOperator, checkPeer } from "./rpc/authorization.ts";
 import { Alerts } from "./alerts/alerts.ts";
-import { announceAddress } from "./announce.ts";
-import type { GroupManager, GroupManagerOptions, JoinGroupRequest, ManagerState, RestoreGroupRequest } from "./api.ts";
-import { encodeBackup } from "./backup.ts";
-import { encryptBackup } from "./backup-seal.ts";
-import { type BootstrapRequest, type BootstrapResult, bootstrap } from "./bootstrap.ts";
+import { announceAddress } from "./membership/announce-address.ts";
+import type {
+  GroupManager,
+  GroupManagerOptions,
+  JoinGroupRequest,
+  ManagerState,
+  RestoreGroupRequest,
+} from "./types.ts";
+import { encodeBackup } from "./backup/format.ts";
+import { encryptBackup } from "./backup/encryption.ts";
+import { type BootstrapRequest, type BootstrapResult, bootstrap } from "./membership/bootstrap.ts";
 import { certifySelf } from "./ca/certify-self.ts";
-import { rootCertificate } from "./ca/serve.ts";
+import { rootCertificate } from "./ca/handlers.ts";
 import type { ClusterControl } from "./control/cluster-control.ts";
-import { dispatcherHandlers, imageSourcesHandlers, networksHandlers } from "./dispatcher-door.ts";
+import { dispatcherHandlers, imageSourcesHandlers, networksHandlers } from "./rpc/agent-handlers.ts";
 import { LiveEvents } from "./events/live.ts";
 import { EventReader } from "./events/reader.ts";
-import { draftStore } from "./found.ts";
-import { grpcNetwork } from "./grpc-network.ts";
+import { draftStore } from "./membership/initial-state.ts";
+import { grpcNetwork } from "./rpc/grpc-network.ts";
 import { segmentHandlers, segmentSources } from "./history/exchange.ts";
-import { HistoryStore } from "./history/keeper.ts";
+import { HistoryStore } from "./history/history-store.ts";
 import type { History } from "./history/types.ts";
-import { runLeaderTerms } from "./lead.ts";
-import { leaderProxy } from "./leader-door.ts";
+import { runLeaderTerms } from "./leader/term-loop.ts";
+import { leaderProxy } from "./rpc/leader-proxy.ts";
 import { type ImageLookupState, imageLookupState } from "./image-lookup.ts";
-import { LeaderLocator } from "./leadership.ts";
-import { FormatLevelGate } from "./levels.ts";
-import { CONTROL_READS } from "./linear.ts";
-import { managerMembers } from "./member-facts.ts";
+import { LeaderLocator } from "./leader/locator.ts";
+import { FormatLevelGate } from "./leader/format-levels.ts";
+import { CONTROL_READS } from "./rpc/linearizable.ts";
+import { managerMembers } from "./membership/member-info.ts";
 import {
   openForcedStorage,
   createClusterStorage,
   createJoinStorage,
   storageOptions,
   openExistingStorage,
-} from "./member-storage.ts";
+} from "./membership/member-storage.ts";
 import { managerMetrics } from "./metrics/metrics.ts";
-import type { ManagerNetwork, RaftTransport } from "./network.ts";
-import { checkLeaderSupports } from "./older-leader.ts";
-import { type HistoryQueries, createHistoryQueries } from "./past/past.ts";
-import { Peers } from "./peers.ts";
+import type { ManagerNetwork, RaftTransport } from "./rpc/network.ts";
+import { checkLeaderSupports } from "./rpc/older-leader.ts";
+import { type HistoryQueries, createHistoryQueries } from "./history/query/handlers.ts";
+import { Peers } from "./rpc/peers.ts";
 import type { Member } from "./replication/membership.ts";
-import type { RaftStorage } from "./replication/raft-storage.ts";
+import type { RaftStorage } from "./replication/storage/raft-storage.ts";
 import { ReplicatedLog } from "./replication/replicated-log.ts";
-import { restoreGroup } from "./restore.ts";
+import { restoreGroup } from "./backup/restore.ts";
 import { neededAmong } from "./store/image-needs.ts";
 import { Store, type StoreEvent } from "./store/store.ts";
 

@@ -1,4 +1,4 @@
-// The interface of a pass, one reconciliation step of the leader. leader.ts runs the passes in a fixed order in one
+// The interface of a pass, one reconciliation step of the leader. reconcile-loop.ts runs the passes in a fixed order in one
 // store transaction.
 
 import type { UnixMs } from "../proto/base/clock.ts";

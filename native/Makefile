@@ -2,8 +2,8 @@
 CC = gcc
 CFLAGS ?= -O2
 WARN = -std=c11 -Wall -Wextra -Werror
-SOURCES = $(wildcard src/*.c)
-OBJECTS = $(SOURCES:src/%.c=build/obj/%.o)
+SOURCES = $(wildcard shim/*.c)
+OBJECTS = $(SOURCES:shim/%.c=build/obj/%.o)
 SHIM = build/tsswarm-shim
 INIT = build/tsswarm-init
 VOLUME = build/tsswarm-volume
@@ -26,18 +26,18 @@ $(VOLUME): $(wildcard volume/*.[ch]) $(VOLUME_OBJECTS) Makefile
 	$(CC) $(WARN) -static $(CFLAGS) -ffunction-sections -fdata-sections -Wl,--gc-sections,-s -o $@ \
 		$(wildcard volume/*.c) $(VOLUME_OBJECTS)
 
-build/obj/%.o: src/%.c $(wildcard src/*.h) Makefile
+build/obj/%.o: shim/%.c $(wildcard shim/*.h) Makefile
 	@mkdir -p build/obj
 	$(CC) $(WARN) $(CFLAGS) -ffunction-sections -fdata-sections -c -o $@ $<
 
 sanitize: build/tsswarm-shim-sanitize
 
-build/tsswarm-shim-sanitize: $(SOURCES) $(wildcard src/*.h)
+build/tsswarm-shim-sanitize: $(SOURCES) $(wildcard shim/*.h)
 	@mkdir -p build
 	$(CC) $(WARN) -Wno-format-truncation -g -O1 -fsanitize=address,undefined -fno-omit-frame-pointer -o $@ $(SOURCES)
 
 format:
-	clang-format -i src/*.c src/*.h init/*.c volume/*.c volume/*.h testroot/*.c testroot/*.h
+	clang-format -i shim/*.c shim/*.h init/*.c volume/*.c volume/*.h testroot/*.c testroot/*.h
 
 clean:
 	rm -rf build

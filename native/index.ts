@@ -2,15 +2,15 @@
 // file.
 
 export type * from "./types.ts";
-export { decompress, detectCompression, gzip, CHUNK_BYTES } from "./archive/compression.ts";
-export { collectChunks } from "./archive/free-pieces.ts";
-export { LayerUnpacker, type LayerRequest, type LayerResult } from "./archive/layer.ts";
-export { removeTree } from "./archive/remove-tree.ts";
-export { TAR_LIMITS, type TarEntry, type TarLimits, type TarSink } from "./archive/tar-entry.ts";
-export { TarReader } from "./archive/tar-reader.ts";
+export { decompress, detectCompression, gzip, CHUNK_BYTES } from "./tar/compression.ts";
+export { collectChunks } from "./tar/chunk-gc.ts";
+export { LayerUnpacker, type LayerRequest, type LayerResult } from "./tar/layer-unpacker.ts";
+export { removeTree } from "./tar/remove-tree.ts";
+export { TAR_LIMITS, type TarEntry, type TarLimits, type TarSink } from "./tar/tar-entry.ts";
+export { TarReader } from "./tar/tar-reader.ts";
 export type * from "./container/runtime-spec.ts";
-export { type ContainerRuntimeOptions, openContainerRuntime } from "./container/container.ts";
-export { defaultInitPath, defaultShimPath } from "./programs.ts";
+export { type ContainerRuntimeOptions, openContainerRuntime } from "./container/runtime.ts";
+export { defaultInitPath, defaultShimPath } from "./binaries.ts";
 export { type FileSystemMount, type ImageDirectory, VolumeTool } from "./volume.ts";
 export { readExitFile } from "./container/exit-file.ts";
 export {
@@ -20,15 +20,15 @@ export {
   type ReadLogsOptions,
   readLogs,
 } from "./container/log-reader.ts";
-export { tryWatch } from "./container/log-changes.ts";
+export { tryWatch } from "./container/log-watcher.ts";
 export { resumeLog } from "./container/log-resume.ts";
 export { STDIN_ANNOTATION } from "./container/plan.ts";
 export { containerCapabilities } from "./container/capabilities.ts";
 export { type Cgroup, type CgroupDriver, openCgroups } from "./cgroup/cgroup.ts";
-export type { BlockUsage, CgroupUsage, ControlReader } from "./cgroup/cgroup-usage.ts";
-export { CgroupMeter, readEssentialStats } from "./cgroup/cgroup-meter.ts";
+export type { BlockUsage, CgroupUsage, ControlReader } from "./cgroup/usage.ts";
+export { CgroupMeter, readEssentialStats } from "./cgroup/meter.ts";
 export { defaultSeccomp } from "./seccomp/seccomp.ts";
-export { readSeccompProfile } from "./seccomp/seccomp-profile.ts";
+export { readSeccompProfile } from "./seccomp/profile.ts";
 export * as blocking from "./files/blocking.ts";
 export { FileWorkers } from "./files/file-workers.ts";
 export type { FileChange } from "./files/layer-changes.ts";
@@ -36,7 +36,7 @@ export type { PathInfo } from "./files/root-paths.ts";
 export { type RootView, viewRunning, viewStopped } from "./files/root-view.ts";
 export { deviceNumbers } from "./device-numbers.ts";
 export { type FileLock, lockFile } from "./file-lock.ts";
-export { ownedFirewallMessage } from "./network/closed-firewall.ts";
+export { ownedFirewallMessage } from "./network/owned-firewall.ts";
 export { type KernelCheck, checkKernel } from "./kernel-checks.ts";
 export type { MapElement } from "./network/nftables.ts";
 export { detachTmpfs, disableCoreDumps, mountPrivateTmpfs } from "./memory.ts";

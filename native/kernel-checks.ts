@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { SwarmError, errorText } from "../proto/base/errors.ts";
 import { openCgroups } from "./cgroup/cgroup.ts";
-import { ownedFirewallMessage } from "./network/closed-firewall.ts";
+import { ownedFirewallMessage } from "./network/owned-firewall.ts";
 import { errnoName, lastErrno, libc } from "./ffi.ts";
 import { inTempNetworkNamespace, probeLink, probeTables } from "./kernel-probe-net.ts";
 import { NETLINK_NETFILTER, NetlinkSocket } from "./network/netlink.ts";

@@ -1,7 +1,7 @@
 // The container runtime interface that the agent uses. At this level a container is a process in namespaces under its
 // own shim, with no notion of services, tasks or images.
 
-import type { CgroupUsage, ControlReader } from "./cgroup/cgroup-usage.ts";
+import type { CgroupUsage, ControlReader } from "./cgroup/usage.ts";
 import type { RuntimeSpec, SpecResources } from "./container/runtime-spec.ts";
 
 export interface ContainerOptions {

@@ -7,8 +7,8 @@ import { join } from "node:path";
 import type { Clock } from "../proto/base/clock.ts";
 import { SwarmError } from "../proto/base/errors.ts";
 import { readAll, reapIfExited, startProgram } from "./launch.ts";
-import { defaultVolumePath } from "./programs.ts";
-import { removeTree } from "./archive/remove-tree.ts";
+import { defaultVolumePath } from "./binaries.ts";
+import { removeTree } from "./tar/remove-tree.ts";
 
 export interface ImageDirectory {
   /** The read-only layer directories, topmost first. */

@@ -1,5 +1,5 @@
-// Rules of the tree that no compiler checks: who may import whom, what is pure, how long a file may be, what is dead.
-// Each failure says the rule's reason. The layer table is in docs/ARCHITECTURE.md, "Who may import whom", row by row.
+// Rules of the source tree that the compiler does not check: import layers, purity, file length and dead files.
+// Each failure states the reason for its rule.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -40,7 +40,7 @@ const LAYERS: readonly Layer[] = [
   {
     name: "proto/model",
     files: /^proto\/model\//,
-    may: /^proto\/(gen|base)\//,
+    may: /^proto\/(gen|base|parse)\//,
     packages: NONE,
     forbidden: [CLOCK, RANDOM],
   },
@@ -85,35 +85,35 @@ const LAYERS: readonly Layer[] = [
   {
     name: "manager/placement",
     files: /^manager\/placement\//,
-    may: /^(manager\/store\/|proto\/(model|base|gen)\/)/,
+    may: /^(manager\/store\/|proto\/(model|parse|base|gen)\/)/,
     packages: NONE,
     forbidden: PURE,
   },
   {
     name: "manager/volumes",
     files: /^manager\/volumes\//,
-    may: /^(manager\/(store|placement)\/|manager\/pass\.ts$|proto\/(model|base|gen)\/)/,
+    may: /^(manager\/(store|placement)\/|manager\/pass\.ts$|proto\/(model|parse|base|gen)\/)/,
     packages: NONE,
     forbidden: PURE,
   },
   {
     name: "manager/addresses",
     files: /^manager\/addresses\//,
-    may: /^(manager\/store\/|proto\/(model|base|gen)\/)/,
+    may: /^(manager\/store\/|proto\/(model|parse|base|gen)\/)/,
     packages: NONE,
     forbidden: PURE,
   },
   ...["orchestrator", "allocator", "scheduler"].map((name) => ({
     name: `manager/${name}`,
     files: new RegExp(`^manager/${name}/`),
-    may: /^(manager\/(store|placement|addresses|volumes)\/|manager\/pass\.ts$|proto\/(model|base|gen)\/)/,
+    may: /^(manager\/(store|placement|addresses|volumes)\/|manager\/pass\.ts$|proto\/(model|parse|base|gen)\/)/,
     packages: NONE,
     forbidden: PURE,
   })),
   {
     name: "manager/stacks",
     files: /^manager\/stacks\//,
-    may: /^(manager\/(store|placement|volumes|orchestrator|control)\/|manager\/pass\.ts$|proto\/(model|base|gen)\/)/,
+    may: /^(manager\/(store|placement|volumes|orchestrator|control)\/|manager\/pass\.ts$|proto\/(model|parse|base|gen)\/)/,
     packages: NONE,
     forbidden: PURE,
   },
@@ -148,8 +148,8 @@ const LAYERS: readonly Layer[] = [
     forbidden: [CLOCK, RANDOM],
   })),
   {
-    name: "agent/archive",
-    files: /^agent\/archive\//,
+    name: "agent/redis",
+    files: /^agent\/redis\//,
     may: /^proto\//,
     packages: /^(ioredis|node:)/,
     forbidden: [CLOCK, RANDOM],
@@ -169,22 +169,22 @@ const LAYERS: readonly Layer[] = [
     forbidden: [CLOCK, RANDOM],
   },
   {
-    name: "agent/figures",
-    files: /^agent\/figures\//,
-    may: /^(agent\/measure\/types\.ts$|proto\/)/,
+    name: "agent/stats/history",
+    files: /^agent\/stats\/history\//,
+    may: /^(agent\/stats\/types\.ts$|proto\/)/,
     packages: /^node:/,
     forbidden: [CLOCK, RANDOM],
   },
   {
-    name: "agent/measure",
-    files: /^agent\/measure\//,
+    name: "agent/stats",
+    files: /^agent\/stats\//,
     may: /^(agent\/(container|engine|network)\/|native\/index\.ts$|proto\/)/,
     packages: /^node:/,
     forbidden: [CLOCK, RANDOM],
   },
   {
-    name: "agent/build",
-    files: /^agent\/build\//,
+    name: "agent/builder",
+    files: /^agent\/builder\//,
     may: /^(agent\/(container|engine|image|network|volume)\/|native\/index\.ts$|proto\/)/,
     packages: /^node:/,
     forbidden: [CLOCK, RANDOM],
@@ -219,22 +219,22 @@ const LAYERS: readonly Layer[] = [
     forbidden: [CLOCK, RANDOM],
   },
   {
-    name: "deploy/docker",
-    files: /^deploy\/docker\//,
+    name: "deploy/docker/json",
+    files: /^deploy\/docker\/json\//,
     may: /^proto\/(gen|model|base|parse|fields)\//,
     packages: NONE,
     forbidden: PURE,
   },
   {
-    name: "deploy/compose",
-    files: /^deploy\/compose\//,
+    name: "deploy/docker/compose",
+    files: /^deploy\/docker\/compose\//,
     may: /^proto\/(gen|model|base|parse|fields)\//,
     packages: /^(yaml|node:path|node:net)$/,
     forbidden: PURE,
   },
   {
-    name: "deploy/credentials",
-    files: /^deploy\/credentials\//,
+    name: "deploy/docker/credentials",
+    files: /^deploy\/docker\/credentials\//,
     may: /^proto\/(base|gen)\//,
     packages: /^node:/,
   },
@@ -245,28 +245,28 @@ const LAYERS: readonly Layer[] = [
     packages: /^(commander|node:)/,
   },
   {
-    name: "deploy/cli",
-    files: /^deploy\/cli\//,
-    may: /^(proto\/|deploy\/(cli|lab|doctor|demo-image|version|docker|credentials|compose)\b)/,
-    packages: /^(commander|node:)/,
-  },
-  {
-    name: "deploy/lab and deploy/doctor",
-    files: /^deploy\/(lab|doctor|demo-image)\//,
-    may: /^(proto\/|native\/index\.ts$|deploy\/(demo-image|cli|version))/,
+    name: "deploy/lab, deploy/cli/doctor and the demo image",
+    files: /^deploy\/(lab|cli\/(lab|doctor)|packaging\/demo-image)\//,
+    may: /^(proto\/|native\/index\.ts$|deploy\/(cli|version))/,
     packages: /^(node:|commander)/,
   },
   {
-    name: "deploy/engine-api",
-    files: /^deploy\/engine-api\//,
-    may: /^(proto\/|(agent|native)\/index\.ts$|deploy\/(version|docker\/|credentials\/|node\/(services\/|(machine|options)\.ts$)))/,
+    name: "deploy/cli",
+    files: /^deploy\/cli\//,
+    may: /^(proto\/|deploy\/(cli|lab|packaging\/demo-image|version|docker)\b)/,
+    packages: /^(commander|node:)/,
+  },
+  {
+    name: "deploy/daemon/http",
+    files: /^deploy\/daemon\/http\/(?!listeners\/)/,
+    may: /^(proto\/|(agent|native)\/index\.ts$|deploy\/(version|docker\/(json|credentials)\/|daemon\/(services\/|(machine|options)\.ts$)))/,
     packages: /^node:/,
     forbidden: [CLOCK, RANDOM],
   },
   {
-    name: "deploy/node",
-    files: /^deploy\/node\//,
-    may: /^(proto\/|(manager|agent|native)\/index\.ts$|deploy\/(version|credentials\/|engine-api\/))/,
+    name: "deploy/daemon",
+    files: /^deploy\/daemon\//,
+    may: /^(proto\/|(manager|agent|native)\/index\.ts$|deploy\/(version|docker\/credentials\/|daemon\/http\/))/,
     packages: /^(node:|commander)/,
   },
   { name: "deploy", files: /^deploy\//, may: /^(proto|deploy|native)\//, packages: ANY },
@@ -276,7 +276,7 @@ const LAYERS: readonly Layer[] = [
 /** Where running begins, and the door of raft-ts, which is a package of its own; everything else must be reached from here. A test
  * keeps no code of another room alive. */
 const PROGRAMS =
-  /^(deploy\/(cli\/(start|main)|node\/main|demo\/main|demo-image\/build|package\/main)\.ts|(native|agent\/build)\/[a-z-]+\/[a-z-]+-worker\.ts|manager\/raft\/index\.ts)$/;
+  /^(deploy\/(cli\/(start|main)|daemon\/main|packaging\/(demo\/main|demo-image\/build|package\/main))\.ts|(native|agent\/builder)\/[a-z-]+\/[a-z-]+-worker\.ts|manager\/raft\/index\.ts)$/;
 const TESTS =
   /^test\/(.*\.test\.ts|run\.ts|bench\/.*\.ts|mutants\/(run|simulated)\.ts|releases\/(make|proto-image)\.ts|sim\/main\.ts)$/;
 
@@ -332,9 +332,9 @@ test("pure layers hold no clock, no randomness and no waiting", () => {
 });
 
 test("only the CLI's client reaches the daemon", () => {
-  const client = /^deploy\/cli\/(client\/|connection\.ts$|engine\/(client|open|hijacked)\.ts$)/;
+  const client = /^deploy\/cli\/client\//;
   const transport =
-    /^(node:(https?|http2|tls)|proto\/rpc\/(call|channel)\.ts|proto\/base\/socket-links\.ts|deploy\/cli\/(connection|client\/transports|engine\/(client|open|hijacked))\.ts)$/;
+    /^(node:(https?|http2|tls)|proto\/rpc\/(call|channel)\.ts|proto\/base\/socket-links\.ts|deploy\/cli\/client\/(grpc|transports|http|open-http|hijacked)\.ts)$/;
   const found = problems(({ imports, path, text }) => {
     if (!path.startsWith("deploy/cli/") || client.test(path)) return [];
     const routes = text.match(/["`](GET|HEAD|POST|PUT|DELETE) [/$][^"`]*/g) ?? [];

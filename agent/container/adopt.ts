@@ -2,9 +2,9 @@
 // nothing.
 
 import { join } from "node:path";
-import type { ContainerPhase } from "./existing.ts";
-import { type HealthRecord, readHealth } from "./health-file.ts";
-import type { ContainerDeps } from "./parts.ts";
+import type { ContainerPhase } from "./phase.ts";
+import { type HealthRecord, readHealth } from "./health/file.ts";
+import type { ContainerDeps } from "./deps.ts";
 import { type ContainerRecord, readRecord } from "./record.ts";
 
 export interface FoundContainer {

@@ -1,4 +1,4 @@
-// Generates a container's /etc/hosts, /etc/resolv.conf and /etc/hostname. It is pure: compose.ts does the I/O.
+// Generates a container's /etc/hosts, /etc/resolv.conf and /etc/hostname. It is pure: prepare.ts does the I/O.
 
 import { isIP } from "node:net";
 

@@ -4,7 +4,7 @@
 import { stat } from "node:fs/promises";
 import { posix } from "node:path";
 import { type ContainerSpec, type Mount, Mount_Type } from "../../proto/gen/specs.ts";
-import { HOST_GATEWAY } from "../../proto/model/host-name.ts";
+import { HOST_GATEWAY } from "../../proto/model/task/host-name.ts";
 import type { ContainerRequest } from "./request.ts";
 
 export interface NodeNames {

@@ -4,11 +4,11 @@
 import { posix } from "node:path";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
-import { IMAGE_VOLUMES_MAX, uncoveredPaths } from "../../proto/model/image-volumes.ts";
+import { IMAGE_VOLUMES_MAX, uncoveredPaths } from "../../proto/model/image/volumes.ts";
 import { ANONYMOUS_LABEL, type VolumeUse, anonymousVolumeName } from "../volume/local.ts";
-import type { ContainerImage, ContainerVolumes } from "./parts.ts";
+import type { ContainerImage, ContainerVolumes } from "./deps.ts";
 import type { ContainerRequest } from "./request.ts";
-import type { ImageConfig } from "./spec-process.ts";
+import type { ImageConfig } from "./spec/process.ts";
 
 /**
  * Returns the request with each volume replaced by its directory. The volumes are prepared, and held until the

@@ -10,8 +10,8 @@ import {
   RestartRule_Condition,
 } from "../../proto/gen/containers.ts";
 import { ContainerSpec, Resources } from "../../proto/gen/specs.ts";
-import { REDIS_DRIVER, logLimits } from "../../proto/model/log-driver.ts";
-import type { ImageConfig } from "../container/spec-process.ts";
+import { REDIS_DRIVER, logLimits } from "../../proto/model/task/log-driver.ts";
+import type { ImageConfig } from "../container/spec/process.ts";
 import type { NormalizedConfig } from "./types.ts";
 
 type Labelled = ImageConfig & { readonly Labels?: Readonly<Record<string, string>> | null | undefined };

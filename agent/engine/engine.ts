@@ -1,16 +1,16 @@
 // The container engine of this node. It manages standalone containers from creation to removal, and exposes task
-// containers, which their controllers manage (guest.ts). Operations on a running container of either kind are in live/.
+// containers, which their controllers manage (task-container.ts). Operations on a running container of either kind are in live/.
 
-import { Semaphore } from "../../proto/base/slots.ts";
-import type { ContainerImage } from "../container/parts.ts";
+import { Semaphore } from "../../proto/base/semaphore.ts";
+import type { ContainerImage } from "../container/deps.ts";
 import { CONCURRENT_CREATES_MAX } from "../container/unit.ts";
-import { ContainerIndex } from "./directory.ts";
+import { ContainerIndex } from "./container-index.ts";
 import type { EventBus } from "./events.ts";
-import { type TaskContainerSource, TaskContainer } from "./guest.ts";
-import { createStandalone } from "./kept/create.ts";
-import { restoreContainers } from "./kept/restore.ts";
+import { type TaskContainerSource, TaskContainer } from "./task-container.ts";
+import { createStandalone } from "./standalone/create.ts";
+import { restoreContainers } from "./standalone/restore.ts";
 import { Execs } from "./live/execs.ts";
-import type { EngineOptions, EngineDeps } from "./parts.ts";
+import type { EngineOptions, EngineDeps } from "./deps.ts";
 import type { CreateRequest, Engine, EngineContainer, EngineExec } from "./types.ts";
 
 export class ContainerEngine implements Engine {

@@ -4,7 +4,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { Notifier } from "../../proto/base/notice.ts";
+import { Notifier } from "../../proto/base/notifier.ts";
 
 export interface EngineEvent {
   /** For example "container", "image", "volume", "network" or "service". */

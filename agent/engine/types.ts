@@ -6,9 +6,9 @@
 import type { Container, ExecOptions, LogLineRecord, Session } from "../../native/index.ts";
 import type { ContainerConfig, NetworkPlace, PublishedPort } from "../../proto/gen/containers.ts";
 import type { Mount } from "../../proto/gen/specs.ts";
-import type { HealthResult } from "../container/health-log.ts";
-import type { ContainerImage } from "../container/parts.ts";
-import type { Endpoint } from "../network/machine/types.ts";
+import type { HealthResult } from "../container/health/log.ts";
+import type { ContainerImage } from "../container/deps.ts";
+import type { Endpoint } from "../network/local/types.ts";
 import type { EventBus } from "./events.ts";
 
 export interface Engine {

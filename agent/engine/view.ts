@@ -5,8 +5,8 @@ import { NetworkPlace } from "../../proto/gen/containers.ts";
 import { ContainerStatus_Health as Health } from "../../proto/gen/objects.ts";
 import { Mount_Type } from "../../proto/gen/specs.ts";
 import { LOG_FILE } from "../container/files.ts";
-import type { HealthState } from "../container/health-state.ts";
-import type { EngineDeps } from "./parts.ts";
+import type { HealthState } from "../container/health/state.ts";
+import type { EngineDeps } from "./deps.ts";
 import type { ContainerView, HealthView } from "./types.ts";
 
 const UNCONNECTED = { id: "", address: "", addressV6: "", gateway: "", gatewayV6: "", mac: "", dnsNames: [] };

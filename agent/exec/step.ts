@@ -7,7 +7,7 @@ import type { Clock } from "../../proto/base/clock.ts";
 import { errorText, isSwarmError } from "../../proto/base/errors.ts";
 import type { TaskStatus } from "../../proto/gen/objects.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
-import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import type { Controller } from "./executor.ts";
 import { exitError } from "./exit-error.ts";
 

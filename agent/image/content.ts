@@ -1,7 +1,7 @@
 // The types shared by the image store, the registry client and transfers between nodes: content, its origins and its
 // destinations.
 
-import type { ImageReference } from "../../proto/model/image-reference.ts";
+import type { ImageReference } from "../../proto/model/image/reference.ts";
 import type { RegistryLogin } from "../../proto/gen/specs.ts";
 
 export interface Descriptor {

@@ -4,16 +4,16 @@ import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { removeTree } from "../../native/index.ts";
 import { wrapDiskFullError } from "../../proto/base/disk-full.ts";
-import { synthesizeManifest } from "./archive-images.ts";
-import { spool } from "./archive.ts";
+import { synthesizeManifest } from "./archive/images.ts";
+import { spool } from "./archive/archive.ts";
 import type { Descriptor } from "./content.ts";
 import { type ImageRunConfig, parseJson, record, sha256 } from "./image-config.ts";
-import type { StoredImage } from "./image-index.ts";
-import type { ImageStorage } from "./image-parts.ts";
-import type { ImageIngester } from "./intake.ts";
-import { localOrigin } from "./local-origin.ts";
-import { requireImage, parseNewTag } from "./naming.ts";
-import { ProgressFeed } from "./progress-feed.ts";
+import type { StoredImage } from "./store/image-index.ts";
+import type { ImageStorage } from "./store/image-storage.ts";
+import type { ImageIngester } from "./store/ingest.ts";
+import { localOrigin } from "./transfer/local-origin.ts";
+import { requireImage, parseNewTag } from "./store/naming.ts";
+import { ProgressFeed } from "./transfer/progress-feed.ts";
 
 export const TAR_LAYER_TYPE = "application/vnd.docker.image.rootfs.diff.tar";
 

@@ -1,8 +1,8 @@
 // `docker history`: combines the history entries in an image config with the sizes of their layers. Pure.
 
-import type { StoredImage } from "./image-index.ts";
+import type { StoredImage } from "./store/image-index.ts";
 import { parseJson, record } from "./image-config.ts";
-import type { HistoryLine } from "./store-calls.ts";
+import type { HistoryLine } from "./store/api.ts";
 
 /** More steps than any builder writes. The oldest steps beyond this limit are omitted. */
 const LINES_MAX = 10_000;

@@ -2,7 +2,7 @@
 // Pure.
 
 import { SwarmError } from "../../proto/base/errors.ts";
-import { normalizeArchitecture } from "../../proto/model/architecture.ts";
+import { normalizeArchitecture } from "../../proto/model/image/architecture.ts";
 
 export interface Platform {
   readonly os: string;

@@ -2,10 +2,10 @@
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { ImageVolumes, Platform } from "../../proto/gen/specs.ts";
-import { declaredVolumes } from "../../proto/model/image-volumes.ts";
+import { declaredVolumes } from "../../proto/model/image/volumes.ts";
 import type { Descriptor, Origin } from "./content.ts";
 import { DOCUMENT_BYTES_MAX, parseJson, record, sha256 } from "./image-config.ts";
-import type { ImageStoreApi } from "./store-calls.ts";
+import type { ImageStoreApi } from "./store/api.ts";
 
 type Document = Readonly<Record<string, unknown>>;
 

@@ -6,7 +6,7 @@ import { defined } from "../../proto/base/assert.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
-import { Semaphore } from "../../proto/base/slots.ts";
+import { Semaphore } from "../../proto/base/semaphore.ts";
 import type { ContainerSpec, RegistryLogin } from "../../proto/gen/specs.ts";
 import {
   type ImageReference,
@@ -14,18 +14,18 @@ import {
   familiarRepository,
   fullReference,
   parseImageReference,
-} from "../../proto/model/image-reference.ts";
-import { noSuchImage, withDemoHint } from "../../proto/model/no-such-image.ts";
-import { pullingMessage } from "../../proto/model/pulling.ts";
-import { imageDigestOf } from "../../proto/model/service-image.ts";
+} from "../../proto/model/image/reference.ts";
+import { noSuchImage, withDemoHint } from "../../proto/model/image/no-such-image.ts";
+import { pullingMessage } from "../../proto/model/task/pulling.ts";
+import { imageDigestOf } from "../../proto/model/image/service-image.ts";
 import type { Descriptor, Origin, Registries } from "./content.ts";
-import { firstSource } from "./first-source.ts";
-import type { ImageStore, ResolvedImage } from "./image-store.ts";
-import { type ByteProgress, PullProgress } from "./pull-progress.ts";
-import { RegistryAccess } from "./registry-access.ts";
-import { RegistryOutages } from "./registry-outages.ts";
-import { SharedWork, type Work } from "./shared-work.ts";
-import type { FoundImage, ImageStoreApi } from "./store-calls.ts";
+import { firstSource } from "./transfer/first-source.ts";
+import type { ImageStore, ResolvedImage } from "./store/image-store.ts";
+import { type ByteProgress, PullProgress } from "./transfer/pull-progress.ts";
+import { RegistryAccess } from "./transfer/registry-access.ts";
+import { RegistryOutages } from "./transfer/registry-outages.ts";
+import { SharedWork, type Work } from "./transfer/shared-work.ts";
+import type { FoundImage, ImageStoreApi } from "./store/api.ts";
 
 /** The image as specified in a service. */
 export type RequestedImage = Pick<ContainerSpec, "image" | "imageDigest" | "localImage"> & {

@@ -4,7 +4,7 @@
 import type { NetworkPlace, PublishedPort } from "../../proto/gen/containers.ts";
 import type { NetworkAttachment } from "../../proto/gen/objects.ts";
 import type { PortConfig } from "../../proto/gen/specs.ts";
-import type { AttachedNetwork } from "./part.ts";
+import type { AttachedNetwork } from "./component.ts";
 
 export interface NetworkRequest {
   /** Empty if the container is not a task. */

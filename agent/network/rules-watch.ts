@@ -4,9 +4,9 @@
 import { type NetworkWorker, nftables } from "../../native/index.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
-import { HOST_TABLE } from "./mesh/mesh-rules.ts";
+import { HOST_TABLE } from "./mesh/host-rules.ts";
 import { TABLES } from "./bridge/rules.ts";
-import type { TableName } from "./rule-parts.ts";
+import type { TableName } from "./rule-helpers.ts";
 
 const POLL_MS = 1_000;
 const WATCHED = [TABLES.v4, TABLES.v6, HOST_TABLE];

@@ -7,10 +7,10 @@ import { AssertionError } from "../../proto/base/assert.ts";
 import { errorText, isSwarmError } from "../../proto/base/errors.ts";
 import { Mount_Type } from "../../proto/gen/specs.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
-import { isBlockDevice } from "../../proto/model/volume.ts";
+import { isBlockDevice } from "../../proto/model/volume/volume.ts";
 import { CLEANUP_TIMEOUT_MS } from "../container/unit.ts";
-import { expandTask } from "./fill-in.ts";
-import type { TaskDeps } from "./parts.ts";
+import { expandTask } from "./templates.ts";
+import type { TaskDeps } from "./deps.ts";
 
 const RETRY_MS = 2_000;
 

@@ -5,9 +5,9 @@ import type { Clock } from "../../proto/base/clock.ts";
 import type { ContainerStatus } from "../../proto/gen/objects.ts";
 import type { Capsule, LogLine } from "../../proto/gen/streams.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
-import { taskName } from "../../proto/model/task-name.ts";
+import { taskName } from "../../proto/model/task/name.ts";
 import { exitError } from "../exec/exit-error.ts";
-import type { HealthResult } from "../container/health-log.ts";
+import type { HealthResult } from "../container/health/log.ts";
 
 const LOG_BYTES_MAX = 65_536;
 /** Lines to read from the end of the log. With very short lines, this limit is reached before the byte limit. */

@@ -7,20 +7,20 @@ import { removeTree } from "../../native/index.ts";
 import { containerIdOf } from "../../proto/base/container-id.ts";
 import { withDeadline } from "../../proto/base/abort.ts";
 import { errorText } from "../../proto/base/errors.ts";
-import { Semaphore } from "../../proto/base/slots.ts";
+import { Semaphore } from "../../proto/base/semaphore.ts";
 import type { ContainerUsage } from "../../proto/gen/local.ts";
 import type { NodeDescription } from "../../proto/gen/objects.ts";
 import type { Capsule, CapsulesOpen } from "../../proto/gen/streams.ts";
-import type { ImageNeed } from "../../proto/model/image-needs.ts";
+import type { ImageNeed } from "../../proto/model/image/needs.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
-import { imageDigestOf } from "../../proto/model/service-image.ts";
+import { imageDigestOf } from "../../proto/model/image/service-image.ts";
 import type { Controller, Executor, ReadTaskFiles } from "../exec/executor.ts";
 import { findContainer } from "../container/adopt.ts";
 import { ContainerController } from "./controller.ts";
 import type { NetworkAttachRequest } from "../network/request.ts";
 import { CONCURRENT_CREATES_MAX } from "../container/unit.ts";
-import { TaskFiles } from "./files/task-files.ts";
-import type { TaskDeps } from "./parts.ts";
+import { TaskFiles } from "./secrets/task-files.ts";
+import type { TaskDeps } from "./deps.ts";
 import { networkRequestOf } from "./request.ts";
 
 /** Timeout for removing a leftover container. */

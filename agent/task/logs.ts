@@ -5,7 +5,7 @@ import { type LogLineRecord, readLogs } from "../../native/index.ts";
 import { childSignal } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { Notifier } from "../../proto/base/notice.ts";
+import { Notifier } from "../../proto/base/notifier.ts";
 import type { LogLine, LogsOpen, StreamFrame } from "../../proto/gen/streams.ts";
 
 /** A batch is full at this size. With one more line of 16 KiB, a frame stays within 64 KiB. */

@@ -3,13 +3,13 @@
 
 import { containerIdOf } from "../../proto/base/container-id.ts";
 import { MachineOptions } from "../../proto/gen/containers.ts";
-import { resourceVariables } from "../../proto/model/generic-resource.ts";
+import { resourceVariables } from "../../proto/model/service/generic-resource.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
-import { STACK_LABEL } from "../../proto/model/stack.ts";
-import { taskName } from "../../proto/model/task-name.ts";
+import { STACK_LABEL } from "../../proto/model/service/stack.ts";
+import { taskName } from "../../proto/model/task/name.ts";
 import type { ContainerRequest } from "../container/request.ts";
-import type { TemplateNode } from "../../proto/model/task-facts.ts";
-import { expandTask } from "./fill-in.ts";
+import type { TemplateNode } from "../../proto/model/task/template-context.ts";
+import { expandTask } from "./templates.ts";
 
 /** Throws InvalidArgument if a template expands to an invalid value. */
 export function requestOf(requested: NormalizedTask, node: TemplateNode): ContainerRequest {

@@ -3,7 +3,7 @@
 
 import type { Container, Session } from "../../native/index.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { Notifier } from "../../proto/base/notice.ts";
+import { Notifier } from "../../proto/base/notifier.ts";
 import type { ExecOpen, StreamFrame, StreamOpen } from "../../proto/gen/streams.ts";
 import { type LogSource, serveLogs } from "./logs.ts";
 

@@ -3,8 +3,8 @@
 // container is created when the task starts.
 
 import type { NormalizedTask } from "../../proto/model/objects.ts";
-import { isFixedPort } from "../../proto/model/port.ts";
-import { TaskState } from "../../proto/model/task-state.ts";
+import { isFixedPort } from "../../proto/model/network/port.ts";
+import { TaskState } from "../../proto/model/task/state.ts";
 
 export function needsTrial(task: NormalizedTask): boolean {
   return task.desiredState === TaskState.READY && mayHaveTrial(task);

@@ -9,7 +9,7 @@ import { withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { diskErrorCode } from "../../proto/base/disk.ts";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
-import { MS_RDONLY, type VolumeMount, isBlockDevice, volumeMount } from "../../proto/model/volume.ts";
+import { MS_RDONLY, type VolumeMount, isBlockDevice, volumeMount } from "../../proto/model/volume/volume.ts";
 import { DATA, type VolumeRecord } from "./record.ts";
 
 /** How long a file server may take to respond. */

@@ -5,7 +5,7 @@
 import { lstat, mkdir, readdir, rename } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { syncDirectory } from "../../proto/base/durable.ts";
-import { VOLUMES_MAX } from "../../proto/model/volume.ts";
+import { VOLUMES_MAX } from "../../proto/model/volume/volume.ts";
 
 /** Each removal is a distinct object, so that acknowledging one does not drop a later removal of the same name. */
 export interface Removal {

@@ -9,7 +9,7 @@ import type { Logger } from "../../proto/base/log.ts";
 import type { DispatcherService } from "../../proto/gen/dispatcher.ts";
 import type { StreamFrame } from "../../proto/gen/streams.ts";
 import type { VolumeReport, VolumesOpen } from "../../proto/gen/volumes.ts";
-import { VOLUME_PAGE_MAX } from "../../proto/model/volume.ts";
+import { VOLUME_PAGE_MAX } from "../../proto/model/volume/volume.ts";
 import type { Client } from "../../proto/rpc/methods.ts";
 import { isUnimplemented } from "../../proto/rpc/status.ts";
 import { VolumeInventory } from "./inventory.ts";

@@ -6,7 +6,7 @@ const { readFileSync } = process.getBuiltinModule("node:fs");
 const { createRequire } = process.getBuiltinModule("node:module");
 const { Script } = process.getBuiltinModule("node:vm");
 
-/** The wrapper function that deploy/bundle.mjs puts around the script. */
+/** The wrapper function that deploy/packaging/bundle.mjs puts around the script. */
 type Wrapped = (require: NodeJS.Require, meta: Pick<ImportMeta, "dirname" | "url">) => typeof import("./main.ts");
 
 /**

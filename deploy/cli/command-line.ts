@@ -4,7 +4,7 @@
 
 import { type Command, InvalidArgumentError, type Option } from "commander";
 import { isSwarmError } from "../../proto/base/errors.ts";
-import { ALTERNATIVES } from "./instead.ts";
+import { ALTERNATIVES } from "./alternatives.ts";
 import { UsageError, endsInCommand, nameOf, pathOf, visibleCommands } from "./usage.ts";
 
 /** Exit code for an invalid flag, as in Docker. Other usage errors exit with 1. */

@@ -3,7 +3,7 @@
 
 import type { Readable, Writable } from "node:stream";
 import { errorText, isSwarmError } from "../../proto/base/errors.ts";
-import { sanitizeText } from "../../proto/base/plain-text.ts";
+import { sanitizeText } from "../../proto/base/sanitize.ts";
 import type { DaemonClient } from "./client/client.ts";
 
 export interface Context extends DaemonClient {

@@ -2,7 +2,7 @@
 // the --pretty form.
 
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
-import type { Json } from "../docker/json.ts";
+import type { Json } from "../docker/json/value.ts";
 import { type Context, print, warn } from "./context.ts";
 import { compileTemplate } from "../../proto/base/template.ts";
 

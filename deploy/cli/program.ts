@@ -3,7 +3,7 @@
 import { Command } from "commander";
 import { VERSION } from "../version.ts";
 import type { TopLevelCommand } from "./command-types.ts";
-import { withAt } from "./past/at.ts";
+import { withAt } from "./history/at.ts";
 import { SHORT_FORMS } from "./short-forms.ts";
 
 const MANAGEMENT = "Management Commands";
@@ -31,13 +31,13 @@ export const TOP_LEVEL_COMMANDS: readonly TopLevelCommand[] = [
     name: "secret",
     group: MANAGEMENT,
     description: "Manage secrets",
-    load: async () => withAt((await import("./files/files.ts")).fileCommands("secret"), ["ls"]),
+    load: async () => withAt((await import("./secrets/files.ts")).fileCommands("secret"), ["ls"]),
   },
   {
     name: "config",
     group: MANAGEMENT,
     description: "Manage configs",
-    load: async () => withAt((await import("./files/files.ts")).fileCommands("config"), ["ls"]),
+    load: async () => withAt((await import("./secrets/files.ts")).fileCommands("config"), ["ls"]),
   },
   {
     name: "stack",
@@ -132,13 +132,13 @@ export const TOP_LEVEL_COMMANDS: readonly TopLevelCommand[] = [
   {
     name: "doctor",
     description: "Check that this host can run containers",
-    load: async () => (await import("../doctor/doctor.ts")).addDoctor,
+    load: async () => (await import("./doctor/doctor.ts")).addDoctor,
   },
   {
     name: "lab",
     group: MANAGEMENT,
     description: "Run a test cluster on this host",
-    load: async () => (await import("../lab/cli.ts")).addLab,
+    load: async () => (await import("./lab/lab.ts")).addLab,
   },
 ];
 

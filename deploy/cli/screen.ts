@@ -1,6 +1,6 @@
 // Displays changing status lines. A terminal is redrawn in place, and other outputs get only new lines.
 
-import { sanitizeLine } from "../../proto/base/plain-text.ts";
+import { sanitizeLine } from "../../proto/base/sanitize.ts";
 import type { Context } from "./context.ts";
 
 export const CLEAR_SCREEN = "\x1b[H\x1b[J";

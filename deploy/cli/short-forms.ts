@@ -1,7 +1,7 @@
 // Top-level shortcuts for subcommands, as in Docker: `tsswarm pull` is `tsswarm image pull`.
 
 import type { ShortForm } from "./command-types.ts";
-import { CONTAINER_COMMANDS } from "./container/verbs.ts";
+import { CONTAINER_COMMANDS } from "./container/commands.ts";
 
 export const SHORT_FORMS: readonly ShortForm[] = [
   ...CONTAINER_COMMANDS.filter(({ name }) => name !== "diff"),
@@ -9,7 +9,7 @@ export const SHORT_FORMS: readonly ShortForm[] = [
     name: "diff",
     is: ["container diff"],
     description: "Show changes to the cluster, or to a container's files",
-    load: async () => (await import("./past/diff.ts")).addDiff,
+    load: async () => (await import("./history/diff.ts")).addDiff,
   },
   {
     name: "build",

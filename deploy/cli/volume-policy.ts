@@ -5,7 +5,7 @@ import { parseWord } from "../../proto/fields/text-forms.ts";
 import type { ServiceSpec, VolumePolicy } from "../../proto/gen/specs.ts";
 import { VOLUME_POLICY } from "../../proto/model/features.ts";
 import { levelOfVersion, firstReleaseOfLevel } from "../../proto/model/levels.ts";
-import { VOLUME_POLICIES, setsVolumePolicy } from "../../proto/model/volume-policy.ts";
+import { VOLUME_POLICIES, setsVolumePolicy } from "../../proto/model/volume/policy.ts";
 import type { Context } from "./context.ts";
 
 type PolicyName = keyof typeof VOLUME_POLICIES;

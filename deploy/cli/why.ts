@@ -5,12 +5,12 @@ import { SwarmError } from "../../proto/base/errors.ts";
 import { humanDuration } from "../../proto/base/units.ts";
 import type { NodeVerdict, WhyResponse, WhyTask } from "../../proto/gen/control.ts";
 import { type NormalizedTask, normalizeTask } from "../../proto/model/objects.ts";
-import { taskName } from "../../proto/model/task-name.ts";
-import { TaskState, isTerminal, taskStateName } from "../../proto/model/task-state.ts";
-import { taskJson } from "../docker/objects.ts";
-import type { Json } from "../docker/json.ts";
+import { taskName } from "../../proto/model/task/name.ts";
+import { TaskState, isTerminal, taskStateName } from "../../proto/model/task/state.ts";
+import { taskJson } from "../docker/json/objects.ts";
+import type { Json } from "../docker/json/value.ts";
 import { type Context, print } from "./context.ts";
-import { checkPortConflicts } from "./service/program-ports.ts";
+import { checkPortConflicts } from "./service/port-conflicts.ts";
 import { table } from "./format/table.ts";
 
 export function addWhy(command: Command, context: Context): void {

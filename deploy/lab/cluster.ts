@@ -7,7 +7,7 @@ import { ControlService } from "../../proto/gen/control.ts";
 import { type ImageUpload, LocalService } from "../../proto/gen/local.ts";
 import { ManagerStatus_Reachability, type Node, NodeStatus_State } from "../../proto/gen/objects.ts";
 import { ClusterSpec, NodeSpec_Availability } from "../../proto/gen/specs.ts";
-import { createClient } from "../../proto/rpc/call.ts";
+import { createClient } from "../../proto/rpc/client.ts";
 import { type RpcChannel, unixChannel } from "../../proto/rpc/channel.ts";
 import type { Client } from "../../proto/rpc/methods.ts";
 import { collectPages } from "../../proto/rpc/pages.ts";

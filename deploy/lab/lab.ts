@@ -6,7 +6,7 @@ import { mkdir, readFile, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { writeAtomic } from "../../proto/base/durable.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { parseNodeResources } from "../../proto/model/generic-resource.ts";
+import { parseNodeResources } from "../../proto/model/service/generic-resource.ts";
 
 export interface LabNode {
   /** m1, m2, ... for managers and w1, w2, ... for workers. */

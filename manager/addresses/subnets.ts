@@ -6,9 +6,9 @@ import { type IpRange, networkOf, overlaps, parseCidr, printCidr } from "../../p
 import type { AddressPool, IpamConfig, NetworkSpec } from "../../proto/gen/specs.ts";
 import type { Network } from "../../proto/gen/objects.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
-import { withIpamDefaults, splitSubnet } from "../../proto/model/ipam.ts";
+import { withIpamDefaults, splitSubnet } from "../../proto/model/network/ipam.ts";
 import type { NormalizedNetwork, NormalizedNode } from "../../proto/model/objects.ts";
-import { MACVLAN_DRIVER } from "../../proto/model/network-driver.ts";
+import { MACVLAN_DRIVER } from "../../proto/model/network/driver.ts";
 import { restoreHoldOf } from "../../proto/model/restore.ts";
 import type { ReadTx } from "../store/tx.ts";
 

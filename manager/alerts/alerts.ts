@@ -1,11 +1,11 @@
 // Sends a manager's webhook messages: stored messages while it is the leader, quorum alerts at any time, and tests.
 
-import { Group } from "../../proto/base/group.ts";
+import { Group } from "../../proto/base/task-group.ts";
 import type { TestWebhookResponse, Webhook } from "../../proto/gen/alerts.ts";
 import { Meta } from "../../proto/gen/objects.ts";
 import { newId } from "../../proto/model/ids.ts";
-import { type MetricFamily, counter } from "../../proto/model/metrics.ts";
-import { subscribesTo } from "../../proto/model/webhook.ts";
+import { type MetricFamily, counter } from "../../proto/model/monitoring/metrics.ts";
+import { subscribesTo } from "../../proto/model/monitoring/webhook.ts";
 import { messageBody } from "./message.ts";
 import { memoryOutbox, storedOutbox } from "./outbox.ts";
 import { type QuorumOptions, derivedId, watchQuorum } from "./quorum.ts";

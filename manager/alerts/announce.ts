@@ -3,8 +3,8 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { WebhookMessage } from "../../proto/gen/alerts.ts";
-import { withMeta } from "../../proto/model/stack.ts";
-import { type NormalizedAlert, subscribesTo } from "../../proto/model/webhook.ts";
+import { withMeta } from "../../proto/model/service/stack.ts";
+import { type NormalizedAlert, subscribesTo } from "../../proto/model/monitoring/webhook.ts";
 import { type NewId, type Pass, earlier } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { WriteTx } from "../store/tx.ts";

@@ -4,9 +4,9 @@
 
 import { createHmac } from "node:crypto";
 import type { UnixMs } from "../../proto/base/clock.ts";
-import { sanitizeLine } from "../../proto/base/plain-text.ts";
+import { sanitizeLine } from "../../proto/base/sanitize.ts";
 import type { Alert, WebhookMessage } from "../../proto/gen/alerts.ts";
-import { signingKey } from "../../proto/model/webhook.ts";
+import { signingKey } from "../../proto/model/monitoring/webhook.ts";
 import type { ReadTx } from "../store/tx.ts";
 
 export interface AlertNotification {

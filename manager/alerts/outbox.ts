@@ -1,7 +1,7 @@
 // Queues of undelivered webhook messages: one in the store, and one in memory for a manager that has no quorum.
 
-import { Notifier } from "../../proto/base/notice.ts";
-import type { NormalizedWebhookMessage } from "../../proto/model/webhook.ts";
+import { Notifier } from "../../proto/base/notifier.ts";
+import type { NormalizedWebhookMessage } from "../../proto/model/monitoring/webhook.ts";
 import type { Store } from "../store/store.ts";
 
 export interface Outcome {

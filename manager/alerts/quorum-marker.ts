@@ -3,7 +3,7 @@
 
 import { type Disk, diskErrorCode } from "../../proto/base/disk.ts";
 import type { Logger } from "../../proto/base/log.ts";
-import { Notifier } from "../../proto/base/notice.ts";
+import { Notifier } from "../../proto/base/notifier.ts";
 import type { Outage } from "./quorum.ts";
 
 export interface MarkerOptions {

@@ -5,8 +5,8 @@ import { createHash } from "node:crypto";
 import type { Clock, UnixMs } from "../../proto/base/clock.ts";
 import { Alert } from "../../proto/gen/alerts.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
-import type { GroupLog } from "../group-log.ts";
-import { noLeaderError } from "../no-leader.ts";
+import type { GroupLog } from "../membership/group-log.ts";
+import { noLeaderError } from "../rpc/no-leader.ts";
 import type { Store } from "../store/store.ts";
 import type { AlertNotification } from "./message.ts";
 

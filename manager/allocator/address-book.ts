@@ -8,7 +8,7 @@ import type {
   NormalizedService,
   NormalizedTask,
 } from "../../proto/model/objects.ts";
-import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { spanOf } from "../addresses/span.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx } from "../store/tx.ts";

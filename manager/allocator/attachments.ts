@@ -6,7 +6,7 @@ import type { NormalizedAttachment } from "../../proto/model/objects.ts";
 import type { StepResult } from "../pass.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import type { AddressBook } from "./address-book.ts";
-import { chooseAddress, ownerName } from "./attach.ts";
+import { chooseAddress, ownerName } from "./choose-addresses.ts";
 
 export function allocateAttachment(
   tx: WriteTx,

@@ -5,7 +5,7 @@ import type { UnixMs } from "../../proto/base/clock.ts";
 import type { VirtualAddress } from "../../proto/gen/networks.ts";
 import { EndpointSpec_Mode } from "../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
-import { isOnNetwork } from "../../proto/model/task-networks.ts";
+import { isOnNetwork } from "../../proto/model/task/networks.ts";
 import { earlier } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { holdsAddresses } from "./address-book.ts";

@@ -2,9 +2,9 @@
 // that specify none.
 
 import { type PortConfig, PortConfig_PublishMode } from "../../proto/gen/specs.ts";
-import { printPort } from "../../proto/model/port.ts";
+import { printPort } from "../../proto/model/network/port.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
-import { reservedPortsOf } from "../addresses/own-ports.ts";
+import { reservedPortsOf } from "../addresses/reserved-ports.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { earlierPorts, liveTasks } from "./task-ports.ts";

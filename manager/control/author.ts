@@ -4,7 +4,7 @@ import { never } from "../../proto/base/assert.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { ReadTx } from "../store/tx.ts";
-import type { MemberInfo } from "./members.ts";
+import type { MemberInfo } from "./nodes/members.ts";
 
 /** Returns "alice on m1" for a call on a manager's socket, or "node w1 (ID)" for a call with a node certificate. */
 export function authorOf(

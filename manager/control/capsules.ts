@@ -5,14 +5,14 @@ import { isSwarmError } from "../../proto/base/errors.ts";
 import type { CapsulesMessage, CapsulesRequest, NodeCapsule } from "../../proto/gen/control.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import type { StreamFrame } from "../../proto/gen/streams.ts";
-import { type RecordSink, NO_REDIS } from "../../proto/model/archive.ts";
+import { type RecordSink, NO_REDIS } from "../../proto/model/redis/sink.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
 import type { NormalizedNode } from "../../proto/model/objects.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { Store } from "../store/store.ts";
-import { redisCapsules } from "./archived/capsules.ts";
-import { type NodeQueryDeps, queryEach, queryNode } from "./ask-nodes.ts";
-import { findNode } from "./nodes.ts";
+import { redisCapsules } from "./redis/capsules.ts";
+import { type NodeQueryDeps, queryEach, queryNode } from "./nodes/query-nodes.ts";
+import { findNode } from "./nodes/nodes.ts";
 
 export interface CapsulesDeps extends NodeQueryDeps {
   readonly store: Store;

@@ -1,19 +1,19 @@
-// Reads and updates the cluster object: its settings and join tokens. Secrets are redacted by shown.ts.
+// Reads and updates the cluster object: its settings and join tokens. Secrets are redacted by redact.ts.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { UpdateClusterRequest } from "../../proto/gen/control.ts";
 import type { Cluster, RootCa } from "../../proto/gen/objects.ts";
 import type { ClusterSpec } from "../../proto/gen/specs.ts";
 import type { NormalizedCluster } from "../../proto/model/objects.ts";
-import { mergeVolumePolicy } from "../../proto/model/volume-policy.ts";
+import { mergeVolumePolicy } from "../../proto/model/volume/policy.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { equalValues } from "./equal.ts";
-import { redactFor } from "./shown.ts";
-import { fieldError } from "./validate.ts";
+import { redactFor } from "./redact.ts";
+import { fieldError } from "./validate/fields.ts";
 import { checkVersion } from "./versions.ts";
-import { validateClusterSpec } from "./validate-node.ts";
+import { validateClusterSpec } from "./validate/node.ts";
 
 export interface ClusterDeps {
   readonly store: Store;

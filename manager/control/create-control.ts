@@ -1,17 +1,17 @@
 // Assembles the handlers into the cluster API. Reads use the last committed state, and writes resolve once durable.
 
-import type { RecordSink } from "../../proto/model/archive.ts";
+import type { RecordSink } from "../../proto/model/redis/sink.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { ClusterControl } from "./cluster-control.ts";
 import { capsules } from "./capsules.ts";
 import { type ClusterDeps, getCluster, updateCluster } from "./cluster.ts";
-import { NetworkDoctor } from "./doctor.ts";
-import { type TaskStreams, exec } from "./exec.ts";
-import { getFile, listFiles } from "./files/read.ts";
-import { createFile, removeFile, setFile, updateFile } from "./files/write.ts";
-import { logs } from "./logs.ts";
-import { createNetwork, getNetwork, listNetworks, pruneNetworks, removeNetwork } from "./networks.ts";
-import { type NodeDeps, getNode, listNodes, removeNode, updateNode } from "./nodes.ts";
+import { NetworkDoctor } from "./doctor/doctor.ts";
+import { type TaskStreams, exec } from "./streams/exec.ts";
+import { getFile, listFiles } from "./secrets/read.ts";
+import { createFile, removeFile, setFile, updateFile } from "./secrets/write.ts";
+import { logs } from "./streams/logs.ts";
+import { createNetwork, getNetwork, listNetworks, pruneNetworks, removeNetwork } from "./networks/networks.ts";
+import { type NodeDeps, getNode, listNodes, removeNode, updateNode } from "./nodes/nodes.ts";
 import {
   type ServiceDeps,
   createService,
@@ -19,27 +19,27 @@ import {
   listRevisions,
   listServices,
   removeService,
-} from "./services.ts";
+} from "./services/services.ts";
 import { yieldBetweenPages } from "../../proto/rpc/pages.ts";
-import { type PlanDrainDeps, planDrain } from "./plan-drain.ts";
-import { type PlanDeps, planService } from "./plan.ts";
-import { rebalance } from "./rebalance.ts";
-import { setRedis } from "./redis.ts";
-import { type SendImageDeps, sendImage } from "./send-image.ts";
-import { listRegistryLogins, removeRegistryLogin, setRegistryLogin } from "./registry-logins.ts";
+import { type PlanDrainDeps, planDrain } from "./plan/drain.ts";
+import { type PlanDeps, planService } from "./plan/plan.ts";
+import { rebalance } from "./services/rebalance.ts";
+import { setRedis } from "./redis-setting.ts";
+import { type SendImageDeps, sendImage } from "./images/send-image.ts";
+import { listRegistryLogins, removeRegistryLogin, setRegistryLogin } from "./images/registry-credentials.ts";
 import { applyRestore, restoreStatus } from "./restore.ts";
 import { cancelDeployment, deployStack, removeStack } from "./stack/stacks.ts";
 import { watchDeployment } from "./stack/watch.ts";
 import { stats } from "./stats/stats.ts";
-import { steerUpdate } from "./steer-update.ts";
+import { steerUpdate } from "./services/steer-update.ts";
 import { getTask, listTasks } from "./tasks.ts";
-import { updateService } from "./update-service.ts";
+import { updateService } from "./services/update-service.ts";
 import { forgetVolume } from "./volumes/forget.ts";
 import { listClusterVolumes } from "./volumes/list.ts";
 import { useVolume } from "./volumes/use.ts";
-import { watch } from "./watch.ts";
+import { watch } from "./streams/watch.ts";
 import { type WebhookDeps, listWebhooks, removeWebhook, setWebhook, testWebhook } from "./webhooks.ts";
-import { type WhyDeps, why } from "./why.ts";
+import { type WhyDeps, why } from "./why/why.ts";
 
 export interface ControlDeps
   extends ClusterDeps, NodeDeps, ServiceDeps, WhyDeps, PlanDeps, PlanDrainDeps, WebhookDeps, SendImageDeps {

@@ -1,7 +1,7 @@
 // Reports the status of a held restore and records the request to apply it. The leader's restore pass does the work.
 
 import { type RestoreDifference, RestoreStatus, type ServiceWithoutSecrets } from "../../proto/gen/restore.ts";
-import { FILE_KIND_NAMES, versionId } from "../../proto/model/files.ts";
+import { FILE_KIND_NAMES, versionId } from "../../proto/model/secrets/files.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
 import type { NormalizedTask, NormalizedTaskSpec } from "../../proto/model/objects.ts";
 import {
@@ -12,9 +12,9 @@ import {
   keptTasks,
   unreportedNodes,
 } from "../../proto/model/restore.ts";
-import { isJob } from "../../proto/model/service-mode.ts";
-import { taskName } from "../../proto/model/task-name.ts";
-import { isTerminal, taskStateName, wantsToRun } from "../../proto/model/task-state.ts";
+import { isJob } from "../../proto/model/service/mode.ts";
+import { taskName } from "../../proto/model/task/name.ts";
+import { isTerminal, taskStateName, wantsToRun } from "../../proto/model/task/state.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { equalValues } from "./equal.ts";

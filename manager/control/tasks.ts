@@ -4,14 +4,14 @@ import { SwarmError } from "../../proto/base/errors.ts";
 import type { Filter, ListRequest, ListTasksResponse, RefRequest } from "../../proto/gen/control.ts";
 import { Task } from "../../proto/gen/objects.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
-import { TaskState, taskStateName, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, taskStateName, wantsToRun } from "../../proto/model/task/state.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { type FilterTable, byLabels, compileFilters, filterValues } from "../../proto/model/filters.ts";
-import { findNode } from "./nodes.ts";
+import { findNode } from "./nodes/nodes.ts";
 import { paginate } from "../../proto/rpc/pages.ts";
 import { resolve } from "./resolve.ts";
-import { findService } from "./services.ts";
-import { taskName } from "../../proto/model/task-name.ts";
+import { findService } from "./services/services.ts";
+import { taskName } from "../../proto/model/task/name.ts";
 import { compareText } from "./text.ts";
 
 export function* listTasks(view: ReadTx, { filters }: ListRequest): Generator<ListTasksResponse> {

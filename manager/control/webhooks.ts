@@ -11,14 +11,14 @@ import {
 } from "../../proto/gen/alerts.ts";
 import type { RemoveResponse } from "../../proto/gen/control.ts";
 import { newId } from "../../proto/model/ids.ts";
-import { withMeta } from "../../proto/model/stack.ts";
-import { URL_LOST, type NormalizedWebhook, checkWebhook } from "../../proto/model/webhook.ts";
+import { withMeta } from "../../proto/model/service/stack.ts";
+import { URL_LOST, type NormalizedWebhook, checkWebhook } from "../../proto/model/monitoring/webhook.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { notFound, resolve } from "./resolve.ts";
-import { redactFor } from "./shown.ts";
-import { fieldError } from "./validate.ts";
+import { redactFor } from "./redact.ts";
+import { fieldError } from "./validate/fields.ts";
 
 export interface WebhookDeps {
   readonly store: Store;

@@ -9,7 +9,7 @@ import {
 } from "../../proto/gen/dispatcher.ts";
 import { Task } from "../../proto/gen/objects.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
-import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, wantsToRun } from "../../proto/model/task/state.ts";
 
 /** Limits per message. One task can take 128 KiB. */
 const CHANGES_MAX = 10_000;

@@ -3,7 +3,7 @@
 
 import { AssertionError } from "../../proto/base/assert.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { Notifier } from "../../proto/base/notice.ts";
+import { Notifier } from "../../proto/base/notifier.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import type { Store } from "../store/store.ts";
 import type { WriteTx } from "../store/tx.ts";

@@ -5,7 +5,7 @@ import { SwarmError } from "../../proto/base/errors.ts";
 import { parseAddress, parseCidr, printAddress } from "../../proto/base/ip.ts";
 import { type DataPath, NodeDescription } from "../../proto/gen/objects.ts";
 import type { Resources } from "../../proto/gen/specs.ts";
-import { parseNodeResources } from "../../proto/model/generic-resource.ts";
+import { parseNodeResources } from "../../proto/model/service/generic-resource.ts";
 
 const BYTES_MAX = 65_536;
 const TEXT = /^[\x20-\x7e]{0,256}$/;

@@ -2,7 +2,7 @@
 // statuses. It makes no decisions about tasks.
 
 import { SwarmError } from "../../proto/base/errors.ts";
-import { Group } from "../../proto/base/group.ts";
+import { Group } from "../../proto/base/task-group.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { Random } from "../../proto/base/random.ts";
@@ -19,20 +19,20 @@ import type { CallContext, Caller } from "../../proto/rpc/caller.ts";
 import { yieldBetweenPages } from "../../proto/rpc/pages.ts";
 import { newId } from "../../proto/model/ids.ts";
 import type { NormalizedNode, NormalizedTask } from "../../proto/model/objects.ts";
-import { TaskState } from "../../proto/model/task-state.ts";
+import { TaskState } from "../../proto/model/task/state.ts";
 import type { Store, StoreCommit } from "../store/store.ts";
 import { AssignmentSet } from "./assignment-set.ts";
-import { attachContainer, detachContainer, findAttachable } from "./attachments.ts";
+import { attachContainer, detachContainer, findAttachable } from "./network/attachments.ts";
 import { BatchWindow } from "./batch-window.ts";
 import { BatchWriter } from "./batch-writer.ts";
-import { RestoreReports } from "./census.ts";
-import { CredentialSet } from "./login-set.ts";
+import { RestoreReports } from "./restore/reports.ts";
+import { CredentialSet } from "./credential-set.ts";
 import { nodeReady, taskStatus } from "./node-writes.ts";
-import { NetworkFeed } from "./network-feed.ts";
-import { type HostsOptions, NodeLiveness } from "./node-life.ts";
+import { NetworkFeed } from "./network/feed.ts";
+import { type HostsOptions, NodeLiveness } from "./liveness/node-liveness.ts";
 import { RateLimit } from "./rate-limit.ts";
 import { checkDescription } from "./check-description.ts";
-import { checkUpdates, checkProgramPorts } from "./reports.ts";
+import { checkUpdates, checkProgramPorts } from "./status-reports.ts";
 import { Session } from "./session.ts";
 import type { StreamBroker } from "./stream-broker.ts";
 import { taskFiles } from "./task-files.ts";

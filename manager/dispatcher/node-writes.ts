@@ -3,11 +3,11 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { Node, NodeDescription, NodeStatus_State, Task } from "../../proto/gen/objects.ts";
 import type { NormalizedNode } from "../../proto/model/objects.ts";
-import { TaskState, isTerminal } from "../../proto/model/task-state.ts";
-import { withStatus } from "../../proto/model/task-times.ts";
+import { TaskState, isTerminal } from "../../proto/model/task/state.ts";
+import { withStatus } from "../../proto/model/task/times.ts";
 import type { WriteTx } from "../store/tx.ts";
 import type { Write } from "./batch-writer.ts";
-import { type CheckedUpdate, supersedes } from "./reports.ts";
+import { type CheckedUpdate, supersedes } from "./status-reports.ts";
 
 /** Marks the node ready and stores its description and address. */
 export function nodeReady(

@@ -2,7 +2,7 @@
 
 import { type ChildAbort, childSignal } from "../../proto/base/abort.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { Notifier } from "../../proto/base/notice.ts";
+import { Notifier } from "../../proto/base/notifier.ts";
 
 /** A stream's signal aborts when the caller cancels, the session ends, or a new stream replaces it. */
 export interface SessionStream {

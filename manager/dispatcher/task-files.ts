@@ -1,9 +1,9 @@
 // Serves a task's secrets and configs to the node that must run it. This is the only way secret contents reach a node.
 
 import { SwarmError } from "../../proto/base/errors.ts";
-import { FILE_KIND_NAMES, versionId } from "../../proto/model/files.ts";
+import { FILE_KIND_NAMES, versionId } from "../../proto/model/secrets/files.ts";
 import type { NormalizedFileVersion } from "../../proto/model/objects.ts";
-import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import type { ReadTx } from "../store/tx.ts";
 
 /**

@@ -3,7 +3,7 @@
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { ReportVolumesRequest, ReportVolumesResponse, VolumeReport } from "../../proto/gen/volumes.ts";
 import type { NormalizedNode } from "../../proto/model/objects.ts";
-import { VOLUME_PAGE_MAX } from "../../proto/model/volume.ts";
+import { VOLUME_PAGE_MAX } from "../../proto/model/volume/volume.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { VolumeNames, currentAndPreviousMounts, plannedServices } from "../volumes/names.ts";

@@ -4,7 +4,7 @@
 import type { Clock } from "../../proto/base/clock.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
 import type { Election } from "../../proto/gen/control.ts";
-import { isNotApplied } from "../store/not-taken.ts";
+import { isNotApplied } from "../store/not-applied.ts";
 import type { Store } from "../store/store.ts";
 
 const RETRY_MS = 1_000;

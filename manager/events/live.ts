@@ -3,11 +3,11 @@
 
 import type { Clock, UnixMs } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { Notifier } from "../../proto/base/notice.ts";
+import { Notifier } from "../../proto/base/notifier.ts";
 import type { ClusterEvent } from "../../proto/gen/events.ts";
 import type { CommitRange, History } from "../history/types.ts";
 import type { Store } from "../store/store.ts";
-import { commitEvents } from "./events-of.ts";
+import { commitEvents } from "./commit-events.ts";
 
 const LISTENERS_MAX = 128;
 const WAITING_EVENTS_MAX = 20_000;

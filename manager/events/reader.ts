@@ -2,13 +2,13 @@
 // creation.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
-import { printTimestamp, printEarliestTimestamp } from "../../proto/base/moment.ts";
+import { printTimestamp, printEarliestTimestamp } from "../../proto/base/timestamp.ts";
 import type { ClusterEvent } from "../../proto/gen/events.ts";
-import { type RecordSink, NO_REDIS } from "../../proto/model/archive.ts";
-import type { ClusterEvents, EventPeriod, EventWarning } from "../../proto/model/events.ts";
+import { type RecordSink, NO_REDIS } from "../../proto/model/redis/sink.ts";
+import type { ClusterEvents, EventPeriod, EventWarning } from "../../proto/model/monitoring/events.ts";
 import type { Gap, History } from "../history/types.ts";
-import { RedisEvents } from "./archived.ts";
-import { commitEvents } from "./events-of.ts";
+import { RedisEvents } from "./redis-events.ts";
+import { commitEvents } from "./commit-events.ts";
 import { type LiveEvents, entryEvents } from "./live.ts";
 
 export interface EventReaderOptions {

@@ -3,15 +3,15 @@
 
 import { AssertionError } from "../../proto/base/assert.ts";
 import { errorText } from "../../proto/base/errors.ts";
-import { Group } from "../../proto/base/group.ts";
+import { Group } from "../../proto/base/task-group.ts";
 import type { Logger } from "../../proto/base/log.ts";
-import { Notifier } from "../../proto/base/notice.ts";
+import { Notifier } from "../../proto/base/notifier.ts";
 import type { ClusterEvent } from "../../proto/gen/events.ts";
-import { type RedisWriter, newestRecord, retryWithRedis } from "../../proto/model/archive-use.ts";
-import { CLUSTER_EVENTS, eventFromRecord, comesAfter, eventRecord } from "../../proto/model/archived-events.ts";
+import { type RedisWriter, newestRecord, retryWithRedis } from "../../proto/model/redis/helpers.ts";
+import { CLUSTER_EVENTS, eventFromRecord, comesAfter, eventRecord } from "../../proto/model/redis/events.ts";
 import type { History } from "../history/types.ts";
 import type { Store } from "../store/store.ts";
-import { commitEvents } from "./events-of.ts";
+import { commitEvents } from "./commit-events.ts";
 
 export interface ShipOptions extends RedisWriter {
   readonly history: History;

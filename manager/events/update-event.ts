@@ -2,9 +2,9 @@
 
 import { UpdateStatus_State as State } from "../../proto/gen/objects.ts";
 import type { NormalizedService } from "../../proto/model/objects.ts";
-import { STACK_LABEL } from "../../proto/model/stack.ts";
-import { updateStateName } from "../../proto/model/update-plan.ts";
-import type { Attributes } from "./outlines.ts";
+import { STACK_LABEL } from "../../proto/model/service/stack.ts";
+import { updateStateName } from "../../proto/model/service/update-plan.ts";
+import type { Attributes } from "./attributes.ts";
 
 /** Returns undefined if no update started or changed state. */
 export function updateTransition(change: {

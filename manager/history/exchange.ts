@@ -2,12 +2,12 @@
 
 import { HistorySegmentsService } from "../../proto/gen/history-segments.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
-import { checkOperator } from "../admission.ts";
-import type { GroupLog } from "../group-log.ts";
-import type { Peers } from "../peers.ts";
+import { checkOperator } from "../rpc/authorization.ts";
+import type { GroupLog } from "../membership/group-log.ts";
+import type { Peers } from "../rpc/peers.ts";
 import type { Store } from "../store/store.ts";
 import type { Source } from "./fetcher.ts";
-import type { HistoryStore } from "./keeper.ts";
+import type { HistoryStore } from "./history-store.ts";
 
 export function segmentHandlers(keeper: HistoryStore, store: Store): Handlers<HistorySegmentsService> {
   return {

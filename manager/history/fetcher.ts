@@ -6,7 +6,7 @@ import { Backoff } from "../../proto/base/backoff.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
-import { Notifier } from "../../proto/base/notice.ts";
+import { Notifier } from "../../proto/base/notifier.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { IndexRange, SegmentBlock } from "../../proto/gen/history-segments.ts";
 import { failureText } from "./failure.ts";

@@ -2,9 +2,9 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { printTimestamp, printEarliestTimestamp } from "../../proto/base/moment.ts";
-import { Notifier } from "../../proto/base/notice.ts";
-import { Semaphore } from "../../proto/base/slots.ts";
+import { printTimestamp, printEarliestTimestamp } from "../../proto/base/timestamp.ts";
+import { Notifier } from "../../proto/base/notifier.ts";
+import { Semaphore } from "../../proto/base/semaphore.ts";
 import { Cursor, type CursorOptions } from "./cursor.ts";
 import type { Segment } from "./segment.ts";
 import type { CommitRange, Detail, History, HistoricalCommit, HistoricalView, HistoryCoverage } from "./types.ts";

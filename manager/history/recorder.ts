@@ -6,7 +6,7 @@ import type { KindAndObject } from "../store/events.ts";
 import { KIND_NAMES } from "../store/kinds.ts";
 import type { EntryListener, LoggedEntry } from "../store/proposer.ts";
 import type { Store } from "../store/store.ts";
-import { redactedEntry, redactedState } from "./kept.ts";
+import { redactedEntry, redactedState } from "./redact.ts";
 import { Segment, type SegmentOptions } from "./segment.ts";
 import type { Segments } from "./segments.ts";
 

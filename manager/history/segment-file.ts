@@ -6,7 +6,7 @@
 import type { Disk, DiskFile, OpenMode } from "../../proto/base/disk.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { SegmentBlock, type SegmentSpan } from "../../proto/gen/history-segments.ts";
-import { SALT_BYTES, type EncryptionKey, fileKey, encrypt, decrypt } from "../replication/seal.ts";
+import { SALT_BYTES, type EncryptionKey, fileKey, encrypt, decrypt } from "../replication/storage/encryption.ts";
 import { BLOCK_BYTES_MAX } from "./blocks.ts";
 
 const LENGTH_BYTES = 4;

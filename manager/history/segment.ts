@@ -8,7 +8,7 @@ import type { SegmentBlock, SegmentEntry, SegmentSpan } from "../../proto/gen/hi
 import type { KindAndObject } from "../store/events.ts";
 import { BLOCK_BYTES, entriesBlock, entriesOf, objectsOf, stateBlocks } from "./blocks.ts";
 import { failureText } from "./failure.ts";
-import { type HistoryDirectory, type LoadedFile, createFile } from "./folder.ts";
+import { type HistoryDirectory, type LoadedFile, createFile } from "./directory.ts";
 import type { SegmentFile } from "./segment-file.ts";
 import type { Detail } from "./types.ts";
 

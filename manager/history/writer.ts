@@ -3,12 +3,12 @@
 
 import type { Clock, UnixMs } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { Notifier } from "../../proto/base/notice.ts";
-import { Semaphore } from "../../proto/base/slots.ts";
+import { Notifier } from "../../proto/base/notifier.ts";
+import { Semaphore } from "../../proto/base/semaphore.ts";
 import type { SegmentBlock, SegmentSpan } from "../../proto/gen/history-segments.ts";
 import { BLOCK_BYTES } from "./blocks.ts";
 import { failureText } from "./failure.ts";
-import { createFile } from "./folder.ts";
+import { createFile } from "./directory.ts";
 import { RESERVE_BYTES, agingClock } from "./retention.ts";
 import { Segment, type SegmentOptions } from "./segment.ts";
 import type { Segments } from "./segments.ts";

@@ -3,11 +3,11 @@
 import type { Clock } from "../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec_Availability } from "../../proto/gen/specs.ts";
-import { type MetricFamily, type MetricPoint, gauge } from "../../proto/model/metrics.ts";
-import { modeOf } from "../../proto/model/service-mode.ts";
-import { STACK_LABEL } from "../../proto/model/stack.ts";
-import { TaskState, taskStateName } from "../../proto/model/task-state.ts";
-import { serviceWithCounts } from "../control/service-counts.ts";
+import { type MetricFamily, type MetricPoint, gauge } from "../../proto/model/monitoring/metrics.ts";
+import { modeOf } from "../../proto/model/service/mode.ts";
+import { STACK_LABEL } from "../../proto/model/service/stack.ts";
+import { TaskState, taskStateName } from "../../proto/model/task/state.ts";
+import { serviceWithCounts } from "../control/services/counts.ts";
 import type { ReadTx } from "../store/tx.ts";
 
 /** Number of services and tasks to count before yielding to the event loop. */

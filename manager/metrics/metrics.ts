@@ -2,10 +2,10 @@
 // cluster-wide metrics, so a sum over all nodes counts them once.
 
 import type { Clock } from "../../proto/base/clock.ts";
-import { type MetricFamily, gauge } from "../../proto/model/metrics.ts";
-import type { ManagerMember } from "../api.ts";
-import type { LeaderServices } from "../leading.ts";
-import { managerMembers } from "../member-facts.ts";
+import { type MetricFamily, gauge } from "../../proto/model/monitoring/metrics.ts";
+import type { ManagerMember } from "../types.ts";
+import type { LeaderServices } from "../leader/services.ts";
+import { managerMembers } from "../membership/member-info.ts";
 import type { ReplicatedLog } from "../replication/replicated-log.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { nodeFamily, serviceFamilies } from "./cluster.ts";

@@ -6,16 +6,16 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
-import { DRAIN_CAUSE, leastAvailable, movesStopFirst, usesStandby } from "../../proto/model/move-plan.ts";
+import { DRAIN_CAUSE, leastAvailable, movesStopFirst, usesStandby } from "../../proto/model/service/move-plan.ts";
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
-import { replicasOf } from "../../proto/model/service-mode.ts";
-import { isServing } from "../../proto/model/task-state.ts";
+import { replicasOf } from "../../proto/model/service/mode.ts";
+import { isServing } from "../../proto/model/task/state.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
 import { meetsPlacement } from "../placement/filters.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { isHeldByVolume } from "../volumes/obstacle.ts";
-import { isSuspended } from "./held-back.ts";
+import { isSuspended } from "./update/held-back.ts";
 import { hasStaticAddress, replaceTask, stopTask } from "./new-task.ts";
 import { type Slot, slotOf } from "./slots.ts";
 

@@ -8,12 +8,12 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
-import { disconnectDeadline } from "../../proto/model/disconnect.ts";
-import { VOLUME_CAUSE, usesStandby } from "../../proto/model/move-plan.ts";
+import { disconnectDeadline } from "../../proto/model/service/disconnect.ts";
+import { VOLUME_CAUSE, usesStandby } from "../../proto/model/service/move-plan.ts";
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
-import { isGlobal, isJob } from "../../proto/model/service-mode.ts";
-import { hasExclusiveData } from "../../proto/model/storage.ts";
-import { TaskState, isTerminal, isServing, wantsToRun } from "../../proto/model/task-state.ts";
+import { isGlobal, isJob } from "../../proto/model/service/mode.ts";
+import { hasExclusiveData } from "../../proto/model/volume/storage.ts";
+import { TaskState, isTerminal, isServing, wantsToRun } from "../../proto/model/task/state.ts";
 import { type NewId, type Pass, type StepResult, earlier, visit } from "../pass.ts";
 import { isForceDrained, meetsPlacement } from "../placement/filters.ts";
 import type { StoreEvent } from "../store/events.ts";

@@ -5,15 +5,15 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeSpec_Availability, type Placement } from "../../proto/gen/specs.ts";
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
-import { isGlobal, isJob, scheduleOf } from "../../proto/model/service-mode.ts";
-import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
+import { isGlobal, isJob, scheduleOf } from "../../proto/model/service/mode.ts";
+import { TaskState, wantsToRun } from "../../proto/model/task/state.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
 import { isAvailable, meetsPlacement } from "../placement/filters.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { type SlotName, slotKey, parseSlotKey } from "../store/slot-name.ts";
 import type { WriteTx } from "../store/tx.ts";
-import { versionForNewSlot } from "./held-back.ts";
-import { RUN_LATE_MAX_MS } from "./job-schedule.ts";
+import { versionForNewSlot } from "./update/held-back.ts";
+import { RUN_LATE_MAX_MS } from "./jobs/schedule.ts";
 import { NO_RESTARTS, newTask, removeTask, stopTask } from "./new-task.ts";
 import { isFinished } from "./slots.ts";
 

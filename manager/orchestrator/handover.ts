@@ -4,10 +4,10 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
-import { DRAIN_CAUSE } from "../../proto/model/move-plan.ts";
+import { DRAIN_CAUSE } from "../../proto/model/service/move-plan.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
-import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
-import { UPDATE_CAUSE, currentPlan, isPaused, isUpdateInProgress } from "../../proto/model/update-plan.ts";
+import { TaskState, wantsToRun } from "../../proto/model/task/state.ts";
+import { UPDATE_CAUSE, currentPlan, isPaused, isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
 import { type NewId, type Pass, type StepResult, earlier, visit } from "../pass.ts";
 import { predecessorOf, stopsBefore, stopsUnprepared } from "../placement/standby.ts";
 import type { StoreEvent } from "../store/events.ts";
@@ -21,7 +21,7 @@ import { replaceTask, stopTask } from "./new-task.ts";
 import { isOutdated } from "./outdated.ts";
 import { delayedUntil } from "./restart.ts";
 import { slotOf, wasAssigned } from "./slots.ts";
-import { slotLabel } from "./update-view.ts";
+import { slotLabel } from "./update/view.ts";
 
 interface Run {
   readonly now: UnixMs;

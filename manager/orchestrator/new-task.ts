@@ -6,17 +6,17 @@ import type { UnixMs } from "../../proto/base/clock.ts";
 import { Task, TaskStatus } from "../../proto/gen/objects.ts";
 import { STANDBYS } from "../../proto/model/features.ts";
 import { type NormalizedService, type NormalizedTask, normalizeTask } from "../../proto/model/objects.ts";
-import { usesStandby } from "../../proto/model/move-plan.ts";
-import { TaskState, isServing, wantsToRun } from "../../proto/model/task-state.ts";
-import { UPDATE_CAUSE, isUpdateInProgress } from "../../proto/model/update-plan.ts";
+import { usesStandby } from "../../proto/model/service/move-plan.ts";
+import { TaskState, isServing, wantsToRun } from "../../proto/model/task/state.ts";
+import { UPDATE_CAUSE, isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
 import { staticNetworks, stopsBefore } from "../placement/standby.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { isHeldByVolume } from "../volumes/obstacle.ts";
 import { earlierWriters } from "../volumes/writers.ts";
-import { type TaskVersion, isSuspended, versionAfter } from "./held-back.ts";
+import { type TaskVersion, isSuspended, versionAfter } from "./update/held-back.ts";
 import { isOutdated } from "./outdated.ts";
 import { type Slot, isTerminatedOrLost, isTerminated, slotOf } from "./slots.ts";
-import { isInterrupted } from "./update-failure.ts";
+import { isInterrupted } from "./update/failure.ts";
 
 /** The spec defaults to the service's latest. */
 export interface NewTaskOptions {

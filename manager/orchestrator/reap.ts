@@ -4,14 +4,14 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
-import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, wantsToRun } from "../../proto/model/task/state.ts";
 import { type Pass, type StepResult, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { slotKey, parseSlotKey } from "../store/slot-name.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
-import { type HistoryLimits, historyLimits, expiredTasks, slotsSharing } from "./history.ts";
+import { type HistoryLimits, historyLimits, expiredTasks, slotsSharing } from "./task-history.ts";
 import { isTerminated, wasAssigned } from "./slots.ts";
-import { TimerBuckets } from "./timetable.ts";
+import { TimerBuckets } from "./timer-buckets.ts";
 
 /** Expiry times are rounded up to this fraction of the maximum age, or to an hour if that is less. */
 const AGE_STEPS = 50;

@@ -4,16 +4,16 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
-import { REBALANCE_CAUSE, movesStopFirst } from "../../proto/model/move-plan.ts";
+import { REBALANCE_CAUSE, movesStopFirst } from "../../proto/model/service/move-plan.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
-import { isServing, wantsToRun } from "../../proto/model/task-state.ts";
+import { isServing, wantsToRun } from "../../proto/model/task/state.ts";
 import { type NewId, type Pass, type StepResult, earlier, visit } from "../pass.ts";
 import { LoadBook } from "../placement/load-book.ts";
 import { whyImmovable, nextMove } from "../placement/rebalance.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { WriteTx } from "../store/tx.ts";
 import { replaceTask, stopTask } from "./new-task.ts";
-import { progressAt } from "./update-failure.ts";
+import { progressAt } from "./update/failure.ts";
 
 /** A move is abandoned if the new task is not running this long after its creation or its last pull progress. */
 const MOVE_MS_MAX = 60_000;

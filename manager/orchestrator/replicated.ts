@@ -2,14 +2,14 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
-import { replicasOf } from "../../proto/model/service-mode.ts";
-import { exclusiveMounts, hasExclusiveData, isPerSlot } from "../../proto/model/storage.ts";
-import { TaskState, isTerminal } from "../../proto/model/task-state.ts";
+import { replicasOf } from "../../proto/model/service/mode.ts";
+import { exclusiveMounts, hasExclusiveData, isPerSlot } from "../../proto/model/volume/storage.ts";
+import { TaskState, isTerminal } from "../../proto/model/task/state.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { isHomeNodeOf } from "../volumes/requirements.ts";
-import { versionForNewSlot } from "./held-back.ts";
+import { versionForNewSlot } from "./update/held-back.ts";
 import { NO_RESTARTS, newTask, removeTask } from "./new-task.ts";
 import { type Slot, isFilled, slotsOf } from "./slots.ts";
 

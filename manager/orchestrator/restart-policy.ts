@@ -4,8 +4,8 @@
 import { type RestartPolicy, RestartPolicy_Condition } from "../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
-import { failedToPull } from "../../proto/model/pulling.ts";
-import { TaskState } from "../../proto/model/task-state.ts";
+import { failedToPull } from "../../proto/model/task/pulling.ts";
+import { TaskState } from "../../proto/model/task/state.ts";
 
 /** Maximum restart timestamps stored on a task, and therefore counted in a window. */
 const RESTARTED_MAX = 100;

@@ -4,8 +4,8 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
-import { restartPolicyOf } from "../../proto/model/service-mode.ts";
-import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
+import { restartPolicyOf } from "../../proto/model/service/mode.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { type NewId, type Pass, type StepResult, earlier, visit } from "../pass.ts";
 import { sharesExclusiveResource, lacksStaticAddress, predecessorOf } from "../placement/standby.ts";
 import type { StoreEvent } from "../store/events.ts";
@@ -23,7 +23,7 @@ import {
   withoutBackoff,
 } from "./restart-policy.ts";
 import { isTerminatedOrLost, slotOf } from "./slots.ts";
-import { isInterrupted } from "./update-failure.ts";
+import { isInterrupted } from "./update/failure.ts";
 
 /**
  * A task that does not stop delays its successor by its grace period plus this margin, and at least a minute. One that

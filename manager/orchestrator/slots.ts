@@ -4,8 +4,8 @@
 // successor runs.
 
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
-import { restartPolicyOf } from "../../proto/model/service-mode.ts";
-import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
+import { restartPolicyOf } from "../../proto/model/service/mode.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { isOnDownNode } from "../store/lookups.ts";
 import { type SlotName, slotKey } from "../store/slot-name.ts";
 import type { ReadTx } from "../store/tx.ts";

@@ -2,12 +2,12 @@
 // on its own. The pass that created the successor chose start-first.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
-import { isTerminal, isServing } from "../../proto/model/task-state.ts";
+import { isTerminal, isServing } from "../../proto/model/task/state.ts";
 import { type Pass, type StepResult, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { slotKey } from "../store/slot-name.ts";
 import type { WriteTx } from "../store/tx.ts";
-import { isSuspended } from "./held-back.ts";
+import { isSuspended } from "./update/held-back.ts";
 import { isReverting, stopTask } from "./new-task.ts";
 import { slotOf } from "./slots.ts";
 

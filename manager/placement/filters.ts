@@ -1,11 +1,16 @@
 // The scheduler's node filters. They run in order, and the first that rejects a node supplies the task's error, in
-// Docker Swarm's words. Each can also explain a rejection in detail and suggest a remedy, using refusals.ts.
+// Docker Swarm's words. Each can also explain a rejection in detail and suggest a remedy, using rejections.ts.
 
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability, type Placement, type Platform } from "../../proto/gen/specs.ts";
-import { type Affinity, parseAffinity } from "../../proto/model/affinity.ts";
-import { normalizeArchitecture } from "../../proto/model/architecture.ts";
-import { type Constraint, meetsConstraint, meetsConstraints, parseConstraint } from "../../proto/model/constraint.ts";
+import { type Affinity, parseAffinity } from "../../proto/model/service/affinity.ts";
+import { normalizeArchitecture } from "../../proto/model/image/architecture.ts";
+import {
+  type Constraint,
+  meetsConstraint,
+  meetsConstraints,
+  parseConstraint,
+} from "../../proto/model/service/constraint.ts";
 import { levelForTask } from "../../proto/model/features.ts";
 import { levelOfVersion, firstReleaseOfLevel } from "../../proto/model/levels.ts";
 import type { NormalizedNode, NormalizedTask } from "../../proto/model/objects.ts";
@@ -22,7 +27,7 @@ import {
   rejectedByReplicas,
   rejectedByResources,
   rejectedByState,
-} from "./refusals.ts";
+} from "./rejections.ts";
 
 /** The 32-bit architecture that each 64-bit one can also run. */
 const OLDER: Readonly<Record<string, string>> = { amd64: "386", arm64: "arm" };

@@ -1,7 +1,7 @@
 // Tracks one node's generic resources. Named resources are assigned by name, so that no two tasks hold the same one.
 // Discrete resources are only counted.
 
-import { resourceCount } from "../../proto/model/generic-resource.ts";
+import { resourceCount } from "../../proto/model/service/generic-resource.ts";
 import type { GenericResource } from "../../proto/gen/specs.ts";
 
 interface Held {

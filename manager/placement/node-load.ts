@@ -3,10 +3,10 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { GenericResource, PortConfig } from "../../proto/gen/specs.ts";
-import { type Affinity, affinityMatches, parseAffinity } from "../../proto/model/affinity.ts";
+import { type Affinity, affinityMatches, parseAffinity } from "../../proto/model/service/affinity.ts";
 import type { NormalizedNode, NormalizedTask } from "../../proto/model/objects.ts";
-import { isFixedPort } from "../../proto/model/port.ts";
-import { TaskState, isTerminal, isFailed, wantsToRun } from "../../proto/model/task-state.ts";
+import { isFixedPort } from "../../proto/model/network/port.ts";
+import { TaskState, isTerminal, isFailed, wantsToRun } from "../../proto/model/task/state.ts";
 import { GenericLoad } from "./generic-load.ts";
 
 /** A node on which a service failed this often within this window is its last choice, as in SwarmKit. */

@@ -9,10 +9,10 @@ import {
   type NormalizedTask,
   normalizeTask,
 } from "../../proto/model/objects.ts";
-import { replicasOf } from "../../proto/model/service-mode.ts";
-import { staysWithData } from "../../proto/model/storage.ts";
-import { isServing, wantsToRun } from "../../proto/model/task-state.ts";
-import { isUpdateInProgress } from "../../proto/model/update-plan.ts";
+import { replicasOf } from "../../proto/model/service/mode.ts";
+import { staysWithData } from "../../proto/model/volume/storage.ts";
+import { isServing, wantsToRun } from "../../proto/model/task/state.ts";
+import { isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { acceptsAll, filtersFor } from "./filters.ts";
 import type { LoadBook } from "./load-book.ts";

@@ -6,7 +6,7 @@ import type { RestoreHold } from "../../proto/gen/objects.ts";
 import type { Mount } from "../../proto/gen/specs.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
-import { isIngressPort } from "../../proto/model/port.ts";
+import { isIngressPort } from "../../proto/model/network/port.ts";
 import {
   APPLY_COMMAND,
   GONE_MESSAGE,
@@ -16,9 +16,9 @@ import {
   mayMoveHome,
   unreportedNodes,
 } from "../../proto/model/restore.ts";
-import { isGlobal, isJob } from "../../proto/model/service-mode.ts";
-import { dataMountsOf, exclusiveMounts, isPerSlot, isSingleReplica } from "../../proto/model/storage.ts";
-import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
+import { isGlobal, isJob } from "../../proto/model/service/mode.ts";
+import { dataMountsOf, exclusiveMounts, isPerSlot, isSingleReplica } from "../../proto/model/volume/storage.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { isOnDownNode } from "../store/lookups.ts";
 import { isSameSlot } from "../store/slot-name.ts";

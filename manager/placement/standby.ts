@@ -4,9 +4,9 @@
 import { STANDBYS } from "../../proto/model/features.ts";
 import { levelOfVersion } from "../../proto/model/levels.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
-import { isFixedPort, printPort } from "../../proto/model/port.ts";
-import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
-import { UPDATE_CAUSE, currentPlan } from "../../proto/model/update-plan.ts";
+import { isFixedPort, printPort } from "../../proto/model/network/port.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
+import { UPDATE_CAUSE, currentPlan } from "../../proto/model/service/update-plan.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { isAvailable } from "./filters.ts";
 import { NodeLoad } from "./node-load.ts";

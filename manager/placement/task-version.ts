@@ -3,8 +3,8 @@
 
 import type { PortConfig } from "../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedTask, NormalizedTaskSpec } from "../../proto/model/objects.ts";
-import { isIngressPort } from "../../proto/model/port.ts";
-import { TaskState } from "../../proto/model/task-state.ts";
+import { isIngressPort } from "../../proto/model/network/port.ts";
+import { TaskState } from "../../proto/model/task/state.ts";
 
 /** Whether the task can match the service's spec without being replaced. */
 export function isCurrentVersion(task: NormalizedTask, service: NormalizedService): boolean {

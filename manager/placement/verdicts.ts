@@ -5,7 +5,7 @@ import type { NodeVerdict } from "../../proto/gen/control.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
 import type { Filter } from "./filters.ts";
 import type { LoadBook } from "./load-book.ts";
-import type { Rejection } from "./refusals.ts";
+import type { Rejection } from "./rejections.ts";
 
 export interface Verdicts {
   readonly verdicts: readonly NodeVerdict[];

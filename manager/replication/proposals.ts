@@ -7,7 +7,7 @@ import { assert } from "../../proto/base/assert.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import type { StoreChanges } from "../../proto/gen/control.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
-import { DurationHistogram } from "../../proto/model/metrics.ts";
+import { DurationHistogram } from "../../proto/model/monitoring/metrics.ts";
 import { encodeStored } from "../../proto/model/stored-changes.ts";
 import type { OnCommit, ProposalResult } from "../store/proposer.ts";
 

@@ -2,8 +2,8 @@
 // while it has unprocessed tasks, or after an event that may let it be placed.
 
 import type { NormalizedTask } from "../../proto/model/objects.ts";
-import { isPerSlot, storageKindOf } from "../../proto/model/storage.ts";
-import { TaskState } from "../../proto/model/task-state.ts";
+import { isPerSlot, storageKindOf } from "../../proto/model/volume/storage.ts";
+import { TaskState } from "../../proto/model/task/state.ts";
 
 export interface Group {
   readonly key: string;

@@ -3,15 +3,15 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
-import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
-import { UPDATE_CAUSE } from "../../proto/model/update-plan.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
+import { UPDATE_CAUSE } from "../../proto/model/service/update-plan.ts";
 import type { Pass } from "../pass.ts";
 import { candidateNodes, chooserFor } from "../placement/choose.ts";
 import { explainNoSuitableNode, filtersFor } from "../placement/filters.ts";
 import { LoadBook } from "../placement/load-book.ts";
 import type { NodeLoad } from "../placement/node-load.ts";
 import { displacedPredecessor, stopsUnprepared } from "../placement/standby.ts";
-import { placementRequestOf } from "../placement/wish.ts";
+import { placementRequestOf } from "../placement/request.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { isOnDownNode } from "../store/lookups.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";

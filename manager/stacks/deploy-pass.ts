@@ -2,13 +2,13 @@
 // the last one stopped. It writes services as the API does, and the other passes handle their tasks.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
-import { DeploymentState, STACK_LABEL, StepState, hasEnded } from "../../proto/model/stack.ts";
+import { DeploymentState, STACK_LABEL, StepState, hasEnded } from "../../proto/model/service/stack.ts";
 import { newestDeployment } from "../control/stack/deployments.ts";
 import { type NewId, type Pass, earlier, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { WriteTx } from "../store/tx.ts";
-import { advanceRollback } from "./back.ts";
-import { advanceRollout } from "./forward.ts";
+import { advanceRollback } from "./rollback.ts";
+import { advanceRollout } from "./rollout.ts";
 import { advanceRemoval, release } from "./remove.ts";
 import { TransactionFull, type Turn, beginTurn, write } from "./turn.ts";
 

@@ -8,9 +8,9 @@ import {
   StepKind,
   StepState,
   stepTitle,
-} from "../../proto/model/stack.ts";
-import { isOnNetwork } from "../../proto/model/task-networks.ts";
-import { isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
+} from "../../proto/model/service/stack.ts";
+import { isOnNetwork } from "../../proto/model/task/networks.ts";
+import { isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { removeObject } from "../control/stack/apply.ts";
 import { isTerminatedOrLost } from "../orchestrator/slots.ts";
 import type { ReadTx } from "../store/tx.ts";

@@ -3,7 +3,7 @@
 
 import type { HeldImage, NeededImage } from "../../proto/gen/blobs.ts";
 import type { ServiceSpec } from "../../proto/gen/specs.ts";
-import { type ImageNeed, matchNeeds } from "../../proto/model/image-needs.ts";
+import { type ImageNeed, matchNeeds } from "../../proto/model/image/needs.ts";
 import { activeDeploymentSteps } from "./lookups.ts";
 import type { ReadTx } from "./tx.ts";
 

@@ -41,9 +41,13 @@ import {
   normalizeTask,
 } from "../../proto/model/objects.ts";
 import { Deployment, DeploymentStep } from "../../proto/gen/stacks.ts";
-import { type NormalizedStep, type NormalizedDeployment, withMeta } from "../../proto/model/stack.ts";
+import { type NormalizedStep, type NormalizedDeployment, withMeta } from "../../proto/model/service/stack.ts";
 import { Alert, Webhook, WebhookMessage } from "../../proto/gen/alerts.ts";
-import type { NormalizedAlert, NormalizedWebhook, NormalizedWebhookMessage } from "../../proto/model/webhook.ts";
+import type {
+  NormalizedAlert,
+  NormalizedWebhook,
+  NormalizedWebhookMessage,
+} from "../../proto/model/monitoring/webhook.ts";
 import { type KindDescriptor, type KindName, by } from "./kind.ts";
 import { type SlotName, isSameSlot, slotKey } from "./slot-name.ts";
 

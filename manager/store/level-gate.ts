@@ -1,4 +1,4 @@
-// The store checks this gate before it writes anything that the first release does not know. manager/levels.ts
+// The store checks this gate before it writes anything that the first release does not know. manager/leader/format-levels.ts
 // implements it from the managers' versions.
 
 import type { Feature } from "../../proto/model/features.ts";

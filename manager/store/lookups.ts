@@ -2,7 +2,7 @@
 
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import type { NormalizedService } from "../../proto/model/objects.ts";
-import { type NormalizedStep, hasEnded } from "../../proto/model/stack.ts";
+import { type NormalizedStep, hasEnded } from "../../proto/model/service/stack.ts";
 import type { ReadTx } from "./tx.ts";
 
 /** Returns the service unless it is being removed. */

@@ -13,7 +13,7 @@ import { decodeStored } from "../../proto/model/stored-changes.ts";
 import { type Origin, type StoreCommit, type StoreEvent, eventOf, normalizeObject } from "./events.ts";
 import { type LevelGate, OPEN_GATE } from "./level-gate.ts";
 import { logChanges } from "./log-changes.ts";
-import { notAppliedError } from "./not-taken.ts";
+import { notAppliedError } from "./not-applied.ts";
 import type { EntryListener, LoggedEntry, ProposalResult, Proposer, ReplayTarget } from "./proposer.ts";
 import { type SaveMode, savedTables } from "./snapshot.ts";
 import { KIND_NAMES, type Kind, type Objects } from "./kinds.ts";

@@ -3,7 +3,7 @@
 import type { Lookup } from "./kind.ts";
 import { KINDS, KIND_NAMES, type Kind, type Objects } from "./kinds.ts";
 import type { ReadsByKind, ReadsOf } from "./tx.ts";
-import { ShardedMap } from "./wide-map.ts";
+import { ShardedMap } from "./sharded-map.ts";
 
 /**
  * A secondary index. It holds ids, so a change that keeps the key costs nothing. Invariant: each key maps to exactly

@@ -4,8 +4,8 @@
 import { VolumeCopy } from "../../proto/gen/volumes.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../proto/model/objects.ts";
-import { withMeta } from "../../proto/model/stack.ts";
-import { isTemplate } from "../../proto/model/task-template.ts";
+import { withMeta } from "../../proto/model/service/stack.ts";
+import { isTemplate } from "../../proto/model/task/template.ts";
 import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 

@@ -4,8 +4,8 @@
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
 import type { NormalizedService, NormalizedTask, NormalizedVolumeCopy } from "../../proto/model/objects.ts";
-import { isJob } from "../../proto/model/service-mode.ts";
-import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
+import { isJob } from "../../proto/model/service/mode.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { type Filter, acceptsAll, meetsPlacement } from "../placement/filters.ts";
 import type { LoadBook } from "../placement/load-book.ts";
 import type { NodeLoad } from "../placement/node-load.ts";

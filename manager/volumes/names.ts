@@ -4,9 +4,9 @@
 import { isSwarmError } from "../../proto/base/errors.ts";
 import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { type NormalizedNode, type NormalizedService, normalizeServiceSpec } from "../../proto/model/objects.ts";
-import { taskName } from "../../proto/model/task-name.ts";
-import { type TemplateContext, renderTemplate, isTemplate } from "../../proto/model/task-template.ts";
-import { specsOf } from "../../proto/model/working-spec.ts";
+import { taskName } from "../../proto/model/task/name.ts";
+import { type TemplateContext, renderTemplate, isTemplate } from "../../proto/model/task/template.ts";
+import { specsOf } from "../../proto/model/service/working-spec.ts";
 import { activeDeploymentSteps } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 

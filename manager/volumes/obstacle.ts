@@ -11,10 +11,10 @@ import type {
   NormalizedTask,
   NormalizedVolumeCopy,
 } from "../../proto/model/objects.ts";
-import { volumePolicyOf } from "../../proto/model/storage.ts";
+import { volumePolicyOf } from "../../proto/model/volume/storage.ts";
 import { meetsPlacement, formatLevelFilter } from "../placement/filters.ts";
 import { NodeLoad } from "../placement/node-load.ts";
-import { type Rejection, rejectedByResources } from "../placement/refusals.ts";
+import { type Rejection, rejectedByResources } from "../placement/rejections.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { type Requirement, requirementsOf, satisfies } from "./requirements.ts";
 import { type VolumeTask, hasStarted, nextTaskOf } from "./uses.ts";

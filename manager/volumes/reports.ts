@@ -3,7 +3,7 @@
 import type { ReportVolumesRequest, VolumeReport } from "../../proto/gen/volumes.ts";
 import { VOLUME_HOMES } from "../../proto/model/features.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../proto/model/objects.ts";
-import { VOLUMES_MAX } from "../../proto/model/volume.ts";
+import { VOLUMES_MAX } from "../../proto/model/volume/volume.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { copyOn, isHome, putCopies, withoutHome } from "./copies.ts";
 

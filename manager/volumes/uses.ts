@@ -2,10 +2,16 @@
 
 import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedServiceSpec, NormalizedTask } from "../../proto/model/objects.ts";
-import { isGlobal, isJob } from "../../proto/model/service-mode.ts";
-import { isPerNode, isPerSlot, isSingleReplica, mountSourceForSlot, storageKindOf } from "../../proto/model/storage.ts";
-import { isTemplate } from "../../proto/model/task-template.ts";
-import { TaskState } from "../../proto/model/task-state.ts";
+import { isGlobal, isJob } from "../../proto/model/service/mode.ts";
+import {
+  isPerNode,
+  isPerSlot,
+  isSingleReplica,
+  mountSourceForSlot,
+  storageKindOf,
+} from "../../proto/model/volume/storage.ts";
+import { isTemplate } from "../../proto/model/task/template.ts";
+import { TaskState } from "../../proto/model/task/state.ts";
 import type { ReadTx } from "../store/tx.ts";
 
 export interface VolumeUse {

@@ -9,9 +9,9 @@ import {
   type NormalizedTask,
   normalizeService,
 } from "../../proto/model/objects.ts";
-import { replicasOf } from "../../proto/model/service-mode.ts";
-import { taskName } from "../../proto/model/task-name.ts";
-import { isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
+import { replicasOf } from "../../proto/model/service/mode.ts";
+import { taskName } from "../../proto/model/task/name.ts";
+import { isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { isForceDrained, meetsPlacement } from "../placement/filters.ts";
 import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";

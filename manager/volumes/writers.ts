@@ -6,17 +6,17 @@ import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
-import { isGlobal } from "../../proto/model/service-mode.ts";
+import { isGlobal } from "../../proto/model/service/mode.ts";
 import {
   dataMountsOf,
   exclusiveMounts,
   isSingleReplica,
   mountSourceForSlot,
   storageKindOf,
-} from "../../proto/model/storage.ts";
-import { taskName } from "../../proto/model/task-name.ts";
-import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
-import { UPDATE_CAUSE, currentPlan, updatePlanOf } from "../../proto/model/update-plan.ts";
+} from "../../proto/model/volume/storage.ts";
+import { taskName } from "../../proto/model/task/name.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
+import { UPDATE_CAUSE, currentPlan, updatePlanOf } from "../../proto/model/service/update-plan.ts";
 import { isForceDrained } from "../placement/filters.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { copyId } from "./copies.ts";

@@ -4,12 +4,12 @@
 import { type Clock, systemClock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { attachDeviceFilter } from "./bpf-devices.ts";
-import { detectCgroups } from "./cgroup-layout.ts";
-import type { CgroupDriver, CgroupLayout, DeviceFilter } from "./cgroup-types.ts";
-import { v1Driver } from "./cgroup-v1.ts";
-import { v2Driver } from "./cgroup-v2.ts";
+import { detectCgroups } from "./layout.ts";
+import type { CgroupDriver, CgroupLayout, DeviceFilter } from "./types.ts";
+import { v1Driver } from "./v1.ts";
+import { v2Driver } from "./v2.ts";
 
-export type { Cgroup, CgroupDriver, CgroupLayout, CgroupVersion, DeviceFilter, OomSource } from "./cgroup-types.ts";
+export type { Cgroup, CgroupDriver, CgroupLayout, CgroupVersion, DeviceFilter, OomSource } from "./types.ts";
 
 export interface CgroupOptions {
   /** Defaults to the host's layout. */

@@ -1,5 +1,5 @@
 // Encodes and decodes the frames on a shim's socket: `u32 length | u8 type | u32 stream | payload`. The format is
-// defined in native/src/frames.h.
+// defined in native/shim/frames.h.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 

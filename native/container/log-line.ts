@@ -1,4 +1,4 @@
-// Parses the log format defined in native/src/log.h: `<unix us> <o|e> <F|P> <data>` for output, and `# N` for the
+// Parses the log format defined in native/shim/log.h: `<unix us> <o|e> <F|P> <data>` for output, and `# N` for the
 // number of the next line.
 
 /** A full or partial line of container output. */

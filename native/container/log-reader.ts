@@ -2,7 +2,7 @@
 // by rotation or a full disk are reported as lost and never silently skipped.
 
 import type { Clock } from "../../proto/base/clock.ts";
-import { LogWatcher } from "./log-changes.ts";
+import { LogWatcher } from "./log-watcher.ts";
 import { type LogFile, type StoredLine, closeAll, openAll, openFrom } from "./log-file.ts";
 import { type LogLine, isNumberLine, parseLogLine } from "./log-line.ts";
 import { type Tail, findTail, isBefore } from "./log-tail.ts";

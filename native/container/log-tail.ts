@@ -1,7 +1,7 @@
 // Finds the last lines of a log by reading backward. A long line spans several records, which may be interleaved with
 // the other stream, so each stream has its own start position.
 
-import { LogTail } from "../../proto/base/last-lines.ts";
+import { LogTail } from "../../proto/base/log-tail.ts";
 import type { LogFile } from "./log-file.ts";
 import { type LogLine, parseLogLine } from "./log-line.ts";
 

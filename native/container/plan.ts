@@ -2,7 +2,7 @@
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { capabilityBit } from "./capabilities.ts";
-import type { Cgroup } from "../cgroup/cgroup-types.ts";
+import type { Cgroup } from "../cgroup/types.ts";
 import { addMounts, rootPropagation } from "./plan-mounts.ts";
 import { PlanWriter } from "./plan-records.ts";
 import type { NamespaceType, RuntimeSpec, SpecMount, SpecProcess } from "./runtime-spec.ts";

@@ -5,8 +5,8 @@
 import { chmodSync, closeSync, ftruncateSync, openSync, renameSync, rmdirSync, unlinkSync, writeSync } from "node:fs";
 import { posix } from "node:path";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { openEntry, listNames, pathIn } from "../archive/held-entry.ts";
-import { cleanPath } from "../archive/layer-applier.ts";
+import { openEntry, listNames, pathIn } from "../tar/entry-handle.ts";
+import { cleanPath } from "../tar/layer-applier.ts";
 import {
   type DirFd,
   isMountPoint,
@@ -18,9 +18,9 @@ import {
   setTimes,
   setTimesOf,
   setXattr,
-} from "../archive/layer-files.ts";
-import { quoteName, type TarEntry, type TarSink } from "../archive/tar-entry.ts";
-import { type TempFiles, linkUnnamed, openUnnamed } from "./drafts.ts";
+} from "../tar/layer-syscalls.ts";
+import { quoteName, type TarEntry, type TarSink } from "../tar/tar-entry.ts";
+import { type TempFiles, linkUnnamed, openUnnamed } from "./temp-files.ts";
 import type { Owner } from "./root-owner.ts";
 import { type DirHandle, findDirectory, requireDirectory, resolveSymlinks } from "./root-paths.ts";
 

@@ -2,11 +2,11 @@
 // can interleave many jobs and a slow client does not delay the others. Blocks, so use it only in a Worker.
 
 import { mkdirSync } from "node:fs";
-import { cleanPath } from "../archive/layer-applier.ts";
-import { TarReader } from "../archive/tar-reader.ts";
-import { TreePacker } from "../archive/tree-packer.ts";
-import { overlayDirs } from "../container/overlay-folders.ts";
-import { TempFiles, removeNotedTempFile } from "./drafts.ts";
+import { cleanPath } from "../tar/layer-applier.ts";
+import { TarReader } from "../tar/tar-reader.ts";
+import { TreePacker } from "../tar/tree-packer.ts";
+import { overlayDirs } from "../container/overlay-dirs.ts";
+import { TempFiles, removeNotedTempFile } from "./temp-files.ts";
 import { Extractor } from "./extractor.ts";
 import { type FileChange, changesOf, runtimeStubs } from "./layer-changes.ts";
 import { mountStubs } from "./mount-stubs.ts";

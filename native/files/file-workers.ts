@@ -4,7 +4,7 @@
 import { Worker } from "node:worker_threads";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { collectChunks } from "../archive/free-pieces.ts";
+import { collectChunks } from "../tar/chunk-gc.ts";
 import type { FileJobs } from "./file-jobs.ts";
 
 const WORKERS_MAX = 4;

@@ -4,7 +4,7 @@ import { constants } from "node:os";
 import { parentPort } from "node:worker_threads";
 import { defined } from "../../proto/base/assert.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
-import { collectChunks } from "../archive/free-pieces.ts";
+import { collectChunks } from "../tar/chunk-gc.ts";
 import { errnoError } from "../ffi.ts";
 import { FILE_JOBS } from "./file-jobs.ts";
 import type { Step, StepReply } from "./file-workers.ts";

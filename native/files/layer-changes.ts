@@ -2,9 +2,9 @@
 // that the layer touches are read in the image. Blocks, so use it only in a Worker.
 
 import { lstatSync, readdirSync } from "node:fs";
-import { type EntryHandle, isWhiteoutStat, openEntry, listNames } from "../archive/held-entry.ts";
-import { type DirFd, OPAQUE_ATTRIBUTE, readLink, xattrsAt, xattrsOf } from "../archive/layer-files.ts";
-import { lowerDirectoryMetadata } from "../archive/layers-below.ts";
+import { type EntryHandle, isWhiteoutStat, openEntry, listNames } from "../tar/entry-handle.ts";
+import { type DirFd, OPAQUE_ATTRIBUTE, readLink, xattrsAt, xattrsOf } from "../tar/layer-syscalls.ts";
+import { lowerDirectoryMetadata } from "../tar/lower-layers.ts";
 import { toBytes, toText } from "./root-paths.ts";
 
 export interface FileChange {

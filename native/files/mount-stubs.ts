@@ -2,8 +2,8 @@
 // parent directories that contain nothing else. Blocks, so use it only in a Worker.
 
 import { lstatSync, readlinkSync } from "node:fs";
-import { openEntry, listNames } from "../archive/held-entry.ts";
-import { type DirFd, OPAQUE_ATTRIBUTE, xattrsOf } from "../archive/layer-files.ts";
+import { openEntry, listNames } from "../tar/entry-handle.ts";
+import { type DirFd, OPAQUE_ATTRIBUTE, xattrsOf } from "../tar/layer-syscalls.ts";
 import { lookUpInLayers, runtimeStubs } from "./layer-changes.ts";
 import { toBytes } from "./root-paths.ts";
 

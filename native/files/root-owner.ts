@@ -3,8 +3,8 @@
 
 import { readFileSync } from "node:fs";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { openEntry } from "../archive/held-entry.ts";
-import type { DirFd } from "../archive/layer-files.ts";
+import { openEntry } from "../tar/entry-handle.ts";
+import type { DirFd } from "../tar/layer-syscalls.ts";
 import { findDirectory, resolveSymlinks } from "./root-paths.ts";
 
 const FILE_BYTES_MAX = 16n * 1024n * 1024n;

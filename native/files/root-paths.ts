@@ -2,10 +2,10 @@
 // Blocks, so use it only in a Worker.
 
 import { SwarmError } from "../../proto/base/errors.ts";
-import { openEntry } from "../archive/held-entry.ts";
-import { cleanPath } from "../archive/layer-applier.ts";
-import { close, type DirFd, openInRoot, openRoot, readLink } from "../archive/layer-files.ts";
-import { quoteName } from "../archive/tar-entry.ts";
+import { openEntry } from "../tar/entry-handle.ts";
+import { cleanPath } from "../tar/layer-applier.ts";
+import { close, type DirFd, openInRoot, openRoot, readLink } from "../tar/layer-syscalls.ts";
+import { quoteName } from "../tar/tar-entry.ts";
 
 /** The same limit as the kernel's. */
 const LINKS_MAX = 40;

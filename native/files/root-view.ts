@@ -1,18 +1,18 @@
 // Gives the daemon access to the root of a running or stopped container. A helper process holds the mounts in its own
-// namespace (native/src/view.h), so nothing is mounted on the host and nothing is left if the daemon dies.
+// namespace (native/shim/view.h), so nothing is mounted on the host and nothing is left if the daemon dies.
 
 import { mkdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { overlayDirs, prepareOverlay } from "../container/overlay-folders.ts";
+import { overlayDirs, prepareOverlay } from "../container/overlay-dirs.ts";
 import { addMounts } from "../container/plan-mounts.ts";
 import { PlanWriter } from "../container/plan-records.ts";
 import type { SpecMount } from "../container/runtime-spec.ts";
 import { openShimBinary } from "../container/spawn.ts";
 import { readAll, reapIfExited, startProgram } from "../launch.ts";
-import { defaultShimPath } from "../programs.ts";
+import { defaultShimPath } from "../binaries.ts";
 
 /** The contents are untrusted. Access them only through the jobs in file-jobs.ts. */
 export interface RootView {

@@ -3,10 +3,10 @@
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { check, errnoError, errnoName, lastErrno, libc } from "../ffi.ts";
-import { NetlinkReplies } from "./netlink-answers.ts";
+import { NetlinkReplies } from "./netlink-replies.ts";
 import { FLAGS, type NetlinkMessage, type ReceivedMessage, decodeMessages, encodeMessage } from "./netlink-bytes.ts";
 
-export { NETLINK_GENERIC, NETLINK_NETFILTER, NETLINK_ROUTE, NETLINK_SOCK_DIAG } from "./netlink-answers.ts";
+export { NETLINK_GENERIC, NETLINK_NETFILTER, NETLINK_ROUTE, NETLINK_SOCK_DIAG } from "./netlink-replies.ts";
 
 const AF_NETLINK = 16;
 const SOCK_RAW_CLOEXEC = 3 | 0x80000;

@@ -2,7 +2,7 @@
 // seccomp(2) takes. All system call policy is decided here, and the shim only loads the result.
 
 import { constants } from "node:os";
-import { assemble } from "./seccomp-program.ts";
+import { assemble } from "./program.ts";
 import type { SeccompArg, SpecSeccomp } from "../container/runtime-spec.ts";
 import {
   ALLOWED,
@@ -12,8 +12,8 @@ import {
   PERSONALITIES,
   SOCKETS,
   SOCKETS_BELOW,
-} from "./seccomp-default.ts";
-import { syscallTables } from "./seccomp-syscalls.ts";
+} from "./default-rules.ts";
+import { syscallTables } from "./syscalls.ts";
 
 type Rule = SpecSeccomp["syscalls"][number];
 

@@ -9,10 +9,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "../src/overlay.h"
-#include "../src/resolve.h"
-#include "../src/separate.h"
-#include "../src/util.h"
+#include "../shim/overlay.h"
+#include "../shim/resolve.h"
+#include "../shim/separate.h"
+#include "../shim/util.h"
 #include "copy.h"
 #include "lease.h"
 #include "staging.h"

@@ -22,7 +22,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "../src/util.h"
+#include "../shim/util.h"
 #include "fill.h"
 
 static int fill(char **args, struct error *err) {

@@ -3,7 +3,7 @@
 import { SwarmError } from "../base/errors.ts";
 import { CronSchedule, type GlobalJob, type GlobalService, ReplicatedJob, ReplicatedService } from "../gen/specs.ts";
 import type { NormalizedServiceSpec } from "../model/objects.ts";
-import { isJob, scheduleOf } from "../model/service-mode.ts";
+import { isJob, scheduleOf } from "../model/service/mode.ts";
 import type { Section } from "./table.ts";
 
 /** The fields of all four modes. */

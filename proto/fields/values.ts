@@ -15,10 +15,10 @@ import {
   UpdateConfig_Order as Order,
   type VolumePolicy,
 } from "../gen/specs.ts";
-import { parseAffinity } from "../model/affinity.ts";
-import { parseCron } from "../model/cron.ts";
-import { zoneOffset } from "../model/cron-next.ts";
-import { VOLUME_POLICIES } from "../model/volume-policy.ts";
+import { parseAffinity } from "../model/service/affinity.ts";
+import { parseCron } from "../parse/cron.ts";
+import { zoneOffset } from "../model/service/cron-next.ts";
+import { VOLUME_POLICIES } from "../model/volume/policy.ts";
 import * as forms from "./text-forms.ts";
 
 /** What each type is in a spec. */

@@ -2,7 +2,7 @@
 // every write (manager/store/transaction.ts). A test compares this list with the .proto files, so that no new field is
 // missed.
 
-import { HOST_GATEWAY } from "./host-name.ts";
+import { HOST_GATEWAY } from "./task/host-name.ts";
 import { LEVEL } from "./levels.ts";
 
 export interface Feature {

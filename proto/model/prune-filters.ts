@@ -1,7 +1,7 @@
 // The filters that Docker's prune commands share: label, label! and until.
 
 import { isSwarmError } from "../base/errors.ts";
-import { parseTimestamp } from "../base/moment.ts";
+import { parseTimestamp } from "../base/timestamp.ts";
 import type { Filter } from "../gen/control.ts";
 import { type FilterTable, type JointTest, type Labels, byLabels, compileFilters, invalidFilter } from "./filters.ts";
 

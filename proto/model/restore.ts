@@ -3,8 +3,8 @@
 
 import { NodeStatus_State, type RestoreHold } from "../gen/objects.ts";
 import type { NormalizedCluster, NormalizedNode, NormalizedTask } from "./objects.ts";
-import { storageKindOf } from "./storage.ts";
-import { TaskState } from "./task-state.ts";
+import { storageKindOf } from "./volume/storage.ts";
+import { TaskState } from "./task/state.ts";
 
 export const APPLY_COMMAND = "'tsswarm system restore --apply'";
 export const STATUS_COMMAND = "'tsswarm system restore --status'";

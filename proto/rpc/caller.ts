@@ -1,6 +1,6 @@
 // The identity of an RPC caller. The listener determines it once per call, never from the request.
 
-import { sanitizeLine } from "../base/plain-text.ts";
+import { sanitizeLine } from "../base/sanitize.ts";
 
 const USER_LENGTH_MAX = 128;
 

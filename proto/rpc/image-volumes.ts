@@ -8,8 +8,8 @@ import type {
   ResolveImageResponse,
 } from "../gen/local.ts";
 import type { ContainerSpec, ImageVolumes, RegistryLogin } from "../gen/specs.ts";
-import { declaredVolumes } from "../model/image-volumes.ts";
-import { imageWithDigest } from "../model/service-image.ts";
+import { declaredVolumes } from "../model/image/volumes.ts";
+import { imageWithDigest } from "../model/image/service-image.ts";
 
 /** The timeout that callers apply. */
 export const VOLUMES_LOOKUP_MS = 1_500;

@@ -3,7 +3,7 @@
 
 import { Metadata, status } from "@grpc/grpc-js";
 import { type ErrorCode, SwarmError, errorText, isSwarmError } from "../base/errors.ts";
-import { describeConnectionError } from "./connection-text.ts";
+import { describeConnectionError } from "./connection-error.ts";
 
 const TRAILER = "tsswarm-code";
 

@@ -6,15 +6,15 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { DEMO_IMAGE } from "../../deploy/demo-image/shipped.ts";
-import { writeTar } from "../../deploy/demo-image/tar-writer.ts";
+import { DEMO_IMAGE } from "../../deploy/packaging/demo-image/path.ts";
+import { writeTar } from "../../deploy/packaging/demo-image/tar-writer.ts";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { containersTool } from "../build/support/podman.ts";
 import { ApiClient } from "../support/api-client.ts";
 import type { Bench, BenchRow } from "./main.ts";
 import { BenchLab } from "./support/bench-lab.ts";
 import { Docker } from "./support/docker.ts";
-import { inTurns } from "./support/in-turns.ts";
+import { inTurns } from "./support/interleave.ts";
 
 const STEPS = 10;
 const FILES = 10_000;

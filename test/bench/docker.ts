@@ -4,13 +4,13 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { json } from "node:stream/consumers";
-import { DEMO_IMAGE } from "../../deploy/demo-image/shipped.ts";
+import { DEMO_IMAGE } from "../../deploy/packaging/demo-image/path.ts";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { ApiClient } from "../support/api-client.ts";
 import type { Bench, BenchRow } from "./main.ts";
 import { BenchLab } from "./support/bench-lab.ts";
 import { Docker } from "./support/docker.ts";
-import { median, ratioOf, rounded } from "./support/figures.ts";
+import { median, ratioOf, rounded } from "./support/statistics.ts";
 import { memoryOf } from "./support/memory-of.ts";
 
 const RUNS = 31;

@@ -3,9 +3,9 @@
 
 import { systemClock } from "../../proto/base/clock.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
-import { TaskState, isTerminal } from "../../proto/model/task-state.ts";
+import { TaskState, isTerminal } from "../../proto/model/task/state.ts";
 import { BenchLab } from "./support/bench-lab.ts";
-import { median, ratioOf, rounded } from "./support/figures.ts";
+import { median, ratioOf, rounded } from "./support/statistics.ts";
 import type { Bench } from "./main.ts";
 
 const RUNS = 5;

@@ -1,11 +1,11 @@
 // How long history takes to answer after three days of the busy week (test/sim/week), and its size. Command and manager are one
 // process here. Days that are not asked about cost an answer nothing.
 
-import { commitEvents } from "../../manager/events/events-of.ts";
+import { commitEvents } from "../../manager/events/commit-events.ts";
 import { withBusyWeek } from "../sim/week/on-disk.ts";
 import { DAY_MS, must } from "../sim/week/week.ts";
 import type { Bench, BenchRow } from "./main.ts";
-import { median } from "./support/figures.ts";
+import { median } from "./support/statistics.ts";
 
 const DAYS = 3;
 

@@ -4,7 +4,7 @@
 import { systemClock } from "../../proto/base/clock.ts";
 import type { Bench, BenchRow } from "./main.ts";
 import { BenchLab } from "./support/bench-lab.ts";
-import { ratioOf, rounded } from "./support/figures.ts";
+import { ratioOf, rounded } from "./support/statistics.ts";
 import { ManagerGroup } from "./support/manager-group.ts";
 
 /** No divisor of the entries between the log's snapshots, which would all fall to one side. */

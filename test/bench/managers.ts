@@ -3,7 +3,7 @@
 
 import { BenchLab } from "./support/bench-lab.ts";
 import { EtcdGroup } from "./support/etcd.ts";
-import { median, ratioOf, rounded } from "./support/figures.ts";
+import { median, ratioOf, rounded } from "./support/statistics.ts";
 import { ManagerGroup } from "./support/manager-group.ts";
 import type { Bench, BenchRow } from "./main.ts";
 import { bench as historyCost } from "./managers-history.ts";

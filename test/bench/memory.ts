@@ -5,7 +5,7 @@
 import { systemClock } from "../../proto/base/clock.ts";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { BenchLab } from "./support/bench-lab.ts";
-import { median, ratioOf, rounded } from "./support/figures.ts";
+import { median, ratioOf, rounded } from "./support/statistics.ts";
 import { memoryOf, pidsOf } from "./support/memory-of.ts";
 import type { Bench } from "./main.ts";
 

@@ -5,13 +5,13 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
-import { childCgroups, processesIn } from "../../native/cgroup/cgroup-files.ts";
-import { detectCgroups } from "../../native/cgroup/cgroup-layout.ts";
+import { childCgroups, processesIn } from "../../native/cgroup/files.ts";
+import { detectCgroups } from "../../native/cgroup/layout.ts";
 import { runProgram } from "../cluster/support/program.ts";
 import type { Bench, BenchRow } from "./main.ts";
 import { BenchLab } from "./support/bench-lab.ts";
-import { rounded } from "./support/figures.ts";
-import { inTurns } from "./support/in-turns.ts";
+import { rounded } from "./support/statistics.ts";
+import { inTurns } from "./support/interleave.ts";
 
 const CONTAINERS = 200;
 const RUNS = 30;

@@ -6,10 +6,10 @@ import { once } from "node:events";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
-import { TaskState } from "../../proto/model/task-state.ts";
+import { TaskState } from "../../proto/model/task/state.ts";
 import type { Bench } from "./main.ts";
 import { BenchLab } from "./support/bench-lab.ts";
-import { median, rounded } from "./support/figures.ts";
+import { median, rounded } from "./support/statistics.ts";
 
 const NODES = 20;
 const RUNS = 15;

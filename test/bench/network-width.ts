@@ -2,7 +2,7 @@
 // one network, each size measured in turn with services that are on no network, whose time the machine's state moves alike.
 
 import { BenchLab } from "./support/bench-lab.ts";
-import { median, ratioOf, rounded } from "./support/figures.ts";
+import { median, ratioOf, rounded } from "./support/statistics.ts";
 import type { Bench, BenchRow } from "./main.ts";
 
 const WIDTHS = [25, 200, 1_000];

@@ -3,9 +3,9 @@
 
 import { systemClock } from "../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
-import { TaskState } from "../../proto/model/task-state.ts";
+import { TaskState } from "../../proto/model/task/state.ts";
 import { BenchLab } from "./support/bench-lab.ts";
-import { median, ratioOf, rounded } from "./support/figures.ts";
+import { median, ratioOf, rounded } from "./support/statistics.ts";
 import type { Bench } from "./main.ts";
 
 const RUNS = 5;

@@ -10,13 +10,13 @@ import { systemRandom } from "../../proto/base/random.ts";
 import { StoreChange_Action, StoreChanges } from "../../proto/gen/control.ts";
 import { Task } from "../../proto/gen/objects.ts";
 import type { Member } from "../../manager/replication/membership.ts";
-import { nodeDisk } from "../../manager/replication/node-disk.ts";
-import { RaftStorage } from "../../manager/replication/raft-storage.ts";
+import { nodeDisk } from "../../manager/replication/storage/node-disk.ts";
+import { RaftStorage } from "../../manager/replication/storage/raft-storage.ts";
 import { ReplicatedLog } from "../../manager/replication/replicated-log.ts";
 import { bootstrapLog } from "../../manager/replication/replicated-log-offline.ts";
 import { MemoryNetwork } from "../support/memory-network.ts";
 import { EtcdGroup } from "./support/etcd.ts";
-import { ratioOf } from "./support/figures.ts";
+import { ratioOf } from "./support/statistics.ts";
 import type { Bench, BenchRow } from "./main.ts";
 
 const RUN_MS = 3_000;

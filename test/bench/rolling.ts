@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { nodeOf, labNodePaths } from "../../deploy/lab/lab.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { UpdateStatus_State } from "../../proto/gen/objects.ts";
-import { TaskState } from "../../proto/model/task-state.ts";
+import { TaskState } from "../../proto/model/task/state.ts";
 import type { ClusterView } from "../cluster/support/cluster-view.ts";
 import { BenchLab } from "./support/bench-lab.ts";
 import type { LoadResult } from "./support/load-client.ts";

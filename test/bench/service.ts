@@ -2,7 +2,7 @@
 // as the manager knows it, on a cluster of real daemons. The peer's figures were recorded on a machine of this kind.
 
 import { BenchLab } from "./support/bench-lab.ts";
-import { median, ratioOf, rounded } from "./support/figures.ts";
+import { median, ratioOf, rounded } from "./support/statistics.ts";
 import type { Bench, BenchRow } from "./main.ts";
 
 interface Case {

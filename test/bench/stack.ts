@@ -5,7 +5,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { DEMO_IMAGE } from "../../deploy/demo-image/shipped.ts";
+import { DEMO_IMAGE } from "../../deploy/packaging/demo-image/path.ts";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { BIN_DIR } from "../../deploy/lab/process.ts";
 import { systemClock } from "../../proto/base/clock.ts";
@@ -13,7 +13,7 @@ import { ApiClient } from "../support/api-client.ts";
 import type { Bench, BenchRow } from "./main.ts";
 import { BenchLab } from "./support/bench-lab.ts";
 import { Docker } from "./support/docker.ts";
-import { inTurns } from "./support/in-turns.ts";
+import { inTurns } from "./support/interleave.ts";
 import { run } from "./support/run.ts";
 
 const IMAGE = "tsswarm/demo:1";

@@ -11,7 +11,7 @@ import { type ContainerRuntime, defaultSeccomp, openCgroups, openContainerRuntim
 import type { RuntimeSpec } from "../../native/index.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { MASKED, type TestBed, makeTestBed, newId, tinySpec } from "../container/support/tiny-root.ts";
-import { median, ratioOf, rounded } from "./support/figures.ts";
+import { median, ratioOf, rounded } from "./support/statistics.ts";
 import type { Bench } from "./main.ts";
 
 const RUNS = 31;

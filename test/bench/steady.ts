@@ -3,7 +3,7 @@
 
 import { systemClock } from "../../proto/base/clock.ts";
 import { BenchLab } from "./support/bench-lab.ts";
-import { rounded } from "./support/figures.ts";
+import { rounded } from "./support/statistics.ts";
 import { ManagerGroup } from "./support/manager-group.ts";
 import type { Bench } from "./main.ts";
 

@@ -4,7 +4,7 @@
 import { systemClock } from "../../proto/base/clock.ts";
 import { UpdateStatus_State } from "../../proto/gen/objects.ts";
 import { BenchLab } from "./support/bench-lab.ts";
-import { median, ratioOf, rounded } from "./support/figures.ts";
+import { median, ratioOf, rounded } from "./support/statistics.ts";
 import type { Bench } from "./main.ts";
 
 const RUNS = 7;

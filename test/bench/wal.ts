@@ -11,9 +11,9 @@ import { silentLogger } from "../../proto/base/log.ts";
 import { systemRandom } from "../../proto/base/random.ts";
 import { StoreChange_Action, StoreChanges } from "../../proto/gen/control.ts";
 import { Task } from "../../proto/gen/objects.ts";
-import { nodeDisk } from "../../manager/replication/node-disk.ts";
-import { RaftStorage } from "../../manager/replication/raft-storage.ts";
-import { ratioOf } from "./support/figures.ts";
+import { nodeDisk } from "../../manager/replication/storage/node-disk.ts";
+import { RaftStorage } from "../../manager/replication/storage/raft-storage.ts";
+import { ratioOf } from "./support/statistics.ts";
 import type { BenchRow } from "./main.ts";
 
 const RUN_MS = 2_000;

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
-import { writeTar } from "../../deploy/demo-image/tar-writer.ts";
+import { writeTar } from "../../deploy/packaging/demo-image/tar-writer.ts";
 import { openCgroups } from "../../native/index.ts";
 import { NEVER } from "../container/support/engine.ts";
 import { skopeo } from "../support/registry/skopeo.ts";

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
-import { parseImageReference } from "../../proto/model/image-reference.ts";
+import { parseImageReference } from "../../proto/model/image/reference.ts";
 import { NEVER } from "../container/support/engine.ts";
 import { loginOf, testClient } from "../support/registry/client.ts";
 import { startRegistry } from "../support/registry/real-registry.ts";

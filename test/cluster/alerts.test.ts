@@ -7,7 +7,7 @@ import { createInterface } from "node:readline";
 import { after, test } from "node:test";
 import { labDir, switchNamespace } from "../../deploy/lab/lab.ts";
 import { signedHeaders } from "../../manager/alerts/message.ts";
-import { eventually } from "./support/bound.ts";
+import { eventually } from "./support/timeouts.ts";
 import { runProgram } from "./support/program.ts";
 import { openTestLab } from "./support/test-lab.ts";
 

@@ -11,8 +11,8 @@ import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { BIN_DIR } from "../../deploy/lab/process.ts";
 import { ApiClient, demultiplex, filtersQuery } from "../support/api-client.ts";
 import { RawConnection } from "../support/raw-connection.ts";
-import { eventually } from "./support/bound.ts";
-import { openLoneMachine } from "./support/lone-machine.ts";
+import { eventually } from "./support/timeouts.ts";
+import { openLoneMachine } from "./support/standalone-node.ts";
 
 const IMAGE = "tsswarm/demo:1";
 const { api, lab } = await openLoneMachine("api");

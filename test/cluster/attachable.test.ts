@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DEMO } from "./support/eyes.ts";
+import { DEMO } from "./support/network-probes.ts";
 import { openTestLab } from "./support/test-lab.ts";
-import { Wired, hostnameIn, until } from "./support/wired.ts";
+import { Wired, hostnameIn, until } from "./support/network-containers.ts";
 
 const lab = await openTestLab({ name: "attach", workers: 1 });
 const [manager, worker] = [new Wired(lab, "m1"), new Wired(lab, "w1")];

@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isTerminal } from "../../proto/model/task-state.ts";
+import { isTerminal } from "../../proto/model/task/state.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
 const lab = await openTestLab({ name: "cap", workers: 1 });

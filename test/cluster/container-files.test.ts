@@ -5,7 +5,7 @@ import { mkdirSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
 import { gzipSync } from "node:zlib";
-import { type TarMember, writeTar } from "../../deploy/demo-image/tar-writer.ts";
+import { type TarMember, writeTar } from "../../deploy/packaging/demo-image/tar-writer.ts";
 import { type TarEntry, TarReader } from "../../native/index.ts";
 import { Scripts } from "./support/scripts.ts";
 import { openTestLab } from "./support/test-lab.ts";

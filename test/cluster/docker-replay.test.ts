@@ -1,5 +1,5 @@
 // Docker's command, as it was recorded with real Docker daemons, against two of ours: the same calls get the same statuses, fields and
-// types, but for the differences that replay/wanted.ts has reasons for.
+// types, but for the differences that replay/expected-differences.ts has reasons for.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -19,8 +19,8 @@ import {
 import { Player } from "./replay/player.ts";
 import { type Exchange, readExchanges } from "./replay/recordings.ts";
 import { playEvents, playRegistry, playSecondNode, playServices, playSwarm } from "./replay/swarm-script.ts";
-import { WANTED, isLeftOut } from "./replay/wanted.ts";
-import { bound } from "./support/bound.ts";
+import { WANTED, isLeftOut } from "./replay/expected-differences.ts";
+import { bound } from "./support/timeouts.ts";
 import { startLabRegistry } from "./support/lab-registry.ts";
 import { openTestLab } from "./support/test-lab.ts";
 

@@ -5,8 +5,8 @@ import { test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { collectPages } from "../../proto/rpc/pages.ts";
 import { ApiClient, filtersQuery } from "../support/api-client.ts";
-import { bound } from "./support/bound.ts";
-import { DEMO } from "./support/eyes.ts";
+import { bound } from "./support/timeouts.ts";
+import { DEMO } from "./support/network-probes.ts";
 import { startLabRegistry } from "./support/lab-registry.ts";
 import { openTestLab } from "./support/test-lab.ts";
 

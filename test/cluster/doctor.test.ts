@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { switchNamespace } from "../../deploy/lab/lab.ts";
-import { eventually } from "./support/bound.ts";
+import { eventually } from "./support/timeouts.ts";
 import { runProgram } from "./support/program.ts";
 import { openTestLab } from "./support/test-lab.ts";
 

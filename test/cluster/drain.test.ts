@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
-import { TaskState, isTerminal } from "../../proto/model/task-state.ts";
+import { TaskState, isTerminal } from "../../proto/model/task/state.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
 const lab = await openTestLab({ name: "drain", workers: 2 });

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { apiSocketOf } from "../../proto/base/socket-links.ts";
 import { ApiClient, filtersQuery } from "../support/api-client.ts";
-import { eventually } from "./support/bound.ts";
+import { eventually } from "./support/timeouts.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
 const lab = await openTestLab({ name: "event", workers: 1 });

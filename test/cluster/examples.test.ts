@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { test } from "node:test";
-import { TaskState } from "../../proto/model/task-state.ts";
+import { TaskState } from "../../proto/model/task/state.ts";
 import { ROOT } from "../support/source-tree.ts";
-import { eventually } from "./support/bound.ts";
+import { eventually } from "./support/timeouts.ts";
 import { postgresStandIn, prometheusStandIn } from "./support/example-images.ts";
 import { openTestLab } from "./support/test-lab.ts";
 

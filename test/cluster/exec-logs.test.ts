@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { BIN_DIR } from "../../deploy/lab/process.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
-import { bound } from "./support/bound.ts";
+import { bound } from "./support/timeouts.ts";
 import { lostOutputs } from "./support/python-sdk.ts";
 import { openTestLab } from "./support/test-lab.ts";
 

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { ApiClient, filtersQuery } from "../support/api-client.ts";
-import { DEMO } from "./support/eyes.ts";
+import { DEMO } from "./support/network-probes.ts";
 import {
   FILTERED_KINDS,
   type FilteredKind,

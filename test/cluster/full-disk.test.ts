@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { isDiskFull } from "../../proto/base/disk-full.ts";
-import { eventually } from "./support/bound.ts";
+import { eventually } from "./support/timeouts.ts";
 import { Scripts } from "./support/scripts.ts";
 import { openTestLab } from "./support/test-lab.ts";
 

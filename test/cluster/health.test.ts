@@ -3,8 +3,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { TaskState, isTerminal } from "../../proto/model/task-state.ts";
-import { eventually } from "./support/bound.ts";
+import { TaskState, isTerminal } from "../../proto/model/task/state.ts";
+import { eventually } from "./support/timeouts.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
 const lab = await openTestLab({ name: "health", workers: 1 });

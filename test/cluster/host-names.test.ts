@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { containerIdOf } from "../../proto/base/container-id.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
-import { DEMO } from "./support/eyes.ts";
+import { DEMO } from "./support/network-probes.ts";
 import { openTestLab } from "./support/test-lab.ts";
-import { hostnameIn, until } from "./support/wired.ts";
+import { hostnameIn, until } from "./support/network-containers.ts";
 
 const lab = await openTestLab({ name: "hosts", workers: 1 });
 

@@ -6,7 +6,7 @@ import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { after, test } from "node:test";
-import { writeTar } from "../../deploy/demo-image/tar-writer.ts";
+import { writeTar } from "../../deploy/packaging/demo-image/tar-writer.ts";
 import { type SampleImage, referenceTo, sampleImage } from "../support/registry/sample-image.ts";
 import { timesSent } from "../support/registry/times-sent.ts";
 import { startLabRegistry } from "./support/lab-registry.ts";

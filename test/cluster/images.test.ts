@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { mkdir, writeFile } from "node:fs/promises";
 import { after, test } from "node:test";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
-import { TaskState } from "../../proto/model/task-state.ts";
+import { TaskState } from "../../proto/model/task/state.ts";
 import { addMachine } from "./support/add-machine.ts";
 import { runningImage, startLabRegistry } from "./support/lab-registry.ts";
 import { openTestLab } from "./support/test-lab.ts";

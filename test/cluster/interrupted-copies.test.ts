@@ -5,10 +5,10 @@ import { existsSync, mkdirSync, readFileSync, readdirSync, writeFileSync } from 
 import { request } from "node:http";
 import { join } from "node:path";
 import { test } from "node:test";
-import { writeTar } from "../../deploy/demo-image/tar-writer.ts";
+import { writeTar } from "../../deploy/packaging/demo-image/tar-writer.ts";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { daemonPid } from "../../deploy/lab/process.ts";
-import { eventually } from "./support/bound.ts";
+import { eventually } from "./support/timeouts.ts";
 import { Scripts } from "./support/scripts.ts";
 import { openTestLab } from "./support/test-lab.ts";
 

@@ -6,7 +6,7 @@ import { existsSync, globSync, readdirSync } from "node:fs";
 import { after, test } from "node:test";
 import { cgroupRoot, labDir, labNodePaths, runDir } from "../../deploy/lab/lab.ts";
 import { BIN_DIR } from "../../deploy/lab/process.ts";
-import { eventually } from "./support/bound.ts";
+import { eventually } from "./support/timeouts.ts";
 import { cgroupsBelow, mountsNaming } from "./support/leftovers.ts";
 import { processesNaming } from "./support/processes.ts";
 import { type Ran, runProgram } from "./support/program.ts";

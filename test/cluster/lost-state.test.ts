@@ -6,7 +6,7 @@ import { rm, writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { openCgroups } from "../../native/index.ts";
-import { eventually } from "./support/bound.ts";
+import { eventually } from "./support/timeouts.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
 const lab = await openTestLab({ name: "lost", workers: 1 });

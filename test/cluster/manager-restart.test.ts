@@ -7,10 +7,10 @@ import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { ControlService } from "../../proto/gen/control.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { ContainerSpec, Placement, ServiceSpec, TaskSpec } from "../../proto/gen/specs.ts";
-import { createClient } from "../../proto/rpc/call.ts";
+import { createClient } from "../../proto/rpc/client.ts";
 import { unixChannel } from "../../proto/rpc/channel.ts";
 import { collectPages } from "../../proto/rpc/pages.ts";
-import { bound } from "./support/bound.ts";
+import { bound } from "./support/timeouts.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
 const lab = await openTestLab({ name: "mgr", workers: 2, heartbeatPeriodMs: 500 });

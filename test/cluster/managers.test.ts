@@ -11,7 +11,7 @@ import { systemClock } from "../../proto/base/clock.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { collectPages } from "../../proto/rpc/pages.ts";
-import { bound, eventually } from "./support/bound.ts";
+import { bound, eventually } from "./support/timeouts.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
 const lab = await openTestLab({ name: "many", managers: 3, workers: 1, heartbeatPeriodMs: 1_000 });

@@ -10,7 +10,7 @@ import { InfoResponse_LocalNodeState } from "../../proto/gen/local.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { collectPages } from "../../proto/rpc/pages.ts";
 import { addMachine } from "./support/add-machine.ts";
-import { bound, eventually } from "./support/bound.ts";
+import { bound, eventually } from "./support/timeouts.ts";
 import { leftovers } from "./support/leftovers.ts";
 import { openTestLab } from "./support/test-lab.ts";
 

@@ -11,7 +11,7 @@ import { daemonPid } from "../../deploy/lab/process.ts";
 import { DOCUMENTED, METRICS_PAGE, valuesOf } from "../support/metrics.ts";
 import { cachePath } from "../support/setup-cache.ts";
 import { ROOT } from "../support/source-tree.ts";
-import { eventually } from "./support/bound.ts";
+import { eventually } from "./support/timeouts.ts";
 import { runProgram } from "./support/program.ts";
 import { openTestLab } from "./support/test-lab.ts";
 

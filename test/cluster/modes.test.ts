@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { TaskState } from "../../proto/model/task-state.ts";
+import { TaskState } from "../../proto/model/task/state.ts";
 import type { ClusterView } from "./support/cluster-view.ts";
 import { openTestLab } from "./support/test-lab.ts";
 

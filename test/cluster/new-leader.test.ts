@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { eventually } from "./support/bound.ts";
-import { DEMO } from "./support/eyes.ts";
+import { eventually } from "./support/timeouts.ts";
+import { DEMO } from "./support/network-probes.ts";
 import { savedTableLeadsTo } from "./support/saved-table.ts";
 import { openTestLab } from "./support/test-lab.ts";
 

@@ -7,8 +7,8 @@ import { daemonPid } from "../../deploy/lab/process.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import type { NormalizedNode, NormalizedTask } from "../../proto/model/objects.ts";
-import { TaskState } from "../../proto/model/task-state.ts";
-import { bound, eventually } from "./support/bound.ts";
+import { TaskState } from "../../proto/model/task/state.ts";
+import { bound, eventually } from "./support/timeouts.ts";
 import { isAlive } from "./support/processes.ts";
 import { openTestLab } from "./support/test-lab.ts";
 

@@ -4,10 +4,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NodeStatus_State, UpdateStatus_State } from "../../proto/gen/objects.ts";
-import { TaskState } from "../../proto/model/task-state.ts";
+import { TaskState } from "../../proto/model/task/state.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { collectPages } from "../../proto/rpc/pages.ts";
-import { bound, eventually } from "./support/bound.ts";
+import { bound, eventually } from "./support/timeouts.ts";
 import { isAlive } from "./support/processes.ts";
 import { openTestLab } from "./support/test-lab.ts";
 

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { ApiClient, filtersQuery } from "../support/api-client.ts";
-import { DEMO } from "./support/eyes.ts";
+import { DEMO } from "./support/network-probes.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
 const lab = await openTestLab({ name: "parity", workers: 0 });

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
-import { eventually } from "./support/bound.ts";
+import { eventually } from "./support/timeouts.ts";
 import { setRedis, startRedis } from "./support/redis.ts";
 import { openTestcontainers } from "./support/testcontainers.ts";
 

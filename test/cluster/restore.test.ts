@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DEMO } from "./support/eyes.ts";
+import { DEMO } from "./support/network-probes.ts";
 import {
   QUICK,
   assertApplies,
@@ -12,7 +12,7 @@ import {
   running,
   startWithout,
   untilLateAnswers,
-} from "./support/restore-scene.ts";
+} from "./support/restore-fixture.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
 const lab = await openTestLab({ name: "hold", workers: 1 });

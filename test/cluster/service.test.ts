@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
-import { TaskState } from "../../proto/model/task-state.ts";
-import { eventually } from "./support/bound.ts";
+import { TaskState } from "../../proto/model/task/state.ts";
+import { eventually } from "./support/timeouts.ts";
 import { leftovers } from "./support/leftovers.ts";
 import { openTestLab } from "./support/test-lab.ts";
 

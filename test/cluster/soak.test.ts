@@ -5,7 +5,7 @@ import { readFileSync, readdirSync } from "node:fs";
 import { test } from "node:test";
 import { daemonPid } from "../../deploy/lab/process.ts";
 import { defined } from "../../proto/base/assert.ts";
-import { eventually } from "./support/bound.ts";
+import { eventually } from "./support/timeouts.ts";
 import { leftovers } from "./support/leftovers.ts";
 import { openTestLab } from "./support/test-lab.ts";
 

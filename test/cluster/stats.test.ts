@@ -6,9 +6,9 @@ import { test } from "node:test";
 import { MinuteFile } from "../../agent/index.ts";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { Usage } from "../../proto/gen/figures.ts";
-import { MINUTE_MS, stepStart } from "../../proto/model/figures.ts";
-import { eventually } from "./support/bound.ts";
-import { DEMO } from "./support/eyes.ts";
+import { MINUTE_MS, stepStart } from "../../proto/model/monitoring/stats.ts";
+import { eventually } from "./support/timeouts.ts";
+import { DEMO } from "./support/network-probes.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
 const lab = await openTestLab({ name: "stats", workers: 1, metrics: true });

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { NotifySocket } from "../support/notify-socket.ts";
-import { eventually } from "./support/bound.ts";
+import { eventually } from "./support/timeouts.ts";
 import { runProgram } from "./support/program.ts";
 
 const BIN = fileURLToPath(new URL("../../deploy/bin", import.meta.url));

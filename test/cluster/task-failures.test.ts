@@ -5,9 +5,9 @@ import { spawn } from "node:child_process";
 import { test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
-import { TaskState, isTerminal, taskStateName } from "../../proto/model/task-state.ts";
+import { TaskState, isTerminal, taskStateName } from "../../proto/model/task/state.ts";
 import { defined } from "../../proto/base/assert.ts";
-import { eventually } from "./support/bound.ts";
+import { eventually } from "./support/timeouts.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
 const lab = await openTestLab({ name: "fail", workers: 1 });

@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { RawConnection } from "../support/raw-connection.ts";
 import { REDIS_IMAGE, REDIS_PORT, importRedis } from "../support/redis-image.ts";
-import { folderOf } from "../unit/engine-api/served.ts";
-import { eventually } from "./support/bound.ts";
+import { folderOf } from "../unit/deploy/daemon/http/served.ts";
+import { eventually } from "./support/timeouts.ts";
 import { openTestcontainers } from "./support/testcontainers.ts";
 
 const { api } = await openTestcontainers("tc");

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { daemonPid } from "../../deploy/lab/process.ts";
-import { isPaused } from "../../proto/model/update-plan.ts";
+import { isPaused } from "../../proto/model/service/update-plan.ts";
 import { openTestLab } from "./support/test-lab.ts";
 import { Traffic, startClient, untilUpdated } from "./support/traffic.ts";
 

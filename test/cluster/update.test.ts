@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { UpdateStatus_State } from "../../proto/gen/objects.ts";
-import { TaskState } from "../../proto/model/task-state.ts";
+import { TaskState } from "../../proto/model/task/state.ts";
 import type { ClusterView } from "./support/cluster-view.ts";
 import { startLabRegistry } from "./support/lab-registry.ts";
 import { openTestLab } from "./support/test-lab.ts";

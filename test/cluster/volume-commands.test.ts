@@ -5,8 +5,8 @@ import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "nod
 import { dirname } from "node:path";
 import { test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
-import { TaskState } from "../../proto/model/task-state.ts";
-import { eventually } from "./support/bound.ts";
+import { TaskState } from "../../proto/model/task/state.ts";
+import { eventually } from "./support/timeouts.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
 const lab = await openTestLab({ name: "volcmd", workers: 2 });

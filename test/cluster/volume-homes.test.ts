@@ -6,10 +6,10 @@ import { mkdirSync, readFileSync } from "node:fs";
 import { afterEach, test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
-import { TaskState } from "../../proto/model/task-state.ts";
-import { volumeErrorOf } from "../../proto/model/volume-wait.ts";
+import { TaskState } from "../../proto/model/task/state.ts";
+import { volumeErrorOf } from "../../proto/model/volume/wait.ts";
 import { ApiClient } from "../support/api-client.ts";
-import { eventually } from "./support/bound.ts";
+import { eventually } from "./support/timeouts.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
 const lab = await openTestLab({ name: "homes", workers: 2, heartbeatPeriodMs: 1_000 });

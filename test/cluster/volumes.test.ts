@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
-import { eventually } from "./support/bound.ts";
+import { eventually } from "./support/timeouts.ts";
 import { leftovers, mountsNaming } from "./support/leftovers.ts";
 import { openTestLab } from "./support/test-lab.ts";
 

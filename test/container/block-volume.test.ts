@@ -5,7 +5,7 @@ import { execFileSync } from "node:child_process";
 import { closeSync, constants, openSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import type { ContainerVolumes } from "../../agent/container/parts.ts";
+import type { ContainerVolumes } from "../../agent/container/deps.ts";
 import type { Controller } from "../../agent/exec/executor.ts";
 import { LocalVolumes } from "../../agent/volume/local.ts";
 import { openCgroups } from "../../native/index.ts";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { globSync, rmSync, writeFileSync } from "node:fs";
 import { after, test } from "node:test";
-import { parseImageReference } from "../../proto/model/image-reference.ts";
+import { parseImageReference } from "../../proto/model/image/reference.ts";
 import { BASE, type BuildNode, openBuildNode } from "../build/support/node.ts";
 import { testClient } from "../support/registry/client.ts";
 import { startMockRegistry } from "../support/registry/mock-registry.ts";

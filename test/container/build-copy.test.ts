@@ -7,10 +7,10 @@ import { join } from "node:path";
 import { PassThrough, Readable } from "node:stream";
 import { test } from "node:test";
 import { gzipSync, zstdCompressSync } from "node:zlib";
-import { readChmod } from "../../agent/build/copy/access.ts";
-import { Draft } from "../../agent/build/tree/draft.ts";
-import { requireFreeSpace } from "../../agent/build/tree/spool.ts";
-import type { ContextSource } from "../../agent/build/types.ts";
+import { readChmod } from "../../agent/builder/copy/permissions.ts";
+import { Draft } from "../../agent/builder/tree/draft.ts";
+import { requireFreeSpace } from "../../agent/builder/tree/spool.ts";
+import type { ContextSource } from "../../agent/builder/types.ts";
 import { TarReader, blocking } from "../../native/index.ts";
 import { type Files, access, copied, copy, scratch, tarContext, tarOf } from "../build/support/copying.ts";
 

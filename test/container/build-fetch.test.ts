@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { after, test } from "node:test";
 import { gzipSync } from "node:zlib";
-import type { SshAgent } from "../../agent/build/types.ts";
+import type { SshAgent } from "../../agent/builder/types.ts";
 import { access, copied, copy, scratch, tarOf } from "../build/support/copying.ts";
 
 const REPOSITORY = join(scratch, "r.git");

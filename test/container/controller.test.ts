@@ -1,5 +1,5 @@
 // Tasks as real containers: what the controller promises, over the real runtime and a tiny root. The network is left out here
-// (its own tests have it); who makes and takes addresses is watched by test/unit/agent/controller.test.ts.
+// (its own tests have it); who makes and takes addresses is watched by test/unit/agent/task/controller.test.ts.
 
 import assert from "node:assert/strict";
 import { readFileSync, readdirSync } from "node:fs";
@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { ContainerController } from "../../agent/task/controller.ts";
 import { ContainerExecutor } from "../../agent/task/executor.ts";
-import type { ContainerVolumes } from "../../agent/container/parts.ts";
+import type { ContainerVolumes } from "../../agent/container/deps.ts";
 import type { Controller } from "../../agent/exec/executor.ts";
 import { openCgroups } from "../../native/index.ts";
 import { containerIdOf } from "../../proto/base/container-id.ts";
@@ -18,7 +18,7 @@ import type { ContainerSpec } from "../../proto/gen/specs.ts";
 import type { ExecOpen, LogsOpen, StreamFrame } from "../../proto/gen/streams.ts";
 import { newId } from "../../proto/model/ids.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
-import { eventually } from "../cluster/support/bound.ts";
+import { eventually } from "../cluster/support/timeouts.ts";
 import { makeTask } from "../support/tasks.ts";
 import { makeExecutor } from "./support/executor.ts";
 import { type TestBed, makeTestBed } from "./support/tiny-root.ts";

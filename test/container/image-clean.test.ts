@@ -8,7 +8,7 @@ import { type TestContext, test } from "node:test";
 import type { ImageStoreOptions, Origin } from "../../agent/index.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { matchNeeds } from "../../proto/model/image-needs.ts";
+import { matchNeeds } from "../../proto/model/image/needs.ts";
 import { FakeOrigin } from "../support/fake-origin.ts";
 import {
   assertClean,

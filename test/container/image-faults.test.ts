@@ -7,7 +7,7 @@ import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync, symlinkSync, 
 import { join } from "node:path";
 import { test } from "node:test";
 import { gzipSync } from "node:zlib";
-import { writeTar, type TarMember } from "../../deploy/demo-image/tar-writer.ts";
+import { writeTar, type TarMember } from "../../deploy/packaging/demo-image/tar-writer.ts";
 import {
   assertClean,
   layerFolders,

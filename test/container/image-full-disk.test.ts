@@ -5,7 +5,7 @@ import { execFileSync } from "node:child_process";
 import { appendFileSync, renameSync, statfsSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import type { ImageStore } from "../../agent/image/image-store.ts";
+import type { ImageStore } from "../../agent/image/store/image-store.ts";
 import { load, openStore, scratch, signal } from "./support/image-archives.ts";
 import { dockerArchive, webOne, webTwo } from "./support/image-recipes.ts";
 

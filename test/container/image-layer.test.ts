@@ -20,7 +20,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { gzipSync, zstdCompressSync } from "node:zlib";
-import { writeTar, type TarMember } from "../../deploy/demo-image/tar-writer.ts";
+import { writeTar, type TarMember } from "../../deploy/packaging/demo-image/tar-writer.ts";
 import { LayerUnpacker, removeTree } from "../../native/index.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { writeTar } from "../../deploy/demo-image/tar-writer.ts";
+import { writeTar } from "../../deploy/packaging/demo-image/tar-writer.ts";
 import { load, openStore, refused } from "./support/image-archives.ts";
 import { hex, layerOf } from "./support/image-recipes.ts";
 

@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 
 import { checkKernel } from "../../native/index.ts";
-import { spinUntil } from "../support/eventually.ts";
+import { spinUntil } from "../support/spin-until.ts";
 import { BridgeLab, FAMILIES, NODE, OUTSIDE, OUTSIDE_V6, bound, inside, ports, sh } from "./support/bridge-lab.ts";
 import { LOST_MS, Peer, call } from "./support/network-peer.ts";
 import { inOwnNetwork } from "./support/own-network.ts";

@@ -9,7 +9,7 @@ import { after, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { type Ran, runProgram } from "../cluster/support/program.ts";
 
-const MAIN = fileURLToPath(new URL("../../deploy/package/main.ts", import.meta.url));
+const MAIN = fileURLToPath(new URL("../../deploy/packaging/package/main.ts", import.meta.url));
 const PACK_MS_MAX = 280_000;
 /** What the script below sees of a machine: nothing is installed, and no systemd runs. */
 const MACHINE = "for dir in /usr/local /var/lib /run; do mount -t tmpfs none $dir; done; cd $0/tsswarm-*/";

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { after, before, test } from "node:test";
 
-import { runHealthCheck } from "../../agent/container/health-probe.ts";
+import { runHealthCheck } from "../../agent/container/health/probe.ts";
 import { STDIN_ANNOTATION } from "../../native/index.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { Harness, type Made, bound, collect, execIn, logOf, textOf } from "./support/harness.ts";

@@ -5,9 +5,9 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
 
-import { createPreparer } from "../../agent/container/compose.ts";
+import { createPreparer } from "../../agent/container/prepare.ts";
 import { requestOf } from "../../agent/task/request.ts";
-import type { ImageConfig } from "../../agent/container/spec-process.ts";
+import type { ImageConfig } from "../../agent/container/spec/process.ts";
 import { openCgroups } from "../../native/cgroup/cgroup.ts";
 import { type Container, openContainerRuntime } from "../../native/index.ts";
 import { systemClock } from "../../proto/base/clock.ts";

@@ -9,9 +9,9 @@ import { test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { ControlService } from "../../proto/gen/control.ts";
 import { ContainerSpec, ServiceSpec, TaskSpec } from "../../proto/gen/specs.ts";
-import { createClient } from "../../proto/rpc/call.ts";
+import { createClient } from "../../proto/rpc/client.ts";
 import { unixChannel } from "../../proto/rpc/channel.ts";
-import { bound } from "../cluster/support/bound.ts";
+import { bound } from "../cluster/support/timeouts.ts";
 import { runProgram } from "../cluster/support/program.ts";
 import { FaultLab, pause } from "./support/fault-lab.ts";
 

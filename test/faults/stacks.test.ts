@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import { collectPages } from "../../proto/rpc/pages.ts";
-import { bound, eventually } from "../cluster/support/bound.ts";
+import { bound, eventually } from "../cluster/support/timeouts.ts";
 import type { Ran } from "../cluster/support/program.ts";
 import { SHOP } from "../support/shop.ts";
 import { FaultLab } from "./support/fault-lab.ts";

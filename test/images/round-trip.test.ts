@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { after, test } from "node:test";
-import { parseImageReference } from "../../proto/model/image-reference.ts";
+import { parseImageReference } from "../../proto/model/image/reference.ts";
 import { openStore, signal, statuses } from "../container/support/image-archives.ts";
 import { testClient } from "../support/registry/client.ts";
 import { type MockRegistry, startMockRegistry } from "../support/registry/mock-registry.ts";

@@ -51,7 +51,7 @@ const WRITING: readonly Mutant[] = [
   {
     it: "writes records without syncing them",
     edits: [
-      edit("replication/wal.ts", {
+      edit("replication/storage/wal.ts", {
         find: "await this.#file.writeDurably(bytes, this.#offset);",
         replace: "await this.#file.write(bytes, this.#offset);",
       }),
@@ -60,7 +60,7 @@ const WRITING: readonly Mutant[] = [
   {
     it: "begins a segment without syncing the folder",
     edits: [
-      edit("replication/wal.ts", {
+      edit("replication/storage/wal.ts", {
         find: "await disk.rename({ from: spare.path, to: path });\n      await disk.syncDir(dir);",
         replace: "await disk.rename({ from: spare.path, to: path });",
       }),
@@ -69,7 +69,7 @@ const WRITING: readonly Mutant[] = [
   {
     it: "trusts a last record that may only look written",
     edits: [
-      edit("replication/wal.ts", {
+      edit("replication/storage/wal.ts", {
         find: "      await file.write(end.lastRecord.bytes, end.lastRecord.offset);\n",
         replace: "",
       }),
@@ -77,12 +77,14 @@ const WRITING: readonly Mutant[] = [
   },
   {
     it: "drops segments of the log that still hold what is needed",
-    edits: [edit("replication/wal.ts", { find: "segment.top = Math.max(segment.top, write.top);", replace: "" })],
+    edits: [
+      edit("replication/storage/wal.ts", { find: "segment.top = Math.max(segment.top, write.top);", replace: "" }),
+    ],
   },
   {
     it: "goes on with a log after a sync failed",
     edits: [
-      edit("replication/wal.ts", {
+      edit("replication/storage/wal.ts", {
         find: "      await this.#file.writeDurably(bytes, this.#offset);",
         replace: "      await this.#file.writeDurably(bytes, this.#offset).catch(() => this.#file.sync());",
       }),
@@ -91,7 +93,7 @@ const WRITING: readonly Mutant[] = [
   {
     it: "loses keys that the log is still sealed with",
     edits: [
-      edit("replication/seal-keys.ts", {
+      edit("replication/storage/key-ring.ts", {
         find: "before.filter((each) => this.#used.has(each.id))",
         replace: "before.slice(-1).filter((each) => this.#used.has(each.id))",
       }),
@@ -99,7 +101,7 @@ const WRITING: readonly Mutant[] = [
   },
   {
     it: "names a snapshot before it is on the disk",
-    edits: [edit("replication/snapshot-file.ts", { find: "    await file.sync();\n", replace: "" })],
+    edits: [edit("replication/storage/snapshot-file.ts", { find: "    await file.sync();\n", replace: "" })],
   },
 ];
 
@@ -238,7 +240,7 @@ const EVENTS: readonly Mutant[] = [
   {
     it: "has no events for what is removed",
     edits: [
-      edit("events/events-of.ts", {
+      edit("events/commit-events.ts", {
         find: "drafts.push(draftOf(change, find));",
         replace: 'if (change.action !== "remove") drafts.push(draftOf(change, find));',
       }),

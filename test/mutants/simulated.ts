@@ -25,7 +25,7 @@ const COPIED = [
   "test/raft/support",
 ];
 /** What it leaves alive, these may find. */
-const UNIT_TESTS = "test/unit/manager/{raft-storage,replicat,proposals,reads,append,seal,store,group}*.test.ts";
+const UNIT_TESTS = "test/unit/manager/**/{raft-storage,replicat,proposals,reads,append,seal,store,group}*.test.ts";
 /** A mutant that makes a run hang is caught by this. */
 const TIMEOUT_MS = 600_000;
 

@@ -3,9 +3,9 @@
 
 import { type TestContext, test } from "node:test";
 import { systemClock } from "../../proto/base/clock.ts";
-import { bound, eventually } from "../cluster/support/bound.ts";
+import { bound, eventually } from "../cluster/support/timeouts.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
-import { DEMO, Eyes, type Seen } from "../cluster/support/eyes.ts";
+import { DEMO, Eyes, type Seen } from "../cluster/support/network-probes.ts";
 
 const lab = await openTestLab({ name: "cuts", managers: 1, workers: 2 });
 const eyes = await Eyes.open(lab, "app");

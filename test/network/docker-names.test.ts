@@ -5,14 +5,14 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { hostname } from "node:os";
 import { test } from "node:test";
-import { DEMO_IMAGE } from "../../deploy/demo-image/shipped.ts";
+import { DEMO_IMAGE } from "../../deploy/packaging/demo-image/path.ts";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { Docker } from "../bench/support/docker.ts";
-import { bound } from "../cluster/support/bound.ts";
-import { DEMO } from "../cluster/support/eyes.ts";
+import { bound } from "../cluster/support/timeouts.ts";
+import { DEMO } from "../cluster/support/network-probes.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
 import { ApiClient } from "../support/api-client.ts";
-import { NameScene } from "./support/name-scene.ts";
+import { NameScene } from "./support/name-fixture.ts";
 
 type Row = readonly [asker: string, asked: string, answer: string, dockersAnswer?: string];
 

@@ -1,5 +1,5 @@
 // Changes each field of a service's specification in turn while clients call it by its published port and by its name. No request may be
-// lost. docs/UPDATES.md lists the changes that cannot meet this.
+// lost. docs/guide/updates.md lists the changes that cannot meet this.
 
 import assert from "node:assert/strict";
 import { mkdir } from "node:fs/promises";
@@ -8,7 +8,7 @@ import { isSwarmError } from "../../proto/base/errors.ts";
 import { CreateServiceRequest, UpdateServiceRequest } from "../../proto/gen/control.ts";
 import type { Platform } from "../../proto/gen/specs.ts";
 import type { NormalizedServiceSpec } from "../../proto/model/objects.ts";
-import { bound } from "../cluster/support/bound.ts";
+import { bound } from "../cluster/support/timeouts.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
 import { Traffic, startClient, untilUpdated } from "../cluster/support/traffic.ts";
 import { BACK_SUBNET, FIRST_VERSION, NAME_PORT, PUBLISHED_PORT, specChanges } from "./support/spec-changes.ts";

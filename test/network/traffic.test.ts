@@ -3,10 +3,10 @@
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { eventually } from "../cluster/support/bound.ts";
+import { eventually } from "../cluster/support/timeouts.ts";
 import type { Ran } from "../cluster/support/program.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
-import { DEMO, Eyes, answering, curl, urlOf } from "../cluster/support/eyes.ts";
+import { DEMO, Eyes, answering, curl, urlOf } from "../cluster/support/network-probes.ts";
 
 const lab = await openTestLab({ name: "traff", managers: 1, workers: 2 });
 const eyes = await Eyes.open(lab, "app");

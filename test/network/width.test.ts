@@ -4,14 +4,14 @@ import assert from "node:assert/strict";
 import { existsSync, readdirSync } from "node:fs";
 import { test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
-import { TaskState } from "../../proto/model/task-state.ts";
+import { TaskState } from "../../proto/model/task/state.ts";
 import { seededRandom } from "../../proto/base/random.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { collectPages } from "../../proto/rpc/pages.ts";
-import { bound, eventually } from "../cluster/support/bound.ts";
+import { bound, eventually } from "../cluster/support/timeouts.ts";
 import { leftovers } from "../cluster/support/leftovers.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
-import { DEMO, Eyes, answering, curl, urlOf } from "../cluster/support/eyes.ts";
+import { DEMO, Eyes, answering, curl, urlOf } from "../cluster/support/network-probes.ts";
 import { numberInEnv } from "../support/whole-number.ts";
 
 const lab = await openTestLab({ name: "width", managers: 1, workers: 1 });

@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { EXTENSION_SETTINGS } from "../../deploy/compose/schema/x-tsswarm.ts";
-import { serviceSpecJson } from "../../deploy/docker/spec.ts";
+import { EXTENSION_SETTINGS } from "../../deploy/docker/compose/schema/x-tsswarm.ts";
+import { serviceSpecJson } from "../../deploy/docker/json/spec.ts";
 import { FRONT_ENDS, type Requests, ServiceCluster, combined, created } from "./support/service-front-ends.ts";
 import { SAMPLES, pair, requests, seconds } from "./support/service-samples.ts";
 

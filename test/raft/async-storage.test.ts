@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type ConfState, type Message, decodeConfChange, encodeConfChange } from "../../manager/raft/index.ts";
-import { LoneNode, entries } from "./support/lone-node.ts";
+import { LoneNode, entries } from "./support/single-node.ts";
 
 const ASYNC = { voters: [1, 2, 3], config: { asyncStorageWrites: true } };
 const NO_BYTES = new Uint8Array(0);

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../support/fast-check.ts";
 import type { Message, MessageType } from "../../manager/raft/index.ts";
-import { LoneNode, entries } from "./support/lone-node.ts";
+import { LoneNode, entries } from "./support/single-node.ts";
 
 const TYPES: readonly MessageType[] = [
   "prop",

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeConfChange, type ConfChange } from "../../manager/raft/index.ts";
-import { LoneNode, entries } from "./support/lone-node.ts";
+import { LoneNode, entries } from "./support/single-node.ts";
 
 const THREE = { voters: [1, 2, 3] };
 const FIVE = { voters: [1, 2, 3, 4, 5] };

@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LoneNode } from "./support/lone-node.ts";
+import { LoneNode } from "./support/single-node.ts";
 
 const THREE = { voters: [1, 2, 3] };
 const FIVE = { voters: [1, 2, 3, 4, 5] };

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { eventually } from "../cluster/support/bound.ts";
+import { eventually } from "../cluster/support/timeouts.ts";
 import { runProgram } from "../cluster/support/program.ts";
 import { BUSYBOX, type FixtureLab } from "./fixture-lab.ts";
 

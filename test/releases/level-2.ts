@@ -3,7 +3,7 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { readLab } from "../../deploy/lab/lab.ts";
-import { eventually } from "../cluster/support/bound.ts";
+import { eventually } from "../cluster/support/timeouts.ts";
 import { startLabRegistry } from "../cluster/support/lab-registry.ts";
 import { BUSYBOX, type FixtureLab, LAB } from "./fixture-lab.ts";
 import { PASSPHRASE } from "./fixture.ts";

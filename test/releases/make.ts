@@ -7,7 +7,7 @@ import { existsSync } from "node:fs";
 import { cp, mkdir, mkdtemp, readFile, readdir, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { eventually } from "../cluster/support/bound.ts";
+import { eventually } from "../cluster/support/timeouts.ts";
 import { ROOT } from "../support/source-tree.ts";
 import { buildRelease } from "./build.ts";
 import { LAB, fixtureLab } from "./fixture-lab.ts";

@@ -12,7 +12,7 @@ import {
 import { NodeDescription, type Task, TaskStatus } from "../../proto/gen/objects.ts";
 import { Resources } from "../../proto/gen/specs.ts";
 import { VERSION } from "../../proto/model/levels.ts";
-import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { Running } from "./machine.ts";
 
@@ -198,7 +198,7 @@ export class SimAgent {
     });
   }
 
-  /** The beginning of an image's name says how it fares: see people.ts. */
+  /** The beginning of an image's name says how it fares: see users.ts. */
   #next({ id, desiredState, status, spec }: Task): TaskState | undefined {
     const { hosts, random, mayFail, slowness } = this.#options;
     const state = Math.max(this.#states.get(id) ?? TaskState.NEW, status?.state ?? TaskState.NEW) as TaskState;

@@ -6,7 +6,7 @@ import type { History } from "../../manager/history/types.ts";
 import type { Store } from "../../manager/store/store.ts";
 import { StoreChange_Action, type StoreChanges } from "../../proto/gen/control.ts";
 import type { ClusterEvent } from "../../proto/gen/events.ts";
-import { taskStateName } from "../../proto/model/task-state.ts";
+import { taskStateName } from "../../proto/model/task/state.ts";
 
 /** Of the actions that are no update. */
 const VERBS: Readonly<Record<string, number>> = {

@@ -2,7 +2,7 @@
 // each volume. It judges every start by its own reading of the task, and shares no rule with the managers.
 
 import type { Task } from "../../proto/gen/objects.ts";
-import { TaskState, isTerminal } from "../../proto/model/task-state.ts";
+import { TaskState, isTerminal } from "../../proto/model/task/state.ts";
 import type { HostRecord } from "./agent.ts";
 
 interface Container {

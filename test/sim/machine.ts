@@ -2,21 +2,21 @@
 // real storage, the real store, and the leader's real passes; what joins them is what the daemon does, without sockets and certificates.
 
 import { EMPTY_HARD_STATE, type RaftId } from "raft-ts";
-import { draftStore, createGroup } from "../../manager/found.ts";
-import type { HostProbe } from "../../manager/dispatcher/host-watch.ts";
+import { draftStore, createGroup } from "../../manager/membership/initial-state.ts";
+import type { HostProbe } from "../../manager/dispatcher/liveness/host-watch.ts";
 import type { Source } from "../../manager/history/fetcher.ts";
-import { HistoryStore } from "../../manager/history/keeper.ts";
+import { HistoryStore } from "../../manager/history/history-store.ts";
 import type { History } from "../../manager/history/types.ts";
-import { LeaderServices } from "../../manager/leading.ts";
-import { RaftStorage } from "../../manager/replication/raft-storage.ts";
+import { LeaderServices } from "../../manager/leader/services.ts";
+import { RaftStorage } from "../../manager/replication/storage/raft-storage.ts";
 import { ReplicatedLog } from "../../manager/replication/replicated-log.ts";
 import type { Proposer, ReplayTarget } from "../../manager/store/proposer.ts";
 import { Store } from "../../manager/store/store.ts";
 import { defined } from "../../proto/base/assert.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
-import { Group } from "../../proto/base/group.ts";
+import { Group } from "../../proto/base/task-group.ts";
 import type { Logger } from "../../proto/base/log.ts";
-import { Notifier } from "../../proto/base/notice.ts";
+import { Notifier } from "../../proto/base/notifier.ts";
 import { type Random, seededRandom } from "../../proto/base/random.ts";
 import { type Loss, SimDisk } from "../support/sim-disk.ts";
 import type { Checks, Watched } from "./checks.ts";

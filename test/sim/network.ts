@@ -3,7 +3,7 @@
 
 import type { Message, RaftId } from "raft-ts";
 import type { Source } from "../../manager/history/fetcher.ts";
-import type { HistoryStore } from "../../manager/history/keeper.ts";
+import type { HistoryStore } from "../../manager/history/history-store.ts";
 import type { Member } from "../../manager/replication/membership.ts";
 import type { OutgoingSnapshot, Transport, TransportReceiver } from "../../manager/replication/transport.ts";
 import { messageFromWire, messageToWire } from "../../manager/replication/grpc/raft-wire.ts";

@@ -1,8 +1,8 @@
-// In place of people.ts, with `--volumes`: operators create, update, roll back, scale and remove services that have data, and drain, pause
+// In place of users.ts, with `--volumes`: operators create, update, roll back, scale and remove services that have data, and drain, pause
 // and relabel nodes. Meanwhile workers lose their daemon, their power or their network. hosts.ts judges every start of a task.
 
-import { type ServiceDeps, createService, removeService } from "../../manager/control/services.ts";
-import { updateService } from "../../manager/control/update-service.ts";
+import { type ServiceDeps, createService, removeService } from "../../manager/control/services/services.ts";
+import { updateService } from "../../manager/control/services/update-service.ts";
 import type { Store } from "../../manager/store/store.ts";
 import { defined } from "../../proto/base/assert.ts";
 import type { Random } from "../../proto/base/random.ts";
@@ -23,7 +23,7 @@ import { LOCAL } from "../support/network-control.ts";
 import { NFS, type SpecOptions, local, specOf } from "../support/volume-cluster.ts";
 import type { SimAgent } from "./agent.ts";
 import type { Hosts } from "./hosts.ts";
-import { tolerating } from "./people.ts";
+import { tolerating } from "./users.ts";
 import { WORKERS } from "./work.ts";
 
 const HOST_PORT = PortConfig.create({

@@ -1,4 +1,4 @@
-// In place of people.ts, with `--stacks`: somebody deploys one release of the shop after the other, half of them with one broken
+// In place of users.ts, with `--stacks`: somebody deploys one release of the shop after the other, half of them with one broken
 // service. Each deploy that ends must have left the whole of its release, or the whole of the last good one.
 
 import assert from "node:assert/strict";
@@ -6,7 +6,7 @@ import { deploymentOf } from "../../manager/control/stack/deployments.ts";
 import type { ReadTx } from "../../manager/store/tx.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
-import { DeploymentState, hasEnded } from "../../proto/model/stack.ts";
+import { DeploymentState, hasEnded } from "../../proto/model/service/stack.ts";
 import { collectPages } from "../../proto/rpc/pages.ts";
 import { stackMessages } from "../../proto/rpc/stack-messages.ts";
 import { LOCAL } from "../support/network-control.ts";

@@ -5,7 +5,7 @@
 import { performance } from "node:perf_hooks";
 import { type Placement, Placement_Strategy } from "../../proto/gen/specs.ts";
 import type { NormalizedServiceSpec } from "../../proto/model/objects.ts";
-import { TaskState } from "../../proto/model/task-state.ts";
+import { TaskState } from "../../proto/model/task/state.ts";
 import { ScaleCluster } from "./scale.ts";
 
 const NODES = 5_000;

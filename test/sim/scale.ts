@@ -2,8 +2,8 @@
 // and with many, and how long the leader's loop is held by one run or one commit. The log is memory, but everything is encoded for it.
 
 import assert from "node:assert/strict";
-import { leaderPasses } from "../../manager/leader.ts";
-import { PassRunner } from "../../manager/pass-runner.ts";
+import { leaderPasses } from "../../manager/leader/reconcile-loop.ts";
+import { PassRunner } from "../../manager/leader/pass-runner.ts";
 import { Store } from "../../manager/store/store.ts";
 import type { ReadTx, WriteTx } from "../../manager/store/tx.ts";
 import { silentLogger } from "../../proto/base/log.ts";
@@ -18,7 +18,7 @@ import {
   normalizeService,
   normalizeServiceSpec,
 } from "../../proto/model/objects.ts";
-import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 
 export interface ScaleShape {
   /** Replicas of each service. */

@@ -5,9 +5,9 @@ import type { ReadTx } from "../../manager/store/tx.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
-import { completionsOf, maxConcurrentOf, replicasOf } from "../../proto/model/service-mode.ts";
-import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
-import { UPDATE_CAUSE, currentPlan, isUpdateInProgress } from "../../proto/model/update-plan.ts";
+import { completionsOf, maxConcurrentOf, replicasOf } from "../../proto/model/service/mode.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
+import { UPDATE_CAUSE, currentPlan, isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
 import { slotKey } from "../../manager/store/slot-name.ts";
 import { WORKERS } from "./work.ts";
 

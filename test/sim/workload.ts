@@ -7,7 +7,7 @@ import type { HostRecord, SimAgent } from "./agent.ts";
 import { Hosts } from "./hosts.ts";
 import type { Machine, Running } from "./machine.ts";
 import { Operators } from "./operators.ts";
-import type { People } from "./people.ts";
+import type { People } from "./users.ts";
 import { Releases } from "./releases.ts";
 import type { Scheduler } from "./scheduler.ts";
 import { updatesWorkload } from "./updates/workload.ts";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { writeTar } from "../../deploy/demo-image/tar-writer.ts";
+import { writeTar } from "../../deploy/packaging/demo-image/tar-writer.ts";
 import { programFiles, unpackedDir } from "./support/debian-image.ts";
 import { Machines } from "./support/machines.ts";
 import { type Member, PeerCluster } from "./support/peer-cluster.ts";

@@ -4,7 +4,7 @@ import type { Command, Option } from "commander";
 import { aliasesOf, commandGroups, defaultText, exampleLines, flagText } from "../../deploy/cli/help.ts";
 import { SHORT_FORMS } from "../../deploy/cli/short-forms.ts";
 import { pathOf, usageOf, visibleCommands, visibleOptions } from "../../deploy/cli/usage.ts";
-import { daemonCommand } from "../../deploy/node/options.ts";
+import { daemonCommand } from "../../deploy/daemon/options.ts";
 import { commandTree, loadProgram } from "./cli-program.ts";
 
 /** The page of the top-level commands that are neither groups nor shortcuts. */

@@ -6,8 +6,8 @@ import { offsetOf, spanOf } from "../../manager/addresses/span.ts";
 import type { ReadTx } from "../../manager/store/tx.ts";
 import { PortConfig_PublishMode } from "../../proto/gen/specs.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
-import { isIngressPort, printPort } from "../../proto/model/port.ts";
-import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
+import { isIngressPort, printPort } from "../../proto/model/network/port.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 
 export function checkAlways(view: ReadTx): void {
   const tasks = view.tasks.all();

@@ -21,7 +21,7 @@ import {
   normalizeTask,
   type NormalizedServiceSpec,
 } from "../../proto/model/objects.ts";
-import { TaskState } from "../../proto/model/task-state.ts";
+import { TaskState } from "../../proto/model/task/state.ts";
 import type { LevelGate } from "../../manager/store/level-gate.ts";
 import { Store } from "../../manager/store/store.ts";
 

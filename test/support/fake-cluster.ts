@@ -2,9 +2,9 @@
 // run is followed by a check of what must always hold.
 
 import assert from "node:assert/strict";
-import { PassRunner } from "../../manager/pass-runner.ts";
-import { allCreateEvents } from "../../manager/showing.ts";
-import { leaderPasses } from "../../manager/leader.ts";
+import { PassRunner } from "../../manager/leader/pass-runner.ts";
+import { allCreateEvents } from "../../manager/leader/resync.ts";
+import { leaderPasses } from "../../manager/leader/reconcile-loop.ts";
 import { allocateSubnets, poolsOf } from "../../manager/addresses/subnets.ts";
 import { Store } from "../../manager/store/store.ts";
 import type { ReadTx, WriteTx } from "../../manager/store/tx.ts";
@@ -29,9 +29,9 @@ import {
   normalizeNode,
   normalizeService,
 } from "../../proto/model/objects.ts";
-import { replicasOf } from "../../proto/model/service-mode.ts";
-import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task-state.ts";
-import { withStatus } from "../../proto/model/task-times.ts";
+import { replicasOf } from "../../proto/model/service/mode.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
+import { withStatus } from "../../proto/model/task/times.ts";
 import { checkAlways } from "./cluster-invariants.ts";
 import { FakeProposer } from "./fake-proposer.ts";
 

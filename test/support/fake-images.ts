@@ -3,12 +3,12 @@
 import assert from "node:assert/strict";
 import type { Descriptor, Origin, OutgoingImage, Registries } from "../../agent/image/content.ts";
 import { sha256 } from "../../agent/image/image-config.ts";
-import type { ImageLookupOptions } from "../../agent/image/lookup.ts";
-import type { FoundImage } from "../../agent/image/store-calls.ts";
-import type { TransfersOptions } from "../../agent/image/transfers.ts";
+import type { ImageLookupOptions } from "../../agent/image/lookup/lookup.ts";
+import type { FoundImage } from "../../agent/image/store/api.ts";
+import type { TransfersOptions } from "../../agent/image/transfer/transfers.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { Image, ImageProgress } from "../../proto/gen/local.ts";
-import { familiarReference } from "../../proto/model/image-reference.ts";
+import { familiarReference } from "../../proto/model/image/reference.ts";
 
 const INDEX_TYPE = "application/vnd.oci.image.index.v1+json";
 

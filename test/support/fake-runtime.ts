@@ -4,9 +4,9 @@
 import type { Capsule } from "../../proto/gen/streams.ts";
 import { PassThrough } from "node:stream";
 import { PortConfig_PublishMode } from "../../proto/gen/specs.ts";
-import type { ImageHealthcheck } from "../../agent/container/health-config.ts";
+import type { ImageHealthcheck } from "../../agent/container/health/config.ts";
 import type { Reservation } from "../../agent/network/request.ts";
-import type { TaskDeps } from "../../agent/task/parts.ts";
+import type { TaskDeps } from "../../agent/task/deps.ts";
 import type {
   Adopted,
   Container,
@@ -15,7 +15,7 @@ import type {
   ExecSession,
   ExitRecord,
 } from "../../native/index.ts";
-import { usageV1 } from "../../native/cgroup/cgroup-usage.ts";
+import { usageV1 } from "../../native/cgroup/usage.ts";
 import { abortable } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";

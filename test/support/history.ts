@@ -1,6 +1,6 @@
 // The real history over any store, on a disk in memory and without a log. Nothing needs to run: readers see what is not written yet.
 
-import { HistoryStore, type HistoryStoreOptions } from "../../manager/history/keeper.ts";
+import { HistoryStore, type HistoryStoreOptions } from "../../manager/history/history-store.ts";
 import { silentLogger } from "../../proto/base/log.ts";
 import { seededRandom } from "../../proto/base/random.ts";
 import { SimDisk } from "./sim-disk.ts";

@@ -3,10 +3,10 @@
 
 import { createHash } from "node:crypto";
 import type { Descriptor, ManifestBytes, Origin } from "../../agent/image/content.ts";
-import type { ContentSource } from "../../agent/image/peers/blob-door.ts";
+import type { ContentSource } from "../../agent/image/peers/blob-server.ts";
 import { ImagePeers } from "../../agent/image/peers/peers.ts";
 import { ImageProvider } from "../../agent/image/provide.ts";
-import { ImageSources } from "../../manager/dispatcher/image-sources.ts";
+import { ImageSources } from "../../manager/dispatcher/images/sources.ts";
 import type { Store } from "../../manager/store/store.ts";
 import { type Clock, systemClock } from "../../proto/base/clock.ts";
 import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
@@ -14,17 +14,17 @@ import { silentLogger } from "../../proto/base/log.ts";
 import { BlobsService, type ImageSourcesService } from "../../proto/gen/blobs.ts";
 import { ImageProgress } from "../../proto/gen/local.ts";
 import { NodeDescription, NodeStatus, NodeStatus_State } from "../../proto/gen/objects.ts";
-import { TaskState } from "../../proto/model/task-state.ts";
+import { TaskState } from "../../proto/model/task/state.ts";
 import { BULK_BLOBS } from "../../proto/rpc/bulk-blobs.ts";
-import { createClient } from "../../proto/rpc/call.ts";
+import { createClient } from "../../proto/rpc/client.ts";
 import { tlsChannel } from "../../proto/rpc/channel.ts";
 import type { Client } from "../../proto/rpc/methods.ts";
-import { RpcServer } from "../../proto/rpc/serve.ts";
+import { RpcServer } from "../../proto/rpc/server.ts";
 import { tlsCallerOf } from "../../proto/rpc/tls-caller.ts";
 import { type TlsIdentity, peerCredentials, serverCredentials } from "../../proto/rpc/tls.ts";
 import { type ClusterCa, makeClusterCa } from "./cluster-ca.ts";
 import { addNode, addTask, memoryStore, webSpec } from "./cluster-state.ts";
-import { spinUntil } from "./eventually.ts";
+import { spinUntil } from "./spin-until.ts";
 
 const MANIFEST = "application/vnd.oci.image.manifest.v1+json";
 const PIECE_BYTES = 65_536;

@@ -5,7 +5,7 @@
 // earliest first, and at first as if they could happen again and again. What cannot be explained so cannot be explained at
 // all. An explanation that needs one of them too often is no answer: it is searched anew, counting those with that input.
 
-import { type Move, Places } from "./linearizability-places.ts";
+import { type Move, Places } from "./linearizability-order.ts";
 
 /** One call. Times are places in one order: what returned before another began has the lower number. */
 export interface Operation<Input, Output> {

@@ -12,7 +12,7 @@ import { normalizeService } from "../../proto/model/objects.ts";
 import { FeatureFinder, type Feature } from "../../proto/model/features.ts";
 import { type ReleaseInfo, THIS_RELEASE } from "../../proto/model/levels.ts";
 import { levelOfStored } from "../../proto/model/stored-changes.ts";
-import { FormatLevelGate } from "../../manager/levels.ts";
+import { FormatLevelGate } from "../../manager/leader/format-levels.ts";
 import type { Member } from "../../manager/replication/membership.ts";
 import { bootstrapLog } from "../../manager/replication/replicated-log-offline.ts";
 import type { TransportReceiver } from "../../manager/replication/transport.ts";

@@ -2,12 +2,12 @@
 // clock that the test moves. A test kills, cuts off and restarts them, and calls them as people, agents and each other do.
 
 import assert from "node:assert/strict";
-import { newKeyAndRequest } from "../../agent/identity-request.ts";
+import { newKeyAndRequest } from "../../agent/identity/csr.ts";
 import { Manager } from "../../manager/manager.ts";
-import type { GroupManagerOptions } from "../../manager/api.ts";
-import type { BootstrapResult } from "../../manager/bootstrap.ts";
-import type { ManagerNetwork } from "../../manager/network.ts";
-import type { ManagerLink } from "../../manager/peers.ts";
+import type { GroupManagerOptions } from "../../manager/types.ts";
+import type { BootstrapResult } from "../../manager/membership/bootstrap.ts";
+import type { ManagerNetwork } from "../../manager/rpc/network.ts";
+import type { ManagerLink } from "../../manager/rpc/peers.ts";
 import { abortable } from "../../proto/base/abort.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import { type Logger, silentLogger } from "../../proto/base/log.ts";

@@ -1,12 +1,12 @@
 // A node's real recorder between a machine that is made up and a disk in memory.
 
 import type { TestContext } from "node:test";
-import { NodeStats } from "../../agent/figures/node-figures.ts";
-import type { ContainerSample, NodeSample } from "../../agent/measure/types.ts";
+import { NodeStats } from "../../agent/stats/history/node-stats.ts";
+import type { ContainerSample, NodeSample } from "../../agent/stats/types.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { silentLogger } from "../../proto/base/log.ts";
 import type { Figures } from "../../proto/gen/figures.ts";
-import type { RecordSink } from "../../proto/model/archive.ts";
+import type { RecordSink } from "../../proto/model/redis/sink.ts";
 
 export const START_MS: number = Date.UTC(2026, 0, 2, 3);
 

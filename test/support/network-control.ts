@@ -1,7 +1,7 @@
 // A cluster's API over a store in memory with one node, for tests of networks and of services on them.
 
 import assert from "node:assert/strict";
-import { missingNetworks } from "../../manager/allocator/cluster-networks.ts";
+import { missingNetworks } from "../../manager/allocator/predefined-networks.ts";
 import type { ClusterControl } from "../../manager/control/cluster-control.ts";
 import { createControl } from "../../manager/control/create-control.ts";
 import type { Store } from "../../manager/store/store.ts";

@@ -1,7 +1,7 @@
 // A store with its history, fed from a log that several may share, and the test's own record to hold the history against.
 
 import assert from "node:assert/strict";
-import type { HistoryStore, HistoryStoreOptions } from "../../manager/history/keeper.ts";
+import type { HistoryStore, HistoryStoreOptions } from "../../manager/history/history-store.ts";
 import type { CommitRange, History } from "../../manager/history/types.ts";
 import { Store, type StoreCommit } from "../../manager/store/store.ts";
 import { defined } from "../../proto/base/assert.ts";

@@ -4,7 +4,7 @@ import { PassThrough, Readable } from "node:stream";
 import { createDaemonClient } from "../../deploy/cli/client/client.ts";
 import { readCommandLine } from "../../deploy/cli/command-line.ts";
 import { type Context, failureText } from "../../deploy/cli/context.ts";
-import { HttpTransport } from "../../deploy/cli/engine/client.ts";
+import { HttpTransport } from "../../deploy/cli/client/http.ts";
 import { TOP_LEVEL_COMMANDS, createProgram } from "../../deploy/cli/program.ts";
 import type { ControlService } from "../../proto/gen/control.ts";
 import type { LocalService } from "../../proto/gen/local.ts";

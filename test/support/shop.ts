@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import type { ReadTx } from "../../manager/store/tx.ts";
-import { currentVersion } from "../../manager/control/files/stored.ts";
+import { currentVersion } from "../../manager/control/secrets/stored.ts";
 import { StackService, StackSpec } from "../../proto/gen/stacks.ts";
 
 /** By name, what each depends on. All but `db` wait for `migrate` as well. */

@@ -2,7 +2,7 @@
 
 import { Task, type TaskState, TaskStatus } from "../../proto/gen/objects.ts";
 import { type NormalizedTask, normalizeTask } from "../../proto/model/objects.ts";
-import { TaskState as States } from "../../proto/model/task-state.ts";
+import { TaskState as States } from "../../proto/model/task/state.ts";
 
 /** "t1" -> an id of the right form that ends with it. */
 export function taskId(name: string): string {

@@ -3,7 +3,7 @@
 
 import { ServiceSpec, UpdateConfig } from "../../proto/gen/specs.ts";
 import { type NormalizedService, type NormalizedServiceSpec, normalizeServiceSpec } from "../../proto/model/objects.ts";
-import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, wantsToRun } from "../../proto/model/task/state.ts";
 import { LOCAL } from "./network-control.ts";
 import { StackCluster } from "./stack-cluster.ts";
 

@@ -10,9 +10,9 @@ import {
   normalizeCluster,
   normalizeServiceSpec,
 } from "../../proto/model/objects.ts";
-import { withMeta } from "../../proto/model/stack.ts";
-import { storageKindOf } from "../../proto/model/storage.ts";
-import { TaskState, isTerminal } from "../../proto/model/task-state.ts";
+import { withMeta } from "../../proto/model/service/stack.ts";
+import { storageKindOf } from "../../proto/model/volume/storage.ts";
+import { TaskState, isTerminal } from "../../proto/model/task/state.ts";
 import { FakeCluster } from "./fake-cluster.ts";
 
 export const local = (source: string, more: Partial<Mount> = {}): Mount => ({

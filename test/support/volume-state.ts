@@ -1,7 +1,7 @@
 // A store with nodes, services that mount volumes, and records of volume copies.
 
 import { copyOn, putCopies } from "../../manager/volumes/copies.ts";
-import { findNode } from "../../manager/control/nodes.ts";
+import { findNode } from "../../manager/control/nodes/nodes.ts";
 import type { Store } from "../../manager/store/store.ts";
 import { NodeDescription } from "../../proto/gen/objects.ts";
 import { Mount, Mount_Type } from "../../proto/gen/specs.ts";

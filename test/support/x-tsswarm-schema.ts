@@ -1,6 +1,6 @@
 // Generates the JSON Schema of `x-tsswarm` for editors from the field table. It applies to a whole stack file and allows all other keys.
 
-import { EXTENSION, EXTENSION_SETTINGS, NETWORK_ADDRESSES } from "../../deploy/compose/schema/x-tsswarm.ts";
+import { EXTENSION, EXTENSION_SETTINGS, NETWORK_ADDRESSES } from "../../deploy/docker/compose/schema/x-tsswarm.ts";
 import type { TypedRow } from "../../proto/fields/table.ts";
 import { type TypeName, rangeOf, typeOf } from "../../proto/fields/values.ts";
 

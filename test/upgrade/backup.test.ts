@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DEMO } from "../cluster/support/eyes.ts";
+import { DEMO } from "../cluster/support/network-probes.ts";
 import { withoutInForce } from "./support/inspected.ts";
 import { type Command, MixedLab } from "./support/mixed-lab.ts";
 

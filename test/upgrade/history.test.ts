@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
-import { eventually } from "../cluster/support/bound.ts";
-import { DEMO } from "../cluster/support/eyes.ts";
+import { eventually } from "../cluster/support/timeouts.ts";
+import { DEMO } from "../cluster/support/network-probes.ts";
 import { MixedLab } from "./support/mixed-lab.ts";
 
 const mixed = await MixedLab.open({ name: "past", managers: 2, workers: 1 });

@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { eventually } from "../cluster/support/bound.ts";
-import { DEMO } from "../cluster/support/eyes.ts";
+import { eventually } from "../cluster/support/timeouts.ts";
+import { DEMO } from "../cluster/support/network-probes.ts";
 import {
   QUICK,
   assertApplies,
@@ -11,7 +11,7 @@ import {
   changeAfterBackup,
   running,
   startWithout,
-} from "../cluster/support/restore-scene.ts";
+} from "../cluster/support/restore-fixture.ts";
 import { MixedLab } from "./support/mixed-lab.ts";
 
 const mixed = await MixedLab.open({ name: "hold", managers: 1, workers: 1 });

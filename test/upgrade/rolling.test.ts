@@ -4,8 +4,8 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
-import { eventually } from "../cluster/support/bound.ts";
-import { DEMO } from "../cluster/support/eyes.ts";
+import { eventually } from "../cluster/support/timeouts.ts";
+import { DEMO } from "../cluster/support/network-probes.ts";
 import { savedTableLeadsTo } from "../cluster/support/saved-table.ts";
 import { withoutInForce } from "./support/inspected.ts";
 import { Load } from "./support/load.ts";
@@ -45,7 +45,7 @@ async function makeServices(): Promise<void> {
   await create("kept", ...limits, ...store, DEMO, "sh", "-c", "echo 1 >>/rows/starts; exec sleep 100000");
   await create(NIGHTLY, "--mode", "replicated-job", "--schedule", "* * * * *", DEMO, "true");
   for (const name of NAMES) await lab.untilRunning(name, SERVICES[name]);
-  // 0.1.0 writes a change down two seconds later, and not when it is stopped (docs/UPGRADING.md).
+  // 0.1.0 writes a change down two seconds later, and not when it is stopped (docs/guide/upgrade.md).
   const web = await lab.untilRunning("web", SERVICES.web);
   await eventually(
     () => (mixed.nodes.every((node) => savedTableLeadsTo(lab.lab, node, web)) ? true : undefined),

@@ -5,9 +5,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { VolumeCopy } from "../../proto/gen/volumes.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
-import { TaskState } from "../../proto/model/task-state.ts";
-import { bound, eventually } from "../cluster/support/bound.ts";
-import { DEMO } from "../cluster/support/eyes.ts";
+import { TaskState } from "../../proto/model/task/state.ts";
+import { bound, eventually } from "../cluster/support/timeouts.ts";
+import { DEMO } from "../cluster/support/network-probes.ts";
 import { type Command, MixedLab } from "./support/mixed-lab.ts";
 
 const mixed = await MixedLab.open({ name: "vols", managers: 2, workers: 1 });

@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { type TestContext, afterEach, before, test } from "node:test";
-import { eventually } from "../cluster/support/bound.ts";
+import { eventually } from "../cluster/support/timeouts.ts";
 import { PATIENCE_MS } from "./support/machine.ts";
 import { bootPair, formCluster, install } from "./support/pair.ts";
 import { type Task, isRunning, runOnBoth, tasksOf, untilTasks } from "./support/tasks.ts";

@@ -6,10 +6,10 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 import type { Derivation } from "../../image/derive.ts";
-import type { ImageStore } from "../../image/image-store.ts";
+import type { ImageStore } from "../../image/store/image-store.ts";
 import type { EngineContainer } from "../types.ts";
-import { PendingCopies } from "./draft-notes.ts";
-import { withReaderTimeout, withSenderTimeout } from "./patience.ts";
+import { PendingCopies } from "./pending-copies.ts";
+import { withReaderTimeout, withSenderTimeout } from "./idle-timeout.ts";
 import { Roots } from "./roots.ts";
 
 const PATH_BYTES_MAX = 4095;

@@ -7,9 +7,9 @@ import { type RootView, viewRunning, viewStopped } from "../../../native/index.t
 import type { Clock } from "../../../proto/base/clock.ts";
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 import { type ContainerSpec, Mount } from "../../../proto/gen/specs.ts";
-import { checkBindSource } from "../../container/compose.ts";
-import { persistentMounts } from "../../container/spec-mounts.ts";
-import { ETC_FILES } from "../../container/spec.ts";
+import { checkBindSource } from "../../container/prepare.ts";
+import { persistentMounts } from "../../container/spec/mounts.ts";
+import { ETC_FILES } from "../../container/spec/spec.ts";
 import type { EngineContainer, HeldContainer } from "../types.ts";
 
 export type OpenRoot = Omit<RootView, "close"> & AsyncDisposable;

@@ -6,9 +6,9 @@ import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Container } from "../../../native/index.ts";
 import { wrapDiskFullError } from "../../../proto/base/disk-full.ts";
-import { Semaphore } from "../../../proto/base/slots.ts";
+import { Semaphore } from "../../../proto/base/semaphore.ts";
 import { conflict, logFailure } from "../errors.ts";
-import type { EngineDeps } from "../parts.ts";
+import type { EngineDeps } from "../deps.ts";
 
 /** Exists in the container's directory for the whole duration of the daemon's own pause. */
 const MARKER_FILE = "paused-by-daemon";

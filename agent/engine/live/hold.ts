@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { WRITABLE_LAYER_DIRS } from "../../container/files.ts";
 import { bindsDockerSocket } from "../../container/node-names.ts";
 import { withVolumes } from "../../container/volumes.ts";
-import { type EngineDeps, longId } from "../parts.ts";
+import { type EngineDeps, longId } from "../deps.ts";
 import type { ContainerView, HeldContainer } from "../types.ts";
 
 export async function holdFiles(

@@ -5,7 +5,7 @@ import { createHash } from "node:crypto";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import type { BlobChunk, ImageSource } from "../../../proto/gen/blobs.ts";
 import type { Descriptor, ManifestBytes, Origin } from "../content.ts";
-import { type BlobReaderOptions, readPeerBlob } from "./read-part.ts";
+import { type BlobReaderOptions, readPeerBlob } from "./read-blob.ts";
 
 export interface PeerOriginOptions extends BlobReaderOptions {
   /** The image's digest, which this node is authorized to read. */

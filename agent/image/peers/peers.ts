@@ -6,12 +6,12 @@ import type { Logger } from "../../../proto/base/log.ts";
 import type { BlobsService } from "../../../proto/gen/blobs.ts";
 import type { Handlers } from "../../../proto/rpc/methods.ts";
 import type { Origin } from "../content.ts";
-import { BlobServer, type ContentSource } from "./blob-door.ts";
-import { TrackerClient, type TrackerClientOptions } from "./image-news.ts";
-import { probePort } from "./knock.ts";
+import { BlobServer, type ContentSource } from "./blob-server.ts";
+import { TrackerClient, type TrackerClientOptions } from "./tracker-client.ts";
+import { probePort } from "./probe.ts";
 import { PeerOrigin } from "./peer-origin.ts";
-import { FIRST_MESSAGE_TIMEOUT_MS, type BlobReaderOptions } from "./read-part.ts";
-import { ReadAuthorizer } from "./rights.ts";
+import { FIRST_MESSAGE_TIMEOUT_MS, type BlobReaderOptions } from "./read-blob.ts";
+import { ReadAuthorizer } from "./read-authorizer.ts";
 
 /** How long peers are skipped after none of several nodes responded. */
 const SKIP_PEERS_MS = 60_000;

@@ -5,9 +5,9 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { ImageProgress } from "../../../proto/gen/local.ts";
 import type { ImageOpen, StreamFrame } from "../../../proto/gen/streams.ts";
-import { type ImageReference, parseImageReference } from "../../../proto/model/image-reference.ts";
-import { PullProgress } from "../pull-progress.ts";
-import type { FoundImage, PullRequest } from "../store-calls.ts";
+import { type ImageReference, parseImageReference } from "../../../proto/model/image/reference.ts";
+import { PullProgress } from "../transfer/pull-progress.ts";
+import type { FoundImage, PullRequest } from "../store/api.ts";
 import type { ImagePeers } from "./peers.ts";
 
 export interface ReceiveOptions {

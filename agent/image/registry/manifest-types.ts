@@ -1,6 +1,6 @@
 // The manifest media types that the client accepts, and how a manifest's type is determined.
 
-import { RegistryError } from "./fault.ts";
+import { RegistryError } from "./registry-error.ts";
 
 export const MANIFEST_TYPES: readonly string[] = [
   "application/vnd.oci.image.index.v1+json",

@@ -1,12 +1,12 @@
 // Pushes an image to a registry: first the missing blobs, several at a time, then the manifests, ending with the one
 // that the tag will point to. All content is sent unchanged.
 
-import { Group } from "../../../proto/base/group.ts";
-import { Semaphore } from "../../../proto/base/slots.ts";
+import { Group } from "../../../proto/base/task-group.ts";
+import { Semaphore } from "../../../proto/base/semaphore.ts";
 import type { BlobProgress, Descriptor, OutgoingImage, OutgoingBlob } from "../content.ts";
-import type { HttpResponse } from "./answer.ts";
-import { RegistryError } from "./fault.ts";
-import type { EndpointClient, EndpointRequest } from "./line.ts";
+import type { HttpResponse } from "./response.ts";
+import { RegistryError } from "./registry-error.ts";
+import type { EndpointClient, EndpointRequest } from "./endpoint-client.ts";
 import { isForeign } from "./manifest-types.ts";
 import { type RetryOptions, withRetries } from "./retries.ts";
 

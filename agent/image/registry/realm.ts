@@ -2,7 +2,7 @@
 // node call an address that only it can reach and forward the response.
 
 import { bareHost, isInCidr, isLoopback } from "./proxy.ts";
-import { RegistryError } from "./fault.ts";
+import { RegistryError } from "./registry-error.ts";
 
 /**
  * Accepts the registry's own origin, or any https URL that is not another loopback or link-local address. Throws

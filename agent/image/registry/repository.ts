@@ -3,9 +3,9 @@
 
 import { createHash } from "node:crypto";
 import type { Descriptor, ManifestBytes } from "../content.ts";
-import type { HttpResponse } from "./answer.ts";
-import { RegistryError } from "./fault.ts";
-import type { EndpointClient, EndpointRequest } from "./line.ts";
+import type { HttpResponse } from "./response.ts";
+import { RegistryError } from "./registry-error.ts";
+import type { EndpointClient, EndpointRequest } from "./endpoint-client.ts";
 import { MANIFEST_TYPES, isForeign, manifestType } from "./manifest-types.ts";
 import type { Sources } from "./sources.ts";
 import type { TlsSettings } from "./certificates.ts";

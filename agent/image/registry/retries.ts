@@ -5,7 +5,7 @@ import { Backoff } from "../../../proto/base/backoff.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { Random } from "../../../proto/base/random.ts";
-import { RegistryError } from "./fault.ts";
+import { RegistryError } from "./registry-error.ts";
 
 const TRIES = 5;
 const FIRST_MS = 500;

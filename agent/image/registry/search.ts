@@ -1,10 +1,10 @@
 // Searches for repositories by part of their name, using Docker Hub's search API or another registry's catalog.
 
 import type { FoundRepository } from "../../../proto/gen/local.ts";
-import type { HttpResponse } from "./answer.ts";
+import type { HttpResponse } from "./response.ts";
 import type { TlsSettings } from "./certificates.ts";
-import { RegistryError, errorOfResponse } from "./fault.ts";
-import type { EndpointClient } from "./line.ts";
+import { RegistryError, errorOfResponse } from "./registry-error.ts";
+import type { EndpointClient } from "./endpoint-client.ts";
 import type { Transport } from "./transport.ts";
 
 const RESPONSE_BYTES_MAX = 8_388_608;

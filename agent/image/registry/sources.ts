@@ -3,8 +3,8 @@
 
 import { abortable, withDeadline } from "../../../proto/base/abort.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
-import { RegistryError } from "./fault.ts";
-import type { EndpointClient } from "./line.ts";
+import { RegistryError } from "./registry-error.ts";
+import type { EndpointClient } from "./endpoint-client.ts";
 import { type RetryOptions, withRetries } from "./retries.ts";
 
 /** The monotonic time until which each recently unreachable endpoint is tried last. */

@@ -5,10 +5,10 @@ import { createHash } from "node:crypto";
 import { abortable } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { RegistryLogin } from "../../../proto/gen/specs.ts";
-import type { HttpResponse } from "./answer.ts";
+import type { HttpResponse } from "./response.ts";
 import type { TlsSettings } from "./certificates.ts";
 import type { Challenge } from "./challenge.ts";
-import { RegistryError, errorOfResponse } from "./fault.ts";
+import { RegistryError, errorOfResponse } from "./registry-error.ts";
 import { checkRealm } from "./realm.ts";
 import type { Transport } from "./transport.ts";
 

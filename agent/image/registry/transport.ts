@@ -5,12 +5,12 @@ import { Agent, type ClientRequest, type IncomingMessage, request as httpRequest
 import { Agent as TlsAgent, request as httpsRequest } from "node:https";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
-import { HttpResponse } from "./answer.ts";
+import { HttpResponse } from "./response.ts";
 import type { TlsSettings } from "./certificates.ts";
-import { connectionError } from "./connection-fault.ts";
-import { RegistryError } from "./fault.ts";
+import { connectionError } from "./connection-error.ts";
+import { RegistryError } from "./registry-error.ts";
 import { type Environment, proxyFor } from "./proxy.ts";
-import { IdleTimeout } from "./silence.ts";
+import { IdleTimeout } from "./idle-timeout.ts";
 
 export interface HttpRequestBody {
   readonly sizeBytes: number;

@@ -4,10 +4,10 @@
 import { type MapElement, type NetworkWorker, nftables, rtnetlink } from "../../../native/index.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
-import { bridgeAddresses, containerAddressAndRoute } from "./bridge-addresses.ts";
+import { bridgeAddresses, containerAddressAndRoute } from "./addresses.ts";
 import { HostFirewall } from "./host-firewall.ts";
 import { keepAcceptingRouterAdvertisements } from "./host-v6.ts";
-import { type AddressPair, macOf } from "../mesh/mesh-plan.ts";
+import { type AddressPair, macOf } from "../mesh/plan.ts";
 import {
   type Family,
   PORTS,
@@ -21,7 +21,7 @@ import {
   tableMessages,
   tableRules,
 } from "./rules.ts";
-import { ruleText } from "../rule-parts.ts";
+import { ruleText } from "../rule-helpers.ts";
 import { readSysctl, writeSysctl } from "../sysctl.ts";
 
 const MTU = 1_500;

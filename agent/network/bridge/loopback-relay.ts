@@ -5,7 +5,7 @@ import { type RemoteInfo, type Socket as UdpSocket, createSocket } from "node:dg
 import { type Server, type Socket, connect, createServer } from "node:net";
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { Logger } from "../../../proto/base/log.ts";
-import { type MeshPort, portKey } from "../mesh/mesh-plan.ts";
+import { type MeshPort, portKey } from "../mesh/plan.ts";
 
 const HERE = "::1";
 const PUBLISHED = "127.0.0.1";

@@ -8,7 +8,7 @@ import { type Server, createServer } from "node:net";
 import type { NetworkWorker } from "../../../native/index.ts";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import { type PortConfig, PortConfig_Protocol } from "../../../proto/gen/specs.ts";
-import { PROTOCOL_NUMBER, printPort } from "../../../proto/model/port.ts";
+import { PROTOCOL_NUMBER, printPort } from "../../../proto/model/network/port.ts";
 import { NO_SCTP, supportsSctpNat } from "./sctp.ts";
 
 const EVERYWHERE = "0.0.0.0";

@@ -10,8 +10,8 @@ import {
   statements,
 } from "../../../native/index.ts";
 import type { PortConfig } from "../../../proto/gen/specs.ts";
-import { protocolName } from "../../../proto/model/port.ts";
-import type { AddressPair } from "../mesh/mesh-plan.ts";
+import { protocolName } from "../../../proto/model/network/port.ts";
+import type { AddressPair } from "../mesh/plan.ts";
 import {
   DESTINATION,
   type Expression,
@@ -30,7 +30,7 @@ import {
   dnatExemptions,
   dnatTargetBytes,
   within,
-} from "../rule-parts.ts";
+} from "../rule-helpers.ts";
 
 type ChainName = TableName & { readonly chain: string };
 export type Family = keyof AddressPair;

@@ -6,11 +6,11 @@ import { isDeepStrictEqual } from "node:util";
 import { type NetworkWorker, nftables, nftablesSets } from "../../../native/index.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
-import { Semaphore } from "../../../proto/base/slots.ts";
+import { Semaphore } from "../../../proto/base/semaphore.ts";
 import type { PortConfig } from "../../../proto/gen/specs.ts";
-import { PROTOCOL_NUMBER, type ProtocolName, protocolName } from "../../../proto/model/port.ts";
-import { NamespaceClient } from "../mesh/mesh-space.ts";
-import { dropTable, elementKey } from "../rule-parts.ts";
+import { PROTOCOL_NUMBER, type ProtocolName, protocolName } from "../../../proto/model/network/port.ts";
+import { NamespaceClient } from "../mesh/namespace-client.ts";
+import { dropTable, elementKey } from "../rule-helpers.ts";
 import { KINDS, type PortKind, RULES, SETS, TABLE, counterTable } from "./rules.ts";
 
 export type PortOwner = { readonly containerId: string } | { readonly serviceId: string; readonly serviceName: string };

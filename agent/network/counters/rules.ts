@@ -2,7 +2,7 @@
 // counter in three sets. A connection is translated only on the node where it arrived, so it is counted once. Pure.
 
 import { expressions, nftables, nftablesSets, statements } from "../../../native/index.ts";
-import { PROTOCOL_NUMBER } from "../../../proto/model/port.ts";
+import { PROTOCOL_NUMBER } from "../../../proto/model/network/port.ts";
 import {
   type Message,
   PRIORITY,
@@ -12,7 +12,7 @@ import {
   type TableRule,
   asMessage,
   dropTable,
-} from "../rule-parts.ts";
+} from "../rule-helpers.ts";
 
 const { META, compare, conntrack, meta } = expressions;
 const { CT, DIRECTION } = statements;

@@ -4,10 +4,10 @@
 import { type NetworkWorker, rtnetlink, rtnetlinkRouting } from "../../../native/index.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { NetworkEntry } from "../../../proto/gen/networks.ts";
-import { MACVLAN_DRIVER, PARENT_OPTION } from "../../../proto/model/network-driver.ts";
-import { LeftoverDevices } from "./left-devices.ts";
-import { NamespaceClient } from "../mesh/mesh-space.ts";
-import { type OverlayDevice, deviceOf } from "../overlay/overlay-plan.ts";
+import { MACVLAN_DRIVER, PARENT_OPTION } from "../../../proto/model/network/driver.ts";
+import { LeftoverDevices } from "./leftover-devices.ts";
+import { NamespaceClient } from "../mesh/namespace-client.ts";
+import { type OverlayDevice, deviceOf } from "../overlay/plan.ts";
 import {
   type NetworkComponent,
   type NetworkTable,
@@ -15,8 +15,8 @@ import {
   type AttachedNetwork,
   type NetworkSandbox,
   hasProcessExited,
-} from "../part.ts";
-import { deviceIn, ensureInterface, isFamilySupported } from "./plug.ts";
+} from "../component.ts";
+import { deviceIn, ensureInterface, isFamilySupported } from "./container-interface.ts";
 
 export interface MacvlansOptions {
   readonly worker: NetworkWorker;

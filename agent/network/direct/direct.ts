@@ -1,11 +1,11 @@
 // Direct networks (`--opt tsswarm.datapath=direct`), which route container packets to the destination node without
-// encapsulation. direct-plan.ts computes the desired state and direct-kernel.ts applies it.
+// encapsulation. plan.ts computes the desired state and kernel.ts applies it.
 
 import type { NetworkWorker } from "../../../native/index.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
-import { DirectKernel } from "./direct-kernel.ts";
-import { type DirectPlan, type Uplink, directsOf, isDirectEntry, planDirect } from "./direct-plan.ts";
-import { stripPrefixLength, pairOf } from "../mesh/mesh-plan.ts";
+import { DirectKernel } from "./kernel.ts";
+import { type DirectPlan, type Uplink, directsOf, isDirectEntry, planDirect } from "./plan.ts";
+import { stripPrefixLength, pairOf } from "../mesh/plan.ts";
 import {
   type NetworkComponent,
   type NetworkTable,
@@ -13,7 +13,7 @@ import {
   type AttachedNetwork,
   type NetworkSandbox,
   hasProcessExited,
-} from "../part.ts";
+} from "../component.ts";
 
 export interface DirectOptions {
   readonly worker: NetworkWorker;

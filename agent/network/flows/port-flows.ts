@@ -4,7 +4,7 @@
 
 import type { conntrack } from "../../../native/index.ts";
 import type { PortConfig } from "../../../proto/gen/specs.ts";
-import { PROTOCOL_NUMBER, protocolName } from "../../../proto/model/port.ts";
+import { PROTOCOL_NUMBER, protocolName } from "../../../proto/model/network/port.ts";
 
 export const FLOW_PROTOCOLS: readonly number[] = [PROTOCOL_NUMBER.udp, PROTOCOL_NUMBER.sctp];
 

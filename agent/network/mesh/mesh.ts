@@ -1,5 +1,5 @@
 // The routing mesh. A service's published port accepts connections on every node, wherever its tasks run, and tasks see
-// the real client address. mesh-plan.ts computes the desired state from the network table and mesh-kernel.ts applies
+// the real client address. plan.ts computes the desired state from the network table and kernel.ts applies
 // it.
 
 import { existsSync } from "node:fs";
@@ -9,13 +9,13 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { PortConfig, PortConfig_Protocol } from "../../../proto/gen/specs.ts";
-import type { ReservedPort } from "../../../proto/model/own-ports.ts";
+import type { ReservedPort } from "../../../proto/model/network/reserved-ports.ts";
 import { HostFirewall } from "../bridge/host-firewall.ts";
 import { LoopbackRelay } from "../bridge/loopback-relay.ts";
 import { type PortCounters, countedPort } from "../counters/port-counters.ts";
-import { MeshChangeFilter } from "./mesh-concern.ts";
-import { MeshKernel } from "./mesh-kernel.ts";
-import { MESH } from "./mesh-names.ts";
+import { MeshChangeFilter } from "./change-filter.ts";
+import { MeshKernel } from "./kernel.ts";
+import { MESH } from "./constants.ts";
 import {
   type MeshPlan,
   type MeshPort,
@@ -25,7 +25,7 @@ import {
   planMesh,
   portKey,
   withoutV6,
-} from "./mesh-plan.ts";
+} from "./plan.ts";
 import {
   type NetworkComponent,
   type NetworkTable,
@@ -33,8 +33,8 @@ import {
   type Tunnel,
   type NetworkSandbox,
   isInternalOnly,
-} from "../part.ts";
-import { type PortConflicts, blocksRemoteClients, findPortConflicts, withoutPortConflicts } from "./program-ports.ts";
+} from "../component.ts";
+import { type PortConflicts, blocksRemoteClients, findPortConflicts, withoutPortConflicts } from "./port-conflicts.ts";
 import { PortClaims } from "../bridge/port-claims.ts";
 import { NO_SCTP, supportsSctpNat } from "../bridge/sctp.ts";
 

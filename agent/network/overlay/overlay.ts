@@ -1,15 +1,15 @@
 // Overlay networks, which connect containers across nodes. A network exists in the kernel while a local container is
-// attached to it. overlay-plan.ts computes the desired state and overlay-kernel.ts applies it.
+// attached to it. plan.ts computes the desired state and kernel.ts applies it.
 
 import { existsSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import type { NetworkWorker } from "../../../native/index.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
-import { OverlayKernel } from "./overlay-kernel.ts";
-import { RoundRobinBatches } from "../in-turn.ts";
-import { deviceOf, isOverlay } from "./overlay-plan.ts";
-import { OverlayPlanner } from "./overlay-plans.ts";
+import { OverlayKernel } from "./kernel.ts";
+import { RoundRobinBatches } from "../round-robin-batches.ts";
+import { deviceOf, isOverlay } from "./plan.ts";
+import { OverlayPlanner } from "./planner.ts";
 import {
   type NetworkComponent,
   type NetworkTable,
@@ -17,7 +17,7 @@ import {
   type AttachedNetwork,
   type NetworkSandbox,
   hasProcessExited,
-} from "../part.ts";
+} from "../component.ts";
 
 export interface OverlayOptions {
   readonly worker: NetworkWorker;

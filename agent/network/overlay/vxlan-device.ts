@@ -6,7 +6,7 @@ import { join } from "node:path";
 
 import { rtnetlink, rtnetlinkLinks } from "../../../native/index.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
-import type { NamespaceClient, NamespaceRef } from "../mesh/mesh-space.ts";
+import type { NamespaceClient, NamespaceRef } from "../mesh/namespace-client.ts";
 
 /** Where Docker pins its network namespaces, each named after its network. */
 const DOCKER = "/run/docker/netns";

@@ -5,8 +5,8 @@ import { type NetworkWorker, ethtool, rtnetlink, rtnetlinkRouting } from "../../
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { printCidr } from "../../../proto/base/ip.ts";
 import type { DataPath } from "../../../proto/gen/objects.ts";
-import { type PathEnds, PathMtuMeter, type PathMtuMeterOptions } from "./path-meter.ts";
-import { PATH_MTU_MIN } from "./path-search.ts";
+import { type PathEnds, PathMtuMeter, type PathMtuMeterOptions } from "./mtu-meter.ts";
+import { PATH_MTU_MIN } from "./mtu-search.ts";
 import { routesOf } from "../bridge/subnet.ts";
 
 const { INET, INET6 } = rtnetlink.AF;

@@ -6,7 +6,7 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { Queue } from "../../../proto/base/queue.ts";
 import type { ProbeOpen, ProbeReady, ProbeResult, ProbeTargets, StreamFrame } from "../../../proto/gen/streams.ts";
-import type { Tunnel } from "../part.ts";
+import type { Tunnel } from "../component.ts";
 import { TOKEN_BYTES } from "./probe-packet.ts";
 import { probeHost, probePath } from "./probe-path.ts";
 import { ProbeSocket } from "./probe-socket.ts";

@@ -11,7 +11,7 @@ import {
   type NodeEntry,
   type ServiceEntry,
 } from "../../../proto/gen/networks.ts";
-import type { NetworkTable, TableChanges } from "../part.ts";
+import type { NetworkTable, TableChanges } from "../component.ts";
 
 type Item = NonNullable<NetworkTableChange["item"]>;
 type Rows = { readonly [Kind in Item["$case"]]: Map<string, Extract<Item, { readonly $case: Kind }>["value"]> };

@@ -5,17 +5,17 @@
 import { type NetworkWorker, PacketListener, type QueuedPacket, nftables, statements } from "../../../native/index.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { covers, parseAddress, parseCidr } from "../../../proto/base/ip.ts";
-import { isDirectEntry } from "../direct/direct-plan.ts";
-import { AddressDirectory, type AddressTarget } from "../direct/directory.ts";
-import { RoundRobinBatches } from "../in-turn.ts";
+import { isDirectEntry } from "../direct/plan.ts";
+import { AddressDirectory, type AddressTarget } from "../direct/address-directory.ts";
+import { RoundRobinBatches } from "../round-robin-batches.ts";
 import { isMacvlan } from "../device/macvlan.ts";
-import { isOverlay } from "../overlay/overlay-plan.ts";
-import type { NetworkComponent, NetworkTable, TableChanges, AttachedNetwork, NetworkSandbox } from "../part.ts";
-import { NO_CHANGES } from "../table/seen.ts";
-import { LOOKUP_QUEUE, type QueueKind } from "./vip-ask-rules.ts";
-import { VipClient, recoverUsedAddresses } from "./vip-client.ts";
-import { VIP_TABLE } from "./vip-rules.ts";
-import { VipNamespace } from "./vip-space.ts";
+import { isOverlay } from "../overlay/plan.ts";
+import type { NetworkComponent, NetworkTable, TableChanges, AttachedNetwork, NetworkSandbox } from "../component.ts";
+import { NO_CHANGES } from "../table/change-tracker.ts";
+import { LOOKUP_QUEUE, type QueueKind } from "./queue-rules.ts";
+import { VipClient, recoverUsedAddresses } from "./client.ts";
+import { VIP_TABLE } from "./rules.ts";
+import { VipNamespace } from "./namespace.ts";
 
 export interface VirtualAddressesOptions {
   readonly worker: NetworkWorker;

@@ -5,7 +5,7 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { writeAtomic } from "../../../proto/base/durable.ts";
-import type { LoggedTask } from "../../../proto/model/archived-logs.ts";
+import type { LoggedTask } from "../../../proto/model/redis/logs.ts";
 
 const FILE = "shipped.json";
 const VERSION = 1;

@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { LogReader, type NumberedLine, tryWatch } from "../../../native/index.ts";
 import { errorText } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
-import { Notifier } from "../../../proto/base/notice.ts";
-import { Semaphore } from "../../../proto/base/slots.ts";
-import { type RedisWriter, newestRecord, retryWithRedis } from "../../../proto/model/archive-use.ts";
+import { Notifier } from "../../../proto/base/notifier.ts";
+import { Semaphore } from "../../../proto/base/semaphore.ts";
+import { type RedisWriter, newestRecord, retryWithRedis } from "../../../proto/model/redis/helpers.ts";
 import {
   lineFromRecord,
   hourOf,
@@ -15,7 +15,7 @@ import {
   lineSeries,
   listingRecord,
   listingSeries,
-} from "../../../proto/model/archived-logs.ts";
+} from "../../../proto/model/redis/logs.ts";
 import { LOG_FILE } from "../../container/files.ts";
 import { type Cursor, readCursor, writeCursor } from "./cursor.ts";
 

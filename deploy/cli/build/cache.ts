@@ -2,7 +2,7 @@
 
 import { humanDuration, printDecimalBytes } from "../../../proto/base/units.ts";
 import { parseUntil } from "../../../proto/model/prune-filters.ts";
-import type { BuildCacheRecord } from "../../docker/responses.ts";
+import type { BuildCacheRecord } from "../../docker/json/responses.ts";
 import { type Context, print } from "../context.ts";
 import { ellipsis } from "../format/ellipsis.ts";
 import type { Columns, Row } from "../format/list.ts";

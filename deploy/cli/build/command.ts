@@ -3,7 +3,7 @@
 import { accessSync, constants, existsSync, lstatSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { errorText, isSwarmError, invalid } from "../../../proto/base/errors.ts";
-import type { BuildJob } from "../../../proto/model/build-job.ts";
+import type { BuildJob } from "../../../proto/model/image/build-job.ts";
 import { type Context, print } from "../context.ts";
 import { keepOutOfCoreFiles } from "../core-files.ts";
 import { pushImage } from "../image/push.ts";

@@ -3,14 +3,14 @@
 import { mkdirSync, realpathSync } from "node:fs";
 import { invalid } from "../../../proto/base/errors.ts";
 import { SESSION } from "../../../proto/buildkit/methods.ts";
-import { sendDirectory } from "../../../proto/buildkit/send-folder.ts";
+import { sendDirectory } from "../../../proto/buildkit/send-directory.ts";
 import { type Handler, streaming, unary } from "../../../proto/buildkit/server.ts";
 import { GrpcError, STATUS } from "../../../proto/buildkit/status.ts";
 import type { Chunk } from "../../../proto/gen/buildkit.ts";
-import { registryOf } from "../../credentials/registry-name.ts";
+import { registryOf } from "../../docker/credentials/registry-name.ts";
 import { saveArchive } from "../archive-file.ts";
 import type { Context } from "../context.ts";
-import { storedCredentials } from "../registry/stored-login.ts";
+import { storedCredentials } from "../registry/stored-credentials.ts";
 import type { Sources } from "./files/sources.ts";
 import { type Output } from "./values.ts";
 

@@ -8,7 +8,7 @@ import { CONTROL } from "../../../proto/buildkit/methods.ts";
 import { serveGrpc } from "../../../proto/buildkit/server.ts";
 import { GrpcError } from "../../../proto/buildkit/status.ts";
 import type { SolveRequest } from "../../../proto/gen/buildkit.ts";
-import type { BuildJob } from "../../../proto/model/build-job.ts";
+import type { BuildJob } from "../../../proto/model/image/build-job.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import type { Context } from "../context.ts";
 import { raceTimer } from "../screen.ts";

@@ -8,7 +8,7 @@ import { type Context, warn } from "../context.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
 import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP, collectFilter, filtersOf } from "../options.ts";
-import { capsuleJson, endText, prettyCapsule } from "./show.ts";
+import { capsuleJson, endText, prettyCapsule } from "./format.ts";
 
 interface ListFlags {
   readonly filter?: readonly string[];

@@ -2,8 +2,8 @@
 
 import type { Socket } from "node:net";
 import type { Filter } from "../../../proto/gen/control.ts";
-import type { BuildCacheRecord, Responses } from "../../docker/responses.ts";
-import type { HttpTransport } from "../engine/client.ts";
+import type { BuildCacheRecord, Responses } from "../../docker/json/responses.ts";
+import type { HttpTransport } from "./http.ts";
 import { filtersQuery } from "./query.ts";
 
 export class BuildClient {

@@ -9,9 +9,9 @@ import type {
   ContainerSummary,
   PathStat,
   Responses,
-} from "../../docker/responses.ts";
-import type { Call, HttpTransport } from "../engine/client.ts";
-import { type Hijacked, hijacked } from "../engine/hijacked.ts";
+} from "../../docker/json/responses.ts";
+import type { Call, HttpTransport } from "./http.ts";
+import { type Hijacked, hijacked } from "./hijacked.ts";
 import { daemonError } from "./errors.ts";
 import { type TimeRange, containerRef, filtersQuery } from "./query.ts";
 

@@ -4,11 +4,11 @@
 import { invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Filter } from "../../../proto/gen/control.ts";
 import type { NetworkSpec } from "../../../proto/gen/specs.ts";
-import { HOST_DRIVER, NULL_DRIVER } from "../../../proto/model/network-driver.ts";
+import { HOST_DRIVER, NULL_DRIVER } from "../../../proto/model/network/driver.ts";
 import { normalizeNetwork } from "../../../proto/model/objects.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
-import { type ListedNetwork, networkMetadataJson, networkJson } from "../../docker/network.ts";
-import type { Json } from "../../docker/json.ts";
+import { type ListedNetwork, networkMetadataJson, networkJson } from "../../docker/json/network.ts";
+import type { Json } from "../../docker/json/value.ts";
 import { filtersQuery } from "./query.ts";
 import { type Transports, httpIfServed, isManager } from "./transports.ts";
 

@@ -2,7 +2,7 @@
 
 import { childSignal } from "../../../proto/base/abort.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
-import type { Connection } from "../connection.ts";
+import type { Connection } from "./grpc.ts";
 import { type DaemonClient, createDaemonClient } from "./client.ts";
 
 export interface Target {
@@ -34,14 +34,14 @@ export function openClient(
 ): { readonly client: DaemonClient; readonly close: () => void } {
   let connection: Promise<Connection> | undefined;
   const connect = (): Promise<Connection> =>
-    (connection ??= import("../connection.ts").then(({ openConnection }) =>
+    (connection ??= import("./grpc.ts").then(({ openConnection }) =>
       openConnection(socketPath(target), target.env["SUDO_USER"]),
     ));
   const calls = childSignal(signal);
   const client = createDaemonClient({
     local: async () => (await connect()).local,
     control: async () => (await connect()).control,
-    http: async () => (await import("../engine/open.ts")).openHttpTransport(socketPath(target), calls.signal),
+    http: async () => (await import("./open-http.ts")).openHttpTransport(socketPath(target), calls.signal),
     signal: calls.signal,
   });
   const close = (): void => {

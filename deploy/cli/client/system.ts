@@ -2,8 +2,8 @@
 
 import { invalid } from "../../../proto/base/errors.ts";
 import type { Filter } from "../../../proto/gen/control.ts";
-import type { JsonObject } from "../../docker/container/host-config.ts";
-import type { EventMessage } from "../../docker/responses.ts";
+import type { JsonObject } from "../../docker/json/container/host-config.ts";
+import type { EventMessage } from "../../docker/json/responses.ts";
 import { daemonError } from "./errors.ts";
 import { type TimeRange, filtersQuery } from "./query.ts";
 import { type Transports, httpIfServed, isManager } from "./transports.ts";

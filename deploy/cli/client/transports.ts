@@ -4,7 +4,7 @@ import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { ControlService } from "../../../proto/gen/control.ts";
 import type { LocalService } from "../../../proto/gen/local.ts";
 import type { Client } from "../../../proto/rpc/methods.ts";
-import type { HttpTransport } from "../engine/client.ts";
+import type { HttpTransport } from "./http.ts";
 
 export interface Transports {
   /** The API of this node's daemon. */

@@ -2,8 +2,8 @@
 
 import { abortable } from "../../../proto/base/abort.ts";
 import { FileKind } from "../../../proto/gen/files.ts";
-import { STACK_LABEL } from "../../../proto/model/stack.ts";
-import { taskName } from "../../../proto/model/task-name.ts";
+import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
+import { taskName } from "../../../proto/model/task/name.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import type { Context } from "../context.ts";
 

@@ -3,8 +3,8 @@
 
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
-import { DetachKeys } from "../../docker/detach-keys.ts";
-import type { ContainerDetails } from "../../docker/responses.ts";
+import { DetachKeys } from "../../docker/json/detach-keys.ts";
+import type { ContainerDetails } from "../../docker/json/responses.ts";
 import type { Hijacked } from "../client/containers.ts";
 import type { Context } from "../context.ts";
 import { addSwitch, validatedBy } from "../options.ts";

@@ -3,7 +3,7 @@
 import type { DefineCommand } from "../command-types.ts";
 import { addContainerInspect } from "./inspect.ts";
 import { addPrune } from "./prune.ts";
-import { CONTAINER_COMMANDS } from "./verbs.ts";
+import { CONTAINER_COMMANDS } from "./commands.ts";
 
 export async function loadContainer(): Promise<DefineCommand> {
   const verbs = await Promise.all(CONTAINER_COMMANDS.map(async (verb) => ({ ...verb, add: await verb.load() })));

@@ -2,7 +2,7 @@
 
 import { type Command, Option } from "commander";
 import { isSwarmError, invalid } from "../../../proto/base/errors.ts";
-import { Semaphore } from "../../../proto/base/slots.ts";
+import { Semaphore } from "../../../proto/base/semaphore.ts";
 import type { StateChange, StopOptions } from "../client/containers.ts";
 import { type Context, print, warn } from "../context.ts";
 import { forEachRef } from "../refs.ts";

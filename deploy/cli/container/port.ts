@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
-import type { ListedPort } from "../../docker/responses.ts";
+import type { ListedPort } from "../../docker/json/responses.ts";
 import { type Context, print } from "../context.ts";
 
 export function addPort(command: Command, context: Context): void {

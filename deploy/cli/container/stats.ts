@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { printBytes, printDecimalBytes } from "../../../proto/base/units.ts";
-import type { ContainerStats } from "../../docker/responses.ts";
+import type { ContainerStats } from "../../docker/json/responses.ts";
 import { type Context, writeAll } from "../context.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
 import { percent } from "../format/percent.ts";

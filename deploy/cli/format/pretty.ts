@@ -1,6 +1,6 @@
 // Formats `inspect --pretty` output: names with values or indented groups. Empty values are omitted.
 
-import { sanitizeText } from "../../../proto/base/plain-text.ts";
+import { sanitizeText } from "../../../proto/base/sanitize.ts";
 
 export type Section = readonly [name: string, value: string | readonly string[] | readonly Section[]];
 

@@ -1,6 +1,6 @@
 // Formats tables like Docker. A column is as wide as its longest cell plus three spaces, and at least ten characters.
 
-import { sanitizeLine } from "../../../proto/base/plain-text.ts";
+import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 
 const COLUMN_MIN = 10;
 const PADDING = 3;

@@ -1,9 +1,9 @@
 // Displays transfer progress per layer like Docker. A terminal of any size is redrawn in place, and other outputs get a
 // line per status change.
 
-import { sanitizeLine } from "../../../proto/base/plain-text.ts";
+import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 import type { ImageProgress } from "../../../proto/gen/local.ts";
-import { progressText } from "../../docker/image-progress.ts";
+import { progressText } from "../../docker/json/image-progress.ts";
 import type { Context } from "../context.ts";
 
 /** Minimum time between redraws. */

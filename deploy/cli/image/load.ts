@@ -7,7 +7,7 @@ import type { Command } from "commander";
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
 import { ImageProgress, type ImageUpload } from "../../../proto/gen/local.ts";
 import { CHUNK_BYTES, imageUpload } from "../../../proto/rpc/image-upload.ts";
-import { DEMO_IMAGE } from "../../demo-image/shipped.ts";
+import { DEMO_IMAGE } from "../../packaging/demo-image/path.ts";
 import { type Context, print } from "../context.ts";
 import { addUnsupportedFlags, collect } from "../options.ts";
 import { LayerScreen } from "./layer-screen.ts";

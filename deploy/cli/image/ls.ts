@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import { humanDuration, printDecimalBytes } from "../../../proto/base/units.ts";
 import type { Image } from "../../../proto/gen/local.ts";
-import { selectImages } from "../../../proto/model/image-filter.ts";
+import { selectImages } from "../../../proto/model/image/filter.ts";
 import { type Context, warn } from "../context.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
 import { FORMAT_HELP, addUnsupportedFlags, collectFilter, filtersOf } from "../options.ts";

@@ -3,12 +3,12 @@
 import type { Command } from "commander";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { Image } from "../../../proto/gen/local.ts";
-import { noSuchImage } from "../../../proto/model/no-such-image.ts";
+import { noSuchImage } from "../../../proto/model/image/no-such-image.ts";
 import { type Context, failureText, print, warn } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP, addUnsupportedFlags } from "../options.ts";
 import { forEachRef } from "../refs.ts";
-import { imageJson } from "../../docker/image.ts";
+import { imageJson } from "../../docker/json/image.ts";
 import { ONE_PLATFORM } from "./platform.ts";
 
 export function addInspect(command: Command, context: Context): void {

@@ -1,7 +1,7 @@
 // Validates --platform values such as "linux/arm/v7". A node stores each image for only one platform.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
-import { checkImagePlatform } from "../../docker/image.ts";
+import { checkImagePlatform } from "../../docker/json/image.ts";
 import type { Context } from "../context.ts";
 
 export const ONE_PLATFORM = "a node stores each image for only one platform";

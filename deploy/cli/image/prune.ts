@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { printDecimalBytes } from "../../../proto/base/units.ts";
-import { pruneRequest } from "../../docker/image-requests.ts";
+import { pruneRequest } from "../../docker/json/image-requests.ts";
 import { confirmed } from "../confirm.ts";
 import { type Context, print, warn } from "../context.ts";
 import { collectFilter, filtersOf } from "../options.ts";

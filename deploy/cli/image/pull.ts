@@ -1,10 +1,10 @@
 // `tsswarm image pull`.
 
 import type { Command } from "commander";
-import { fullReference } from "../../../proto/model/image-reference.ts";
+import { fullReference } from "../../../proto/model/image/reference.ts";
 import { type Context, print } from "../context.ts";
 import { validatedBy } from "../options.ts";
-import { storedCredentials } from "../registry/stored-login.ts";
+import { storedCredentials } from "../registry/stored-credentials.ts";
 import { checkPlatform } from "./platform.ts";
 import { type TransferOptions, addContentTrust, parseImageArgument, showTransfer } from "./transfer.ts";
 

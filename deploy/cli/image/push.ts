@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { Context } from "../context.ts";
 import { collect, validatedBy } from "../options.ts";
-import { storedCredentials } from "../registry/stored-login.ts";
+import { storedCredentials } from "../registry/stored-credentials.ts";
 import { checkPlatform, requirePlatform } from "./platform.ts";
 import { pushToNodes } from "./to-nodes.ts";
 import { type TransferOptions, addContentTrust, parseImageArgument, showTransfer } from "./transfer.ts";

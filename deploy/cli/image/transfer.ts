@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { ImageProgress } from "../../../proto/gen/local.ts";
-import { type ImageReference, fullReference, parseImageReference } from "../../../proto/model/image-reference.ts";
+import { type ImageReference, fullReference, parseImageReference } from "../../../proto/model/image/reference.ts";
 import { type Context, print } from "../context.ts";
 import { LayerScreen } from "./layer-screen.ts";
 

@@ -7,7 +7,7 @@ import {
   type DoctorPath,
   type NetworkDoctorResponse,
 } from "../../../proto/gen/control.ts";
-import type { Json } from "../../docker/json.ts";
+import type { Json } from "../../docker/json/value.ts";
 import { table } from "../format/table.ts";
 
 export function problemsOf({ findings }: NetworkDoctorResponse): readonly DoctorFinding[] {

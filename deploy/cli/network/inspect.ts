@@ -1,6 +1,6 @@
 // `tsswarm network inspect`.
 
-import type { Json } from "../../docker/json.ts";
+import type { Json } from "../../docker/json/value.ts";
 import { type Context, warn } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
 

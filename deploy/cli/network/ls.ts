@@ -1,6 +1,6 @@
 // `tsswarm network ls`.
 
-import type { ListedNetwork } from "../../docker/network.ts";
+import type { ListedNetwork } from "../../docker/json/network.ts";
 import { listClusterNetworks } from "../client/networks.ts";
 import type { Context } from "../context.ts";
 import { labelTexts } from "../format/labels.ts";

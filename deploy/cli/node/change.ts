@@ -3,7 +3,7 @@
 import type { NodeSpec } from "../../../proto/gen/specs.ts";
 import { type NormalizedNode, normalizeNode } from "../../../proto/model/objects.ts";
 import type { Context } from "../context.ts";
-import { retryOnConflict } from "../on-newest.ts";
+import { retryOnConflict } from "../retry-conflict.ts";
 import { nodeRef } from "./ref.ts";
 
 /** Returns the node as it was before the update. `change` returns undefined if there is nothing to do. */

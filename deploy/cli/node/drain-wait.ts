@@ -3,7 +3,7 @@
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { StoreChange_Action, type WatchMessage } from "../../../proto/gen/control.ts";
 import { type NormalizedTask, normalizeTask } from "../../../proto/model/objects.ts";
-import { isTerminal } from "../../../proto/model/task-state.ts";
+import { isTerminal } from "../../../proto/model/task/state.ts";
 import { type Context, warn } from "../context.ts";
 import { Screen, raceTimer } from "../screen.ts";
 import { type DrainView, drainView } from "./drain-view.ts";

@@ -3,10 +3,10 @@
 import { shortList } from "../../../proto/base/short-list.ts";
 import { type NormalizedNode, normalizeNode } from "../../../proto/model/objects.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
-import { availabilityName, managerStatusName, nodeStateName } from "../../docker/objects.ts";
-import { warnOfPortConflicts } from "../service/program-ports.ts";
+import { availabilityName, managerStatusName, nodeStateName } from "../../docker/json/objects.ts";
+import { warnOfPortConflicts } from "../service/port-conflicts.ts";
 import { type Context, warn } from "../context.ts";
-import { capitalize } from "../format/capital.ts";
+import { capitalize } from "../format/capitalize.ts";
 import { labelTexts } from "../format/labels.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
 import { filtersOf } from "../options.ts";

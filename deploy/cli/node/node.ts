@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { normalizeNode } from "../../../proto/model/objects.ts";
-import { nodeJson } from "../../docker/objects.ts";
+import { nodeJson } from "../../docker/json/objects.ts";
 import { type Context, print, warn } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP, collect, collectFilter } from "../options.ts";

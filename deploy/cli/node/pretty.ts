@@ -1,10 +1,10 @@
 // `tsswarm node inspect --pretty`.
 
 import { printBytes } from "../../../proto/base/units.ts";
-import { printResource } from "../../../proto/model/generic-resource.ts";
+import { printResource } from "../../../proto/model/service/generic-resource.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
-import { availabilityName, managerStatusName, nodeStateName, roleName } from "../../docker/objects.ts";
-import { capitalize } from "../format/capital.ts";
+import { availabilityName, managerStatusName, nodeStateName, roleName } from "../../docker/json/objects.ts";
+import { capitalize } from "../format/capitalize.ts";
 import { labelTexts } from "../format/labels.ts";
 import { type Section, pretty } from "../format/pretty.ts";
 

@@ -3,13 +3,13 @@
 import type { Command } from "commander";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import { RegistryLogin } from "../../../proto/gen/specs.ts";
-import { configPath } from "../../credentials/config-file.ts";
-import { storeCredentials } from "../../credentials/credentials.ts";
-import { registryOf } from "../../credentials/registry-name.ts";
+import { configPath } from "../../docker/credentials/config-file.ts";
+import { storeCredentials } from "../../docker/credentials/credentials.ts";
+import { registryOf } from "../../docker/credentials/registry-name.ts";
 import { type Context, print, warn } from "../context.ts";
-import { storeClusterCredentials, listClusterCredentials } from "./cluster-logins.ts";
+import { storeClusterCredentials, listClusterCredentials } from "./cluster-credentials.ts";
 import { promptLine } from "./prompt.ts";
-import { credentialStoreOptions, storedCredentials, warnOfEnvironment } from "./stored-login.ts";
+import { credentialStoreOptions, storedCredentials, warnOfEnvironment } from "./stored-credentials.ts";
 
 interface LoginOptions {
   readonly username?: string;

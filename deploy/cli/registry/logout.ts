@@ -1,11 +1,11 @@
 // `tsswarm logout`: removes a registry's stored credentials.
 
 import type { Command } from "commander";
-import { removeCredentials } from "../../credentials/credentials.ts";
-import { keyOf, registryOf } from "../../credentials/registry-name.ts";
+import { removeCredentials } from "../../docker/credentials/credentials.ts";
+import { keyOf, registryOf } from "../../docker/credentials/registry-name.ts";
 import { type Context, print } from "../context.ts";
-import { removeClusterCredentials } from "./cluster-logins.ts";
-import { credentialStoreOptions, warnOfEnvironment } from "./stored-login.ts";
+import { removeClusterCredentials } from "./cluster-credentials.ts";
+import { credentialStoreOptions, warnOfEnvironment } from "./stored-credentials.ts";
 
 export function addLogout(command: Command, context: Context): void {
   command

@@ -3,13 +3,13 @@
 import type { Command } from "commander";
 import type { FoundRepository } from "../../../proto/gen/local.ts";
 import { compileFilters } from "../../../proto/model/filters.ts";
-import { registryOf } from "../../credentials/registry-name.ts";
-import { SEARCH_FILTERS, searchedHost } from "../../docker/image-requests.ts";
+import { registryOf } from "../../docker/credentials/registry-name.ts";
+import { SEARCH_FILTERS, searchedHost } from "../../docker/json/image-requests.ts";
 import type { Context } from "../context.ts";
 import { ellipsis } from "../format/ellipsis.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
 import { FORMAT_HELP, collectFilter, filtersOf, validatedBy, parseIntegerFlag } from "../options.ts";
-import { storedCredentials } from "./stored-login.ts";
+import { storedCredentials } from "./stored-credentials.ts";
 
 interface SearchOptions {
   readonly filter?: readonly string[];

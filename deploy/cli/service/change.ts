@@ -3,7 +3,7 @@
 import { type UpdateServiceResponse, UpdateServiceRequest } from "../../../proto/gen/control.ts";
 import { type NormalizedService, normalizeService } from "../../../proto/model/objects.ts";
 import type { Context } from "../context.ts";
-import { retryOnConflict } from "../on-newest.ts";
+import { retryOnConflict } from "../retry-conflict.ts";
 
 type Change = (
   service: NormalizedService,

@@ -5,18 +5,18 @@ import { systemRandom } from "../../../proto/base/random.ts";
 import { ContainerSpec, ServiceSpec, TaskSpec } from "../../../proto/gen/specs.ts";
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { randomName } from "../../../proto/model/random-name.ts";
-import { withPinnedImage } from "../../../proto/model/service-image.ts";
+import { withPinnedImage } from "../../../proto/model/image/service-image.ts";
 import { type Context, print, warn } from "../context.ts";
-import { credentialsToSend } from "../registry/cluster-logins.ts";
+import { credentialsToSend } from "../registry/cluster-credentials.ts";
 import { checkVolumePolicyKnown } from "../volume-policy.ts";
-import type { FlagValues } from "./flag-types.ts";
-import { withSupportedLogs } from "./flags-container.ts";
-import { parseServiceMode } from "./flags-mode.ts";
-import { applyFlags } from "./flags.ts";
-import { applyListFlags } from "./list-flags.ts";
+import type { FlagValues } from "./flags/types.ts";
+import { withSupportedLogs } from "./flags/container.ts";
+import { parseServiceMode } from "./flags/mode.ts";
+import { applyFlags } from "./flags/flags.ts";
+import { applyListFlags } from "./flags/list-flags.ts";
 import { imageVolumesOf, pinnedImage } from "./pinned-image.ts";
 import { showPlan } from "./plan.ts";
-import { converge } from "./progress.ts";
+import { converge } from "./progress/progress.ts";
 
 /** Builds the spec from the command line. Pure, except that it reads --env-file. Throws InvalidArgument. */
 export function createSpec(request: {

@@ -7,14 +7,14 @@ import {
   type NormalizedServiceSpec,
   normalizeRevision,
 } from "../../../proto/model/objects.ts";
-import { shortImageName } from "../../../proto/model/service-image.ts";
-import { completionsOf, replicasOf } from "../../../proto/model/service-mode.ts";
-import { specDifferences } from "../../../proto/model/spec-diff.ts";
+import { shortImageName } from "../../../proto/model/image/service-image.ts";
+import { completionsOf, replicasOf } from "../../../proto/model/service/mode.ts";
+import { specDifferences } from "../../../proto/model/service/spec-diff.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, print } from "../context.ts";
 import { type Columns, type ListOptions, formatList } from "../format/list.ts";
 import { parseIntegerFlag } from "../options.ts";
-import { networkNameResolver } from "./flags-network.ts";
+import { networkNameResolver } from "./flags/network.ts";
 
 const COLUMNS: Columns = [
   ["REVISION", "Revision"],

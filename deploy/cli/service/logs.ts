@@ -1,16 +1,16 @@
 // `tsswarm service logs`: prints the log lines of all tasks, each prefixed with its task and node.
 
-import { parseTimestamp } from "../../../proto/base/moment.ts";
-import { printLogTimestamp } from "../../../proto/base/nano-time.ts";
-import { sanitizeLine } from "../../../proto/base/plain-text.ts";
+import { parseTimestamp } from "../../../proto/base/timestamp.ts";
+import { printLogTimestamp } from "../../../proto/base/log-timestamp.ts";
+import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import type { TaskLogLine } from "../../../proto/gen/control.ts";
 import { normalizeNode } from "../../../proto/model/objects.ts";
-import { taskName } from "../../../proto/model/task-name.ts";
+import { taskName } from "../../../proto/model/task/name.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, warn } from "../context.ts";
 import { parseIntegerFlag } from "../options.ts";
-import { type JoinedLine, JoinedLines } from "../../docker/swarm/joined-lines.ts";
+import { type JoinedLine, JoinedLines } from "../../docker/json/swarm/joined-lines.ts";
 import { SHORT_ID } from "./ls.ts";
 
 export interface LogsFlags {

@@ -3,9 +3,9 @@
 import type { ServiceWithCounts } from "../../../proto/gen/control.ts";
 import { type PortConfig, PortConfig_PublishMode } from "../../../proto/gen/specs.ts";
 import { normalizeService } from "../../../proto/model/objects.ts";
-import { completionsOf, isJob, modeOf } from "../../../proto/model/service-mode.ts";
-import { shortImageName } from "../../../proto/model/service-image.ts";
-import { effectivePorts, protocolName } from "../../../proto/model/port.ts";
+import { completionsOf, isJob, modeOf } from "../../../proto/model/service/mode.ts";
+import { shortImageName } from "../../../proto/model/image/service-image.ts";
+import { effectivePorts, protocolName } from "../../../proto/model/network/port.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import type { Context } from "../context.ts";
 import { type Columns, type ListOptions, type Row, formatList } from "../format/list.ts";

@@ -6,7 +6,7 @@ import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, print, warn } from "../context.ts";
 import { changeService } from "./change.ts";
 import { imageVolumesOf } from "./pinned-image.ts";
-import { converge } from "./progress.ts";
+import { converge } from "./progress/progress.ts";
 
 export interface RollbackOptions {
   /** A revision number, or 0 for the previous spec. */

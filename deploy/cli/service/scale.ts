@@ -4,9 +4,9 @@ import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { type Context, failureText, print, warn } from "../context.ts";
 import { parseIntegerFlag } from "../options.ts";
 import { changeService } from "./change.ts";
-import { withReplicas } from "./flags-mode.ts";
+import { withReplicas } from "./flags/mode.ts";
 import { imageVolumesOf } from "./pinned-image.ts";
-import { converge } from "./progress.ts";
+import { converge } from "./progress/progress.ts";
 import { convergeTarget } from "./rollback.ts";
 
 interface ScaleRequest {

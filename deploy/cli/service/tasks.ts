@@ -2,7 +2,7 @@
 
 import { humanDuration } from "../../../proto/base/units.ts";
 import { NodeStatus_State, type Task } from "../../../proto/gen/objects.ts";
-import { disconnectDeadline } from "../../../proto/model/disconnect.ts";
+import { disconnectDeadline } from "../../../proto/model/service/disconnect.ts";
 import {
   type NormalizedNode,
   type NormalizedServiceSpec,
@@ -11,17 +11,17 @@ import {
   normalizeService,
   normalizeTask,
 } from "../../../proto/model/objects.ts";
-import { isPulling } from "../../../proto/model/pulling.ts";
-import { imageWithDigest, shortImageName } from "../../../proto/model/service-image.ts";
-import { taskName } from "../../../proto/model/task-name.ts";
-import { isTerminal, taskStateName, wantsToRun } from "../../../proto/model/task-state.ts";
-import { volumeErrorOf, volumeWarningOf } from "../../../proto/model/volume-wait.ts";
+import { isPulling } from "../../../proto/model/task/pulling.ts";
+import { imageWithDigest, shortImageName } from "../../../proto/model/image/service-image.ts";
+import { taskName } from "../../../proto/model/task/name.ts";
+import { isTerminal, taskStateName, wantsToRun } from "../../../proto/model/task/state.ts";
+import { volumeErrorOf, volumeWarningOf } from "../../../proto/model/volume/wait.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, warn } from "../context.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
-import { warnOfPortConflicts } from "./program-ports.ts";
+import { warnOfPortConflicts } from "./port-conflicts.ts";
 import { SHORT_ID, portText } from "./ls.ts";
-import { volumeNotes } from "./volume-notes.ts";
+import { volumeNotes } from "./progress/volume-notes.ts";
 
 export interface TaskListOptions {
   readonly filter?: readonly string[];

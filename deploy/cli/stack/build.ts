@@ -1,7 +1,7 @@
 // `stack deploy --build`: builds a stack's images on this node and pushes them to the other nodes.
 
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
-import type { ServiceBuild } from "../../compose/stack/builds.ts";
+import type { ServiceBuild } from "../../docker/compose/stack/builds.ts";
 import { progressMode } from "../build/progress/display.ts";
 import { solve } from "../build/solve.ts";
 import { IMAGE } from "../build/values.ts";

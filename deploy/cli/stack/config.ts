@@ -10,7 +10,7 @@ export function addConfig(stack: Command, context: Context): void {
     .option("--skip-interpolation", "Skip interpolation and output only merged config")
     .action(async (options: FileOptions) => {
       const project = await readProject(context, options);
-      const { printProject } = await import("../../compose/print.ts");
+      const { printProject } = await import("../../docker/compose/print.ts");
       const { dialect, hints, warnings } = project.reading;
       // Compose warns about unset variables, but `docker stack config` does not.
       for (const line of [...warnings.lines(), ...(dialect === "compose" ? hints.lines() : [])]) warn(context, line);

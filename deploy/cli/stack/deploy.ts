@@ -1,20 +1,20 @@
 // `tsswarm stack deploy` and `stack diff`: sends the stack to the managers, which plan and run the deployment.
 
-import { sanitizeText } from "../../../proto/base/plain-text.ts";
+import { sanitizeText } from "../../../proto/base/sanitize.ts";
 import { systemRandom } from "../../../proto/base/random.ts";
 import type { DeployOptions, PlannedStep, StackSpec } from "../../../proto/gen/stacks.ts";
 import { newId } from "../../../proto/model/ids.ts";
-import { Action } from "../../../proto/model/stack.ts";
+import { Action } from "../../../proto/model/service/stack.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { stackMessages } from "../../../proto/rpc/stack-messages.ts";
 import { type Context, print, warn } from "../context.ts";
-import { credentialsToSend } from "../registry/cluster-logins.ts";
+import { credentialsToSend } from "../registry/cluster-credentials.ts";
 import { checkVolumePolicyKnown } from "../volume-policy.ts";
 import type { DeployFlags } from "./deploy-options.ts";
 import { readStack } from "./files.ts";
 import { followDeployment } from "./follow.ts";
 import { type PinnedStack, withDigests } from "./images.ts";
-import { withRetries } from "./persist.ts";
+import { withRetries } from "./retry.ts";
 import { planLines, planSummary } from "./report.ts";
 
 export async function deploy(context: Context, name: string, flags: DeployFlags): Promise<void> {

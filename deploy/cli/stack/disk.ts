@@ -1,8 +1,8 @@
 // Reads a stack's files from disk, up to a size limit. Each file is read only once, because it may be a pipe. Text is
 // UTF-8, or UTF-16 with a byte order mark, which PowerShell writes and Docker accepts.
 
-import { asUtf8 } from "../../../proto/base/saved-text.ts";
-import type { Files } from "../../compose/reading.ts";
+import { asUtf8 } from "../../../proto/base/text-file.ts";
+import type { Files } from "../../docker/compose/read-context.ts";
 import { readBounded } from "../small-files.ts";
 import { linesOf } from "../text.ts";
 

@@ -5,8 +5,8 @@ import { resolve } from "node:path";
 import { addAbortSignal } from "node:stream";
 import type { Command } from "commander";
 import type { StackSpec } from "../../../proto/gen/stacks.ts";
-import type { Project } from "../../compose/load.ts";
-import type { ServiceBuild } from "../../compose/stack/builds.ts";
+import type { Project } from "../../docker/compose/load.ts";
+import type { ServiceBuild } from "../../docker/compose/stack/builds.ts";
 import { type Context, warn } from "../context.ts";
 import { keepOutOfCoreFiles } from "../core-files.ts";
 import { collect } from "../options.ts";
@@ -28,7 +28,7 @@ export function addFileOptions(command: Command): Command {
 }
 
 export async function readProject(context: Context, options: FileOptions, name?: string): Promise<Project> {
-  const { loadProject } = await import("../../compose/load.ts");
+  const { loadProject } = await import("../../docker/compose/load.ts");
   const parted = (given: readonly string[] = []): readonly string[] => given.flatMap((each) => each.split(","));
   const paths = parted(options.composeFile).filter((path) => path !== "");
   const stdin = paths.includes("-") ? await readInput(addAbortSignal(context.signal, context.stdin)) : undefined;
@@ -54,7 +54,7 @@ export async function readStack(
   const project = await readProject(context, options, name);
   // Print these first, because an unset variable is often the cause of a later error.
   for (const line of [...project.reading.warnings.lines(), ...project.reading.hints.lines()]) warn(context, line);
-  const { stackOf } = await import("../../compose/stack/stack.ts");
+  const { stackOf } = await import("../../docker/compose/stack/stack.ts");
   const { spec, builds, notes } = stackOf(project, name, options);
   for (const note of notes) warn(context, note);
   return { spec, builds };

@@ -2,12 +2,12 @@
 // deployment.
 
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
-import { sanitizeText } from "../../../proto/base/plain-text.ts";
+import { sanitizeText } from "../../../proto/base/sanitize.ts";
 import { shortList } from "../../../proto/base/short-list.ts";
 import type { Deployment, DeploymentStep, StackRequest } from "../../../proto/gen/stacks.ts";
-import { Action, DeploymentState, hasEnded } from "../../../proto/model/stack.ts";
+import { Action, DeploymentState, hasEnded } from "../../../proto/model/service/stack.ts";
 import { type Context, print, warn } from "../context.ts";
-import { withRetries } from "./persist.ts";
+import { withRetries } from "./retry.ts";
 import { actionLines, failureText, stepLines } from "./report.ts";
 
 const OUTPUT_LINES = 10;

@@ -2,11 +2,11 @@
 
 import type { ImageVolumes, RegistryLogin } from "../../../proto/gen/specs.ts";
 import type { StackService, StackSpec } from "../../../proto/gen/stacks.ts";
-import { parseImageReference } from "../../../proto/model/image-reference.ts";
+import { parseImageReference } from "../../../proto/model/image/reference.ts";
 import { normalizeService } from "../../../proto/model/objects.ts";
-import { pinnedImageOf, withPinnedImage } from "../../../proto/model/service-image.ts";
+import { pinnedImageOf, withPinnedImage } from "../../../proto/model/image/service-image.ts";
 import type { Context } from "../context.ts";
-import { storedCredentials } from "../registry/stored-login.ts";
+import { storedCredentials } from "../registry/stored-credentials.ts";
 import { type Pinned, imageVolumesOf, lookUpImage } from "../service/pinned-image.ts";
 import { servicesOf } from "./lists.ts";
 

@@ -3,7 +3,7 @@
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { ServiceWithCounts } from "../../../proto/gen/control.ts";
 import type { Task } from "../../../proto/gen/objects.ts";
-import { STACK_LABEL } from "../../../proto/model/stack.ts";
+import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, warn } from "../context.ts";
 import { type Columns, type ListOptions, formatList } from "../format/list.ts";

@@ -2,7 +2,14 @@
 // result. Pure.
 
 import type { Deployment, DeploymentStep, PlannedStep } from "../../../proto/gen/stacks.ts";
-import { Action, DeploymentState, StepKind, StepState, isRemoval, stepTitle } from "../../../proto/model/stack.ts";
+import {
+  Action,
+  DeploymentState,
+  StepKind,
+  StepState,
+  isRemoval,
+  stepTitle,
+} from "../../../proto/model/service/stack.ts";
 
 /** Describes the step's action. Returns nothing for an unchanged object. */
 export function actionLines(step: DeploymentStep): readonly string[] {

@@ -3,11 +3,11 @@
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { systemRandom } from "../../../proto/base/random.ts";
 import { newId } from "../../../proto/model/ids.ts";
-import { DeploymentState } from "../../../proto/model/stack.ts";
+import { DeploymentState } from "../../../proto/model/service/stack.ts";
 import { type Context, print, warn } from "../context.ts";
 import { forEachRef } from "../refs.ts";
 import { type FollowOptions, followDeployment, showSteps } from "./follow.ts";
-import { withRetries } from "./persist.ts";
+import { withRetries } from "./retry.ts";
 import { failureText } from "./report.ts";
 
 export async function removeStacks(context: Context, stacks: readonly string[], options: FollowOptions): Promise<void> {

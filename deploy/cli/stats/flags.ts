@@ -1,7 +1,7 @@
 // The flags of `service stats` and `node stats`. The implementation is loaded on use.
 
 import type { Command } from "commander";
-import { TIMESTAMP_EXAMPLES } from "../../../proto/base/moment.ts";
+import { TIMESTAMP_EXAMPLES } from "../../../proto/base/timestamp.ts";
 import { parseDuration } from "../../../proto/base/units.ts";
 import type { Context } from "../context.ts";
 import { FORMAT_HELP, validatedBy } from "../options.ts";

@@ -1,10 +1,10 @@
 // Converts --at, --since, --until and --step to a range of whole minutes.
 
 import { invalid } from "../../../proto/base/errors.ts";
-import { parseTimestamp, printTimestamp } from "../../../proto/base/moment.ts";
+import { parseTimestamp, printTimestamp } from "../../../proto/base/timestamp.ts";
 import { parseDuration } from "../../../proto/base/units.ts";
 import type { FiguresRange } from "../../../proto/gen/figures.ts";
-import { HOUR_MS, MINUTE_MS, stepStart } from "../../../proto/model/figures.ts";
+import { HOUR_MS, MINUTE_MS, stepStart } from "../../../proto/model/monitoring/stats.ts";
 
 export type RangeFlags = Readonly<Partial<Record<"at" | "since" | "until" | "step", string>>>;
 

@@ -4,7 +4,7 @@ import { printBytes, printDecimalBytes } from "../../../proto/base/units.ts";
 import type { Usage } from "../../../proto/gen/figures.ts";
 import type { Columns, Row } from "../format/list.ts";
 import { percent } from "../format/percent.ts";
-import type { StatsEntry } from "./gather.ts";
+import type { StatsEntry } from "./aggregate.ts";
 
 /** The columns after the name, most important first. */
 export const SERVICE_COLUMNS: Columns = [

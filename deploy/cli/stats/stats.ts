@@ -1,13 +1,13 @@
 // `service stats` and `node stats`: shows a live table or past usage.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
-import { printTimestamp } from "../../../proto/base/moment.ts";
-import { OTHER_SERVICES } from "../../../proto/model/figures.ts";
+import { printTimestamp } from "../../../proto/base/timestamp.ts";
+import { OTHER_SERVICES } from "../../../proto/model/monitoring/stats.ts";
 import { type Context, warn, writeAll } from "../context.ts";
 import { type Columns, formatList } from "../format/list.ts";
 import { nodeRef } from "../node/ref.ts";
 import { CLEAR_SCREEN } from "../screen.ts";
-import { type ClusterStats, fetchStats, sortEntries } from "./gather.ts";
+import { type ClusterStats, fetchStats, sortEntries } from "./aggregate.ts";
 import { pollStats } from "./live.ts";
 import { type RangeFlags, rangeOf } from "./range.ts";
 import { NODE_COLUMNS, SERVICE_COLUMNS, nodeRow, serviceRow } from "./rows.ts";

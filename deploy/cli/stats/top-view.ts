@@ -1,11 +1,11 @@
 // Formats `tsswarm top`: nodes and services, busiest first, truncated to the terminal's size. Pure.
 
-import { printTimestamp } from "../../../proto/base/moment.ts";
-import { sanitizeLine } from "../../../proto/base/plain-text.ts";
-import { totalUsage } from "../../../proto/model/figures.ts";
+import { printTimestamp } from "../../../proto/base/timestamp.ts";
+import { sanitizeLine } from "../../../proto/base/sanitize.ts";
+import { totalUsage } from "../../../proto/model/monitoring/stats.ts";
 import { ellipsis } from "../format/ellipsis.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
-import type { StatsEntry, ClusterStats } from "./gather.ts";
+import type { StatsEntry, ClusterStats } from "./aggregate.ts";
 import { NODE_COLUMNS, SERVICE_COLUMNS, nodeRow, serviceRow } from "./rows.ts";
 import { type Sort, SORT_VALUES } from "./sort.ts";
 

@@ -2,7 +2,7 @@
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { type Context, print } from "../context.ts";
-import { retryOnConflict } from "../on-newest.ts";
+import { retryOnConflict } from "../retry-conflict.ts";
 
 type Role = "worker" | "manager";
 

@@ -2,10 +2,10 @@
 
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
-import { decodeTextFile } from "../../../proto/base/saved-text.ts";
+import { decodeTextFile } from "../../../proto/base/text-file.ts";
 import { parseDuration } from "../../../proto/base/units.ts";
 import type { SetRedisRequest } from "../../../proto/gen/redis.ts";
-import { DAY_MS } from "../../../proto/model/archive.ts";
+import { DAY_MS } from "../../../proto/model/redis/sink.ts";
 import type { Context } from "../context.ts";
 import { validatedBy } from "../options.ts";
 import { promptLine } from "../registry/prompt.ts";

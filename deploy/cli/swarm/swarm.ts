@@ -8,7 +8,7 @@ import { type Context, print } from "../context.ts";
 import { helpText, terminalWidth } from "../help.ts";
 import { collect, validatedBy } from "../options.ts";
 import { checkVolumePolicyKnown } from "../volume-policy.ts";
-import { addUnsupportedCommands } from "./absent.ts";
+import { addUnsupportedCommands } from "./unsupported.ts";
 import { joinTokenText, showJoinToken } from "./join-token.ts";
 import { type PoolOptions, addPoolFlags, poolsOf } from "./pools.ts";
 import { addRedisFlags } from "./redis.ts";

@@ -3,9 +3,9 @@
 import { type Command, Option } from "commander";
 import { parseBytes, parseDuration } from "../../../proto/base/units.ts";
 import { ClusterSpec, type VolumePolicy } from "../../../proto/gen/specs.ts";
-import { UNSUPPORTED_SETTINGS } from "./absent.ts";
+import { UNSUPPORTED_SETTINGS } from "./unsupported.ts";
 import { type Context, print, warn } from "../context.ts";
-import { retryOnConflict } from "../on-newest.ts";
+import { retryOnConflict } from "../retry-conflict.ts";
 import { addUnsupportedFlags, validatedBy, parseIntegerFlag } from "../options.ts";
 import { CLUSTER_POLICIES, VOLUME_POLICY_FLAG, checkVolumePolicyKnown, parseVolumePolicy } from "../volume-policy.ts";
 import { type WebhookOptions, addWebhookFlags, changeWebhooks, readWebhooks } from "./webhook-flags.ts";

@@ -3,11 +3,11 @@
 import { X509Certificate, randomBytes } from "node:crypto";
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
-import { asUtf8 } from "../../../proto/base/saved-text.ts";
+import { asUtf8 } from "../../../proto/base/text-file.ts";
 import type { SetWebhookRequest } from "../../../proto/gen/alerts.ts";
-import { ALERT_EVENTS, CA_BYTES_MAX, SECRET_PREFIX, checkWebhook } from "../../../proto/model/webhook.ts";
+import { ALERT_EVENTS, CA_BYTES_MAX, SECRET_PREFIX, checkWebhook } from "../../../proto/model/monitoring/webhook.ts";
 import { type Context, print } from "../context.ts";
-import { readContent } from "../files/content.ts";
+import { readContent } from "../secrets/content.ts";
 import { collect } from "../options.ts";
 import { promptLine } from "../registry/prompt.ts";
 import { linesOf } from "../text.ts";

@@ -5,11 +5,11 @@ import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Webhook } from "../../../proto/gen/alerts.ts";
 import { type FileDetails, FileKind } from "../../../proto/gen/files.ts";
 import type { BackupChunk } from "../../../proto/gen/local.ts";
-import { ENCRYPTED_BACKUP_HEADER } from "../../../proto/model/sealed-backup.ts";
-import { URL_LOST } from "../../../proto/model/webhook.ts";
+import { ENCRYPTED_BACKUP_HEADER } from "../../../proto/model/encrypted-backup.ts";
+import { URL_LOST } from "../../../proto/model/monitoring/webhook.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, warn } from "../context.ts";
-import { readContent } from "../files/content.ts";
+import { readContent } from "../secrets/content.ts";
 import { linesOf } from "../text.ts";
 
 const PASSPHRASE = { what: "passphrase", bytesMax: 65_536 };

@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { humanDuration, printDecimalBytes } from "../../../proto/base/units.ts";
 import type { ContainerUsage, ImageUsage, VolumeUsage } from "../../../proto/gen/local.ts";
-import type { BuildCacheRecord } from "../../docker/responses.ts";
+import type { BuildCacheRecord } from "../../docker/json/responses.ts";
 import { CACHE_COLUMNS, cacheRecords, cacheRow } from "../build/cache.ts";
 import type { Context } from "../context.ts";
 import { ellipsis } from "../format/ellipsis.ts";

@@ -1,12 +1,12 @@
 // `tsswarm events`: prints the daemon's events, one per line.
 
 import type { Command } from "commander";
-import { TIMESTAMP_EXAMPLES, printTimestamp } from "../../../proto/base/moment.ts";
-import { sanitizeLine } from "../../../proto/base/plain-text.ts";
+import { TIMESTAMP_EXAMPLES, printTimestamp } from "../../../proto/base/timestamp.ts";
+import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 import { compileTemplate } from "../../../proto/base/template.ts";
-import type { EventMessage } from "../../docker/responses.ts";
+import type { EventMessage } from "../../docker/json/responses.ts";
 import { type Context, warn, writeAll } from "../context.ts";
-import { type Period, periodQuery } from "../engine/query.ts";
+import { type Period, periodQuery } from "../period.ts";
 import { labelTexts } from "../format/labels.ts";
 import { collectFilter, filtersOf } from "../options.ts";
 

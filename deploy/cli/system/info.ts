@@ -4,12 +4,12 @@ import type { Command } from "commander";
 import { printBytes, printCpus } from "../../../proto/base/units.ts";
 import { type InfoResponse, InfoResponse_LocalNodeState } from "../../../proto/gen/local.ts";
 import type { ClusterSpec } from "../../../proto/gen/specs.ts";
-import { LOCAL_NODE_STATES, hostInfoJson, membershipJson } from "../../docker/info.ts";
+import { LOCAL_NODE_STATES, hostInfoJson, membershipJson } from "../../docker/json/info.ts";
 import { type Context, print, warn } from "../context.ts";
 import { type Section, pretty } from "../format/pretty.ts";
 import { compileTemplate } from "../../../proto/base/template.ts";
 import { redisJson, redisSection } from "./redis.ts";
-import { reachJson, reachSection } from "../past/reach.ts";
+import { reachJson, reachSection } from "../history/coverage.ts";
 import { clusterSettings, settingsJson, settingsSections } from "./settings.ts";
 
 export function addInfo(command: Command, context: Context): void {

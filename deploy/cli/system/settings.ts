@@ -5,7 +5,7 @@ import { isSwarmError } from "../../../proto/base/errors.ts";
 import { printBytes, printDuration } from "../../../proto/base/units.ts";
 import type { ClusterSpec } from "../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
-import { volumePolicyOf } from "../../../proto/model/storage.ts";
+import { volumePolicyOf } from "../../../proto/model/volume/storage.ts";
 import type { Context } from "../context.ts";
 import type { Section } from "../format/pretty.ts";
 

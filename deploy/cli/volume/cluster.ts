@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import { printDecimalBytes } from "../../../proto/base/units.ts";
 import type { ClusterVolume } from "../../../proto/gen/volumes.ts";
-import { VOLUME_DRIVER } from "../../../proto/model/volume.ts";
+import { VOLUME_DRIVER } from "../../../proto/model/volume/volume.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { confirmed } from "../confirm.ts";
 import { type Context, print, warn } from "../context.ts";

@@ -5,7 +5,7 @@ import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { printDecimalBytes } from "../../../proto/base/units.ts";
 import type { Volume } from "../../../proto/gen/local.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
-import { volumeJson } from "../../docker/volume.ts";
+import { volumeJson } from "../../docker/json/volume.ts";
 import { confirmed } from "../confirm.ts";
 import { type Context, print } from "../context.ts";
 import { labelTexts } from "../format/labels.ts";

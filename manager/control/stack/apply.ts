@@ -9,12 +9,12 @@ import {
   StepState,
   isRemoval,
   withoutPayload,
-} from "../../../proto/model/stack.ts";
+} from "../../../proto/model/service/stack.ts";
 import { liveService } from "../../store/lookups.ts";
 import type { WriteTx } from "../../store/tx.ts";
-import { dropFile } from "../files/stored.ts";
-import { addNetwork, dropNetwork } from "../networks.ts";
-import { stepFileKind, writeFile } from "./files.ts";
+import { dropFile } from "../secrets/stored.ts";
+import { addNetwork, dropNetwork } from "../networks/networks.ts";
+import { stepFileKind, writeFile } from "./secrets.ts";
 import { type Writer, withRollbackSpec, writeService } from "./write-service.ts";
 
 /** Writes the object and marks the step as started or done. Throws the same errors as the API. */

@@ -8,7 +8,7 @@ import {
   type NormalizedDeployment,
   hasEnded,
   withMeta,
-} from "../../../proto/model/stack.ts";
+} from "../../../proto/model/service/stack.ts";
 import type { ReadTx } from "../../store/tx.ts";
 
 /** The timeout of a deploy without rolling updates, and the minimum timeout of any rollback or removal. */

@@ -3,14 +3,14 @@
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import type { NormalizedFileVersion } from "../../../proto/model/objects.ts";
-import { type NormalizedStep, type NormalizedDeployment, stepTitle } from "../../../proto/model/stack.ts";
+import { type NormalizedStep, type NormalizedDeployment, stepTitle } from "../../../proto/model/service/stack.ts";
 import type { Kind, Objects } from "../../store/kinds.ts";
 import { Tables } from "../../store/tables.ts";
 import { Transactions } from "../../store/transaction.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { applyStep } from "./apply.ts";
 import { newStep } from "./deployments.ts";
-import { stagedContent } from "./files.ts";
+import { stagedContent } from "./secrets.ts";
 
 export interface DraftStep {
   readonly step: NormalizedStep;

@@ -1,6 +1,6 @@
 // Finds the objects of a stack by its label, whether a deployment or `docker stack deploy` created them.
 
-import { STACK_LABEL, StepKind } from "../../../proto/model/stack.ts";
+import { STACK_LABEL, StepKind } from "../../../proto/model/service/stack.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { compareText } from "../text.ts";
 

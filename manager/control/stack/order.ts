@@ -3,8 +3,8 @@
 import type { ImageVolumes } from "../../../proto/gen/specs.ts";
 import { StackDependency_Condition, type StackService } from "../../../proto/gen/stacks.ts";
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
-import { isJob, scheduleOf } from "../../../proto/model/service-mode.ts";
-import { fieldError } from "../validate.ts";
+import { isJob, scheduleOf } from "../../../proto/model/service/mode.ts";
+import { fieldError } from "../validate/fields.ts";
 
 export interface OrderedService {
   readonly spec: NormalizedServiceSpec;

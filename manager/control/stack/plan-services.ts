@@ -3,22 +3,22 @@
 
 import { Mount_Type } from "../../../proto/gen/specs.ts";
 import type { StackService } from "../../../proto/gen/stacks.ts";
-import { fileReferences } from "../../../proto/model/files.ts";
+import { fileReferences } from "../../../proto/model/secrets/files.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
-import { isIngressPort, printPort } from "../../../proto/model/port.ts";
-import { completionsOf, isJob } from "../../../proto/model/service-mode.ts";
-import { Action, StepKind } from "../../../proto/model/stack.ts";
+import { isIngressPort, printPort } from "../../../proto/model/network/port.ts";
+import { completionsOf, isJob } from "../../../proto/model/service/mode.ts";
+import { Action, StepKind } from "../../../proto/model/service/stack.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
 import { equalValues } from "../equal.ts";
-import { mapReferences } from "../files/references.ts";
-import { serviceWithCounts } from "../service-counts.ts";
+import { mapReferences } from "../secrets/references.ts";
+import { serviceWithCounts } from "../services/counts.ts";
 import { compareText } from "../text.ts";
-import { warningsOf } from "../services.ts";
+import { warningsOf } from "../services/services.ts";
 import type { Draft } from "./draft.ts";
 import { belongsTo } from "./members.ts";
 import { sortByDependencies, runsOnce } from "./order.ts";
 import { type ServiceChange, changeOf, differencesOf } from "./service-change.ts";
-import { resolveReferences } from "../service-references.ts";
+import { resolveReferences } from "../services/references.ts";
 
 const kind = StepKind.SERVICE;
 

@@ -4,15 +4,15 @@
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { NetworkSpec } from "../../../proto/gen/specs.ts";
 import type { StackFile, StackSpec } from "../../../proto/gen/stacks.ts";
-import { OVERLAY_DRIVER } from "../../../proto/model/network-driver.ts";
-import { Action, StepKind, stepTitle } from "../../../proto/model/stack.ts";
+import { OVERLAY_DRIVER } from "../../../proto/model/network/driver.ts";
+import { Action, StepKind, stepTitle } from "../../../proto/model/service/stack.ts";
 import { equalValues } from "../equal.ts";
-import { hasSameContent } from "../files/stored.ts";
-import { validateFile } from "../files/validate.ts";
-import { validateNetworkSpec } from "../validate-network.ts";
-import { checkUnique, fieldError } from "../validate.ts";
+import { hasSameContent } from "../secrets/stored.ts";
+import { validateFile } from "../secrets/validate.ts";
+import { validateNetworkSpec } from "../validate/network.ts";
+import { checkUnique, fieldError } from "../validate/fields.ts";
 import type { Draft } from "./draft.ts";
-import { stepFileKind } from "./files.ts";
+import { stepFileKind } from "./secrets.ts";
 import { belongsTo, labelled, ownerText } from "./members.ts";
 import { addServiceWarnings, planServices } from "./plan-services.ts";
 

@@ -2,28 +2,28 @@
 
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
-import { FILE_KIND_NAMES } from "../../../proto/model/files.ts";
+import { FILE_KIND_NAMES } from "../../../proto/model/secrets/files.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
-import { imageWithDigest } from "../../../proto/model/service-image.ts";
-import { modeOf } from "../../../proto/model/service-mode.ts";
-import { specDifferences } from "../../../proto/model/spec-diff.ts";
-import { Action } from "../../../proto/model/stack.ts";
-import { wantsToRun } from "../../../proto/model/task-state.ts";
-import { isPaused, isUpdateInProgress } from "../../../proto/model/update-plan.ts";
-import { mergeVolumePolicy } from "../../../proto/model/volume-policy.ts";
+import { imageWithDigest } from "../../../proto/model/image/service-image.ts";
+import { modeOf } from "../../../proto/model/service/mode.ts";
+import { specDifferences } from "../../../proto/model/service/spec-diff.ts";
+import { Action } from "../../../proto/model/service/stack.ts";
+import { wantsToRun } from "../../../proto/model/task/state.ts";
+import { isPaused, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
+import { mergeVolumePolicy } from "../../../proto/model/volume/policy.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { equalValues } from "../equal.ts";
-import { findNetwork } from "../networks.ts";
-import { withEffectiveDigest } from "../service-image.ts";
-import { withNetworkNames } from "../service-networks.ts";
-import { checkImageVolumes } from "../storage-warnings.ts";
-import { validateServiceSpec } from "../validate-service.ts";
-import { fieldError } from "../validate.ts";
+import { findNetwork } from "../networks/networks.ts";
+import { withEffectiveDigest } from "../services/image.ts";
+import { withNetworkNames } from "../services/networks.ts";
+import { checkImageVolumes } from "../services/storage-warnings.ts";
+import { validateServiceSpec } from "../validate/service.ts";
+import { fieldError } from "../validate/fields.ts";
 import type { Draft } from "./draft.ts";
 import { belongsTo, labelled, ownerText } from "./members.ts";
 import type { OrderedService } from "./order.ts";
-import { resolveReferences } from "../service-references.ts";
+import { resolveReferences } from "../services/references.ts";
 
 export interface ServiceChange extends OrderedService {
   readonly action: Action;

@@ -12,19 +12,19 @@ import {
 } from "../../../proto/gen/stacks.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { normalizeServiceSpec } from "../../../proto/model/objects.ts";
-import { replicasOf } from "../../../proto/model/service-mode.ts";
-import { Action, DeploymentState, hasEnded } from "../../../proto/model/stack.ts";
-import { updatePlanOf } from "../../../proto/model/update-plan.ts";
+import { replicasOf } from "../../../proto/model/service/mode.ts";
+import { Action, DeploymentState, hasEnded } from "../../../proto/model/service/stack.ts";
+import { updatePlanOf } from "../../../proto/model/service/update-plan.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { batchesOf } from "../../../proto/rpc/pages.ts";
 import { receiveStack } from "../../../proto/rpc/stack-messages.ts";
-import { isNotApplied } from "../../store/not-taken.ts";
+import { isNotApplied } from "../../store/not-applied.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { authorOf } from "../author.ts";
-import { checkedCredentials } from "../service-logins.ts";
-import type { ServiceDeps } from "../services.ts";
-import { checkName } from "../validate-names.ts";
-import { checkNumber, checkText } from "../validate.ts";
+import { checkedCredentials } from "../services/credentials.ts";
+import type { ServiceDeps } from "../services/services.ts";
+import { checkName } from "../validate/names.ts";
+import { checkNumber, checkText } from "../validate/fields.ts";
 import {
   CANCELLED_BY,
   IS_REMOVING,

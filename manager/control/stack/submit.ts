@@ -3,7 +3,7 @@
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { Deployment } from "../../../proto/gen/stacks.ts";
-import { DeploymentState, type NormalizedDeployment, withMeta } from "../../../proto/model/stack.ts";
+import { DeploymentState, type NormalizedDeployment, withMeta } from "../../../proto/model/service/stack.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { withDeploymentState, newestDeployment } from "./deployments.ts";

@@ -7,12 +7,12 @@ import {
   type NormalizedDeployment,
   hasEnded,
   withoutPayload,
-} from "../../../proto/model/stack.ts";
+} from "../../../proto/model/service/stack.ts";
 import { childSignal } from "../../../proto/base/abort.ts";
 import { batchesOf } from "../../../proto/rpc/pages.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { committedChanges } from "../changes.ts";
+import { committedChanges } from "../streams/changes.ts";
 import { deploymentOf, stepsOf } from "./deployments.ts";
 
 export function findDeployment(view: ReadTx, request: StackRequest): NormalizedDeployment {

@@ -10,22 +10,27 @@ import {
   normalizeService,
   normalizeServiceSpec,
 } from "../../../proto/model/objects.ts";
-import { isIngressPort, printPort } from "../../../proto/model/port.ts";
-import { isJob, scheduleOf } from "../../../proto/model/service-mode.ts";
-import { Action, type NormalizedStep, StepState, type NormalizedDeployment } from "../../../proto/model/stack.ts";
-import { isPaused } from "../../../proto/model/update-plan.ts";
+import { isIngressPort, printPort } from "../../../proto/model/network/port.ts";
+import { isJob, scheduleOf } from "../../../proto/model/service/mode.ts";
+import {
+  Action,
+  type NormalizedStep,
+  StepState,
+  type NormalizedDeployment,
+} from "../../../proto/model/service/stack.ts";
+import { isPaused } from "../../../proto/model/service/update-plan.ts";
 import { liveService, liveServiceNamed } from "../../store/lookups.ts";
 import { addRevision } from "../../store/revisions.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { equalValues } from "../equal.ts";
-import { checkHostSysctls } from "../host-sysctls.ts";
-import { serviceWithCounts } from "../service-counts.ts";
-import { checkConflicts } from "../service-networks.ts";
-import { resolveReferences } from "../service-references.ts";
-import { resumed } from "../steer-update.ts";
-import { lastWorkingSpec } from "../last-working.ts";
-import { whyNoRollback } from "../rollback-checks.ts";
-import { withEarlierSpec, withSpec } from "../update-service.ts";
+import { checkHostSysctls } from "../validate/host-sysctls.ts";
+import { serviceWithCounts } from "../services/counts.ts";
+import { checkConflicts } from "../services/networks.ts";
+import { resolveReferences } from "../services/references.ts";
+import { resumed } from "../services/steer-update.ts";
+import { lastWorkingSpec } from "../services/last-working.ts";
+import { whyNoRollback } from "../services/rollback-checks.ts";
+import { withEarlierSpec, withSpec } from "../services/update-service.ts";
 
 export interface Writer {
   readonly tx: WriteTx;

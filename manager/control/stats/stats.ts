@@ -2,17 +2,17 @@
 
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { StatsMessage, type StatsRequest } from "../../../proto/gen/figures.ts";
-import { MINUTE_MS, STEPS_MAX } from "../../../proto/model/figures.ts";
+import { MINUTE_MS, STEPS_MAX } from "../../../proto/model/monitoring/stats.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { Store } from "../../store/store.ts";
-import { queryEach } from "../ask-nodes.ts";
-import { findNode } from "../nodes.ts";
-import { findService } from "../services.ts";
-import { fieldError } from "../validate.ts";
-import { RedisReadLimiter, redisStatsNodes } from "./archived.ts";
-import { type NodeStatsDeps, type Source, statsOf } from "./of-node.ts";
+import { queryEach } from "../nodes/query-nodes.ts";
+import { findNode } from "../nodes/nodes.ts";
+import { findService } from "../services/services.ts";
+import { fieldError } from "../validate/fields.ts";
+import { RedisReadLimiter, redisStatsNodes } from "./redis.ts";
+import { type NodeStatsDeps, type Source, statsOf } from "./node-stats.ts";
 
 export interface StatsDeps extends NodeStatsDeps {
   readonly store: Store;

@@ -5,13 +5,13 @@ import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { ForgetVolumeRequest, VolumeHomeResponse } from "../../../proto/gen/volumes.ts";
 import { VOLUME_HOMES } from "../../../proto/model/features.ts";
 import type { NormalizedTask, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
-import { taskName } from "../../../proto/model/task-name.ts";
-import { isTerminal } from "../../../proto/model/task-state.ts";
-import { checkVolumeName } from "../../../proto/model/volume.ts";
+import { taskName } from "../../../proto/model/task/name.ts";
+import { isTerminal } from "../../../proto/model/task/state.ts";
+import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { isHome, putCopies, withoutHome } from "../../volumes/copies.ts";
 import { hasStarted, usesOf } from "../../volumes/uses.ts";
-import { findNode } from "../nodes.ts";
+import { findNode } from "../nodes/nodes.ts";
 import { resolve } from "../resolve.ts";
 import { reportsVolumes } from "./use.ts";
 

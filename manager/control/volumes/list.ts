@@ -12,13 +12,13 @@ import {
 import { byBoolean, byPattern, compileFilters, oneOf, filterValues } from "../../../proto/model/filters.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
-import { VOLUMES_MAX, VOLUME_DRIVER } from "../../../proto/model/volume.ts";
+import { VOLUMES_MAX, VOLUME_DRIVER } from "../../../proto/model/volume/volume.ts";
 import { paginate, yieldBetweenPages } from "../../../proto/rpc/pages.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { copyOn, isHome } from "../../volumes/copies.ts";
 import { VolumeNames } from "../../volumes/names.ts";
-import { type NodeQueryDeps, queryEach, queryNode } from "../ask-nodes.ts";
+import { type NodeQueryDeps, queryEach, queryNode } from "../nodes/query-nodes.ts";
 import { compareText } from "../text.ts";
 import { reportsVolumes } from "./use.ts";
 

@@ -7,13 +7,13 @@ import { VOLUME_HOMES } from "../../../proto/model/features.ts";
 import { levelOfVersion } from "../../../proto/model/levels.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
-import { checkVolumeName } from "../../../proto/model/volume.ts";
+import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { copyOn, putCopies, withHome } from "../../volumes/copies.ts";
 import { VolumeNames } from "../../volumes/names.ts";
 import { homedMounts } from "../../volumes/uses.ts";
-import { findNode } from "../nodes.ts";
-import { findService } from "../services.ts";
+import { findNode } from "../nodes/nodes.ts";
+import { findService } from "../services/services.ts";
 
 export function reportsVolumes({ description }: NormalizedNode): boolean {
   return levelOfVersion(description.engineVersion) >= VOLUME_HOMES.level;

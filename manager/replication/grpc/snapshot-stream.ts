@@ -5,7 +5,7 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import { childSignal } from "../../../proto/base/abort.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { RaftService, type RaftSnapshotChunk } from "../../../proto/gen/raft.ts";
-import { createClient } from "../../../proto/rpc/call.ts";
+import { createClient } from "../../../proto/rpc/client.ts";
 import type { RpcChannel } from "../../../proto/rpc/channel.ts";
 import type { IncomingSnapshot, OutgoingSnapshot } from "../transport.ts";
 import { messageFromWire, messageToWire } from "./raft-wire.ts";

@@ -8,8 +8,8 @@ import { BIN_DIR, daemonPid, powerOff, startDaemon } from "../../../deploy/lab/p
 import { labDown, labUp } from "../../../deploy/lab/up-down.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import { ControlService } from "../../../proto/gen/control.ts";
-import { TaskState } from "../../../proto/model/task-state.ts";
-import { createClient } from "../../../proto/rpc/call.ts";
+import { TaskState } from "../../../proto/model/task/state.ts";
+import { createClient } from "../../../proto/rpc/client.ts";
 import { type RpcChannel, unixChannel } from "../../../proto/rpc/channel.ts";
 import type { Client } from "../../../proto/rpc/methods.ts";
 import { ClusterView, untilView } from "../../cluster/support/cluster-view.ts";

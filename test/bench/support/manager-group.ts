@@ -6,7 +6,7 @@ import { systemClock } from "../../../proto/base/clock.ts";
 import { ControlService } from "../../../proto/gen/control.ts";
 import { ManagerStatus_Reachability } from "../../../proto/gen/objects.ts";
 import { ServiceSpec, TaskSpec } from "../../../proto/gen/specs.ts";
-import { createClient } from "../../../proto/rpc/call.ts";
+import { createClient } from "../../../proto/rpc/client.ts";
 import { type RpcChannel, unixChannel } from "../../../proto/rpc/channel.ts";
 import type { Client } from "../../../proto/rpc/methods.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";

@@ -7,10 +7,10 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-import { spinUntil } from "../../support/eventually.ts";
+import { spinUntil } from "../../support/spin-until.ts";
 import { type LabNode, type LabTask, MeshLab, TARGET_PORT, inside } from "../../container/support/mesh-lab.ts";
 import type { BenchRow } from "../main.ts";
-import { median, rounded } from "./figures.ts";
+import { median, rounded } from "./statistics.ts";
 
 const ROUNDS = 15;
 const SECONDS = 1;

@@ -4,14 +4,14 @@ import { randomFillSync } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { writeTar } from "../../../deploy/demo-image/tar-writer.ts";
-import { TaskState } from "../../../proto/model/task-state.ts";
+import { writeTar } from "../../../deploy/packaging/demo-image/tar-writer.ts";
+import { TaskState } from "../../../proto/model/task/state.ts";
 import { startLabRegistry } from "../../cluster/support/lab-registry.ts";
 import { sampleImage } from "../../support/registry/sample-image.ts";
 import { timesSent } from "../../support/registry/times-sent.ts";
 import type { BenchRow } from "../main.ts";
 import { BenchLab } from "./bench-lab.ts";
-import { median } from "./figures.ts";
+import { median } from "./statistics.ts";
 
 const WORKERS = 4;
 const RUNS = 3;

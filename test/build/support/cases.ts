@@ -1,5 +1,5 @@
 // The conformance cases of builds as tests: each is built, and its status, configuration and files are compared with what Docker's
-// classic builder made of it, or with what wanted.ts says instead.
+// classic builder made of it, or with what expected-differences.ts says instead.
 
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, readdirSync, statSync } from "node:fs";
@@ -12,7 +12,7 @@ import type { TarMember } from "../../../proto/base/tar-blocks.ts";
 import { conformanceFiles } from "../../raft/support/conformance.ts";
 import { filesOf, listing } from "./image-files.ts";
 import { BASE, type BuildNode, type Built, contextOf } from "./node.ts";
-import { WANTED } from "./wanted.ts";
+import { WANTED } from "./expected-differences.ts";
 
 const MTIME_S = 1_600_000_000;
 

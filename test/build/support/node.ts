@@ -14,8 +14,8 @@ import {
   ImageStore,
   openBuilder,
 } from "../../../agent/index.ts";
-import { DEFAULT_PATH } from "../../../agent/container/spec-process.ts";
-import { writeTar } from "../../../deploy/demo-image/tar-writer.ts";
+import { DEFAULT_PATH } from "../../../agent/container/spec/process.ts";
+import { writeTar } from "../../../deploy/packaging/demo-image/tar-writer.ts";
 import { openCgroups } from "../../../native/index.ts";
 import { systemClock as clock } from "../../../proto/base/clock.ts";
 import { HOST_ARCHITECTURE } from "../../../proto/base/host-architecture.ts";

@@ -1,7 +1,7 @@
 // The recorded commands for one machine, in an order in which each finds what it needs, with what was done unrecorded between them.
 
 import { readFileSync } from "node:fs";
-import { writeTar } from "../../../deploy/demo-image/tar-writer.ts";
+import { writeTar } from "../../../deploy/packaging/demo-image/tar-writer.ts";
 import type { Player } from "./player.ts";
 
 /** The files of the image that the recordings call busybox. */

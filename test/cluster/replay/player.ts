@@ -6,7 +6,7 @@ import type { ApiClient } from "../../support/api-client.ts";
 import { differences } from "./compare.ts";
 import { Names } from "./names.ts";
 import { type Exchange, callOf } from "./recordings.ts";
-import { isLeftOut, isWanted } from "./wanted.ts";
+import { isLeftOut, isWanted } from "./expected-differences.ts";
 import { type LiveAnswer, send } from "./wire.ts";
 
 interface PlayOptions {

@@ -3,9 +3,9 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { ManagerStatus_Reachability, NodeStatus_State } from "../../../proto/gen/objects.ts";
-import { TaskState } from "../../../proto/model/task-state.ts";
+import { TaskState } from "../../../proto/model/task/state.ts";
 import type { ApiClient } from "../../support/api-client.ts";
-import { bound } from "../support/bound.ts";
+import { bound } from "../support/timeouts.ts";
 import type { TestLab } from "../support/test-lab.ts";
 import { busyboxFiles } from "./machine-script.ts";
 import type { Player } from "./player.ts";

@@ -4,7 +4,7 @@ import { untilUp } from "../../../deploy/lab/cluster.ts";
 import { type LabNode, saveLab } from "../../../deploy/lab/lab.ts";
 import { connectNode } from "../../../deploy/lab/network.ts";
 import { startDaemon } from "../../../deploy/lab/process.ts";
-import { bound } from "./bound.ts";
+import { bound } from "./timeouts.ts";
 import type { TestLab } from "./test-lab.ts";
 
 /** Its daemon runs and belongs to nothing. It is taken down with the lab. */

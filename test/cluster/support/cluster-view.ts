@@ -11,9 +11,9 @@ import {
   normalizeService,
   normalizeTask,
 } from "../../../proto/model/objects.ts";
-import { TaskState, taskStateName, wantsToRun } from "../../../proto/model/task-state.ts";
+import { TaskState, taskStateName, wantsToRun } from "../../../proto/model/task/state.ts";
 import type { Client } from "../../../proto/rpc/methods.ts";
-import { BOUND_MS, bound } from "./bound.ts";
+import { BOUND_MS, bound } from "./timeouts.ts";
 
 const RECONNECT_MS = 50;
 

@@ -1,7 +1,7 @@
 // Stand-ins for the public images that docs/examples uses, built from Debian's programs. They have the paths, users and variables
 // that the examples rely on.
 
-import { type TarMember, writeTar } from "../../../deploy/demo-image/tar-writer.ts";
+import { type TarMember, writeTar } from "../../../deploy/packaging/demo-image/tar-writer.ts";
 import { accountFiles, file, programFiles, unpackedDir } from "../../stateful/support/debian-image.ts";
 import { DATA_DIR, IMAGE_CHANGES, SERVER_PATHS } from "../../stateful/support/postgres-image.ts";
 

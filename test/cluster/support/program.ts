@@ -1,7 +1,7 @@
 // Programs that tests run to their end, with what they printed.
 
 import { spawn } from "node:child_process";
-import { BOUND_MS } from "./bound.ts";
+import { BOUND_MS } from "./timeouts.ts";
 
 export interface Ran {
   readonly code: number;

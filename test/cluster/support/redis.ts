@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { REDIS_IMAGE, importRedis } from "../../support/redis-image.ts";
-import { eventually } from "./bound.ts";
-import type { LoneMachine } from "./lone-machine.ts";
+import { eventually } from "./timeouts.ts";
+import type { LoneMachine } from "./standalone-node.ts";
 
 export const REDIS_PASSWORD = "open-sesame";
 

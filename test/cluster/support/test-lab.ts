@@ -15,11 +15,11 @@ import { systemClock } from "../../../proto/base/clock.ts";
 import { ControlService } from "../../../proto/gen/control.ts";
 import { LocalService } from "../../../proto/gen/local.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
-import { TaskState } from "../../../proto/model/task-state.ts";
-import { createClient } from "../../../proto/rpc/call.ts";
+import { TaskState } from "../../../proto/model/task/state.ts";
+import { createClient } from "../../../proto/rpc/client.ts";
 import { type RpcChannel, unixChannel } from "../../../proto/rpc/channel.ts";
 import type { Client } from "../../../proto/rpc/methods.ts";
-import { bound, eventually } from "./bound.ts";
+import { bound, eventually } from "./timeouts.ts";
 import { type ClusterView, untilView } from "./cluster-view.ts";
 import { type Ran, type RunOptions, runProgram } from "./program.ts";
 

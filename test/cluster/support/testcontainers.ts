@@ -4,7 +4,7 @@
 import { execFileSync } from "node:child_process";
 import { labNodePaths, switchNamespace } from "../../../deploy/lab/lab.ts";
 import { ApiClient } from "../../support/api-client.ts";
-import { type LoneMachine, openLoneMachine } from "./lone-machine.ts";
+import { type LoneMachine, openLoneMachine } from "./standalone-node.ts";
 import { type TestLabOptions, openTestLab } from "./test-lab.ts";
 
 const MOVED = "TSSWARM_TEST_MOVED";

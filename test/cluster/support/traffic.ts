@@ -7,10 +7,10 @@ import type { Readable, Writable } from "node:stream";
 import { fileURLToPath } from "node:url";
 import { labNodePaths } from "../../../deploy/lab/lab.ts";
 import { isCurrentVersion } from "../../../manager/placement/task-version.ts";
-import { replicasOf } from "../../../proto/model/service-mode.ts";
-import { TaskState, isTerminal } from "../../../proto/model/task-state.ts";
-import { isPaused, isUpdateInProgress } from "../../../proto/model/update-plan.ts";
-import { eventually } from "./bound.ts";
+import { replicasOf } from "../../../proto/model/service/mode.ts";
+import { TaskState, isTerminal } from "../../../proto/model/task/state.ts";
+import { isPaused, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
+import { eventually } from "./timeouts.ts";
 import type { TestLab } from "./test-lab.ts";
 import type { Outcome } from "./traffic-worker.ts";
 

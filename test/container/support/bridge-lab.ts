@@ -11,7 +11,7 @@ import type { TestContext } from "node:test";
 import { DefaultBridge } from "../../../agent/index.ts";
 import { type Logger, createLogger } from "../../../proto/base/log.ts";
 import { PortConfig, PortConfig_Protocol, PortConfig_PublishMode } from "../../../proto/gen/specs.ts";
-import { spinUntil } from "../../support/eventually.ts";
+import { spinUntil } from "../../support/spin-until.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 import { Peer } from "./network-peer.ts";
 

@@ -1,7 +1,7 @@
 // The images that are on their way when a store is killed: the same in the program that dies and in the test.
 
 import type { Descriptor } from "../../../agent/index.ts";
-import { writeTar } from "../../../deploy/demo-image/tar-writer.ts";
+import { writeTar } from "../../../deploy/packaging/demo-image/tar-writer.ts";
 import { FakeOrigin } from "../../support/fake-origin.ts";
 import { dockerArchive } from "./image-recipes.ts";
 

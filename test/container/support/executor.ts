@@ -1,11 +1,11 @@
 // What makes tasks on a test's ground: the real runtime, one image, and no network, which has tests of its own.
 
 import { join } from "node:path";
-import { CapsuleStore } from "../../../agent/task/capsules.ts";
-import { createPreparer } from "../../../agent/container/compose.ts";
+import { CapsuleStore } from "../../../agent/task/capsule-store.ts";
+import { createPreparer } from "../../../agent/container/prepare.ts";
 import { ContainerExecutor } from "../../../agent/task/executor.ts";
-import type { ContainerImage, ContainerNetwork } from "../../../agent/container/parts.ts";
-import type { TaskDeps } from "../../../agent/task/parts.ts";
+import type { ContainerImage, ContainerNetwork } from "../../../agent/container/deps.ts";
+import type { TaskDeps } from "../../../agent/task/deps.ts";
 import { openContainerRuntime } from "../../../native/index.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import { silentLogger } from "../../../proto/base/log.ts";

@@ -11,7 +11,7 @@ import { type ErrorCode, isSwarmError } from "../../../proto/base/errors.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { systemRandom } from "../../../proto/base/random.ts";
 import type { ImageProgress } from "../../../proto/gen/local.ts";
-import { parseImageReference } from "../../../proto/model/image-reference.ts";
+import { parseImageReference } from "../../../proto/model/image/reference.ts";
 
 export const signal: AbortSignal = new AbortController().signal;
 const folders: string[] = [];

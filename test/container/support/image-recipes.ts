@@ -1,7 +1,7 @@
 // Image archives of a few bytes, as `docker save` writes them.
 
 import { createHash } from "node:crypto";
-import { writeTar, type TarMember } from "../../../deploy/demo-image/tar-writer.ts";
+import { writeTar, type TarMember } from "../../../deploy/packaging/demo-image/tar-writer.ts";
 
 export function hex(bytes: Uint8Array): string {
   return createHash("sha256").update(bytes).digest("hex");

@@ -3,11 +3,11 @@
 
 import { type NetworkJob, NetworkWorker } from "../../../native/index.ts";
 import { Mesh } from "../../../agent/index.ts";
-import type { NetworkTable, TableChanges } from "../../../agent/network/part.ts";
+import type { NetworkTable, TableChanges } from "../../../agent/network/component.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import { createLogger } from "../../../proto/base/log.ts";
 import type { EndpointEntry, NetworkEntry, NodeEntry, ServiceEntry } from "../../../proto/gen/networks.ts";
-import { reservedPorts } from "../../../proto/model/own-ports.ts";
+import { reservedPorts } from "../../../proto/model/network/reserved-ports.ts";
 import { answerCalls } from "./remote.ts";
 
 export interface MeshRows {

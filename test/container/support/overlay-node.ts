@@ -3,7 +3,7 @@
 
 import { NetworkWorker } from "../../../native/index.ts";
 import { DirectNetworks, Macvlans, Overlay, VirtualAddresses } from "../../../agent/index.ts";
-import type { NetworkComponent, NetworkTable, TableChanges } from "../../../agent/network/part.ts";
+import type { NetworkComponent, NetworkTable, TableChanges } from "../../../agent/network/component.ts";
 import type { MeshAttach, MeshNodeStart, MeshRows } from "./mesh-node.ts";
 import { answerCalls } from "./remote.ts";
 

@@ -6,10 +6,10 @@ import { daemonPid, startDaemon } from "../../../deploy/lab/process.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import { ManagerStatus_Reachability } from "../../../proto/gen/objects.ts";
 import { ControlService } from "../../../proto/gen/control.ts";
-import { createClient } from "../../../proto/rpc/call.ts";
+import { createClient } from "../../../proto/rpc/client.ts";
 import { unixChannel } from "../../../proto/rpc/channel.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
-import { eventually } from "../../cluster/support/bound.ts";
+import { eventually } from "../../cluster/support/timeouts.ts";
 import { type TestLab, openTestLab } from "../../cluster/support/test-lab.ts";
 import { type Counts, Workload } from "./workload.ts";
 

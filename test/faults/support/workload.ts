@@ -7,7 +7,7 @@ import { isSwarmError } from "../../../proto/base/errors.ts";
 import { ControlService } from "../../../proto/gen/control.ts";
 import type { Service } from "../../../proto/gen/objects.ts";
 import { ServiceSpec, TaskSpec } from "../../../proto/gen/specs.ts";
-import { createClient } from "../../../proto/rpc/call.ts";
+import { createClient } from "../../../proto/rpc/client.ts";
 import { type RpcChannel, unixChannel } from "../../../proto/rpc/channel.ts";
 import type { Client } from "../../../proto/rpc/methods.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";

@@ -1,5 +1,5 @@
 // A change of every field of a service's specification, in the order in which one service gets them. Each builds on those before it.
-// test/unit/manager/spec-changes.test.ts compares this list with proto/specs.proto.
+// test/unit/manager/control/spec-changes.test.ts compares this list with proto/specs.proto.
 
 import {
   DisconnectPolicy_Action,

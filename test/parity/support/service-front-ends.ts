@@ -3,14 +3,14 @@
 
 import { Readable } from "node:stream";
 import { stringify } from "yaml";
-import { Fields } from "../../../deploy/docker/fields.ts";
-import type { Json } from "../../../deploy/docker/json.ts";
-import { mergeJson } from "../../../deploy/docker/swarm/api-json.ts";
-import type { BufferedResponse } from "../../../deploy/engine-api/http/answer.ts";
-import { Query } from "../../../deploy/engine-api/http/query.ts";
-import type { ApiRequest } from "../../../deploy/engine-api/http/request.ts";
-import type { Backend } from "../../../deploy/engine-api/route.ts";
-import { SERVICE_ROUTES } from "../../../deploy/engine-api/swarm/services.ts";
+import { Fields } from "../../../deploy/docker/json/fields.ts";
+import type { Json } from "../../../deploy/docker/json/value.ts";
+import { mergeJson } from "../../../deploy/docker/json/swarm/api-json.ts";
+import type { BufferedResponse } from "../../../deploy/daemon/http/server/response.ts";
+import { Query } from "../../../deploy/daemon/http/server/query.ts";
+import type { ApiRequest } from "../../../deploy/daemon/http/server/request.ts";
+import type { Backend } from "../../../deploy/daemon/http/route.ts";
+import { SERVICE_ROUTES } from "../../../deploy/daemon/http/swarm/services.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { FileKind } from "../../../proto/gen/files.ts";

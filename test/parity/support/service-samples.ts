@@ -1,7 +1,7 @@
 // One sample for each row of the field table (proto/fields) that several front ends have. Flags and keys are written out here on purpose,
 // so that a wrong name in the table fails a test.
 
-import type { Json } from "../../../deploy/docker/json.ts";
+import type { Json } from "../../../deploy/docker/json/value.ts";
 import type { Requests } from "./service-front-ends.ts";
 
 export interface Sample {

@@ -4,14 +4,14 @@
 import type { ReadTx } from "../../../manager/store/tx.ts";
 import { NodeStatus_State, UpdateStatus_State } from "../../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
-import { versionId } from "../../../proto/model/files.ts";
+import { versionId } from "../../../proto/model/secrets/files.ts";
 import type {
   NormalizedNode,
   NormalizedService,
   NormalizedTask,
   NormalizedTaskSpec,
 } from "../../../proto/model/objects.ts";
-import { TaskState, wantsToRun } from "../../../proto/model/task-state.ts";
+import { TaskState, wantsToRun } from "../../../proto/model/task/state.ts";
 import type { Containers, Moment } from "./containers.ts";
 import type { Situation } from "./situations.ts";
 import { isGood, releaseOf } from "./specs.ts";

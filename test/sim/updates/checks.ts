@@ -3,8 +3,8 @@
 import type { ReadTx } from "../../../manager/store/tx.ts";
 import { UpdateStatus_State } from "../../../proto/gen/objects.ts";
 import type { NormalizedTaskSpec } from "../../../proto/model/objects.ts";
-import { replicasOf } from "../../../proto/model/service-mode.ts";
-import { isUpdateInProgress } from "../../../proto/model/update-plan.ts";
+import { replicasOf } from "../../../proto/model/service/mode.ts";
+import { isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
 import { type Canaries, checkCanary } from "./canary-checks.ts";
 import type { Change, Snapshot } from "./change.ts";
 import type { Containers, Moment } from "./containers.ts";

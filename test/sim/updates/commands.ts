@@ -1,21 +1,21 @@
 // The commands that users send to services with `--updates`, through the functions behind the API. A command often goes to the service
 // of the command before, so that it meets an update in progress.
 
-import { type ServiceDeps, createService, findService } from "../../../manager/control/services.ts";
-import { steerUpdate } from "../../../manager/control/steer-update.ts";
-import { updateService } from "../../../manager/control/update-service.ts";
+import { type ServiceDeps, createService, findService } from "../../../manager/control/services/services.ts";
+import { steerUpdate } from "../../../manager/control/services/steer-update.ts";
+import { updateService } from "../../../manager/control/services/update-service.ts";
 import type { Store } from "../../../manager/store/store.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { SteerUpdateRequest_Action as Steer, type UpdateServiceRequest } from "../../../proto/gen/control.ts";
 import { UpdateConfig_Order } from "../../../proto/gen/specs.ts";
 import { StackService, StackSpec } from "../../../proto/gen/stacks.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
-import { isPaused, isUpdateInProgress } from "../../../proto/model/update-plan.ts";
+import { isPaused, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { stackMessages } from "../../../proto/rpc/stack-messages.ts";
 import { LOCAL } from "../../support/network-control.ts";
 import type { Running } from "../machine.ts";
-import { tolerating } from "../people.ts";
+import { tolerating } from "../users.ts";
 import type { UpdateChecks } from "./checks.ts";
 import { createResources, removeResource, resourcesOf, rotateSecret } from "./resources.ts";
 import { IN_STACK, SERVICES, STACK, drawKind, firstSpec, isGood, isOnePerNode, pick, withRelease } from "./specs.ts";

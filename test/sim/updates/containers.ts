@@ -1,7 +1,7 @@
 // What the workers of `--updates` really ran, and for how long. Agents write here before a manager hears of it.
 
 import type { Task } from "../../../proto/gen/objects.ts";
-import { TaskState, isTerminal } from "../../../proto/model/task-state.ts";
+import { TaskState, isTerminal } from "../../../proto/model/task/state.ts";
 import type { HostRecord } from "../agent.ts";
 
 export interface Moment {

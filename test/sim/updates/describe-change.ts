@@ -1,9 +1,9 @@
 // A commit as lines of the trace. Each begins with the service's name, so that `grep` shows the history of one service.
 
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
-import { replicasOf } from "../../../proto/model/service-mode.ts";
-import { taskStateName } from "../../../proto/model/task-state.ts";
-import { currentPlan, failureActionName, orderWord } from "../../../proto/model/update-plan.ts";
+import { replicasOf } from "../../../proto/model/service/mode.ts";
+import { taskStateName } from "../../../proto/model/task/state.ts";
+import { currentPlan, failureActionName, orderWord } from "../../../proto/model/service/update-plan.ts";
 import { type Change, titleOf } from "./change.ts";
 import { releaseOf } from "./specs.ts";
 

@@ -1,11 +1,11 @@
 // A slot that cannot run anyway does not hold up the other slots, a full disk is avoided where another node has room, and `why` explains
 // a start-first update that waits for its own old task.
 
-import { why } from "../../../manager/control/why.ts";
+import { why } from "../../../manager/control/why/why.ts";
 import { NodeSpec_Availability, UpdateConfig_Order } from "../../../proto/gen/specs.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
-import { TaskState } from "../../../proto/model/task-state.ts";
-import { isRollback, isUpdateInProgress } from "../../../proto/model/update-plan.ts";
+import { TaskState } from "../../../proto/model/task/state.ts";
+import { isRollback, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
 import { LOCAL } from "../../support/network-control.ts";
 import {
   type Change,

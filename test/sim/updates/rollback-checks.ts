@@ -3,7 +3,7 @@
 
 import { UpdateStatus_State } from "../../../proto/gen/objects.ts";
 import { UpdateConfig_FailureAction } from "../../../proto/gen/specs.ts";
-import { replicasOf } from "../../../proto/model/service-mode.ts";
+import { replicasOf } from "../../../proto/model/service/mode.ts";
 import { type Change, created, isHealthy, missingOf, reactionOf, titleOf, wanted } from "./change.ts";
 import { isGood, releaseOf } from "./specs.ts";
 import type { TrackRecord } from "./track-record.ts";

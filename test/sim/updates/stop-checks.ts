@@ -2,7 +2,7 @@
 // down, a drain and the loss of the node are other reasons, and are not judged here.
 
 import { UpdateStatus_State } from "../../../proto/gen/objects.ts";
-import { TaskState } from "../../../proto/model/task-state.ts";
+import { TaskState } from "../../../proto/model/task/state.ts";
 import { type Change, isHealthy, keepsTasks, slotOf, titleOf, wanted } from "./change.ts";
 import { releaseOf } from "./specs.ts";
 

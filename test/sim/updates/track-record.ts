@@ -3,9 +3,9 @@
 
 import { UpdateStatus_State } from "../../../proto/gen/objects.ts";
 import type { NormalizedTaskSpec } from "../../../proto/model/objects.ts";
-import { replicasOf } from "../../../proto/model/service-mode.ts";
-import { TaskState } from "../../../proto/model/task-state.ts";
-import { isPaused } from "../../../proto/model/update-plan.ts";
+import { replicasOf } from "../../../proto/model/service/mode.ts";
+import { TaskState } from "../../../proto/model/task/state.ts";
+import { isPaused } from "../../../proto/model/service/update-plan.ts";
 import { type Change, isHealthy, takesTasks, wanted } from "./change.ts";
 import type { Moment } from "./containers.ts";
 import { MONITOR_MS, releaseOf } from "./specs.ts";

@@ -4,10 +4,10 @@
 import { deploymentOf } from "../../../manager/control/stack/deployments.ts";
 import type { Store } from "../../../manager/store/store.ts";
 import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
-import { hasEnded } from "../../../proto/model/stack.ts";
-import { TaskState } from "../../../proto/model/task-state.ts";
+import { hasEnded } from "../../../proto/model/service/stack.ts";
+import { TaskState } from "../../../proto/model/task/state.ts";
 import type { SimAgent } from "../agent.ts";
-import { tolerating } from "../people.ts";
+import { tolerating } from "../users.ts";
 import { WORKERS } from "../work.ts";
 import type { Workload, WorkloadParts } from "../workload.ts";
 import { UpdateChecks } from "./checks.ts";

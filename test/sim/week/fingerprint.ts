@@ -1,7 +1,7 @@
 // One number for a whole state, of every byte of its objects: a sum, so that it can be kept up change by change.
 
 import { crc32 } from "node:zlib";
-import { allCreateEvents } from "../../../manager/showing.ts";
+import { allCreateEvents } from "../../../manager/leader/resync.ts";
 import { type StoreEvent, messageOf } from "../../../manager/store/events.ts";
 import type { Kind, Objects } from "../../../manager/store/kinds.ts";
 import type { ReadTx } from "../../../manager/store/tx.ts";

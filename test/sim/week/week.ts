@@ -1,11 +1,11 @@
 // A week and some hours of deploys, failing tasks and nodes that go down, with a record of its own that owes nothing to history.
 
 import assert from "node:assert/strict";
-import { findService } from "../../../manager/control/services.ts";
+import { findService } from "../../../manager/control/services/services.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { NodeDescription, NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { newId } from "../../../proto/model/ids.ts";
-import { TaskState } from "../../../proto/model/task-state.ts";
+import { TaskState } from "../../../proto/model/task/state.ts";
 import { addNode } from "../../support/cluster-state.ts";
 import type { FastCluster } from "./cluster.ts";
 import { Fingerprint } from "./fingerprint.ts";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { eventually } from "../../cluster/support/bound.ts";
+import { eventually } from "../../cluster/support/timeouts.ts";
 import { isAlive } from "../../cluster/support/processes.ts";
 import { type DatabaseLab, SERVICE, STACK } from "./database-lab.ts";
 import { type Situation, assertUndisturbed, pick } from "./operation.ts";

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { mkdir, writeFile } from "node:fs/promises";
 import { stringify } from "yaml";
-import { TaskState } from "../../../proto/model/task-state.ts";
+import { TaskState } from "../../../proto/model/task/state.ts";
 import { Ledger } from "./ledger.ts";
 import { Machines } from "./machines.ts";
 import { DATA_DIR, IMAGE_CHANGES, postgresArchive } from "./postgres-image.ts";

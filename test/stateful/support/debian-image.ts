@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { existsSync, lstatSync, readFileSync, readdirSync, readlinkSync } from "node:fs";
 import { join } from "node:path";
-import type { TarMember } from "../../../deploy/demo-image/tar-writer.ts";
+import type { TarMember } from "../../../deploy/packaging/demo-image/tar-writer.ts";
 import { cachePath } from "../../support/setup-cache.ts";
 
 const ELF_MAGIC = "\x7fELF";

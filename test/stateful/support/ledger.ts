@@ -8,7 +8,7 @@ import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Lab, switchNamespace } from "../../../deploy/lab/lab.ts";
-import { eventually } from "../../cluster/support/bound.ts";
+import { eventually } from "../../cluster/support/timeouts.ts";
 import { type Ran, runProgram } from "../../cluster/support/program.ts";
 import { clientProgram } from "./postgres-image.ts";
 

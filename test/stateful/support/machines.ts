@@ -9,7 +9,7 @@ import { errorText } from "../../../proto/base/errors.ts";
 import { ManagerStatus_Reachability, NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { type NormalizedNode, normalizeNode } from "../../../proto/model/objects.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
-import { bound, eventually } from "../../cluster/support/bound.ts";
+import { bound, eventually } from "../../cluster/support/timeouts.ts";
 import { type Ran, runProgram } from "../../cluster/support/program.ts";
 import { type TestLab, openTestLab } from "../../cluster/support/test-lab.ts";
 import { buildRelease } from "../../releases/build.ts";

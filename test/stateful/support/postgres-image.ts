@@ -2,7 +2,7 @@
 // Like the official image, it initializes an empty data directory, so a task on the wrong volume starts without an error.
 
 import { join } from "node:path";
-import { writeTar } from "../../../deploy/demo-image/tar-writer.ts";
+import { writeTar } from "../../../deploy/packaging/demo-image/tar-writer.ts";
 import { accountFiles, file, programFiles, unpackedDir } from "./debian-image.ts";
 
 const HOME = "usr/lib/postgresql/15";

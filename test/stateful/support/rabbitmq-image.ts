@@ -1,6 +1,6 @@
 // A RabbitMQ image with the management plugin, made of Debian's packages. Its paths, user and start-up follow the official image.
 
-import { writeTar } from "../../../deploy/demo-image/tar-writer.ts";
+import { writeTar } from "../../../deploy/packaging/demo-image/tar-writer.ts";
 import { accountFiles, file, programFiles, unpackedDir } from "./debian-image.ts";
 
 const HOME = "/var/lib/rabbitmq";

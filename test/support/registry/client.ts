@@ -1,7 +1,7 @@
 // Our registry client as tests have it: it waits for nothing between tries, reads no folder of the machine, and knows no registry of the
 // world.
 
-import { RegistryClient, type RegistryClientOptions } from "../../../agent/image/registry/registries.ts";
+import { RegistryClient, type RegistryClientOptions } from "../../../agent/image/registry/client.ts";
 import { type Clock, systemClock } from "../../../proto/base/clock.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { seededRandom } from "../../../proto/base/random.ts";

@@ -5,7 +5,7 @@ import { type IncomingMessage, type RequestListener, type ServerResponse, create
 import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import type { Pair } from "./certificates.ts";
-import { type MockAccess, MockDoor } from "./mock-door.ts";
+import { type MockAccess, MockDoor } from "./mock-handler.ts";
 import { MockContent, type Reply, type SeenRequest } from "./mock-content.ts";
 
 export interface MockOptions {

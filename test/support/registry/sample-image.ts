@@ -3,7 +3,7 @@
 
 import { createHash } from "node:crypto";
 import { gzipSync } from "node:zlib";
-import { writeTar } from "../../../deploy/demo-image/tar-writer.ts";
+import { writeTar } from "../../../deploy/packaging/demo-image/tar-writer.ts";
 
 export const TYPES = {
   manifest: "application/vnd.oci.image.manifest.v1+json",

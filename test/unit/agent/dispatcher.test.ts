@@ -15,7 +15,7 @@ import { seededRandom } from "../../../proto/base/random.ts";
 import type { DispatcherService } from "../../../proto/gen/dispatcher.ts";
 import type { Task } from "../../../proto/gen/objects.ts";
 import type { StreamFrame } from "../../../proto/gen/streams.ts";
-import { TaskState } from "../../../proto/model/task-state.ts";
+import { TaskState } from "../../../proto/model/task/state.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { Client } from "../../../proto/rpc/methods.ts";
 import { addNode, addTask, memoryStore } from "../../support/cluster-state.ts";

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { Journal } from "../../../agent/journal.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
-import { TaskState } from "../../../proto/model/task-state.ts";
+import { TaskState } from "../../../proto/model/task/state.ts";
 import { makeTask, taskId } from "../../support/tasks.ts";
 
 async function withDir(body: (dir: string) => Promise<void>): Promise<void> {

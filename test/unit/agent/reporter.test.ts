@@ -2,11 +2,11 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { StatusReporter } from "../../../agent/reporter.ts";
+import { StatusReporter } from "../../../agent/status-reporter.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { TaskStatusUpdate } from "../../../proto/gen/dispatcher.ts";
 import { TaskStatus } from "../../../proto/gen/objects.ts";
-import { TaskState } from "../../../proto/model/task-state.ts";
+import { TaskState } from "../../../proto/model/task/state.ts";
 import { ManualClock, settled } from "../../support/manual-clock.ts";
 
 const running = TaskStatus.create({ state: TaskState.RUNNING });

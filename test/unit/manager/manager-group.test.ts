@@ -3,12 +3,12 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { newKeyAndRequest } from "../../../agent/identity-request.ts";
+import { newKeyAndRequest } from "../../../agent/identity/csr.ts";
 import { Manager } from "../../../manager/index.ts";
 import type { StoreChange } from "../../../proto/gen/control.ts";
 import { NodeDescription, NodeStatus_State, type Task, TaskStatus } from "../../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
-import { TaskState } from "../../../proto/model/task-state.ts";
+import { TaskState } from "../../../proto/model/task/state.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { webSpec } from "../../support/cluster-state.ts";
 import { LOCAL, type Machine, ManagerGroup, never } from "../../support/manager-group.ts";

@@ -4,13 +4,13 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { test } from "node:test";
-import { newKeyAndRequest } from "../../../agent/identity-request.ts";
+import { newKeyAndRequest } from "../../../agent/identity/csr.ts";
 import { Manager } from "../../../manager/index.ts";
 import { ControlService } from "../../../proto/gen/control.ts";
 import type { AssignmentsMessage } from "../../../proto/gen/dispatcher.ts";
 import { NodeDescription, NodeStatus_State, TaskStatus } from "../../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
-import { TaskState } from "../../../proto/model/task-state.ts";
+import { TaskState } from "../../../proto/model/task/state.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { webSpec } from "../../support/cluster-state.ts";
 import { LOCAL, ManagerGroup, never } from "../../support/manager-group.ts";

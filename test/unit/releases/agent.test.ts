@@ -2,22 +2,22 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CapsuleStore } from "../../../agent/task/capsules.ts";
-import { readHealth } from "../../../agent/container/health-file.ts";
+import { CapsuleStore } from "../../../agent/task/capsule-store.ts";
+import { readHealth } from "../../../agent/container/health/file.ts";
 import { readRecord } from "../../../agent/container/record.ts";
-import { readIdentity } from "../../../agent/identity-files.ts";
+import { readIdentity } from "../../../agent/identity/files.ts";
 import { Journal } from "../../../agent/journal.ts";
 import { ReservationFile } from "../../../agent/network/bridge/reservations.ts";
 import { NetworkTableCopy } from "../../../agent/network/table/table.ts";
 import { TableFile } from "../../../agent/network/table/table-file.ts";
-import { readAddresses } from "../../../deploy/node/config.ts";
+import { readAddresses } from "../../../deploy/daemon/config.ts";
 import { readExitFile } from "../../../native/container/exit-file.ts";
 import { readLogs } from "../../../native/index.ts";
 import { containerIdOf } from "../../../proto/base/container-id.ts";
 import { silentLogger as logger } from "../../../proto/base/log.ts";
 import type { Capsule } from "../../../proto/gen/streams.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
-import { TaskState } from "../../../proto/model/task-state.ts";
+import { TaskState } from "../../../proto/model/task/state.ts";
 import { stateOf } from "../../releases/fixture.ts";
 import { RELEASES } from "../../releases/releases.ts";
 import { ManualClock } from "../../support/manual-clock.ts";

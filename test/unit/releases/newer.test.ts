@@ -5,7 +5,7 @@ import { mkdir, mkdtemp, readFile, readdir, rm, writeFile } from "node:fs/promis
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { ImageIndex } from "../../../agent/image/image-index.ts";
+import { ImageIndex } from "../../../agent/image/store/image-index.ts";
 import { Journal } from "../../../agent/journal.ts";
 import { silentLogger as logger } from "../../../proto/base/log.ts";
 import { taskId } from "../../support/tasks.ts";

@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { eventually } from "../../cluster/support/bound.ts";
-import { DEMO } from "../../cluster/support/eyes.ts";
+import { eventually } from "../../cluster/support/timeouts.ts";
+import { DEMO } from "../../cluster/support/network-probes.ts";
 import { MixedLab } from "../support/mixed-lab.ts";
 
 const mixed = await MixedLab.open({ name: "alerts", release: "0.1.0", managers: 2, workers: 1 });

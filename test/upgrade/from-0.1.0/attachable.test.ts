@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DEMO } from "../../cluster/support/eyes.ts";
-import { Wired, hostnameIn } from "../../cluster/support/wired.ts";
+import { DEMO } from "../../cluster/support/network-probes.ts";
+import { Wired, hostnameIn } from "../../cluster/support/network-containers.ts";
 import { MixedLab } from "../support/mixed-lab.ts";
 
 const mixed = await MixedLab.open({ name: "attach", release: "0.1.0", managers: 1, workers: 1 });

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DEMO } from "../../cluster/support/eyes.ts";
+import { DEMO } from "../../cluster/support/network-probes.ts";
 import { MixedLab } from "../support/mixed-lab.ts";
 
 const mixed = await MixedLab.open({ name: "hush", release: "0.1.0", managers: 1, workers: 1 });

@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DEMO } from "../../cluster/support/eyes.ts";
+import { DEMO } from "../../cluster/support/network-probes.ts";
 import { MixedLab } from "../support/mixed-lab.ts";
-import { eventually } from "../../cluster/support/bound.ts";
+import { eventually } from "../../cluster/support/timeouts.ts";
 
 const mixed = await MixedLab.open({ name: "stacks", release: "0.1.0", managers: 2, workers: 0 });
 const { lab } = mixed;

@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { eventually } from "../../cluster/support/bound.ts";
-import { DEMO } from "../../cluster/support/eyes.ts";
+import { eventually } from "../../cluster/support/timeouts.ts";
+import { DEMO } from "../../cluster/support/network-probes.ts";
 import { savedTableLeadsTo } from "../../cluster/support/saved-table.ts";
 import { MixedLab } from "../support/mixed-lab.ts";
 

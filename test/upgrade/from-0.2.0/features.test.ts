@@ -4,8 +4,8 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { eventually } from "../../cluster/support/bound.ts";
-import { DEMO } from "../../cluster/support/eyes.ts";
+import { eventually } from "../../cluster/support/timeouts.ts";
+import { DEMO } from "../../cluster/support/network-probes.ts";
 import { type Command, MixedLab } from "../support/mixed-lab.ts";
 
 const mixed = await MixedLab.open({ name: "feat", release: "0.2.0", managers: 2, workers: 1 });

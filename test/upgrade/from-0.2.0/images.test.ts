@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { eventually } from "../../cluster/support/bound.ts";
-import { DEMO } from "../../cluster/support/eyes.ts";
+import { eventually } from "../../cluster/support/timeouts.ts";
+import { DEMO } from "../../cluster/support/network-probes.ts";
 import { MixedLab } from "../support/mixed-lab.ts";
 
 const mixed = await MixedLab.open({ name: "images", release: "0.2.0", managers: 1, workers: 1 });

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { eventually } from "../../cluster/support/bound.ts";
+import { eventually } from "../../cluster/support/timeouts.ts";
 import { MixedLab } from "../support/mixed-lab.ts";
 
 const mixed = await MixedLab.open({ name: "volcmd", release: "0.2.0", managers: 1, workers: 2 });

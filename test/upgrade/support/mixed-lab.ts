@@ -6,7 +6,7 @@ import { systemClock } from "../../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { type Release, buildRelease } from "../../releases/build.ts";
 import { type EarlierRelease, releasesNamed } from "../../releases/releases.ts";
-import { eventually } from "../../cluster/support/bound.ts";
+import { eventually } from "../../cluster/support/timeouts.ts";
 import { type Ran, runProgram } from "../../cluster/support/program.ts";
 import { type TestLab, openTestLab } from "../../cluster/support/test-lab.ts";
 

@@ -66,7 +66,7 @@ export async function systemDisk(): Promise<System> {
 export async function programDisk(folder: string): Promise<string> {
   const tree = join(folder, "program");
   const disk = join(folder, "program.disk");
-  await must([process.execPath, join(ROOT, "deploy/package/main.ts"), "--out", tree]);
+  await must([process.execPath, join(ROOT, "deploy/packaging/package/main.ts"), "--out", tree]);
   await must(["mke2fs", "-q", "-t", "ext4", "-d", tree, disk, "256M"]);
   rmSync(tree, { recursive: true });
   return disk;

@@ -7,7 +7,7 @@ import { readFileSync } from "node:fs";
 import { type Server, createServer } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { eventually } from "../../cluster/support/bound.ts";
+import { eventually } from "../../cluster/support/timeouts.ts";
 import { type Ran, runProgram } from "../../cluster/support/program.ts";
 import { type System, copyDisk } from "./disks.ts";
 import { type Wire, tapOf } from "./wire.ts";

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after } from "node:test";
-import { eventually } from "../../cluster/support/bound.ts";
+import { eventually } from "../../cluster/support/timeouts.ts";
 import { programDisk, systemDisk } from "./disks.ts";
 import { Machine, PATIENCE_MS } from "./machine.ts";
 import { Wire } from "./wire.ts";

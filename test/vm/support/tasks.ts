@@ -1,6 +1,6 @@
 // The tasks of a service, as `service ps` on a manager lists them.
 
-import { eventually } from "../../cluster/support/bound.ts";
+import { eventually } from "../../cluster/support/timeouts.ts";
 import { type Machine, PATIENCE_MS } from "./machine.ts";
 
 export interface Task {

@@ -6,7 +6,7 @@ import { basename, isAbsolute, join, resolve } from "node:path";
 import { addAbortSignal } from "node:stream";
 import { invalid } from "../../../../proto/base/errors.ts";
 import { Stat } from "../../../../proto/gen/buildkit.ts";
-import { type BuildJob, isRemoteContext } from "../../../../proto/model/build-job.ts";
+import { type BuildJob, isRemoteContext } from "../../../../proto/model/image/build-job.ts";
 import type { Context } from "../../context.ts";
 import { readBounded, readInput } from "../../small-files.ts";
 import { type DirectoryLister, directoryLister } from "./walk.ts";

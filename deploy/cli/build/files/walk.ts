@@ -5,9 +5,9 @@ import * as fs from "node:fs";
 import { diskErrorCode } from "../../../../proto/base/disk.ts";
 import { errorText, invalid } from "../../../../proto/base/errors.ts";
 import { goMode } from "../../../../proto/buildkit/file-mode.ts";
-import type { OfferedEntry } from "../../../../proto/buildkit/send-folder.ts";
-import { type IgnoreMatcher, compileIgnore } from "../../../../proto/model/dockerignore.ts";
-import { type PathSelection, selectPaths } from "./wanted.ts";
+import type { OfferedEntry } from "../../../../proto/buildkit/send-directory.ts";
+import { type IgnoreMatcher, compileIgnore } from "../../../../proto/parse/dockerignore.ts";
+import { type PathSelection, selectPaths } from "./selection.ts";
 
 export type DirectoryLister = (
   selection: Readonly<Record<"paths" | "excludes", readonly string[]>>,

@@ -1,6 +1,6 @@
 // Draws build progress on a terminal like buildx: one row per step, plus the latest output of running steps.
 
-import { sanitizeLine } from "../../../../proto/base/plain-text.ts";
+import { sanitizeLine } from "../../../../proto/base/sanitize.ts";
 import { ellipsis } from "../../format/ellipsis.ts";
 import { type Step, statusText, timeTaken } from "./steps.ts";
 

@@ -1,7 +1,7 @@
 // Formats plain build progress like buildx. Each line starts with its step's number, and a step's name is repeated
 // after another step's output.
 
-import { sanitizeLine } from "../../../../proto/base/plain-text.ts";
+import { sanitizeLine } from "../../../../proto/base/sanitize.ts";
 import type { VertexStatus } from "../../../../proto/gen/buildkit.ts";
 import { type LogLine, type Step, statusText, timeTaken } from "./steps.ts";
 

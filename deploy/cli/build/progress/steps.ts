@@ -2,7 +2,7 @@
 
 import { StringDecoder } from "node:string_decoder";
 import { stripVTControlCharacters } from "node:util";
-import { sanitizeText } from "../../../../proto/base/plain-text.ts";
+import { sanitizeText } from "../../../../proto/base/sanitize.ts";
 import { printDecimalBytes } from "../../../../proto/base/units.ts";
 import type { Moment, Vertex, VertexLog, VertexStatus } from "../../../../proto/gen/buildkit.ts";
 

@@ -1,6 +1,6 @@
 // Formats the end of a build: warnings, the last output of the failed step and a Dockerfile excerpt.
 
-import { sanitizeLine, sanitizeText } from "../../../../proto/base/plain-text.ts";
+import { sanitizeLine, sanitizeText } from "../../../../proto/base/sanitize.ts";
 import type { Excerpt } from "../../../../proto/buildkit/status.ts";
 import type { VertexWarning } from "../../../../proto/gen/buildkit.ts";
 import type { Step } from "./steps.ts";

@@ -4,9 +4,9 @@
 import { resolve } from "node:path";
 import { invalid } from "../../../../proto/base/errors.ts";
 import { Mount_Type } from "../../../../proto/gen/specs.ts";
-import type { Json } from "../../../docker/json.ts";
-import { mountJson } from "../../../docker/spec.ts";
-import { parseMount } from "../../service/parse-mount.ts";
+import type { Json } from "../../../docker/json/value.ts";
+import { mountJson } from "../../../docker/json/spec.ts";
+import { parseMount } from "../../service/flags/parse-mount.ts";
 
 const ACCESS = /^[rwm]{1,3}$/;
 

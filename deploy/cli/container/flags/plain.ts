@@ -1,7 +1,7 @@
 // The single-field flags of `run` and `create`, grouped by request section, and the unsupported flags.
 
 import { parseBytes } from "../../../../proto/base/units.ts";
-import { parseUlimit } from "../../../../proto/model/ulimit.ts";
+import { parseUlimit } from "../../../../proto/model/task/ulimit.ts";
 import { readLines } from "../../text.ts";
 import { type FieldFlag, PAIRS, TEXTS, each, integer, nanoseconds } from "./field.ts";
 import { LIMIT_FLAGS } from "./limits.ts";

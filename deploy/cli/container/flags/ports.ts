@@ -2,8 +2,8 @@
 // ports to choose from.
 
 import { invalid } from "../../../../proto/base/errors.ts";
-import { protocolName } from "../../../../proto/model/port.ts";
-import { parsePublish } from "../../service/parse-port.ts";
+import { protocolName } from "../../../../proto/model/network/port.ts";
+import { parsePublish } from "../../service/flags/parse-port.ts";
 import { address } from "./networks.ts";
 
 interface Binding {

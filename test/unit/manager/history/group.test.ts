@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { Manager } from "../../../../manager/index.ts";
 import { HistorySegmentsService } from "../../../../proto/gen/history-segments.ts";
 import { NodeSpec_Availability, ServiceSpec } from "../../../../proto/gen/specs.ts";
-import { newKeyAndRequest } from "../../../../agent/identity-request.ts";
+import { newKeyAndRequest } from "../../../../agent/identity/csr.ts";
 import { webSpec } from "../../../support/cluster-state.ts";
 import { LOCAL, ManagerGroup, never } from "../../../support/manager-group.ts";
 import { RecordedStore, indexesIn } from "../../../support/recorded-store.ts";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { printEarliestTimestamp } from "../../../../proto/base/moment.ts";
+import { printEarliestTimestamp } from "../../../../proto/base/timestamp.ts";
 import { zstdDecompressSync } from "node:zlib";
 import { FileVersion } from "../../../../proto/gen/objects.ts";
 import { normalizeFileVersion } from "../../../../proto/model/objects.ts";

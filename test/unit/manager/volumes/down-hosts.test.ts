@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DownHosts } from "../../../../manager/dispatcher/down-hosts.ts";
-import { type HostAnswer, PROBE_MS, HOST_DEAD_MS } from "../../../../manager/dispatcher/host-watch.ts";
+import { DownHosts } from "../../../../manager/dispatcher/liveness/down-hosts.ts";
+import { type HostAnswer, PROBE_MS, HOST_DEAD_MS } from "../../../../manager/dispatcher/liveness/host-watch.ts";
 import { ManualClock } from "../../../support/manual-clock.ts";
 
 test("a host is silent only after an unbroken silence, and is then no longer probed", async () => {

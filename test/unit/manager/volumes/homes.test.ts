@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { homeWarnings } from "../../../../manager/volumes/warnings.ts";
 import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { NodeSpec_Availability, Resources, VolumePolicy } from "../../../../proto/gen/specs.ts";
-import { TaskState } from "../../../../proto/model/task-state.ts";
+import { TaskState } from "../../../../proto/model/task/state.ts";
 import { NFS, VolumeCluster, local, specOf } from "../../../support/volume-cluster.ts";
 
 const DATA = local("data");

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { copyOn, putCopies, withHome } from "../../../../manager/volumes/copies.ts";
 import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { NodeSpec_Availability, PortConfig, PortConfig_PublishMode } from "../../../../proto/gen/specs.ts";
-import { TaskState } from "../../../../proto/model/task-state.ts";
+import { TaskState } from "../../../../proto/model/task/state.ts";
 import { fc } from "../../../support/fast-check.ts";
 import { NFS, VolumeCluster, local, specOf } from "../../../support/volume-cluster.ts";
 

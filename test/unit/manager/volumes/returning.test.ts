@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NodeSpec_Availability, VolumePolicy } from "../../../../proto/gen/specs.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
-import { TaskState } from "../../../../proto/model/task-state.ts";
+import { TaskState } from "../../../../proto/model/task/state.ts";
 import { VolumeCluster, local, specOf } from "../../../support/volume-cluster.ts";
 
 const { ACTIVE, DRAIN } = NodeSpec_Availability;

@@ -2,12 +2,12 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { why } from "../../../../manager/control/why.ts";
+import { why } from "../../../../manager/control/why/why.ts";
 import { copyOn, putCopies, withHome, withoutHome } from "../../../../manager/volumes/copies.ts";
 import { drainWarnings } from "../../../../manager/volumes/warnings.ts";
 import { defined } from "../../../../proto/base/assert.ts";
 import { NodeSpec_Availability, VolumePolicy } from "../../../../proto/gen/specs.ts";
-import { TaskState } from "../../../../proto/model/task-state.ts";
+import { TaskState } from "../../../../proto/model/task/state.ts";
 import { ManualClock } from "../../../support/manual-clock.ts";
 import { LOCAL } from "../../../support/network-control.ts";
 import { VolumeCluster, local, specOf } from "../../../support/volume-cluster.ts";

@@ -11,8 +11,8 @@ import {
   UpdateConfig_Order,
   VolumePolicy,
 } from "../../../../proto/gen/specs.ts";
-import { hasExclusiveData } from "../../../../proto/model/storage.ts";
-import { TaskState } from "../../../../proto/model/task-state.ts";
+import { hasExclusiveData } from "../../../../proto/model/volume/storage.ts";
+import { TaskState } from "../../../../proto/model/task/state.ts";
 import { NFS, VolumeCluster, local, specOf } from "../../../support/volume-cluster.ts";
 
 const { ACTIVE, DRAIN, PAUSE } = NodeSpec_Availability;

@@ -1,0 +1,145 @@
+// Builds images from Dockerfiles: parses the file, plans the build (plan/), builds the stages (solve/, run/, copy/)
+// using the cache (cache/), and exports the result. Releases all of a build's resources, however it ends.
+
+import { mkdir } from "node:fs/promises";
+import { join } from "node:path";
+import { FileWorkers, removeTree } from "../../native/index.ts";
+import { type ChildAbort, abortable, childSignal, withDeadline } from "../../proto/base/abort.ts";
+import { wrapDiskFullError } from "../../proto/base/disk-full.ts";
+import { SwarmError } from "../../proto/base/errors.ts";
+import { Semaphore } from "../../proto/base/semaphore.ts";
+import { longId } from "../engine/deps.ts";
+import { parseNewTag } from "../image/store/naming.ts";
+import { BuildCache } from "./cache/cache.ts";
+import { mountKey } from "./cache/keys.ts";
+import { importCaches } from "./cache/remote.ts";
+import { openBuildFiles } from "./copy/files.ts";
+import { CopyWorkers } from "./copy/thread.ts";
+import type { Blame } from "./error.ts";
+import type { BuilderOptions, Job } from "./job.ts";
+import { Planner } from "./plan/planner.ts";
+import type { Plan } from "./plan/types.ts";
+import { Progress } from "./progress.ts";
+import { checkAllowed } from "./run/run.ts";
+import { baseImage } from "./solve/bases.ts";
+import { loadDefinition } from "./solve/contexts.ts";
+import { exportBuild } from "./solve/export.ts";
+import { Results } from "./solve/results.ts";
+import { Solver } from "./solve/solver.ts";
+import type { BuildRequest, BuildResult, Builder, CachePruneOptions, CacheRecord } from "./types.ts";
+import { withWorkGroup } from "./work.ts";
+
+/** Limit on concurrent builds. Further builds wait. */
+const BUILDS_MAX = 16;
+const STEPS_MAX = 8;
+const CLOSE_MS = 10_000;
+
+export class ImageBuilder implements Builder {
+  readonly #options: BuilderOptions;
+  readonly #cache: BuildCache;
+  readonly #workers: FileWorkers;
+  readonly #copiers: CopyWorkers;
+  readonly #running = new Map<ChildAbort, Promise<string>>();
+  readonly #builds = new Semaphore(BUILDS_MAX);
+
+  constructor(options: BuilderOptions) {
+    this.#options = options;
+    this.#cache = new BuildCache({ ...options, store: options.images.building });
+    this.#workers = new FileWorkers(options);
+    this.#copiers = new CopyWorkers(options);
+  }
+
+  async build(request: BuildRequest, signal: AbortSignal): Promise<BuildResult> {
+    const tags = request.output.kind === "image" ? [...new Set(request.output.tags.map(parseNewTag))] : [];
+    const stop = childSignal(signal);
+    const building = this.#builds.run(
+      () => this.#withJob(request, stop.signal, (job) => build(job, tags)),
+      stop.signal,
+    );
+    this.#running.set(stop, building);
+    try {
+      return { tags, imageId: await building };
+    } catch (error) {
+      // Report the original failure rather than a failure of the cleanup after it.
+      throw wrapDiskFullError(error instanceof SuppressedError ? error.suppressed : error, this.#options.dir);
+    } finally {
+      stop.release();
+      this.#running.delete(stop);
+    }
+  }
+
+  async close(): Promise<void> {
+    const { clock, logger, records } = this.#options;
+    for (const stop of this.#running.keys()) stop.abort(new SwarmError("Unavailable", "the daemon is shutting down"));
+    const ended = Promise.allSettled(this.#running.values());
+    await withDeadline({ clock, ms: CLOSE_MS, what: "stopping builds" }, (signal) => abortable(ended, signal)).catch(
+      () => logger.warn("builds did not stop in time and will be cleaned up at the next start"),
+    );
+    await records.save();
+  }
+
+  cacheRecords(): Promise<readonly CacheRecord[]> {
+    return this.#cache.measured().then(() => this.#cache.list());
+  }
+
+  prune(options: CachePruneOptions): Promise<readonly CacheRecord[]> {
+    return this.#cache.measured().then(() => this.#cache.prune(options));
+  }
+
+  async #withJob<T>(request: BuildRequest, signal: AbortSignal, action: (job: Job) => Promise<T>): Promise<T> {
+    const { clock, images, logger, random } = this.#options;
+    const id = longId(random);
+    const dir = join(this.#options.dir, "tmp", id.slice(0, 16));
+    const workers = this.#workers;
+    await using held = new AsyncDisposableStack();
+    const used = held.use(this.#cache.use());
+    const lease = held.use(await images.building.lease(signal));
+    held.defer(() => removeTree(dir));
+    const files = held.use(
+      openBuildFiles({ ...request, dir: join(dir, "files"), workers: this.#copiers, clock, logger }),
+    );
+    let folders = 0;
+    const newDirectory = async (): Promise<string> => {
+      const path = join(dir, String(folders++));
+      await mkdir(path, { recursive: true, mode: 0o700 });
+      return path;
+    };
+    const parts = {
+      ...this.#options,
+      request,
+      used,
+      lease,
+      files,
+      workers,
+      newDirectory,
+      cache: this.#cache,
+      slots: new Semaphore(STEPS_MAX),
+    };
+    return await withWorkGroup(signal, (work) =>
+      action({ ...parts, ...work, progress: new Progress(request.progress, id, work.signal) }),
+    );
+  }
+}
+
+async function build(job: Job, tags: readonly string[]): Promise<string> {
+  const definition = await loadDefinition(job);
+  const plan = await new Planner({ ...job, ...definition, work: job, image: (ref) => baseImage(job, ref) }).plan();
+  if (job.request.output.kind === "check") return "";
+  await prepareRuns(job, plan, definition.blame);
+  const results = new Results(job, await importCaches(job));
+  const state = await new Solver(job, { definition, plan, results }).solve();
+  return exportBuild(job, { plan, state, results, tags });
+}
+
+/** Checks entitlements before any step runs, and empties the cache mounts of stages that ignore the cache. */
+async function prepareRuns({ cache, request }: Job, { stages }: Plan, blame: Blame): Promise<void> {
+  const emptied = new Set<string>();
+  for (const { ignoresCache, steps } of stages) {
+    for (const { action, ...step } of steps) {
+      if (action?.kind !== "run") continue;
+      await blame(step, () => checkAllowed(action, request.run));
+      for (const mount of action.mounts) if (ignoresCache && mount.kind === "cache") emptied.add(mountKey(mount));
+    }
+  }
+  if (emptied.size > 0) await cache.prune({ all: true, matches: ({ id }) => emptied.has(id) });
+}

@@ -1,0 +1,160 @@
+// Cache import and export. Step outcomes are stored in a field of an image config: that of the built image (inline
+// cache), or that of an image holding only the steps' layers (registry cache), which any registry accepts. Imported
+// data is untrusted.
+
+import { defined } from "../../../proto/base/assert.ts";
+import { isSwarmError, invalid } from "../../../proto/base/errors.ts";
+import { parseImageReference } from "../../../proto/model/image/reference.ts";
+import { synthesizeManifest } from "../../image/archive/images.ts";
+import type { Layers } from "../../image/store/build-store.ts";
+import { chooseImage } from "../../image/choose-image.ts";
+import type { Descriptor, Origin, OutgoingBlob } from "../../image/content.ts";
+import { TAR_LAYER_TYPE } from "../../image/derive.ts";
+import {
+  DOCUMENT_BYTES_MAX,
+  invalidImage,
+  isSha256,
+  parseJson,
+  record,
+  sha256,
+  strings,
+} from "../../image/image-config.ts";
+import { localOrigin } from "../../image/transfer/local-origin.ts";
+import type { Job } from "../job.ts";
+import { buildCredentials, registryOf } from "../solve/bases.ts";
+import type { CacheExport } from "../types.ts";
+import type { StepOutcome } from "./keys.ts";
+
+export const CACHE_FIELD = "tsswarm.build.cache.v1";
+const WHAT = "the cache metadata in its config";
+const KEY = /^[0-9a-f]{64}$/;
+const TIME_MS_MAX = Date.UTC(9999, 0);
+
+export interface CacheCandidate {
+  readonly outcome: StepOutcome;
+  /** Undefined if the step has no layer or the layer was not exported. */
+  readonly blob: Descriptor | undefined;
+  readonly origins: readonly Origin[];
+}
+
+/** Returns the imported entries, indexed by both of their keys. An unavailable cache only causes a warning. */
+export async function importCaches(job: Job): Promise<ReadonlyMap<string, CacheCandidate>> {
+  const offers = new Map<string, CacheCandidate>();
+  for (const ref of job.request.cacheFrom ?? []) {
+    const found = await job.progress.internal(`importing cache manifest from ${ref}`, (shown) =>
+      offersOf(job, ref).catch((error: unknown) => {
+        if (job.signal.aborted || !isSwarmError(error)) throw error;
+        shown.warn(`ignoring cache ${ref}: ${error.message}`);
+        return [];
+      }),
+    );
+    for (const offer of found)
+      for (const key of [offer.outcome.id, offer.outcome.quickKey])
+        if (offers.get(key)?.blob === undefined) offers.set(key, offer);
+  }
+  return offers;
+}
+
+async function offersOf(job: Job, ref: string): Promise<readonly CacheCandidate[]> {
+  const { lease, machine, signal } = job;
+  const here = lease.image(ref);
+  if (here !== undefined)
+    return readOffers(
+      here.configBytes,
+      here.layers.map(({ blob }) => blob),
+      [],
+    );
+  const origin = await registryOf(job, parseImageReference(ref));
+  const chosen = await chooseImage(
+    await origin.resolve(signal),
+    { ...machine, isExact: false },
+    { get: ({ digest }) => origin.manifest(digest, signal) },
+  );
+  if (chosen === undefined) throw invalid("it was created by another builder or for another platform");
+  const pieces: Uint8Array[] = [];
+  let length = 0;
+  for await (const piece of origin.blob(chosen.config, { from: 0 }, signal)) {
+    if ((length += piece.length) > DOCUMENT_BYTES_MAX) throw invalidImage("its config is too large");
+    pieces.push(piece);
+  }
+  const bytes = Buffer.concat(pieces);
+  if (sha256(bytes) !== chosen.config.digest) throw invalidImage("its config does not match its digest");
+  const blobs = chosen.layers.map(({ digest, mediaType, sizeBytes }) => ({
+    digest,
+    sizeBytes,
+    mediaType: mediaType.endsWith("gzip") ? `${TAR_LAYER_TYPE}.gzip` : TAR_LAYER_TYPE,
+  }));
+  return readOffers(bytes, blobs, [origin]);
+}
+
+function readOffers(
+  config: Uint8Array,
+  blobs: readonly Descriptor[],
+  origins: readonly Origin[],
+): readonly CacheCandidate[] {
+  const { [CACHE_FIELD]: outcomes, rootfs } = record(parseJson(config, WHAT), WHAT);
+  if (!Array.isArray(outcomes)) throw invalid("it was not built by tsswarm with --cache-to");
+  const byDiffId = new Map(
+    strings(record(rootfs, WHAT)["diff_ids"], WHAT).map((diffId, index) => [diffId, blobs[index]]),
+  );
+  return outcomes.map((entry: unknown) => {
+    const fields = record(entry, WHAT);
+    const [id = "", quickKey = "", diffId = ""] = strings([fields["id"], fields["quickKey"], fields["diffId"]], WHAT);
+    const { createdAtMs } = fields;
+    const isTime = typeof createdAtMs === "number" && createdAtMs >= 0 && createdAtMs <= TIME_MS_MAX;
+    if (!isTime || !KEY.test(id) || !KEY.test(quickKey) || (diffId !== "" && !isSha256(diffId)))
+      throw invalidImage(`${WHAT} is corrupt`);
+    return {
+      outcome: { id, quickKey, diffId, createdAtMs },
+      blob: diffId === "" ? undefined : byDiffId.get(diffId),
+      origins,
+    };
+  });
+}
+
+export async function exportCache(
+  job: Job,
+  to: CacheExport & { readonly kind: "registry" },
+  content: { readonly outcomes: readonly StepOutcome[]; readonly layers: Layers },
+): Promise<void> {
+  await job.progress.internal("exporting cache to registry", async (shown) => {
+    try {
+      shown.tell({ text: `writing cache manifest ${(await push(job, to.ref, content)).digest}`, isDone: true });
+    } catch (error) {
+      if (to.ignoresErrors !== true || job.signal.aborted || !isSwarmError(error)) throw error;
+      shown.warn(`failed to export cache to ${to.ref}: ${error.message}`);
+    }
+  });
+}
+
+async function push(
+  job: Job,
+  ref: string,
+  { layers, outcomes }: Parameters<typeof exportCache>[2],
+): Promise<Descriptor> {
+  const { lease, machine, registries, signal } = job;
+  const blobs = new Map<string, OutgoingBlob>();
+  for (const layer of layers)
+    if (!blobs.has(layer.diffId)) blobs.set(layer.diffId, await lease.compressed(layer, signal));
+  const rootfs = { type: "layers", diff_ids: [...blobs.keys()] };
+  const bytes = Buffer.from(
+    JSON.stringify({ architecture: machine.architecture, os: machine.os, rootfs, [CACHE_FIELD]: outcomes }),
+  );
+  const { config, documents } = synthesizeManifest(
+    { digest: sha256(bytes), sizeBytes: bytes.length },
+    [...blobs.values()].map(({ descriptor }) => descriptor),
+  );
+  const own = {
+    descriptor: config,
+    repositories: [],
+    read: () => localOrigin(() => [bytes]).blob(config, { from: 0 }, signal),
+  };
+  const image = {
+    root: defined(documents[0], "a manifest").descriptor,
+    manifests: documents,
+    blobs: [...blobs.values(), own],
+  };
+  const reference = parseImageReference(ref);
+  const [login] = await buildCredentials(job, reference.domain);
+  return registries.push({ reference, login }, image, () => undefined, signal);
+}

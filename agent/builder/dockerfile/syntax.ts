@@ -1,0 +1,124 @@
+// Groups a Dockerfile's lines into statements, handling parser directives, comments, line continuations and
+// here-documents.
+
+import { type DecodedText, decodeTextFile } from "../../../proto/base/text-file.ts";
+import { heredocMarkersOf, readHeredoc } from "./heredoc.ts";
+import { LinesError, atLines, quoted, syntaxError, shortened } from "./errors.ts";
+import { type Statement, statementOf } from "./statement.ts";
+import type { Dockerfile, Heredoc, SourceText } from "./types.ts";
+
+const FILE_BYTES_MAX = 2 * 1024 * 1024;
+const LINE_BYTES_MAX = 65_535;
+const STATEMENTS_MAX = 10_000;
+const WARNINGS_MAX = 100;
+
+export interface LocatedStatement extends Statement, SourceText {
+  readonly heredocs: readonly Heredoc[];
+  /** Set for ONBUILD. */
+  readonly trigger: Statement | undefined;
+}
+
+export interface Syntax extends Pick<Dockerfile, "escape" | "warnings"> {
+  /** Never empty. */
+  readonly statements: readonly LocatedStatement[];
+}
+
+/** Throws InvalidArgument, as a LinesError if the error points to specific lines. */
+export function readSyntax(bytes: Uint8Array): Syntax {
+  if (bytes.length === 0) throw syntaxError("the Dockerfile cannot be empty");
+  if (bytes.length > FILE_BYTES_MAX)
+    throw syntaxError("the Dockerfile is larger than 2 MiB: move data into files and COPY them");
+  return new Reader(decodeTextFile(bytes)).read();
+}
+
+class Reader {
+  readonly #text: DecodedText;
+  readonly #warnings: Dockerfile["warnings"][number][] = [];
+  #escape = "\\";
+  /** The number of the last line read. */
+  #line = 0;
+
+  constructor(text: DecodedText) {
+    this.#text = text;
+  }
+
+  read(): Syntax {
+    this.#directives();
+    const statements: LocatedStatement[] = [];
+    for (let line = this.#nextCode(); line !== undefined; line = this.#nextCode()) {
+      const first = this.#line;
+      const text = this.#joined(line);
+      if (text === "") continue;
+      if (statements.length === STATEMENTS_MAX)
+        throw this.#refusal(`too many instructions: the limit is ${STATEMENTS_MAX}`);
+      statements.push(atLines({ first, last: this.#line }, () => this.#statement(text, first)));
+    }
+    if (statements.length === 0) throw syntaxError("file with no instructions");
+    return { escape: this.#escape, warnings: this.#warnings, statements };
+  }
+
+  /** Parser directives end at the first line that is not one. */
+  #directives(): void {
+    const seen = new Set<string>();
+    for (const line of this.#text.lines) {
+      const [, written, value = ""] = /^#\s*(syntax|escape|check)\s*=\s*(\S.*)$/is.exec(line.trim()) ?? [];
+      if (written === undefined) return;
+      const name = written.toLowerCase();
+      this.#line++;
+      if (seen.has(name)) throw this.#refusal(`only one ${name} parser directive can be used`);
+      seen.add(name);
+      if (name === "escape") {
+        if (value !== "`" && value !== "\\")
+          throw this.#refusal(`invalid escape token '${shortened(value)}' does not match \` or \\`);
+        this.#escape = value;
+      } else if (name === "syntax" && !/(?:^|\/)docker\/dockerfile(?:-upstream)?(?:[:@\s]|$)/.test(value)) {
+        this.#warn(`Ignoring the frontend ${quoted(value)}: the file is parsed as a standard Dockerfile`);
+      }
+    }
+  }
+
+  #statement(text: string, first: number): LocatedStatement {
+    const options = { escape: this.#escape };
+    const statement = statementOf(text, options);
+    const trigger =
+      statement.keyword === "ONBUILD" && statement.rest !== "" ? statementOf(statement.rest, options) : undefined;
+    const heredocs = heredocMarkersOf(trigger ?? statement).map((opening) => readHeredoc(opening, () => this.#next()));
+    return { ...statement, trigger, heredocs, text, lines: { first, last: this.#line } };
+  }
+
+  #joined(first: string): string {
+    let text = "";
+    for (let line: string | undefined = first; line !== undefined; line = this.#nextCode()) {
+      const trimmed = line.trimEnd();
+      if (trimmed === "" && text !== "") this.#warn("NoEmptyContinuation: Empty continuation line");
+      else if (trimmed.endsWith(this.#escape) && trimmed.at(-2) !== this.#escape) text += trimmed.slice(0, -1);
+      else return (text + line).trim();
+    }
+    return text.trim();
+  }
+
+  #nextCode(): string | undefined {
+    while (/^\s*#(?!\0)/.test(this.#text.lines[this.#line] ?? "")) this.#line++;
+    return this.#next();
+  }
+
+  #next(): string | undefined {
+    const line = this.#text.lines[this.#line];
+    if (line === undefined) return undefined;
+    this.#line++;
+    const flaw = this.#text.flawOf(line);
+    if (flaw !== undefined) throw this.#refusal(`the line ${flaw}`);
+    if (Buffer.byteLength(line) > LINE_BYTES_MAX)
+      throw this.#refusal(`dockerfile line greater than max allowed size of ${LINE_BYTES_MAX}`);
+    return line;
+  }
+
+  #warn(text: string): void {
+    if (this.#warnings.length < WARNINGS_MAX)
+      this.#warnings.push({ text, lines: { first: this.#line, last: this.#line } });
+  }
+
+  #refusal(message: string): LinesError {
+    return new LinesError(message, { first: this.#line, last: this.#line });
+  }
+}

@@ -1,0 +1,58 @@
+// Build arguments: those passed by the user, the predefined ones, and the value that an ARG resolves to. Pure.
+
+import { invalid } from "../../../proto/base/errors.ts";
+import { type Platform, parsePlatform, platformText } from "../../image/platform.ts";
+import type { InstructionOf } from "../dockerfile/types.ts";
+import { type Budget, createExpander } from "./expander.ts";
+
+export interface Arguments {
+  readonly given: ReadonlyMap<string, string>;
+  /** The platform arguments and the ARGs before the first FROM. */
+  readonly globals: ReadonlyMap<string, string>;
+  readonly escape: string;
+  readonly budget: Budget;
+}
+
+/** RUN receives these without an ARG. They are excluded from cache keys and history. */
+export const PROXY_ARG: RegExp = /^(?:http|https|ftp|all|no)_proxy$/i;
+
+/** Sets the arguments in `variables` and returns them as shown in the image history. */
+export function declareArgs(
+  variables: Map<string, string>,
+  { pairs }: InstructionOf<"ARG">,
+  { budget, escape, given, globals }: Arguments,
+): readonly string[] {
+  const words = createExpander({ escape, variables }, budget);
+  return pairs.map(({ name, value: usual }) => {
+    const value = given.get(name) ?? (usual === undefined ? globals.get(name) : words.one(usual));
+    if (value === undefined) return name;
+    budget.spend(value.length);
+    variables.set(name, value);
+    return `${name}=${value}`;
+  });
+}
+
+export function platformArgs(prefix: "BUILD" | "TARGET", platform: Platform): readonly (readonly [string, string])[] {
+  const { architecture: ARCH, os: OS, variant: VARIANT } = platform;
+  return Object.entries({ PLATFORM: platformText(platform), OS, OSVERSION: "", ARCH, VARIANT }).map(([name, value]) => [
+    prefix + name,
+    value,
+  ]);
+}
+
+/** Parses a platform. Throws unless it matches this node's. */
+export function requireNativePlatform(text: string, machine: Platform): Platform {
+  if (["", "local", machine.os].includes(text)) return machine;
+  const wanted = text.includes(",") ? undefined : parsePlatform(text);
+  if (wanted?.os === machine.os && wanted.architecture === machine.architecture) return wanted;
+  throw invalid(
+    `this node builds for ${platformText(machine)} only, not for ${text}; build on a node of that platform`,
+  );
+}
+
+export function epochOf({ given, globals }: Arguments): number | undefined {
+  const text = given.get("SOURCE_DATE_EPOCH") ?? globals.get("SOURCE_DATE_EPOCH") ?? "";
+  if (!/^\d{0,10}$/.test(text))
+    throw invalid(`invalid SOURCE_DATE_EPOCH: ${text}; expected a number of seconds since 1970`);
+  return text === "" ? undefined : Number(text);
+}

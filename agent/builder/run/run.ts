@@ -1,0 +1,152 @@
+// Executes a RUN step in a container on top of the current layers, and packs its changes as a new layer.
+
+import { abortable } from "../../../proto/base/abort.ts";
+import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { ContainerConfig } from "../../../proto/gen/containers.ts";
+import { Mount_Type } from "../../../proto/gen/specs.ts";
+import { logFailure } from "../../engine/errors.ts";
+import { longId } from "../../engine/deps.ts";
+import type { EngineContainer } from "../../engine/types.ts";
+import type { Job } from "../job.ts";
+import { PROXY_ARG } from "../plan/args.ts";
+import type { Run } from "../plan/types.ts";
+import type { StepReporter } from "../progress.ts";
+import type { BuildRequest, LayerTar, LayerBase, RunOptions, SelectedPath } from "../types.ts";
+import { withCacheLocks } from "./cache-mounts.ts";
+import { type Mounted, mountAll } from "./mounts.ts";
+
+/** Fixed, as in BuildKit, because the hostname ends up in files. */
+const HOSTNAME = "buildkitsandbox";
+const COMMAND_SHOWN_MAX = 2_000;
+
+interface RunRequest {
+  readonly run: Run;
+  readonly inputs: readonly SelectedPath[];
+  readonly onto: LayerBase;
+  readonly shown: StepReporter;
+}
+
+export async function* runStep(job: Job, { inputs, onto, run, shown }: RunRequest): LayerTar {
+  const { engine, random, request, signal, workers } = job;
+  await using held = new AsyncDisposableStack();
+  const mounted = await mountAll(job, { mounts: run.mounts, inputs, held });
+  const layers = onto.layers.length > 0 ? onto.layers : [await job.newDirectory()];
+  const proxies = [...(request.args ?? [])]
+    .filter(([name]) => PROXY_ARG.test(name))
+    .flatMap(([name, value]) => [`${name.toUpperCase()}=${value}`, `${name.toLowerCase()}=${value}`]);
+  const image = {
+    id: `sha256:${longId(random)}`,
+    layers,
+    config: { config: { Env: [...proxies, ...run.env, ...mounted.env] } },
+  };
+  held.use(engine.lend(image));
+  const container = await engine.create(
+    { name: "", owner: "build", config: configOf(job, { run, mounted, image: image.id }) },
+    signal,
+  );
+  const failed = logFailure(job, { id: container.id, what: "remove a build container" });
+  held.defer(() => container.remove({ force: true, volumes: true }).catch(failed));
+  shown.running(container.id);
+  await withCacheLocks(job, run.mounts, () => runToEnd(container, { held, run, shown }, signal));
+  const mountPoints = mounted.mounts.map(({ target }) => target);
+  yield* workers.run("packStep", { dir: container.view().dir, layers, mountPoints, latestS: onto.epochS });
+}
+
+/** A Dockerfile gets access to the host only if the user grants the entitlement. */
+export function checkAllowed(
+  { isInsecure, network }: Run,
+  { entitlements = [], network: usual }: RunOptions = {},
+): void {
+  const needed = { "network.host": network === "host" && usual !== "host", "security.insecure": isInsecure };
+  for (const [name, isNeeded] of Object.entries(needed))
+    if (isNeeded && !entitlements.includes(name))
+      throw new SwarmError("PermissionDenied", `${name} is not allowed; build with --allow ${name}`);
+}
+
+/**
+ * Returns the build options that are part of a RUN's cache key. As in BuildKit, the addresses of extra hosts are not.
+ */
+export function runCacheInputs(run: Run, request: BuildRequest): readonly unknown[] {
+  const { hosts = [], network = "", shmBytes = 0, ulimits = [] } = request.run ?? {};
+  const mode = run.network === "default" && ["none", "host"].includes(network) ? network : run.network;
+  return [
+    mode,
+    hostnameOf(request),
+    hosts.map(({ name }) => name).sort(),
+    shmBytes,
+    ulimits.map(({ hard, name, soft }) => `${name}=${soft}:${hard}`).sort(),
+  ];
+}
+
+function hostnameOf({ args }: BuildRequest): string {
+  return args?.get("BUILDKIT_SANDBOX_HOSTNAME") ?? HOSTNAME;
+}
+
+function configOf(
+  { request }: Job,
+  { image, mounted: { mounts }, run }: { readonly run: Run; readonly mounted: Mounted; readonly image: string },
+): ContainerConfig {
+  const {
+    cgroupParent = "",
+    hosts = [],
+    memoryBytes = 0,
+    network = "",
+    shmBytes = 0,
+    ulimits = [],
+  } = request.run ?? {};
+  const lines: readonly string[] = hosts.map(({ address, name }) => `${address} ${name}`);
+  const tmpfs = mounts.filter(({ type }) => type === Mount_Type.TMPFS);
+  return ContainerConfig.create({
+    container: {
+      ...{ image, mounts, ulimits, args: run.words, user: run.user, dir: run.dir, logDriver: "none" },
+      hostname: hostnameOf(request),
+      hosts: lines,
+    },
+    limits: { memoryBytes },
+    options: {
+      cgroupParent,
+      shmBytes,
+      privileged: run.isInsecure,
+      tmpfsOptions: Object.fromEntries(tmpfs.map(({ target }) => [target, "exec"])),
+    },
+    networkMode: run.network === "default" ? network : run.network,
+  });
+}
+
+async function runToEnd(
+  container: EngineContainer,
+  { held, run, shown }: Pick<RunRequest, "run" | "shown"> & { readonly held: AsyncDisposableStack },
+  signal: AbortSignal,
+): Promise<void> {
+  const attached = await container.attach({ stdin: false }, signal);
+  const pass = async (stream: "stdout" | "stderr"): Promise<void> => {
+    for await (const bytes of attached[stream]) await shown.log(stream, bytes as Buffer);
+  };
+  try {
+    await container.start().catch((error: unknown) => {
+      throw isSwarmError(error) ? failure(run, error.message) : error;
+    });
+    // Keep a prune from removing the container's files between its exit and the packing of its layer.
+    const files = await container.hold(signal);
+    held.defer(() => files.release());
+    const [{ exitCode }] = await abortable(
+      Promise.all([container.wait("not-running", signal), pass("stdout"), pass("stderr")]),
+      signal,
+    );
+    const why = container.view().state.oomKilled ? " (out of memory)" : "";
+    if (exitCode !== 0) throw failure(run, `exit code: ${exitCode}${why}`, exitCode);
+  } finally {
+    attached.close();
+  }
+}
+
+function failure({ words }: Run, why: string, exitCode?: number): SwarmError {
+  const whole = words.join(" ");
+  const command = whole.length > COMMAND_SHOWN_MAX ? `${whole.slice(0, COMMAND_SHOWN_MAX)}...` : whole;
+  const details = exitCode === undefined ? {} : { command, exitCode: String(exitCode) };
+  return new SwarmError(
+    "FailedPrecondition",
+    `process ${JSON.stringify(command)} did not complete successfully: ${why}`,
+    { details },
+  );
+}

@@ -1,0 +1,108 @@
+// Creates a container up to the start barrier: addresses and ports, volumes, files, runtime spec, namespaces and
+// network interfaces. It reports progress so that unit.ts can clean up if a later step fails.
+
+import { join } from "node:path";
+import type { Container, LogOptions, RuntimeSpec } from "../../native/index.ts";
+import { SwarmError } from "../../proto/base/errors.ts";
+import { signalNumber } from "../../proto/base/signals.ts";
+import { logLimits } from "../../proto/model/task/log-driver.ts";
+import type { ContainerSpec } from "../../proto/gen/specs.ts";
+import type { Reservation } from "../network/request.ts";
+import { LOG_FILE } from "./files.ts";
+import { type HealthCheck, healthCheckOf } from "./health/config.ts";
+import { writeHealth } from "./health/file.ts";
+import type { ContainerImage, ContainerDeps } from "./deps.ts";
+import { type ContainerRecord, writeRecord } from "./record.ts";
+import type { ContainerRequest } from "./request.ts";
+import { withVolumes } from "./volumes.ts";
+
+const SIGTERM = 15;
+/** Discards the output, without rotation. */
+const DISCARD_LOG: LogOptions = { path: "/dev/null", maxBytes: 0, maxFiles: 1 };
+
+export interface CreateContainerOptions {
+  readonly parts: ContainerDeps;
+  readonly request: ContainerRequest;
+  readonly image: ContainerImage;
+  /** The container's directory, which must exist and be empty. */
+  readonly dir: string;
+  /** Called whenever there is more to clean up. */
+  readonly onProgress: (record: ContainerRecord, container: Container | undefined) => void;
+}
+
+export interface CreatedContainer {
+  readonly container: Container;
+  readonly check: HealthCheck | undefined;
+}
+
+/**
+ * Returns the container, waiting at the start barrier. On failure it rejects with a user-facing error and does not
+ * clean up.
+ */
+export async function createContainer(options: CreateContainerOptions, signal: AbortSignal): Promise<CreatedContainer> {
+  const { dir, image, parts } = options;
+  const { id, network, spec } = options.request;
+  let record: ContainerRecord = {
+    taskId: network.taskId,
+    made: false,
+    imageId: image.id,
+    stopSignal: stopSignal(spec, image),
+    addresses: [],
+    ports: [],
+  };
+  const note = async (change: Partial<ContainerRecord>, container?: Container): Promise<void> => {
+    record = { ...record, ...change };
+    options.onProgress(record, container);
+    await writeRecord(dir, record);
+  };
+  await note({});
+  const check = healthCheckOf(image.config.config, spec.healthcheck);
+  if (check !== undefined) await writeHealth(dir, { check, startedAtMs: 0 });
+  const reservation = await parts.network.reserve({ containerId: id, network }, signal);
+  await note({ addresses: reservation.addresses, ports: reservation.ports });
+  const request = await withVolumes(options.request, { image, volumes: parts.volumes }, signal);
+  const runtimeSpec = await prepareContainer({ ...options, request }, reservation);
+  const container = await parts.runtime.create(
+    {
+      id,
+      dir,
+      runDir: parts.runDir,
+      spec: runtimeSpec,
+      layers: image.layers,
+      log: logOf(spec, dir),
+      isDurable: request.isLasting === true,
+    },
+    signal,
+  );
+  options.onProgress(record, container);
+  await parts.network.attach({ containerId: id, pid: container.pid, network }, signal);
+  if (request.isTrial !== true) await note({ made: true }, container);
+  return { container, check };
+}
+
+/** Writes hosts, resolv.conf and hostname, and returns the runtime spec. */
+export function prepareContainer(
+  { dir, image, parts, request }: Omit<CreateContainerOptions, "onProgress">,
+  { hasNames, namespace, ...reservation }: Reservation,
+): Promise<RuntimeSpec> {
+  const { cgroupParent } = parts;
+  const onHostNetwork = namespace === "host";
+  const ownName = onHostNetwork || request.options.uts === "host" ? parts.hostname : request.id.slice(0, 12);
+  const hostname = request.spec.hostname || ownName;
+  const addresses = reservation.namedAddresses ?? reservation.addresses;
+  return parts.compose({ request, image, cgroupParent, hostname, dir, addresses, hasNames, onHostNetwork });
+}
+
+function logOf(spec: ContainerSpec, dir: string): LogOptions {
+  const bounds = logLimits(spec);
+  return bounds === undefined ? DISCARD_LOG : { path: join(dir, LOG_FILE), ...bounds };
+}
+
+/** The requested signal, or else the image's, or else SIGTERM. */
+function stopSignal(spec: ContainerSpec, image: ContainerImage): number {
+  const text = spec.stopSignal || (image.config.config?.StopSignal ?? "");
+  if (text === "") return SIGTERM;
+  const number = signalNumber(text);
+  if (number === undefined) throw new SwarmError("InvalidArgument", `invalid stop signal "${text}"`);
+  return number;
+}

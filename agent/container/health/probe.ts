@@ -1,0 +1,83 @@
+// Runs one health check as an exec, kills it on timeout, and captures the start of its output.
+
+import type { Container, Session } from "../../../native/index.ts";
+import { abortable, withDeadline } from "../../../proto/base/abort.ts";
+import type { Clock } from "../../../proto/base/clock.ts";
+import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import type { HealthCheck } from "./config.ts";
+import { HEALTH_OUTPUT_BYTES_MAX, type HealthResult } from "./log.ts";
+
+const SIGKILL = 9;
+
+/** Rejects only if `signal` aborts, which also kills the command. */
+export async function runHealthCheck(
+  options: {
+    readonly container: Pick<Container, "exec">;
+    readonly check: Pick<HealthCheck, "args" | "timeoutMs">;
+    readonly clock: Clock;
+  },
+  signal: AbortSignal,
+): Promise<HealthResult> {
+  const { check, clock, container } = options;
+  const startedAtMs = clock.now();
+  const output = new Output();
+  const result = (exitCode: number, text: string): HealthResult => {
+    return { startedAtMs, endedAtMs: clock.now(), exitCode, output: text };
+  };
+  try {
+    const what = "the health check";
+    const code = await withDeadline({ clock, ms: check.timeoutMs, what, parent: signal }, async (soon) => {
+      const plain = { env: [], cwd: "", user: "", tty: false, stdin: false, size: undefined };
+      const session = await container.exec({ args: check.args, ...plain, ignoresChildren: true }, soon);
+      return run(session, output, soon);
+    });
+    return result(code, output.text);
+  } catch (error) {
+    signal.throwIfAborted();
+    const late = isSwarmError(error, "DeadlineExceeded") && output.text !== "";
+    return result(-1, late ? `${errorText(error)}: ${output.text}` : errorText(error));
+  }
+}
+
+async function run(session: Session, output: Output, signal: AbortSignal): Promise<number> {
+  const streams = [session.stdout, session.stderr];
+  const drain = (): void => {
+    for (const stream of streams) {
+      for (let chunk = read(stream); chunk !== null; chunk = read(stream)) output.take(chunk);
+    }
+  };
+  for (const stream of streams) {
+    stream.on("readable", drain);
+    // `wait` reports a broken session.
+    stream.on("error", () => undefined);
+  }
+  const ended = session.wait();
+  try {
+    return await abortable(ended, signal);
+  } catch (error) {
+    session.kill(SIGKILL);
+    throw error;
+  } finally {
+    drain();
+    session.close();
+  }
+}
+
+function read(stream: NodeJS.ReadableStream): Buffer | null {
+  const chunk = stream.read() as Buffer | string | null;
+  return typeof chunk === "string" ? Buffer.from(chunk) : chunk;
+}
+
+/** Keeps the start of the output. The rest is read and discarded, so that the command never blocks on a write. */
+class Output {
+  #kept = Buffer.alloc(0);
+
+  get text(): string {
+    return this.#kept.toString("utf8").trim();
+  }
+
+  take(chunk: Buffer): void {
+    const room = HEALTH_OUTPUT_BYTES_MAX - this.#kept.length;
+    if (room > 0) this.#kept = Buffer.concat([this.#kept, chunk.subarray(0, room)]);
+  }
+}

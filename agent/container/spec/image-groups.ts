@@ -1,0 +1,62 @@
+// Resolves a container's additional groups. As in Docker, numbers are used as given and names are looked up in the
+// image's /etc/group.
+
+import { lstat, readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { SwarmError } from "../../../proto/base/errors.ts";
+
+const GROUP_ID_MAX = 0x7fffffff;
+const FILE_BYTES_MAX = 1_048_576;
+
+/**
+ * Returns IDs as strings, in the given order. Throws InvalidArgument for a name that the image lacks. `layers` is
+ * topmost first.
+ */
+export async function groupIds(
+  names: readonly string[],
+  image: { readonly ref: string; readonly layers: readonly string[] },
+): Promise<readonly string[]> {
+  if (names.every(isNumber)) return names;
+  const groups = new Map<string, string>();
+  for (const line of (await groupFile(image.layers)).split("\n")) {
+    const [name = "", , id = ""] = line.split(":");
+    if (name !== "" && isNumber(id) && !groups.has(name)) groups.set(name, id);
+  }
+  return names.map((name) => {
+    const id = isNumber(name) ? name : groups.get(name);
+    if (id !== undefined) return id;
+    throw new SwarmError(
+      "InvalidArgument",
+      `Unable to find group ${name}: no matching entries in the group file of image ${image.ref}; use an existing group or a numeric ID`,
+    );
+  });
+}
+
+function isNumber(text: string): boolean {
+  return /^\d{1,10}$/.test(text) && Number(text) <= GROUP_ID_MAX;
+}
+
+/**
+ * Reads the file from the topmost layer that has one. Symlinks and special files are treated as empty, because they
+ * could point outside the image.
+ */
+async function groupFile(layers: readonly string[]): Promise<string> {
+  for (const layer of layers) {
+    const path = join(layer, "etc", "group");
+    const [folder, file] = [await kindOf(join(layer, "etc")), await kindOf(path)];
+    if (folder === undefined || (folder.isDirectory() && file === undefined)) continue;
+    if (!folder.isDirectory() || file?.isFile() !== true || file.size > FILE_BYTES_MAX) return "";
+    return readFile(path, "utf8");
+  }
+  return "";
+}
+
+async function kindOf(path: string): Promise<Awaited<ReturnType<typeof lstat>> | undefined> {
+  try {
+    return await lstat(path);
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === "ENOENT" || code === "ENOTDIR") return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,117 @@
+// The mounts of a container's runtime spec: system mounts, the generated /etc files, and the requested mounts.
+
+import { posix } from "node:path";
+import type { SpecMount } from "../../../native/index.ts";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { type Mount, Mount_Type } from "../../../proto/gen/specs.ts";
+import type { ContainerRequest } from "../request.ts";
+import { systemMounts } from "./system-mounts.ts";
+
+const TMPFS_MODE = 0o1777;
+
+/** Returns all mounts, parents first. A requested mount replaces a standard one with the same target. */
+export function specMounts(
+  request: Pick<ContainerRequest, "joins" | "options" | "spec">,
+  etcFiles: readonly { readonly target: string; readonly source: string }[],
+): readonly SpecMount[] {
+  const container = request.spec;
+  const requested = new Map<string, SpecMount>();
+  for (const mount of container.mounts) {
+    const destination = checkTarget(mount.target);
+    if (requested.has(destination))
+      throw new SwarmError("InvalidArgument", `Duplicate mount point: ${destination}; mount each path once`);
+    const { tmpfsOptions } = request.options;
+    const further = tmpfsOptions[mount.target] ?? tmpfsOptions[destination] ?? "";
+    requested.set(
+      destination,
+      mount.type === Mount_Type.TMPFS ? tmpfs(mount, destination, further.split(",")) : bind(mount, destination),
+    );
+  }
+  const etc = etcFiles.map(({ target, source }): SpecMount => {
+    const options = ["rbind", "rprivate", ...(container.readOnly ? ["ro"] : [])];
+    return { destination: target, type: "bind", source, options };
+  });
+  const provided = [...systemMounts(request), ...etc].filter((mount) => !requested.has(mount.destination));
+  const own = [...requested.values()].map((mount) => withoutHostPropagation(mount, provided));
+  // sort() is stable, so mounts of equal depth keep their order.
+  return [...provided, ...own].sort((a, b) => depth(a.destination) - depth(b.destination));
+}
+
+/** The mounts that still hold files while the container is stopped. */
+export function persistentMounts(mounts: readonly Mount[]): readonly SpecMount[] {
+  return mounts
+    .filter(({ type }) => type !== Mount_Type.TMPFS)
+    .map((mount) => bind({ ...mount, bindPropagation: "" }, checkTarget(mount.target)))
+    .sort((a, b) => depth(a.destination) - depth(b.destination));
+}
+
+/**
+ * Downgrades a shared bind of /dev, /sys or /etc to a slave. Otherwise the standard mounts below it would propagate and
+ * hide the host's.
+ */
+function withoutHostPropagation(mount: SpecMount, provided: readonly SpecMount[]): SpecMount {
+  if (!provided.some(({ destination }) => destination.startsWith(`${mount.destination}/`))) return mount;
+  return { ...mount, options: (mount.options ?? []).map((option) => option.replace(/^(r?)shared$/, "$1slave")) };
+}
+
+/** A shared or slave mount propagates only if the container's root is shared or a slave too. */
+export function specPropagation(mounts: readonly Mount[]): "rshared" | "rslave" | undefined {
+  const requested = mounts.map((mount) => mount.bindPropagation);
+  if (requested.some((name) => name === "shared" || name === "rshared")) return "rshared";
+  return requested.some((name) => name === "slave" || name === "rslave") ? "rslave" : undefined;
+}
+
+function depth(path: string): number {
+  return path.split("/").length;
+}
+
+function checkTarget(target: string): string {
+  const because = (why: string): SwarmError =>
+    new SwarmError("InvalidArgument", `invalid mount target ${JSON.stringify(target)}: ${why}`);
+  if (!target.startsWith("/")) throw because("must be an absolute path in the container");
+  const clean = posix.resolve(target);
+  if (clean === "/") throw because("cannot mount over the container's root; choose a subdirectory");
+  if (clean === "/proc" || clean.startsWith("/proc/"))
+    throw because("cannot mount on or under /proc; choose another directory");
+  return clean;
+}
+
+const PROPAGATION: readonly string[] = ["private", "rprivate", "shared", "rshared", "slave", "rslave"];
+
+function bind(mount: Mount, destination: string): SpecMount {
+  if (!mount.source.startsWith("/"))
+    throw new SwarmError(
+      "InvalidArgument",
+      `bind mount on ${destination}: the source ${JSON.stringify(mount.source)} must be an absolute path on the node`,
+    );
+  const propagation = mount.bindPropagation || "rprivate";
+  if (!PROPAGATION.includes(propagation))
+    throw new SwarmError(
+      "InvalidArgument",
+      `bind mount on ${destination}: propagation ${JSON.stringify(propagation)} must be one of ${PROPAGATION.join(", ")}`,
+    );
+  const whole = !mount.bindNonRecursive;
+  // "rro" also makes submounts read-only.
+  const readOnly = mount.readOnly ? [whole ? "rro" : "ro"] : [];
+  const below = mount.volumeSubpath === "" ? [] : [`subpath=${mount.volumeSubpath}`];
+  const options = [whole ? "rbind" : "bind", propagation, ...readOnly, ...below];
+  return { destination, type: "bind", source: posix.resolve(mount.source), options };
+}
+
+function tmpfs(mount: Mount, destination: string, further: readonly string[]): SpecMount {
+  if (mount.tmpfsSizeBytes < 0)
+    throw new SwarmError("InvalidArgument", `tmpfs mount on ${destination}: the size must not be negative`);
+  const mode = (mount.tmpfsMode ?? TMPFS_MODE) & 0o7777;
+  const size = mount.tmpfsSizeBytes > 0 ? [`size=${mount.tmpfsSizeBytes}`] : [];
+  const readOnly = mount.readOnly ? ["ro"] : [];
+  const options = ["noexec", "nosuid", "nodev", `mode=${mode.toString(8)}`, ...size, ...readOnly];
+  const last = new Map(
+    [...options, ...further].filter((option) => option !== "").map((option) => [subjectOf(option), option]),
+  );
+  return { destination, type: "tmpfs", source: "tmpfs", options: [...last.values()] };
+}
+
+/** The setting that an option controls. The last option for a setting wins, so "exec" overrides "noexec". */
+function subjectOf(option: string): string {
+  return option === "rw" ? "ro" : option.replace(/^(?:no|rel|strict)|=.*/g, "");
+}

@@ -1,0 +1,124 @@
+// Creates a standalone container: its name, configuration, volumes and record. No kernel resources exist until it is
+// started.
+
+import { mkdir } from "node:fs/promises";
+import { join } from "node:path";
+import { removeTree } from "../../../native/index.ts";
+import { wrapDiskFullError } from "../../../proto/base/disk-full.ts";
+import { syncDirectory } from "../../../proto/base/durable.ts";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { StoredState } from "../../../proto/gen/containers.ts";
+import { checkBindSource } from "../../container/prepare.ts";
+import { bindsDockerSocket } from "../../container/node-names.ts";
+import type { ContainerImage } from "../../container/deps.ts";
+import { specMounts } from "../../container/spec/mounts.ts";
+import { namedMounts, withVolumes } from "../../container/volumes.ts";
+import { checkConfig, peerOf, normalizeConfig, withImage } from "../config.ts";
+import { checkName } from "../container-index.ts";
+import { type EngineDeps, longId } from "../deps.ts";
+import type { CreateRequest, EngineContainer, NormalizedConfig } from "../types.ts";
+import { registerContainer } from "./register.ts";
+import { withInitialNetworks } from "./networks.ts";
+import { type Stored, isPersistent, writeStored } from "./records.ts";
+import { releaseVolumes, retainVolumes, withMountsFrom } from "./volumes.ts";
+
+const CONTAINERS_MAX = 100_000;
+
+export async function createStandalone(
+  parts: EngineDeps,
+  request: CreateRequest,
+  signal: AbortSignal,
+): Promise<EngineContainer> {
+  const { clock, directory, random } = parts;
+  if (directory.size >= CONTAINERS_MAX)
+    throw new SwarmError(
+      "ResourceExhausted",
+      `this node has reached the limit of ${CONTAINERS_MAX} containers; remove some with "tsswarm container prune"`,
+    );
+  const image = await parts.image(request.config.container?.image ?? "");
+  const id = longId(random);
+  const requested: Stored = {
+    id,
+    name: request.name === "" ? directory.freeName(random) : checkName(request.name),
+    createdAtMs: clock.now(),
+    imageId: image.id,
+    config: configOf(parts, { id, image, request }),
+    isOfBuild: request.owner === "build",
+    networkNames: {},
+  };
+  checkConfig(requested.config);
+  directory.claimName(requested);
+  directory.countImage(image.id, 1);
+  try {
+    const stored = await withInitialNetworks(parts, requested);
+    await prepareMounts(parts, { stored, image }, signal);
+    await createDirectory(parts, stored);
+    registerContainer(parts, { stored, state: StoredState.create() }, image.config.config ?? {}).kept.live.publish(
+      "create",
+    );
+    return directory.find(id);
+  } catch (error) {
+    directory.releaseName(requested);
+    directory.countImage(image.id, -1);
+    await removeTree(join(parts.dir, id));
+    await releaseVolumes(parts, requested, { remove: true });
+    throw wrapDiskFullError(error, parts.dir);
+  }
+}
+
+function configOf(
+  parts: EngineDeps,
+  { id, image, request }: { readonly id: string; readonly image: ContainerImage; readonly request: CreateRequest },
+): NormalizedConfig {
+  const config = normalizeConfig(request.config);
+  // A build's environment may contain secrets.
+  const imageConfig = request.owner === "build" ? {} : (image.config.config ?? {});
+  const byId = (mode: string): string => {
+    const ref = peerOf(mode);
+    return ref === undefined ? mode : `container:${parts.directory.find(ref).id}`;
+  };
+  const mounts = namedMounts(
+    id,
+    withMountsFrom(parts, config.container.mounts, request.volumesFrom ?? []),
+    imageConfig,
+  );
+  const hostname = config.container.hostname || (sharedHostname(parts, config) ?? id.slice(0, 12));
+  return {
+    ...config,
+    container: { ...withImage(config.container, imageConfig), mounts, hostname },
+    networkMode: byId(config.networkMode || "bridge"),
+    options: { ...config.options, pid: byId(config.options.pid), ipc: byId(config.options.ipc) },
+  };
+}
+
+function sharedHostname(
+  { directory, hostname }: EngineDeps,
+  { networkMode, options }: NormalizedConfig,
+): string | undefined {
+  if (networkMode === "host" || options.uts === "host") return hostname;
+  const peer = peerOf(networkMode);
+  return peer === undefined ? undefined : directory.find(peer).view().config.container.hostname;
+}
+
+/** Populates volumes now, because another container may use them even if this one never runs. */
+async function prepareMounts(
+  parts: EngineDeps,
+  { image, stored }: { readonly stored: Stored; readonly image: ContainerImage },
+  signal: AbortSignal,
+): Promise<void> {
+  const { volumes } = parts;
+  const { id, config } = stored;
+  retainVolumes(parts, stored, { hasEnded: true });
+  const { spec } = await withVolumes({ id, title: id, spec: config.container }, { image, volumes }, signal);
+  await volumes.release(id, signal);
+  // Called only to validate the mounts.
+  specMounts({ spec, options: config.options }, []);
+  for (const mount of spec.mounts) if (!mount.bindCreateSrc && !bindsDockerSocket(mount)) await checkBindSource(mount);
+}
+
+async function createDirectory(parts: EngineDeps, stored: Stored): Promise<void> {
+  const dir = join(parts.dir, stored.id);
+  await mkdir(dir, { mode: 0o700 });
+  await writeStored(dir, stored);
+  if (isPersistent(stored)) await syncDirectory(parts.dir);
+}

@@ -1,0 +1,45 @@
+// Removes a stopped standalone container. One rename commits the removal, and the files are deleted in the background
+// or at the next daemon start.
+
+import { rename } from "node:fs/promises";
+import { removeTree } from "../../../native/index.ts";
+import { diskErrorCode } from "../../../proto/base/disk.ts";
+import { syncDirectory } from "../../../proto/base/durable.ts";
+import { errorText } from "../../../proto/base/errors.ts";
+import { logFailure } from "../errors.ts";
+import type { EngineDeps } from "../deps.ts";
+import type { StandaloneContainer } from "./container.ts";
+import { REMOVED_SUFFIX, hasRestartPolicy } from "./records.ts";
+import { releaseVolumes } from "./volumes.ts";
+
+/** Requires the container's lock. On failure the container becomes "dead", and removal can be retried. */
+export async function destroy(kept: StandaloneContainer, { volumes }: { readonly volumes: boolean }): Promise<void> {
+  const { dir, id, live, parts, stored } = kept;
+  kept.phase = "removing";
+  try {
+    await kept.untilReleased();
+    // Detaching may have failed when the container exited.
+    await parts.network.detach(id, parts.signal);
+    await rename(dir, `${dir}${REMOVED_SUFFIX}`).catch(async (error: unknown) => {
+      if (diskErrorCode(error) === "ENOSPC") await removeTree(dir);
+      else if (diskErrorCode(error) !== "ENOENT") throw error;
+    });
+    if (hasRestartPolicy(stored)) await syncDirectory(parts.dir);
+    await releaseVolumes(parts, stored, { remove: volumes });
+  } catch (error) {
+    kept.phase = "dead";
+    kept.note({ error: errorText(error) });
+    live.notRemoved();
+    throw error;
+  }
+  parts.directory.countImage(stored.imageId, -1);
+  live.removed();
+  live.publish("destroy");
+  removeInBackground(parts, `${dir}${REMOVED_SUFFIX}`);
+}
+
+export function removeInBackground(parts: EngineDeps, dir: string): void {
+  parts.clearing
+    .run(() => removeTree(dir), parts.signal)
+    .catch(logFailure(parts, { id: dir, what: "delete the files of a removed container" }));
+}

@@ -1,0 +1,107 @@
+// Modifies a running or stopped standalone container: its name, limits, restart policy and networks. Each change holds
+// the container's lock, and is applied to the kernel before it is stored.
+
+import { SwarmError, invalid } from "../../../proto/base/errors.ts";
+import type { NetworkPlace } from "../../../proto/gen/containers.ts";
+import { prepareContainer } from "../../container/create.ts";
+import { changedResources } from "../../container/spec/limits.ts";
+import type { Reservation } from "../../network/request.ts";
+import { checkCpus, peerOf } from "../config.ts";
+import { checkName } from "../container-index.ts";
+import { conflict } from "../errors.ts";
+import { unlessExited } from "../live/freezer.ts";
+import type { NormalizedConfig } from "../types.ts";
+import type { StandaloneContainer } from "./container.ts";
+import { withNetworks } from "./networks.ts";
+import { type Stored, hasRestartPolicy } from "./records.ts";
+import { networkRequestOf, requestOf } from "./request.ts";
+
+export async function rename(kept: StandaloneContainer, name: string): Promise<void> {
+  const { live, parts, stored: before } = kept;
+  const after = { ...before, name: checkName(name) };
+  if (after.name === before.name) throw invalid("Renaming a container with the same name as its current name");
+  parts.directory.claimName(after);
+  try {
+    await applyNetworkChange(kept, after);
+  } finally {
+    parts.directory.releaseName(kept.stored === after ? before : after);
+  }
+  live.publish("rename", { oldName: `/${before.name}` });
+}
+
+export async function update(
+  kept: StandaloneContainer,
+  { description, limits, options, restart }: NormalizedConfig,
+): Promise<void> {
+  const after = { ...kept.stored, config: { ...kept.stored.config, description, limits, options, restart } };
+  if (after.config.autoRemove && hasRestartPolicy(after))
+    throw conflict("Restart policy cannot be updated because AutoRemove is enabled for the container");
+  if (limits.nanoCpus !== kept.stored.config.limits.nanoCpus) checkCpus(limits);
+  const resources = changedResources({ before: kept.stored.config, after: after.config });
+  const { running } = kept.live;
+  if (running !== undefined) await unlessExited(running, () => running.update(resources));
+  await kept.store(after);
+  // A new restart policy needs the state to survive a power failure.
+  await kept.save();
+  kept.live.publish("update");
+}
+
+export async function connect(kept: StandaloneContainer, place: NetworkPlace): Promise<void> {
+  const { live, parts, stored } = kept;
+  const { networkMode, places } = stored.config;
+  if (peerOf(networkMode) !== undefined)
+    throw invalid(
+      "container sharing network namespace with another container or host cannot be connected to any other network",
+    );
+  const { id, name } = await parts.network.resolve(place.network, parts.signal);
+  const others = places.filter(({ network }) => stored.networkNames[network] !== name);
+  if (others.length < places.length && live.running !== undefined)
+    throw new SwarmError("PermissionDenied", `endpoint with name ${stored.name} already exists in network ${name}`);
+  await rewriteFiles(kept, await applyNetworkChange(kept, await withNetworks(parts, stored, [...others, place])));
+  if (live.running !== undefined) live.publishNetwork("connect", { networkId: id, name });
+}
+
+/** Also accepts the name of a network that no longer exists. */
+export async function disconnect(kept: StandaloneContainer, ref: string): Promise<void> {
+  const { live, parts, stored } = kept;
+  const name = parts.network.nameOf(ref) ?? ref;
+  const left = kept.view().networks.find((each) => each.networkId === ref || each.name === name);
+  if (left === undefined) throw conflict(`container ${stored.id} is not connected to network ${name}`);
+  const places = stored.config.places.filter(({ network }) => network !== left.networkId);
+  await rewriteFiles(kept, await applyNetworkChange(kept, { ...stored, config: { ...stored.config, places } }));
+  if (live.running !== undefined) live.publishNetwork("disconnect", left);
+}
+
+/**
+ * Applies and stores a network change. Returns the new reservation, or undefined if the container is stopped or uses
+ * another's network.
+ */
+async function applyNetworkChange(kept: StandaloneContainer, after: Stored): Promise<Reservation | undefined> {
+  const { id, live, parts } = kept;
+  const wire = async (stored: Stored): Promise<Reservation | undefined> => {
+    if (live.running === undefined || peerOf(stored.config.networkMode) !== undefined) return undefined;
+    return parts.network.change(
+      { containerId: id, pid: live.running.pid, network: networkRequestOf(stored) },
+      parts.signal,
+    );
+  };
+  const reservation = await wire(after);
+  try {
+    await kept.store(after);
+  } catch (error) {
+    await wire(kept.stored);
+    throw error;
+  }
+  return reservation;
+}
+
+/** Updates hosts and resolv.conf to match the container's networks. */
+async function rewriteFiles(
+  { dir, parts, stored }: StandaloneContainer,
+  reservation: Reservation | undefined,
+): Promise<void> {
+  if (reservation === undefined) return;
+  const whole = requestOf(parts, stored);
+  const request = { ...whole, spec: { ...whole.spec, mounts: [] } };
+  await prepareContainer({ parts, request, dir, image: await parts.image(stored.imageId) }, reservation);
+}

@@ -1,0 +1,42 @@
+// Builds the ContainerRequest for a standalone container. Joined containers are resolved here, because their PIDs are
+// known only at start time.
+
+import type { ContainerRequest, JoinedContainer } from "../../container/request.ts";
+import type { NetworkRequest } from "../../network/request.ts";
+import { peerOf } from "../config.ts";
+import { conflict } from "../errors.ts";
+import type { EngineDeps } from "../deps.ts";
+import { type Stored, isPersistent } from "./records.ts";
+
+export function requestOf(parts: EngineDeps, stored: Stored): ContainerRequest {
+  const { id } = stored;
+  const { container, limits, networkMode, options } = stored.config;
+  // The config is already merged, so an empty entrypoint means none, not the image's.
+  const command = container.command.length === 0 ? [""] : container.command;
+  return {
+    id,
+    title: id,
+    spec: { ...container, command },
+    limits,
+    options,
+    variables: {},
+    annotations: {},
+    network: networkRequestOf(stored),
+    isLasting: isPersistent(stored),
+    joins: { network: peer(parts, networkMode), pid: peer(parts, options.pid), ipc: peer(parts, options.ipc) },
+  };
+}
+
+export function networkRequestOf({ config, name }: Stored): NetworkRequest {
+  const { container, networkMode: mode, places, ports } = config;
+  const machine = { mode, places, ports, name, hostname: container.hostname };
+  return { taskId: "", networks: [], ports: [], dnsServers: container.dnsServers, machine };
+}
+
+function peer({ directory }: EngineDeps, mode: string): JoinedContainer | undefined {
+  const ref = peerOf(mode);
+  if (ref === undefined) return undefined;
+  const { dir, name, state } = directory.find(ref).view();
+  if (state.pid !== 0) return { pid: state.pid, dir };
+  throw conflict(`cannot join a namespace of a non running container: container ${name} is ${state.status}`);
+}

@@ -1,0 +1,154 @@
+// Stores a node's identity (key, certificate, root CA and metadata) in `<state>/node/`. Files are replaced atomically
+// and synced. A new key stays in a separate file until its certificate is stored, so one key always matches the
+// certificate.
+
+import { X509Certificate, createPrivateKey } from "node:crypto";
+import { mkdir, readFile, rename, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { syncDirectory, writeAtomic } from "../../proto/base/durable.ts";
+import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import { DEFAULTS } from "../../proto/model/defaults.ts";
+import { type NodeRoleName, ROLE_UNITS, type TlsIdentity } from "../../proto/rpc/tls.ts";
+
+const KEY = "key.pem";
+const NEXT_KEY = "key.next.pem";
+const CERT = "cert.pem";
+const CA = "ca.pem";
+const METADATA = "node.json";
+const MANAGERS_MAX = 64;
+/** A temporary file left by a crash may have a different mode. */
+const PRIVATE = { sync: true, exclusive: true } as const;
+
+/** The node's identity according to its certificate. */
+export interface IdentityInfo {
+  readonly nodeId: string;
+  readonly clusterId: string;
+  readonly role: NodeRoleName;
+  /** When the certificate was issued, and when it expires. */
+  readonly issuedAtMs: number;
+  readonly expiresAtMs: number;
+}
+
+export interface StoredIdentity {
+  readonly tls: TlsIdentity;
+  readonly facts: IdentityInfo;
+  /** The managers (host:port) through which the node joined, used for the first connection. */
+  readonly managers: readonly string[];
+}
+
+/** Returns undefined if the node is not in a cluster. Throws FailedPrecondition if the files are corrupt. */
+export async function readIdentity(dir: string): Promise<StoredIdentity | undefined> {
+  const certPem = await readText(join(dir, CERT));
+  if (certPem === undefined) return undefined;
+  try {
+    const caPem = await readText(join(dir, CA));
+    if (caPem === undefined) throw new Error(`${CA} is missing`);
+    const keyPem = await matchingKey(dir, certPem);
+    const facts = parseIdentity({ certPem, caPem });
+    return { tls: { certPem, keyPem, caPem }, facts, managers: readManagers(await readText(join(dir, METADATA))) };
+  } catch (error) {
+    throw new SwarmError(
+      "FailedPrecondition",
+      `invalid node identity in ${dir}: ${errorText(error)}. Restore the directory, or run \`tsswarm swarm leave --force\` and join again`,
+      { cause: error },
+    );
+  }
+}
+
+/** Stores the key for a pending certificate request. The key never leaves the node. */
+export async function writeNextKey(dir: string, keyPem: string): Promise<void> {
+  await mkdir(dir, { recursive: true, mode: 0o700 });
+  await writeAtomic(join(dir, NEXT_KEY), keyPem, PRIVATE);
+}
+
+/**
+ * Stores the certificate issued for the pending key. It is written last, because its presence makes the node a cluster
+ * member.
+ */
+export async function writeIdentity(dir: string, identity: StoredIdentity): Promise<void> {
+  const { nodeId, clusterId, role } = identity.facts;
+  const facts = { nodeId, clusterId, role, managers: identity.managers };
+  await writeAtomic(join(dir, CA), identity.tls.caPem, PRIVATE);
+  await writeAtomic(join(dir, METADATA), `${JSON.stringify(facts, null, 2)}\n`, PRIVATE);
+  await writeAtomic(join(dir, CERT), identity.tls.certPem, PRIVATE);
+  await promoteKey(dir);
+}
+
+/** Removes a pending key for which no certificate was issued. */
+export async function dropNextKey(dir: string): Promise<void> {
+  await rm(join(dir, NEXT_KEY), { force: true });
+}
+
+/** Removes the certificate first, because the other files are ignored without it. */
+export async function removeIdentity(dir: string): Promise<void> {
+  for (const name of [CERT, KEY, NEXT_KEY, CA, METADATA]) await rm(join(dir, name), { force: true });
+}
+
+/** Throws if the certificate is not a node certificate signed by this root CA. */
+export function parseIdentity(pem: { readonly certPem: string; readonly caPem: string }): IdentityInfo {
+  const certificate = new X509Certificate(pem.certPem);
+  const root = new X509Certificate(pem.caPem);
+  if (!certificate.verify(root.publicKey)) throw new Error("the certificate is not signed by the cluster's root CA");
+  const subject = new Map(certificate.subject.split("\n").map((line) => splitOnce(line)));
+  const unit = subject.get("OU");
+  const role = unit === ROLE_UNITS.manager ? "manager" : unit === ROLE_UNITS.worker ? "worker" : undefined;
+  const nodeId = subject.get("CN");
+  const clusterId = subject.get("O");
+  if (role === undefined || nodeId === undefined || clusterId === undefined)
+    throw new Error("the certificate lacks a node ID, cluster ID or role");
+  return {
+    nodeId,
+    clusterId,
+    role,
+    issuedAtMs: Date.parse(certificate.validFrom) + DEFAULTS.certBackdateMs,
+    expiresAtMs: Date.parse(certificate.validTo),
+  };
+}
+
+/** Returns the current key, or the pending key if a crash happened between storing its certificate and renaming it. */
+async function matchingKey(dir: string, certPem: string): Promise<string> {
+  const certificate = new X509Certificate(certPem);
+  for (const name of [KEY, NEXT_KEY]) {
+    const keyPem = await readText(join(dir, name));
+    if (keyPem === undefined || !certificate.checkPrivateKey(createPrivateKey(keyPem))) continue;
+    // Promote it now, or the next renewal would overwrite it with a new pending key.
+    if (name === NEXT_KEY) await promoteKey(dir);
+    return keyPem;
+  }
+  throw new Error(`no stored key matches ${CERT}`);
+}
+
+async function promoteKey(dir: string): Promise<void> {
+  await rename(join(dir, NEXT_KEY), join(dir, KEY));
+  await syncDirectory(dir);
+}
+
+/**
+ * Returns an empty list if the file is corrupt. It is needed only for the first connection, and the agent stores its
+ * own list.
+ */
+function readManagers(text: string | undefined): readonly string[] {
+  let facts: unknown;
+  try {
+    facts = JSON.parse(text ?? "{}");
+  } catch (error) {
+    if (error instanceof SyntaxError) return [];
+    throw error;
+  }
+  const list: unknown = typeof facts === "object" && facts !== null && "managers" in facts ? facts.managers : [];
+  return Array.isArray(list) ? list.filter((item) => typeof item === "string").slice(0, MANAGERS_MAX) : [];
+}
+
+function splitOnce(line: string): readonly [string, string] {
+  const at = line.indexOf("=");
+  return [line.slice(0, at), line.slice(at + 1)];
+}
+
+async function readText(path: string): Promise<string | undefined> {
+  try {
+    return await readFile(path, "utf8");
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+    throw error;
+  }
+}

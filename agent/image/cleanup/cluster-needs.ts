@@ -1,0 +1,34 @@
+// Determines which of this node's images the cluster needs. The result is never stored, so it cannot go stale and needs
+// no disk space.
+
+import { isSwarmError } from "../../../proto/base/errors.ts";
+import type { HeldImage, NeededImage } from "../../../proto/gen/blobs.ts";
+import { type ImageNeed, matchNeeds } from "../../../proto/model/image/needs.ts";
+import type { ClusterNeeds } from "./service-images.ts";
+
+export interface ClusterNeedsOptions {
+  /** Whether this node belongs to a cluster, connected or not. */
+  readonly isMember: () => boolean;
+  /**
+   * Queries this node's own manager if it is the only one, because on a full disk it may be unable to maintain a
+   * session.
+   */
+  readonly askSoleManager?: (images: readonly HeldImage[]) => readonly NeededImage[] | undefined;
+  /** Rejects with FailedPrecondition if the leader is too old to support the query. */
+  readonly askLeader: (images: readonly HeldImage[], signal: AbortSignal) => Promise<readonly NeededImage[]>;
+  /** The images of this node's tasks, including finished ones. This is the fallback under an older leader. */
+  readonly tasks: () => Iterable<ImageNeed>;
+}
+
+export function clusterNeeds({ askLeader, askSoleManager, isMember, tasks }: ClusterNeedsOptions): ClusterNeeds {
+  return async (images, signal) => {
+    if (!isMember()) return [];
+    try {
+      return askSoleManager?.(images) ?? (await askLeader(images, signal));
+    } catch (error) {
+      signal.throwIfAborted();
+      if (!isSwarmError(error)) throw error;
+      return error.code === "FailedPrecondition" ? matchNeeds(tasks(), images) : "unknown";
+    }
+  };
+}

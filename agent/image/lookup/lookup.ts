@@ -1,0 +1,176 @@
+// Resolves an image name to the image that a service will run, for the CLI, stacks and the Docker API alike. A name
+// that was built, loaded or tagged on a node refers to that image until it is pushed or pulled. Any other name is
+// resolved by its registry. If that fails, a service never switches to a copy that may be older than the image it runs.
+
+import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import type { PinnedImage, ResolveImageResponse } from "../../../proto/gen/local.ts";
+import type { LocalImage } from "../../../proto/gen/specs.ts";
+import { parseImageReference, registryOfImage, tagOfImage } from "../../../proto/model/image/reference.ts";
+import { isSameTag, localImageWarning } from "../../../proto/model/image/service-image.ts";
+import type { Descriptor } from "../content.ts";
+import type { ImageStore } from "../store/image-store.ts";
+import { type ClusterNames, localElsewhere } from "./local-names.ts";
+import * as say from "./messages.ts";
+import { localPlatforms } from "../platforms.ts";
+import { type LookupRequest, type RegistryLookupOptions, RegistryLookup } from "./registry-lookup.ts";
+import type { FoundImage, ImageStoreApi } from "../store/api.ts";
+
+export interface ImageLookupOptions extends RegistryLookupOptions, ClusterNames {
+  readonly images: Pick<ImageStoreApi, "find" | "manifest" | "blob"> & Pick<ImageStore, "inspect">;
+  readonly hostname: string;
+}
+
+export interface LookupResult extends ResolveImageResponse {
+  /** The index or manifest, if a registry has just resolved it. */
+  readonly root?: Descriptor;
+}
+
+const UNPINNED: ResolveImageResponse = { digest: "", platforms: [], warning: "" };
+
+export class ImageLookup {
+  readonly #options: ImageLookupOptions;
+  readonly #registry: RegistryLookup;
+
+  constructor(options: ImageLookupOptions) {
+    this.#options = options;
+    this.#registry = new RegistryLookup(options);
+  }
+
+  /**
+   * Throws InvalidArgument for an invalid name, and FailedPrecondition if the only available image may be older than
+   * the service's.
+   */
+  async resolve(request: LookupRequest, signal: AbortSignal): Promise<LookupResult> {
+    const { reference: name, current } = request;
+    const { digest: named } = parseImageReference(name);
+    const held = await this.#options.images.find(name);
+    if (request.onlyIfRebuilt === true) return this.#rebuilt(request, held, signal);
+    // An image may have several digests. The one in the name takes precedence.
+    if (held?.from === "here") {
+      const found = await this.#local(name, named ?? held.digest, signal);
+      return { ...found, warning: found.warning || (await this.#surpriseOf(found, request)) };
+    }
+    const [elsewhere] = held === undefined ? await localElsewhere(this.#options, { name, current }, signal) : [];
+    if (elsewhere !== undefined) {
+      // A digest in the repository does not prove that this tag was pushed: the image may have been pulled under another one.
+      if (elsewhere.isReported) return { ...answerWith(elsewhere), warning: say.localElsewhere(elsewhere) };
+      const { isPublished, failure } = await this.#registry.check(request, elsewhere.digest, signal);
+      if (failure !== undefined) return unconfirmed(elsewhere, request, failure);
+      if (!isPublished) return { ...answerWith(elsewhere), warning: say.localElsewhere(elsewhere) };
+    }
+    try {
+      const found = await this.#registry.ask(request, { heldDigest: held?.digest }, signal);
+      if (found === undefined) return UNPINNED;
+      return { ...found, warning: localImageWarning(elsewhere ?? current, { image: name, digest: found.digest }) };
+    } catch (error) {
+      signal.throwIfAborted();
+      const failure = errorText(error);
+      if (named !== undefined) return { ...UNPINNED, digest: named, warning: failure };
+      return { ...(await this.#withoutRegistry(request, { held, failure })), failure };
+    }
+  }
+
+  /** For a digest that a client resolved earlier, returns where the image was created if the name is a local one. */
+  async localImageOf(name: string, digest: string, signal: AbortSignal): Promise<LocalImage | undefined> {
+    const held = await this.#options.images.find(name);
+    if (held?.from === "here" && held.digest === digest) return this.#madeHere(name);
+    return (await localElsewhere(this.#options, { name }, signal)).find((other) => other.digest === digest)?.local;
+  }
+
+  async #local(name: string, digest: string, signal: AbortSignal): Promise<ResolveImageResponse> {
+    const platforms = await localPlatforms(this.#options.images, { ref: name, digest }, signal);
+    if (digest === "") return { digest, platforms, warning: say.withoutDigest(name) };
+    return { digest, platforms, warning: "", local: await this.#madeHere(name) };
+  }
+
+  /** `update --force` follows a local name to its new image. A digest from a registry is left unchanged. */
+  async #rebuilt(
+    { current, reference: name }: LookupRequest,
+    held: FoundImage | undefined,
+    signal: AbortSignal,
+  ): Promise<ResolveImageResponse> {
+    if (current === undefined || current.digest === "" || !isSameTag(current.image, name)) return UNPINNED;
+    if (held?.from !== "here" || held.digest === "" || held.digest === current.digest) return UNPINNED;
+    if (!(await this.#isLocal(current))) return UNPINNED;
+    const found = await this.#local(name, held.digest, signal);
+    if (mayBeEarlierBuild(found, current)) return { ...UNPINNED, warning: say.notNewerHere(current) };
+    return { ...found, warning: say.followsRebuild(name, held.digest) };
+  }
+
+  /**
+   * Returns a warning if a service keeps its image name but switches to a local image, which may be a leftover on this
+   * manager.
+   */
+  async #surpriseOf(found: ResolveImageResponse, { current, reference: name }: LookupRequest): Promise<string> {
+    if (current === undefined || !isSameTag(current.image, name) || ["", found.digest].includes(current.digest))
+      return "";
+    if (mayBeEarlierBuild(found, current)) return say.leavesOtherBuild(current);
+    return (await this.#isLocal(current)) ? "" : say.leavesRegistry(current);
+  }
+
+  async #isLocal({ digest, local }: PinnedImage): Promise<boolean> {
+    // Services pinned by an older release do not record where their image came from.
+    return local !== undefined || (await this.#options.images.find(digest))?.from === "here";
+  }
+
+  async #withoutRegistry(
+    { current, reference: name }: LookupRequest,
+    { failure, held }: { readonly held: FoundImage | undefined; readonly failure: string },
+  ): Promise<ResolveImageResponse> {
+    const unpinned = { ...UNPINNED, warning: say.unpinned(name, failure) };
+    if (current !== undefined && isSameTag(current.image, name)) {
+      if (current.digest === "") return unpinned;
+      return { ...answerWith(current), warning: say.kept(current, failure), kept: true };
+    }
+    if (held === undefined || held.digest === "") return unpinned;
+    if (current === undefined) {
+      // Older CLIs do not send the service's current image, and this node's copy must not replace it.
+      const used = this.#options.pinnedAs(tagOfImage(name) ?? "")[0];
+      if (used !== undefined && used.digest !== held.digest)
+        return { ...answerWith(used), warning: say.usedInCluster(used, failure) };
+    } else if (!(await this.#isNoStepBack(held, current)))
+      throw new SwarmError("FailedPrecondition", say.mayBeOlder(name, { digest: held.digest, failure }));
+    return { ...UNPINNED, digest: held.digest, warning: say.pulledEarlier(name, { digest: held.digest, failure }) };
+  }
+
+  async #isNoStepBack(copy: FoundImage, current: PinnedImage): Promise<boolean> {
+    const { images } = this.#options;
+    const running = await images.find(current.digest || current.image);
+    if (running === undefined) return false;
+    if (running.id === copy.id) return true;
+    return (await images.inspect(copy.id)).createdAtMs > (await images.inspect(running.id)).createdAtMs;
+  }
+
+  async #madeHere(name: string): Promise<LocalImage> {
+    const { hostname, images } = this.#options;
+    return { node: hostname, createdAtMs: (await images.inspect(name)).createdAtMs };
+  }
+}
+
+/** Another manager may still have an earlier build under the name. */
+function mayBeEarlierBuild({ digest, local: now }: ResolveImageResponse, current: PinnedImage): boolean {
+  const { local: before } = current;
+  if (now === undefined || before === undefined || digest === current.digest) return false;
+  return now.node !== before.node && now.createdAtMs <= before.createdAtMs;
+}
+
+/**
+ * Returns the result for a formerly local image when neither a manager nor the registry can confirm whether it was
+ * pushed since.
+ */
+function unconfirmed(
+  image: PinnedImage,
+  { current, reference: name }: LookupRequest,
+  failure: string,
+): ResolveImageResponse {
+  const answer = { ...answerWith(image), failure };
+  const isOwn = current?.digest === image.digest && isSameTag(current.image, name);
+  // Docker Hub denies access to unknown names, and offline clusters never reach it. Neither may fail a deploy.
+  if (isOwn && registryOfImage(name) !== "docker.io")
+    return { ...answer, warning: say.kept(image, failure), kept: true };
+  return { ...answer, warning: `${failure}\n${say.localElsewhere(image)}` };
+}
+
+function answerWith({ digest, local, platforms }: PinnedImage): ResolveImageResponse {
+  return { digest, platforms, warning: "", ...(local === undefined ? {} : { local }) };
+}

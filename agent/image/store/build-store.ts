@@ -1,0 +1,217 @@
+// The builder's view of the image store: layers that belong to no image yet, and images assembled from them. To outlive
+// its build, a layer must be listed in the store's `keptLayers` option. Independent of Dockerfiles and cache keys.
+
+import { decompress, gzip } from "../../../native/index.ts";
+import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { synthesizeManifest } from "../archive/images.ts";
+import type { Descriptor, Origin, OutgoingBlob } from "../content.ts";
+import { TAR_LAYER_TYPE, layersOf } from "../derive.ts";
+import { LAYERS_MAX, chainIds, sha256 } from "../image-config.ts";
+import type { StoredImage } from "./image-index.ts";
+import type { ImageStorage, RetainedLayer } from "./image-storage.ts";
+import type { ImageIngester } from "./ingest.ts";
+import { localOrigin } from "../transfer/local-origin.ts";
+import { findImage } from "./naming.ts";
+import { ProgressFeed } from "../transfer/progress-feed.ts";
+import { type Sender, blobsByDiffId, originOf } from "../transfer/sendable.ts";
+
+export interface Layer extends RetainedLayer {
+  readonly diffId: string;
+}
+
+/** Lowest first. */
+export type Layers = readonly Layer[];
+
+export interface LeasedImage extends Pick<StoredImage, "id" | "configBytes" | "document"> {
+  readonly layers: Layers;
+}
+
+interface BuildStoreDeps {
+  readonly parts: ImageStorage;
+  readonly intake: ImageIngester;
+}
+
+export class BuildStore {
+  readonly #store: BuildStoreDeps;
+
+  constructor(store: BuildStoreDeps) {
+    this.#store = store;
+  }
+
+  async lease(signal: AbortSignal): Promise<LayerLease> {
+    await this.#store.parts.recovered(signal);
+    return new LayerLease(this.#store);
+  }
+
+  /** The size of the blob plus that of the unpacked layer. */
+  sizeBytes({ blob, chainId }: RetainedLayer): number {
+    const { content, layers } = this.#store.parts;
+    const [packed, files] = [content.sizeBytes(blob.digest), layers.sizeBytes(chainId)];
+    // If the files are larger than their uncompressed tar, the difference is holes.
+    return packed + (blob.mediaType === TAR_LAYER_TYPE ? Math.min(packed, files) : files);
+  }
+
+  /** Returns the chain IDs of all layers that images use. */
+  inImages(): ReadonlySet<string> {
+    return new Set([...this.#store.parts.images.values()].flatMap(({ layers }) => layers));
+  }
+
+  /** Removes these formerly retained layers, unless something else references them. */
+  release(layers: readonly RetainedLayer[]): Promise<void> {
+    return discard(
+      this.#store.parts,
+      layers.map(({ blob }) => blob.digest),
+    );
+  }
+}
+
+/** Pins everything that one build has used or created until it is disposed of, even if the image is removed. */
+export class LayerLease implements AsyncDisposable {
+  readonly #store: BuildStoreDeps;
+  readonly #parts: ImageStorage;
+  readonly #unpins: (() => void)[] = [];
+  readonly #digests = new Set<string>();
+  readonly #bases: StoredImage[] = [];
+  #hasWritten = false;
+
+  constructor(store: BuildStoreDeps) {
+    this.#store = store;
+    this.#parts = store.parts;
+  }
+
+  image(ref: string): LeasedImage | undefined {
+    const image = findImage(this.#parts.images, ref)?.image;
+    if (image === undefined) return undefined;
+    const layers = layersOf(image, this.#parts).map((own, index) => {
+      const diffId = image.document.diffIds[index] ?? "";
+      // A pull skips layers that are already unpacked, so the blob may be stored in a different form.
+      const plain = { mediaType: TAR_LAYER_TYPE, digest: diffId, sizeBytes: this.#parts.content.sizeBytes(diffId) };
+      const blob = [own, plain].find((form) => this.has(form)) ?? blobsByDiffId(this.#parts).get(diffId) ?? own;
+      return this.#pin({ blob, diffId, chainId: image.layers[index] ?? "" });
+    });
+    this.#bases.push(image);
+    this.#parts.used(image.id);
+    return { ...image, layers };
+  }
+
+  has(blob: Descriptor): boolean {
+    return this.#parts.content.has(blob.digest);
+  }
+
+  /** Topmost first. */
+  folders(layers: Layers): readonly string[] {
+    return layers.map(({ chainId }) => this.#parts.layers.folder(chainId)).reverse();
+  }
+
+  async add(below: Layers, tar: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<Layer> {
+    this.#hasWritten = true;
+    const blob = { mediaType: TAR_LAYER_TYPE, ...(await this.#parts.content.keep(tar, signal)) };
+    return this.stack(below, { blob, diffId: blob.digest, origins: [] }, signal);
+  }
+
+  /** Adds a layer on top of `below`, fetching and unpacking it if needed. */
+  async stack(
+    below: Layers,
+    { blob, diffId, origins }: Omit<Layer, "chainId"> & { readonly origins: readonly Origin[] },
+    signal: AbortSignal,
+  ): Promise<Layer> {
+    const { content, layers } = this.#parts;
+    const chain = below.map(({ chainId }) => chainId);
+    const layer = this.#pin({ blob, diffId, chainId: chainIds([...chain.slice(-1), diffId]).at(-1) ?? "" });
+    if (below.length >= LAYERS_MAX)
+      throw new SwarmError(
+        "InvalidArgument",
+        `max depth exceeded: an image can have at most ${LAYERS_MAX} layers; combine steps, or copy from this stage into a new one`,
+      );
+    this.#hasWritten ||= !this.has(blob) || !layers.has(layer.chainId);
+    await this.#fetch(blob, origins, signal);
+    const source = { file: content.path(blob.digest), offset: 0, length: blob.sizeBytes };
+    await layers.ensure({ ...layer, source, below: chain }, signal);
+    return layer;
+  }
+
+  /**
+   * Fetches base image blobs that were dropped to free space. Returns false if this node cannot serve them all to other
+   * nodes.
+   */
+  async complete(layers: Layers, registryOf: Sender["registryOf"], signal: AbortSignal): Promise<boolean> {
+    for (const { blob, chainId } of layers.filter((layer) => !this.has(layer.blob))) {
+      const roots = this.#bases.flatMap((base) => (base.layers.includes(chainId) ? base.roots : []));
+      try {
+        await this.#fetch(
+          blob,
+          roots.flatMap((root) => originOf({ parts: this.#parts, registryOf }, root) ?? []),
+          signal,
+        );
+      } catch (error) {
+        if (signal.aborted || !isSwarmError(error)) throw error;
+        return false;
+      }
+    }
+    return true;
+  }
+
+  /** Adds an image to the store and returns its ID. `tags` are in familiar form. */
+  async list(
+    {
+      config,
+      layers,
+      tags,
+    }: { readonly config: Uint8Array; readonly layers: Layers; readonly tags: readonly string[] },
+    signal: AbortSignal,
+  ): Promise<string> {
+    const id = sha256(config);
+    const known = this.#parts.images.get(id);
+    if (known !== undefined && tags.every((tag) => known.tags.includes(tag) && !known.pulledTags.includes(tag)))
+      return id;
+    const chosen = synthesizeManifest(
+      { digest: id, sizeBytes: config.length },
+      layers.map(({ blob }) => blob),
+    );
+    const arrival = {
+      chosen,
+      tags,
+      beside: [],
+      origins: [localOrigin(() => [config])],
+      repositories: [],
+      feed: new ProgressFeed(),
+    };
+    await this.#store.intake.arrive({ ...arrival, from: "here", lacksBase: true, isRepeatable: true }, signal);
+    return id;
+  }
+
+  /** Returns the layer in a form that registries accept. */
+  async compressed(layer: Layer, signal: AbortSignal): Promise<OutgoingBlob> {
+    const { content } = this.#parts;
+    const read = ({ digest }: Descriptor): AsyncIterable<Uint8Array> => content.read(digest, { from: 0 }, signal);
+    const bytes = layer.blob.mediaType.endsWith("gzip")
+      ? layer.blob
+      : await content.keep(gzip(decompress(read(layer.blob))), signal);
+    const { blob } = this.#pin({ ...layer, blob: { ...bytes, mediaType: `${TAR_LAYER_TYPE}.gzip` } });
+    this.#hasWritten = true;
+    return { descriptor: blob, repositories: [], read: () => read(blob) };
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const unpin of this.#unpins) unpin();
+    if (!this.#hasWritten && this.#bases.every(({ id }) => this.#parts.images.has(id))) return;
+    await discard(this.#parts, this.#digests);
+    this.#parts.settleSoon();
+  }
+
+  #fetch(blob: Descriptor, origins: readonly Origin[], signal: AbortSignal): Promise<void> {
+    const { clock, content, random } = this.#parts;
+    return content.ensure(blob, { clock, random, origins, onBytes: () => undefined }, signal);
+  }
+
+  #pin(layer: Layer): Layer {
+    this.#unpins.push(this.#parts.layers.pin([layer.chainId]), this.#parts.content.pin([layer.blob.digest]));
+    this.#digests.add(layer.blob.digest);
+    return layer;
+  }
+}
+
+async function discard(parts: ImageStorage, digests: Iterable<string>): Promise<void> {
+  await parts.content.remove(digests, (digest) => parts.isContent(digest));
+  await parts.collect();
+}

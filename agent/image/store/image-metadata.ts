@@ -1,0 +1,108 @@
+// Image metadata other than tags: the original manifests, where they came from, and when each image was last used. It
+// is stored in a separate file that older releases ignore, so an image without an entry was loaded by such a release.
+
+import { readFile } from "node:fs/promises";
+import type { DurableFile } from "../../../proto/base/durable.ts";
+import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import type { Logger } from "../../../proto/base/log.ts";
+import { newerFileError } from "../../../proto/base/newer-file.ts";
+import type { InventoryImage } from "../../../proto/gen/blobs.ts";
+import type { Descriptor } from "../content.ts";
+import { parseJson, record } from "../image-config.ts";
+
+/** One form in which an image was received or packed. The same files may have several manifests. */
+export interface ImageRoot {
+  /** The chain from the root document (the index, if there is one) to the image's own manifest. */
+  readonly manifests: readonly Descriptor[];
+  readonly config: Descriptor;
+  /** Lowest first. Their blobs may have been removed (see ContentStore.has). */
+  readonly layers: readonly Descriptor[];
+  /** An archive's other content under the root: other platforms and attestations. */
+  readonly beside: readonly Descriptor[];
+  /** The repositories in which the image has this digest, such as "docker.io/library/nginx". */
+  readonly repositories: readonly string[];
+  /** Whether one of those repositories is known to have it. The image may have come entirely from other nodes. */
+  readonly isInRegistry: boolean;
+}
+
+export interface ImageMetadata {
+  /** The first root provides the image's digest. */
+  readonly roots: readonly ImageRoot[];
+  /** Tags that were resolved by a registry. All other tags were assigned locally. */
+  readonly pulledTags: readonly string[];
+  readonly cameAtMs: number;
+  /** When a container last used the image. */
+  readonly lastUsedAtMs: number;
+}
+
+export const NO_METADATA: ImageMetadata = { roots: [], pulledTags: [], cameAtMs: 0, lastUsedAtMs: 0 };
+
+const VERSION = 1;
+/** The leader's limit per image. */
+const PUBLISHED_IN_MAX = 10;
+
+export class MetadataFile {
+  readonly path: string;
+  readonly #logger: Logger;
+
+  constructor(options: { readonly path: string; readonly logger: Logger }) {
+    this.path = options.path;
+    this.#logger = options.logger;
+  }
+
+  /** Returns the metadata by image ID. An unreadable file loses digests and timestamps, but no images. */
+  async read(): Promise<ReadonlyMap<string, ImageMetadata>> {
+    let bytes: Uint8Array;
+    try {
+      bytes = await readFile(this.path);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === "ENOENT") return new Map();
+      throw error;
+    }
+    try {
+      const document = record(parseJson(bytes, this.path), this.path);
+      if (Number(document["version"]) > VERSION) throw newerFileError(this.path);
+      return new Map(Object.entries(record(document["images"], "images") as Readonly<Record<string, ImageMetadata>>));
+    } catch (error) {
+      if (isSwarmError(error, "FailedPrecondition")) throw error;
+      this.#logger.error(
+        "failed to read image metadata: images can still run, but cannot be pushed with their original digests",
+        {
+          file: this.path,
+          error: errorText(error),
+        },
+      );
+      return new Map();
+    }
+  }
+
+  /** Serializes the metadata as a file to be written. */
+  file(images: Iterable<ImageMetadata & { readonly id: string }>): DurableFile {
+    const entries = [...images].map(({ id, roots, pulledTags, cameAtMs, lastUsedAtMs }) => {
+      return [id, { roots, pulledTags, cameAtMs, lastUsedAtMs }] as const;
+    });
+    const bytes = Buffer.from(JSON.stringify({ version: VERSION, images: Object.fromEntries(entries) }));
+    return { path: this.path, temporary: `${this.path}.new`, bytes };
+  }
+}
+
+/** Returns all content needed to send an image exactly as it was received. */
+export function contentOf(root: ImageRoot): readonly Descriptor[] {
+  return [...root.manifests, root.config, ...root.layers, ...root.beside];
+}
+
+/** One entry for each digest that a service can pin the image by. */
+export function inventoryOf({ roots }: ImageMetadata): readonly InventoryImage[] {
+  return roots.flatMap(({ isInRegistry, manifests, repositories }) =>
+    manifests.map(({ digest }) => ({
+      digest,
+      publishedIn: isInRegistry ? repositories.slice(0, PUBLISHED_IN_MAX) : [],
+      isLocal: !isInRegistry && repositories.length === 0,
+    })),
+  );
+}
+
+/** Returns the "sha256:<hex>" that the image's tags point to, or "" if it is unknown. */
+export function digestOf({ roots }: ImageMetadata): string {
+  return roots[0]?.manifests[0]?.digest ?? "";
+}

@@ -1,0 +1,398 @@
+// A node's image store: load, import, pull, list, inspect, tag, remove, and resolve for a container. It does no
+// networking: data arrives as streams or from origins that the caller supplies. An image appears only when it is
+// complete.
+// On disk:
+// - index.json: IDs and tags
+// - blobs/sha256/<hex>: configs
+// - layers/<chain id>/fs: unpacked layers
+// - content/: the original content and its metadata
+// - tmp/: incoming archives, emptied at startup
+
+import { mkdir } from "node:fs/promises";
+import { join } from "node:path";
+import { removeTree } from "../../../native/index.ts";
+import type { Clock } from "../../../proto/base/clock.ts";
+import { HOST_ARCHITECTURE } from "../../../proto/base/host-architecture.ts";
+import type { Logger } from "../../../proto/base/log.ts";
+import type { Random } from "../../../proto/base/random.ts";
+import type { InventoryImage, InventoryTag } from "../../../proto/gen/blobs.ts";
+import { Image, type ImageProgress } from "../../../proto/gen/local.ts";
+import { familiarRepository, type ImageReference, parseImageReference } from "../../../proto/model/image/reference.ts";
+import { BuildStore } from "./build-store.ts";
+import { historyOf } from "../history.ts";
+import { missingContent } from "./content-store.ts";
+import { Cleaner, type CleanupThresholds, type DiskUse } from "../cleanup/cleaner.ts";
+import type { ManifestBytes, Origin, OutgoingImage } from "../content.ts";
+import { type Derivation, deriveImage } from "../derive.ts";
+import { DOCUMENT_BYTES_MAX, type ImageDocument } from "../image-config.ts";
+import { digestOf, inventoryOf } from "./image-metadata.ts";
+import { inventoryTagsOf } from "../lookup/inventory-tags.ts";
+import type { StoredImage } from "./image-index.ts";
+import { ImageStorage, type ImageStorageOptions } from "./image-storage.ts";
+import { ImageIngester, type ImportOptions } from "./ingest.ts";
+import { findImage, imagesByDigest, requireImage, planRemoval, parseNewTag, withPushed, withTags } from "./naming.ts";
+import { mediaTypeOf } from "../manifest.ts";
+import { matchingPlatforms, type Platform, type TargetPlatform } from "../platform.ts";
+import { prepareOutgoing } from "../transfer/outgoing.ts";
+import { prunable } from "../cleanup/prune.ts";
+import { pullImage } from "../transfer/pull.ts";
+import { RegistryCheck } from "../cleanup/registry-check.ts";
+import { saveImages } from "../archive/save.ts";
+import type { Sender } from "../transfer/sendable.ts";
+import { type ClusterNeeds, ServiceImages } from "../cleanup/service-images.ts";
+import type { FoundImage, HistoryLine, ImageStoreApi, Pruned, PruneOptions, PullRequest, StoreUsage } from "./api.ts";
+import { bytesOf, type MakeRoom } from "../transfer/fetch-image.ts";
+import { usageOf } from "../cleanup/usage.ts";
+
+export interface ImageStoreOptions extends Pick<ImageStorageOptions, "keptLayers"> {
+  /** `<state>/images`. Only this store writes there. */
+  readonly dir: string;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  /** The number of this node's containers that use each image, by ID ("sha256:<hex>"). These images are not removed. */
+  readonly inUse: () => ReadonlyMap<string, number>;
+  /** Called when images or their content are added or removed, so `digests` may have changed. */
+  readonly onChange?: () => void;
+  /** The image references of this node's tasks, including finished ones. Defaults to none. */
+  readonly named?: () => Iterable<string>;
+  /** Reports which images the cluster's services need. Defaults to none. */
+  readonly needed?: ClusterNeeds;
+  /**
+   * Returns a repository's registry, to refetch content that was removed to free space. If absent, nothing is
+   * refetched.
+   */
+  readonly registryOf?: (repository: string) => Origin | undefined;
+  /** The disk usage thresholds for cleanup. If absent, cleanup is disabled. */
+  readonly cleaning?: CleanupThresholds;
+  /** The architecture to select from multi-platform images, such as "amd64". Defaults to the host's. */
+  readonly architecture?: string;
+}
+
+export interface ResolvedImage {
+  readonly id: string;
+  readonly config: ImageDocument;
+  /** Read-only directories, topmost first. */
+  readonly layers: readonly string[];
+}
+
+const NEVER: AbortSignal = new AbortController().signal;
+
+export class ImageStore implements ImageStoreApi {
+  readonly building: BuildStore;
+  readonly #options: ImageStoreOptions;
+  readonly #machine: TargetPlatform;
+  readonly #parts: ImageStorage;
+  readonly #intake: ImageIngester;
+  readonly #sender: Sender;
+  readonly #cleaner: Cleaner;
+  readonly #services: ServiceImages;
+
+  constructor(options: ImageStoreOptions) {
+    this.#options = options;
+    const architecture = options.architecture ?? HOST_ARCHITECTURE;
+    this.#machine = { os: "linux", architecture, variant: "", isExact: false };
+    this.#parts = new ImageStorage(options);
+    const {
+      cleaning = { fromPercent: 100, toPercent: 100 },
+      inUse,
+      named = () => [],
+      registryOf = () => undefined,
+    } = options;
+    this.#sender = { parts: this.#parts, registryOf };
+    const services = new ServiceImages(options.needed ?? (() => Promise.resolve([])));
+    this.#services = services;
+    const cleaner = new Cleaner({ ...this.#sender, inUse, named, services, limits: cleaning });
+    this.#cleaner = cleaner;
+    const makeRoom: MakeRoom = (bytes, signal) => cleaner.makeRoom(bytes, signal);
+    this.#intake = new ImageIngester({ parts: this.#parts, machine: this.#machine, makeRoom });
+    this.building = new BuildStore({ ...this.#sender, intake: this.#intake });
+  }
+
+  /** Loads the store and cleans up after a crash. Call it once, before any other method. */
+  async open(signal: AbortSignal): Promise<void> {
+    signal.throwIfAborted();
+    const tmp = join(this.#options.dir, "tmp");
+    await removeTree(tmp);
+    await mkdir(tmp, { recursive: true, mode: 0o700 });
+    await this.#parts.open();
+  }
+
+  /** Monitors disk usage until `signal` aborts, removing data that can be fetched again when the disk fills up. */
+  async run(signal: AbortSignal): Promise<void> {
+    await this.#cleaner.run(signal);
+  }
+
+  /** Runs one cleanup check now. */
+  clean(signal: AbortSignal): Promise<void> {
+    return this.#cleaner.clean(signal);
+  }
+
+  /** Returns the image disk's usage and the cleanup thresholds. */
+  disk(): Promise<DiskUse> {
+    return this.#cleaner.disk();
+  }
+
+  /** Stops the worker threads. Loads and pulls in progress fail. */
+  async close(): Promise<void> {
+    await this.#parts.close();
+  }
+
+  /**
+   * Loads the images of a docker-archive or an OCI layout (a tar, optionally compressed). Each image is available when
+   * its progress line is emitted. Throws InvalidArgument for an invalid image and ResourceExhausted for a full disk.
+   */
+  load(stream: AsyncIterable<Uint8Array>, signal: AbortSignal): AsyncIterable<ImageProgress> {
+    return this.#intake.load(stream, signal);
+  }
+
+  /** Creates an image from a root file system tar, optionally compressed. The last line is its ID. Throws like load. */
+  importTar(
+    options: ImportOptions,
+    stream: AsyncIterable<Uint8Array>,
+    signal: AbortSignal,
+  ): AsyncIterable<ImageProgress> {
+    return this.#intake.importTar(options, stream, signal);
+  }
+
+  /** Creates an image from a stored one plus one layer, and returns its ID. Throws like load. */
+  derive(step: Derivation, signal: AbortSignal): Promise<string> {
+    return deriveImage({ parts: this.#parts, intake: this.#intake }, step, signal);
+  }
+
+  /** Throws like load, or the last origin's error, or NotFound if no origin has the image for this platform. */
+  pull(request: PullRequest, signal: AbortSignal): AsyncIterable<ImageProgress> {
+    return pullImage({ parts: this.#parts, intake: this.#intake, machine: this.#machine }, request, signal);
+  }
+
+  /** Returns all images, newest first, without their configs. */
+  list(): Promise<readonly Image[]> {
+    const images = [...this.#parts.images.values()].map((image) => this.#describe(image));
+    return Promise.resolve(images.map((image) => ({ ...image, configJson: new Uint8Array() })).sort(newestFirst));
+  }
+
+  /** Returns the root digests of the images that this node can serve completely, most recently used first. */
+  digests(): readonly string[] {
+    const { content, images } = this.#parts;
+    return [...images.values()]
+      .sort((one, other) => other.lastUsedAtMs - one.lastUsedAtMs)
+      .flatMap(({ roots }) => roots)
+      .filter(({ config, layers, manifests }) =>
+        [...manifests, config, ...layers].every(({ digest }) => content.has(digest)),
+      )
+      .flatMap(({ manifests }) => manifests[0]?.digest ?? []);
+  }
+
+  /** For the leader: every image, and whether it came from a registry. */
+  inventory(): readonly InventoryImage[] {
+    return [...this.#parts.images.values()].flatMap(inventoryOf);
+  }
+
+  inventoryTags(): readonly InventoryTag[] {
+    return [...this.#parts.images.values()].flatMap(inventoryTagsOf);
+  }
+
+  /** Rejects with NotFound. `ref` is a name, an ID or an ID prefix. */
+  inspect(ref: string): Promise<Image> {
+    return Promise.try(() => this.#describe(requireImage(this.#parts.images, ref).image));
+  }
+
+  find(ref: string): Promise<FoundImage | undefined> {
+    return Promise.try(() => {
+      const found = findImage(this.#parts.images, ref);
+      if (found === undefined) return undefined;
+      if (found.kind === "digest") return this.#byDigest(found.digest);
+      const { image, kind } = found;
+      const isPulled = kind === "tag" && image.pulledTags.includes(found.tag);
+      return { id: image.id, digest: digestOf(image), from: isPulled ? "registry" : "here" };
+    });
+  }
+
+  /** If the digest is an index, prefers the stored image that matches this node's platform. */
+  #byDigest(digest: string): FoundImage | undefined {
+    const all = imagesByDigest(this.#parts.images, digest);
+    const own = matchingPlatforms(all.map(withPlatform), this.#machine)[0]?.image;
+    const image = own ?? all[0];
+    if (image === undefined) return undefined;
+    const isPulled = image.roots.some(({ isInRegistry }) => isInRegistry);
+    const isOnlyOne = image.roots.some(({ manifests }) => manifests.at(-1)?.digest === digest);
+    const found: FoundImage = { id: image.id, digest: digestOf(image), from: isPulled ? "registry" : "here" };
+    return own === undefined && isPulled && !isOnlyOne ? { ...found, isForeign: true } : found;
+  }
+
+  /** Returns the image's history, newest step first. Rejects with NotFound. */
+  history(ref: string): Promise<readonly HistoryLine[]> {
+    return Promise.try(() =>
+      historyOf(requireImage(this.#parts.images, ref).image, (chainId) => this.#parts.layers.sizeBytes(chainId)),
+    );
+  }
+
+  /**
+   * Prepares an image for a push. Missing or uncompressed layers are packed first, which takes time. Rejects with
+   * NotFound.
+   */
+  async outgoing(ref: string, signal: AbortSignal): Promise<OutgoingImage> {
+    return prepareOutgoing(this.#sender, requireImage(this.#parts.images, ref), signal);
+  }
+
+  /** Records that a registry now has the image under this name and digest. */
+  async pushed(ref: string, reference: ImageReference, digest: string): Promise<void> {
+    const repository = `${reference.domain}/${reference.path}`;
+    await this.#parts.change((images) => {
+      const found = findImage(images, ref);
+      return found === undefined ? images : withPushed(images, found, { repository, digest });
+    });
+  }
+
+  /** Writes a `docker save` tar that is also an OCI layout. The same images yield the same bytes. Throws NotFound. */
+  save(refs: readonly string[], signal: AbortSignal): AsyncIterable<Uint8Array> {
+    return saveImages(this.#sender, refs, signal);
+  }
+
+  /** Removes unused images: untagged ones, or all. Keeps those that services need and no registry has. */
+  async prune(options: PruneOptions, signal: AbortSignal): Promise<Pruned> {
+    signal.throwIfAborted();
+    const containers = (id: string): number => this.#options.inUse().get(id) ?? 0;
+    const candidates = prunable(this.#parts.images, { ...options, containers });
+    const kept = await this.#services.irreplaceable(candidates, this.#registryCheck(), signal);
+    // An image that was added or tagged in the meantime was not checked.
+    const checked = new Map(candidates.filter(({ id }) => !kept.has(id)).map(({ id, tags }) => [id, tags]));
+    const isChecked = ({ id, tags }: StoredImage): boolean =>
+      checked.has(id) && tags.every((tag) => checked.get(id)?.includes(tag));
+    const before = await this.usage();
+    let pruned: readonly StoredImage[] = [];
+    await this.#parts.change((images) => {
+      pruned = prunable(images, { ...options, containers }).filter(isChecked);
+      const ids = new Set(pruned.map(({ id }) => id));
+      return ids.size === 0 ? images : new Map([...images].filter(([id]) => !ids.has(id)));
+    });
+    const layers = await this.#parts.discard(pruned);
+    const after = await this.usage();
+    return {
+      untagged: pruned.flatMap((image) => [...image.tags, ...repoDigests(image)]),
+      deleted: [...pruned.map(({ id }) => id), ...layers],
+      freedBytes: Math.max(0, before.sizeBytes - after.sizeBytes),
+      kept: [...kept.values()],
+    };
+  }
+
+  usage(): Promise<StoreUsage> {
+    const { content, images, layers } = this.#parts;
+    const inUse = this.#options.inUse();
+    const sizes = {
+      images,
+      layerBytes: (chainId: string) => layers.sizeBytes(chainId),
+      contentBytes: (digest: string) => content.sizeBytes(digest),
+      containers: (id: string) => inUse.get(id) ?? 0,
+    };
+    return Promise.resolve(usageOf(sizes));
+  }
+
+  /** Returns the exact bytes of an index or a manifest. Rejects with NotFound. */
+  async manifest(digest: string): Promise<ManifestBytes> {
+    const { content } = this.#parts;
+    await this.#parts.recovered(NEVER);
+    // Anything larger is a layer.
+    if (content.sizeBytes(digest) > DOCUMENT_BYTES_MAX) throw missingContent(digest);
+    const bytes = await bytesOf(content, digest, NEVER);
+    return { mediaType: mediaTypeOf(bytes), bytes };
+  }
+
+  /**
+   * Streams a config or a layer, even while it is being downloaded. Throws NotFound, or Unavailable if the download
+   * stops.
+   */
+  async *blob(digest: string, range: { readonly from: number }, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    await this.#parts.recovered(signal);
+    yield* this.#parts.content.read(digest, range, signal);
+  }
+
+  /** Returns the config and layers needed to run a container. Rejects with NotFound. */
+  resolve(ref: string): Promise<ResolvedImage> {
+    return Promise.try(() => {
+      const { image } = requireImage(this.#parts.images, ref);
+      this.#parts.used(image.id);
+      const layers = image.layers.map((chainId) => this.#parts.layers.folder(chainId)).reverse();
+      return { id: image.id, config: image.document, layers };
+    });
+  }
+
+  /** Adds a tag, moving it from any other image that has it. Rejects with NotFound or InvalidArgument. */
+  async tag(ref: string, target: string): Promise<void> {
+    const tag = parseNewTag(target);
+    await this.#parts.change((images) => withTags(images, requireImage(images, ref).image, [tag]));
+  }
+
+  /**
+   * Removes a tag, and also the image and its layers if that was its last tag. Returns the removed tags and digests.
+   * Rejects with NotFound, or FailedPrecondition if a container uses the image or, unless forced, a service needs it.
+   */
+  async remove(
+    ref: string,
+    options: { readonly force: boolean },
+    signal: AbortSignal,
+  ): Promise<{ readonly untagged: readonly string[]; readonly deleted: readonly string[] }> {
+    signal.throwIfAborted();
+    const containers = (id: string): number => this.#options.inUse().get(id) ?? 0;
+    if (!options.force) {
+      const { images } = this.#parts;
+      const removal = planRemoval(images, { ref, force: false, containers });
+      await this.#services.checkRemoval(
+        requireImage(images, ref).image,
+        { removal, registries: this.#registryCheck() },
+        signal,
+      );
+    }
+    let untagged: readonly string[] = [];
+    let deleted: readonly string[] = [];
+    const before = this.#parts.images;
+    await this.#parts.change((images) => {
+      const plan = planRemoval(images, { ref, force: options.force, containers });
+      untagged = plan.untagged;
+      deleted = plan.deleted === undefined ? [] : [plan.deleted];
+      return plan.images;
+    });
+    if (deleted.length === 0) return { untagged, deleted };
+    const layers = await this.#parts.discard(deleted.flatMap((id) => before.get(id) ?? []));
+    return { untagged, deleted: [...deleted, ...layers] };
+  }
+
+  #registryCheck(): RegistryCheck {
+    return new RegistryCheck({ registryOf: this.#sender.registryOf, clock: this.#options.clock });
+  }
+
+  #describe(image: StoredImage): Image {
+    const { document } = image;
+    const createdAtMs = Date.parse(document.created);
+    return Image.create({
+      id: image.id,
+      tags: image.tags,
+      createdAtMs: Number.isFinite(createdAtMs) ? createdAtMs : 0,
+      sizeBytes: image.layers.reduce((sum, chainId) => sum + this.#parts.layers.sizeBytes(chainId), 0),
+      architecture: document.architecture,
+      os: document.os,
+      layers: document.diffIds,
+      configJson: image.configBytes,
+      containers: this.#options.inUse().get(image.id) ?? 0,
+      labels: { ...document.config.Labels },
+      repoDigests: repoDigests(image),
+      digest: digestOf(image),
+      lastUsedAtMs: this.#parts.lastUsedAtMs(image),
+    });
+  }
+}
+
+function repoDigests({ roots }: StoredImage): readonly string[] {
+  return roots.flatMap(({ manifests, repositories }) =>
+    repositories.map((name) => `${familiarRepository(parseImageReference(name))}@${manifests[0]?.digest}`),
+  );
+}
+
+function withPlatform(image: StoredImage): { readonly image: StoredImage; readonly platform: Platform | undefined } {
+  const { architecture, os } = image.document;
+  return { image, platform: architecture === "" ? undefined : { architecture, os, variant: "" } };
+}
+
+function newestFirst(one: Image, other: Image): number {
+  return other.createdAtMs - one.createdAtMs || (one.id < other.id ? -1 : 1);
+}

@@ -1,0 +1,234 @@
+// Adds images to the store from any source: archives, root file systems, registries and other nodes. An image is tagged
+// only when it is complete, and a failure leaves nothing visible.
+
+import { createHash } from "node:crypto";
+import { createReadStream } from "node:fs";
+import { removeTree } from "../../../native/index.ts";
+import { wrapDiskFullError } from "../../../proto/base/disk-full.ts";
+import { isSwarmError, SwarmError } from "../../../proto/base/errors.ts";
+import { ImageProgress } from "../../../proto/gen/local.ts";
+import { Archive, spool } from "../archive/archive.ts";
+import { ArchiveContent, type ArchiveImage } from "../archive/image.ts";
+import { archiveImages, synthesizeManifest } from "../archive/images.ts";
+import type { ChosenImage } from "../choose-image.ts";
+import type { Descriptor, Origin } from "../content.ts";
+import type { ImageStorage } from "./image-storage.ts";
+import type { ImageRoot } from "./image-metadata.ts";
+import { type ImageRunConfig, sha256 } from "../image-config.ts";
+import { storedImage } from "./image-index.ts";
+import { localOrigin, withUseTracking } from "../transfer/local-origin.ts";
+import { parseNewTag, withTags } from "./naming.ts";
+import type { TargetPlatform } from "../platform.ts";
+import { ProgressFeed } from "../transfer/progress-feed.ts";
+import { fetchRelated, type MakeRoom, fetchImage } from "../transfer/fetch-image.ts";
+
+export interface ImportOptions {
+  /** For example "web:1". If empty, the image is untagged. */
+  readonly reference: string;
+  readonly config: ImageRunConfig;
+  readonly message: string;
+}
+
+/** Limit on concurrent loads and imports, because each one can fill the disk. Further ones are rejected. */
+const LOADS_MAX = 8;
+const MESSAGE_LENGTH_MAX = 65_536;
+
+export interface IngestRequest {
+  readonly chosen: ChosenImage;
+  readonly beside: readonly Descriptor[];
+  readonly origins: readonly Origin[];
+  /** Tags in familiar form. `from` says whether a registry or a local user assigned them. */
+  readonly tags: readonly string[];
+  readonly from: "registry" | "here";
+  /** The repositories in which the image has this digest, such as "docker.io/library/nginx". */
+  readonly repositories: readonly string[];
+  /** See PullRequest. */
+  readonly isReplica?: boolean;
+  readonly feed: ProgressFeed;
+  /** The origins may lack the layers that are already unpacked here. */
+  readonly lacksBase?: boolean;
+  /** The image can be recreated, so like a pull it does not wait for a disk sync. */
+  readonly isRepeatable?: boolean;
+}
+
+export interface IngestResult {
+  readonly id: string;
+  /** The tags that moved from other images. */
+  readonly renamed: readonly { readonly tag: string; readonly id: string }[];
+}
+
+export class ImageIngester {
+  readonly #parts: ImageStorage;
+  readonly #machine: TargetPlatform;
+  readonly #makeRoom: MakeRoom;
+  #loads = 0;
+
+  constructor(options: {
+    readonly parts: ImageStorage;
+    readonly machine: TargetPlatform;
+    readonly makeRoom: MakeRoom;
+  }) {
+    this.#parts = options.parts;
+    this.#machine = options.machine;
+    this.#makeRoom = options.makeRoom;
+  }
+
+  async *load(stream: AsyncIterable<Uint8Array>, signal: AbortSignal): AsyncGenerator<ImageProgress> {
+    yield* this.#withFile(signal, (file) => this.#load(stream, file, signal));
+  }
+
+  async *importTar(
+    options: ImportOptions,
+    stream: AsyncIterable<Uint8Array>,
+    signal: AbortSignal,
+  ): AsyncGenerator<ImageProgress> {
+    yield* this.#withFile(signal, (file) => this.#import(options, { stream, file }, signal));
+  }
+
+  /** Fetches an image and adds it to the index. */
+  async arrive(arrival: IngestRequest, signal: AbortSignal): Promise<IngestResult> {
+    const parts = this.#parts;
+    const { chosen, tags } = arrival;
+    const documents = chosen.documents.map(({ descriptor }) => descriptor);
+    const isLocal = arrival.from === "here";
+    const used = new Set<Origin>();
+    const root: ImageRoot = {
+      manifests: documents,
+      config: chosen.config,
+      layers: chosen.layers,
+      beside: arrival.beside,
+      repositories: arrival.repositories,
+      isInRegistry: false,
+    };
+    const all = [...documents, chosen.config, ...chosen.layers, ...arrival.beside].map(({ digest }) => digest);
+    try {
+      const arrived = await parts.pinned(async (pins) => {
+        pins.content(all);
+        const origins = arrival.origins.map((origin) => withUseTracking(origin, () => used.add(origin)));
+        const taking = {
+          chosen,
+          origins,
+          isAll: (isLocal && arrival.lacksBase !== true) || arrival.isReplica === true,
+          feed: arrival.feed,
+          makeRoom: this.#makeRoom,
+        };
+        const { configBytes } = await fetchImage(parts, taking, pins.layers, signal);
+        await fetchRelated(parts, { blobs: arrival.beside, origins }, signal);
+        // The user may not have another copy, so it must survive a power failure. A registry's image can be pulled
+        // again.
+        if ((isLocal && arrival.isRepeatable !== true) || arrival.isReplica === true) await parts.settle(signal);
+        signal.throwIfAborted();
+        const now = parts.clock.now();
+        const isInRegistry = [...used].some(({ repository }) => repository !== undefined);
+        const metadata = { roots: [{ ...root, isInRegistry }], pulledTags: [], cameAtMs: now, lastUsedAtMs: now };
+        const image = storedImage(configBytes, [], metadata);
+        let renamed: IngestResult["renamed"] = [];
+        await parts.change((images) => {
+          renamed = [...images.values()]
+            .filter((other) => other.id !== image.id)
+            .flatMap((other) => other.tags.filter((tag) => tags.includes(tag)).map((tag) => ({ tag, id: other.id })));
+          return withTags(images, image, tags, arrival.from);
+        });
+        return { id: image.id, renamed };
+      });
+      parts.settleSoon();
+      return arrived;
+    } catch (error) {
+      // Remove invalid data. An interrupted download is left in place to be resumed.
+      if (isLocal || isSwarmError(error, "InvalidArgument")) {
+        await parts.content.remove(all, (digest) => parts.isContent(digest));
+      }
+      throw wrapDiskFullError(error, parts.dir);
+    }
+  }
+
+  /** Common handling for archives: a temporary file and its removal, disk-full errors and the concurrency limit. */
+  async *#withFile(
+    signal: AbortSignal,
+    take: (file: string) => AsyncGenerator<ImageProgress>,
+  ): AsyncGenerator<ImageProgress> {
+    if (this.#loads >= LOADS_MAX) {
+      throw new SwarmError("ResourceExhausted", `${LOADS_MAX} image loads are already in progress: try again later`);
+    }
+    this.#loads++;
+    const file = this.#parts.temporary();
+    try {
+      signal.throwIfAborted();
+      yield* take(file);
+    } catch (error) {
+      throw wrapDiskFullError(error, this.#parts.dir);
+    } finally {
+      this.#loads--;
+      await removeTree(file);
+    }
+  }
+
+  async *#load(stream: AsyncIterable<Uint8Array>, file: string, signal: AbortSignal): AsyncGenerator<ImageProgress> {
+    const content = new ArchiveContent(await Archive.receive(stream, file, signal));
+    const images = await archiveImages(content, this.#machine);
+    if (images.length === 0) throw new SwarmError("InvalidArgument", "the image archive contains no images");
+    for (const image of images) {
+      const { id, renamed } = await this.#keep(image, content, signal);
+      for (const other of renamed) {
+        yield line(
+          `The image ${other.tag} already exists, renaming the old one with ID ${other.id} to empty string`,
+          "",
+        );
+      }
+      for (const tag of image.tags) yield line(`Loaded image: ${tag}`, id);
+      if (image.tags.length === 0) yield line(`Loaded image ID: ${id}`, id);
+    }
+  }
+
+  #keep(image: ArchiveImage, content: ArchiveContent, signal: AbortSignal): Promise<IngestResult> {
+    const arrival = { ...image, origins: [content], from: "here", repositories: [], feed: new ProgressFeed() } as const;
+    return this.arrive(arrival, signal);
+  }
+
+  async *#import(
+    options: ImportOptions,
+    input: { readonly stream: AsyncIterable<Uint8Array>; readonly file: string },
+    signal: AbortSignal,
+  ): AsyncGenerator<ImageProgress> {
+    const { clock, layers } = this.#parts;
+    const tags = options.reference === "" ? [] : [parseNewTag(options.reference)];
+    if (options.message.length > MESSAGE_LENGTH_MAX) {
+      throw new SwarmError("InvalidArgument", `the message is longer than ${MESSAGE_LENGTH_MAX} characters`);
+    }
+    const { file } = input;
+    const hash = createHash("sha256");
+    const length = await spool(input.stream, { path: file, onBytes: (bytes) => void hash.update(bytes) }, signal);
+    if (length === 0) throw new SwarmError("InvalidArgument", "the root file system archive is empty");
+    const digest = `sha256:${hash.digest("hex")}`;
+    const id = await this.#parts.pinned(async (pins) => {
+      let diffId = "";
+      const whenKnown = (found: string): void => {
+        diffId = found;
+        pins.layers([found]);
+      };
+      await layers.add({ file, offset: 0, length }, whenKnown, signal);
+      const created = new Date(clock.now()).toISOString();
+      const document = {
+        architecture: this.#machine.architecture,
+        os: "linux",
+        created,
+        config: options.config,
+        rootfs: { type: "layers", diff_ids: [diffId] },
+        history: [{ created, comment: options.message === "" ? "Imported from -" : options.message }],
+      };
+      const configBytes = Buffer.from(JSON.stringify(document));
+      const kind = digest === diffId ? "" : ".gzip";
+      const layer = { mediaType: `application/vnd.docker.image.rootfs.diff.tar${kind}`, digest, sizeBytes: length };
+      const chosen = synthesizeManifest({ digest: sha256(configBytes), sizeBytes: configBytes.length }, [layer]);
+      const origin = localOrigin((wanted) => (wanted === digest ? createReadStream(file) : [configBytes]));
+      const feed = new ProgressFeed();
+      const arrival = { chosen, beside: [], origins: [origin], tags, from: "here", repositories: [], feed } as const;
+      return (await this.arrive(arrival, signal)).id;
+    });
+    yield line(id, id);
+  }
+}
+
+function line(status: string, imageId: string): ImageProgress {
+  return ImageProgress.create({ status, imageId });
+}

@@ -1,0 +1,49 @@
+// Replaces a JSON file when the disk has no free blocks or inodes, so that images can still be removed. A spare file of
+// at least the same size sits next to it. The new content overwrites the spare in place and the two swap names, so no
+// space is ever released that another process could take.
+
+import { constants, existsSync } from "node:fs";
+import { open, rename, stat } from "node:fs/promises";
+import { dirname } from "node:path";
+import { type DurableFile, syncDirectory } from "../../../proto/base/durable.ts";
+
+const BLOCK_BYTES = 4_096;
+
+const spareOf = (path: string): string => `${path}.spare`;
+/** The file's name between the renames of a swap. */
+const formerOf = (path: string): string => `${path}.former`;
+
+/** Grows the spare to the size of the file. */
+export async function keepSpare(path: string): Promise<void> {
+  if (!existsSync(path)) return;
+  const wanted = Math.ceil((await stat(path)).size / BLOCK_BYTES) * BLOCK_BYTES;
+  await using spare = await open(spareOf(path), "a", 0o600);
+  const { size } = await spare.stat();
+  if (size < wanted) await spare.appendFile(Buffer.alloc(wanted - size, " "));
+}
+
+/** Like `writeAllDurably`, for files that do not grow. */
+export async function writeOverSpares(files: readonly DurableFile[]): Promise<void> {
+  for (const { bytes, path } of files) {
+    await using spare = await open(spareOf(path), constants.O_WRONLY | constants.O_CREAT, 0o600);
+    // Trailing spaces are valid in JSON and keep the blocks allocated.
+    const padded = Buffer.alloc(Math.max(bytes.length, (await spare.stat()).size), " ");
+    padded.set(bytes);
+    await spare.writeFile(padded);
+    await spare.sync();
+  }
+  for (const { path } of files) {
+    try {
+      if (existsSync(path)) await rename(path, formerOf(path));
+      await rename(spareOf(path), path);
+    } finally {
+      await finishSwap(path);
+    }
+    await syncDirectory(dirname(path));
+  }
+}
+
+/** Rolls back or completes an interrupted swap. Call it before reading the file. */
+export async function finishSwap(path: string): Promise<void> {
+  if (existsSync(formerOf(path))) await rename(formerOf(path), existsSync(path) ? spareOf(path) : path);
+}

@@ -1,0 +1,93 @@
+// Pulls an image from any origin: selects the manifest for this platform and ingests it.
+
+import { childSignal } from "../../../proto/base/abort.ts";
+import { isSwarmError, SwarmError } from "../../../proto/base/errors.ts";
+import type { ImageProgress } from "../../../proto/gen/local.ts";
+import { familiarReference, type ImageReference } from "../../../proto/model/image/reference.ts";
+import { chooseImage, noMatchingImage } from "../choose-image.ts";
+import type { Descriptor, ManifestBytes, Origin } from "../content.ts";
+import type { ImageStorage } from "../store/image-storage.ts";
+import { invalidImage, DOCUMENT_BYTES_MAX, sha256 } from "../image-config.ts";
+import type { IngestRequest, ImageIngester } from "../store/ingest.ts";
+import { parseManifest } from "../manifest.ts";
+import { parsePlatform, type TargetPlatform } from "../platform.ts";
+import { ProgressFeed } from "./progress-feed.ts";
+import type { PullRequest } from "../store/api.ts";
+import { bytesOf } from "./fetch-image.ts";
+
+export interface Puller {
+  readonly parts: ImageStorage;
+  readonly intake: ImageIngester;
+  readonly machine: TargetPlatform;
+}
+
+export async function* pullImage(
+  puller: Puller,
+  request: PullRequest,
+  signal: AbortSignal,
+): AsyncGenerator<ImageProgress> {
+  const feed = new ProgressFeed();
+  const until = childSignal(signal);
+  try {
+    yield* feed.until(pull(puller, { ...request, feed }, until.signal), () =>
+      until.abort(new Error("the pull is no longer needed")),
+    );
+  } finally {
+    until.release();
+  }
+}
+
+async function pull(
+  { parts, intake, machine }: Puller,
+  request: PullRequest & { readonly feed: ProgressFeed },
+  signal: AbortSignal,
+): Promise<void> {
+  const { feed, origins, reference, root } = request;
+  const wanted = request.platform === undefined ? machine : parsePlatform(request.platform);
+  const get = (descriptor: Descriptor): Promise<ManifestBytes | undefined> =>
+    manifestOf(parts, { descriptor, origins }, signal);
+  const chosen = await chooseImage(root, wanted, { get });
+  if (chosen === undefined) {
+    const found = await get(root);
+    if (found === undefined) throw new SwarmError("NotFound", `manifest for ${nameOf(reference)} not found`);
+    throw noMatchingImage(parseManifest(found), wanted);
+  }
+  const arrival: IngestRequest = {
+    ...{ chosen, origins, feed, beside: [], from: "registry" as const },
+    isReplica: request.isReplica === true,
+    tags: reference.digest === undefined ? [nameOf(reference)] : [],
+    repositories: [`${reference.domain}/${reference.path}`],
+  };
+  await intake.arrive(arrival, signal);
+  feed.say({ status: `Digest: ${root.digest}` });
+}
+
+function nameOf(reference: ImageReference): string {
+  return familiarReference(reference);
+}
+
+/** Reads a manifest from the store, or else from the first origin that has it. Returns undefined if none does. */
+async function manifestOf(
+  parts: ImageStorage,
+  of: { readonly descriptor: Descriptor; readonly origins: readonly Origin[] },
+  signal: AbortSignal,
+): Promise<ManifestBytes | undefined> {
+  const { digest, mediaType } = of.descriptor;
+  if (parts.content.has(digest)) return { mediaType, bytes: await bytesOf(parts.content, digest, signal) };
+  let failure: SwarmError | undefined;
+  for (const origin of of.origins) {
+    try {
+      const found = await origin.manifest(digest, signal);
+      if (found.bytes.length > DOCUMENT_BYTES_MAX)
+        throw invalidImage(`${digest} is larger than ${DOCUMENT_BYTES_MAX} bytes`);
+      if (sha256(found.bytes) === digest) return found;
+      throw invalidImage(`the content of ${digest} does not match its digest (from ${origin.name})`);
+    } catch (error) {
+      signal.throwIfAborted();
+      if (!isSwarmError(error)) throw error;
+      if (!isSwarmError(error, "NotFound")) failure = error;
+    }
+  }
+  if (failure !== undefined) throw failure;
+  return undefined;
+}

@@ -1,0 +1,405 @@
+// The node's default bridge network. It gives each container an address, external access and host-mode published ports.
+// Allocations are saved to disk, and the kernel state is periodically checked and repaired.
+
+import { readFile } from "node:fs/promises";
+import { NetworkWorker, ownedFirewallMessage } from "../../../native/index.ts";
+import type { Clock } from "../../../proto/base/clock.ts";
+import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { type IpRange, overlaps, printCidr, toIpRange } from "../../../proto/base/ip.ts";
+import type { Logger } from "../../../proto/base/log.ts";
+import { Semaphore } from "../../../proto/base/semaphore.ts";
+import { type PortConfig, PortConfig_PublishMode } from "../../../proto/gen/specs.ts";
+import { printPort } from "../../../proto/model/network/port.ts";
+import { PortCounters, countedPort } from "../counters/port-counters.ts";
+import { redirectFlows } from "../flows/flow-table.ts";
+import type { ContainerPort } from "../flows/port-flows.ts";
+import { type StandaloneBridgeUsers, STANDALONE_VETH_PREFIX } from "./standalone.ts";
+import { isIpv6Enabled } from "./host-v6.ts";
+import { BridgeKernel, type DesiredBridge } from "./kernel.ts";
+import { LoopbackRelay } from "./loopback-relay.ts";
+import type { AddressPair } from "../mesh/plan.ts";
+import { PortClaims } from "./port-claims.ts";
+import { ReservationFile, type Reserved } from "./reservations.ts";
+import { type PortElement, type Subnets, portElements } from "./rules.ts";
+import { CANDIDATES, addressAt, gatewayOf, nextAddress, offsetOf, parseSubnet, routesOf } from "./subnet.ts";
+import { CANDIDATES_V6, isFreeV6, routesV6Of } from "./subnet-v6.ts";
+
+export interface DefaultBridgeOptions {
+  /** `<state>/network`. */
+  readonly dir: string;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Defaults to tsswarm0. */
+  readonly bridge?: string;
+  /** In CIDR notation. Defaults to the first candidate that overlaps no host route. */
+  readonly subnet?: string;
+}
+
+export interface BridgeReservation {
+  /** In CIDR notation. */
+  readonly addresses: readonly string[];
+  readonly gateway: string;
+  /** Every published port number is set. */
+  readonly ports: readonly PortConfig[];
+}
+
+/** Interval between checks for external changes. After `ufw reload`, containers are cut off until the next check. */
+const CHECK_MS = 10_000;
+const VETH_NAME_LENGTH = 15;
+const PREFIX_V6 = 64;
+
+export class DefaultBridge {
+  readonly #options: DefaultBridgeOptions;
+  readonly #bridge: string;
+  readonly #file: ReservationFile;
+  /** Shared with the node's other network components. It stops when this network stops. */
+  readonly worker: NetworkWorker = new NetworkWorker();
+  readonly claims: PortClaims = new PortClaims({ worker: this.worker });
+  readonly counters: PortCounters;
+  readonly #relay: LoopbackRelay;
+  readonly #kernel: BridgeKernel;
+  #reserved: Map<string, Reserved> = new Map();
+  /** The reservations whose veth and ports should be in the kernel. */
+  readonly #attached: Set<string> = new Set();
+  /** Undefined until started. */
+  #subnet: IpRange | undefined;
+  /** In CIDR notation. Undefined if the bridge has no IPv6. */
+  #subnetV6: string | undefined;
+  #lastOffset = 0;
+  #standalone: StandaloneBridgeUsers | undefined;
+  /** Serializes start and stop. */
+  readonly #turn: Semaphore = new Semaphore(1);
+  #stopCheck: () => void = () => undefined;
+  #checking: Promise<void> = Promise.resolve();
+
+  constructor(options: DefaultBridgeOptions) {
+    this.#options = options;
+    this.#bridge = options.bridge ?? "tsswarm0";
+    this.#file = new ReservationFile(options);
+    const onClosed = (table: string): void => options.logger.warn(ownedFirewallMessage(table));
+    this.#kernel = new BridgeKernel({ worker: this.worker, bridge: this.#bridge, onClosed });
+    this.counters = new PortCounters({ worker: this.worker, logger: options.logger });
+    this.#relay = new LoopbackRelay(options);
+  }
+
+  /** Creates what is missing and adopts what exists. Idempotent. */
+  async start(signal: AbortSignal): Promise<void> {
+    signal.throwIfAborted();
+    await this.#turn.run(() => this.#start(), signal);
+  }
+
+  /** Shares the bridge with standalone containers. It then stays even when tasks no longer need it. */
+  host(standalone: StandaloneBridgeUsers): void {
+    this.#standalone = standalone;
+  }
+
+  /**
+   * Returns the next free address (CIDR) for a standalone container. It is in use for as long as `addresses()` lists
+   * it.
+   */
+  lend(): string {
+    const subnet = this.#started();
+    return `${this.#nextAddress(subnet)}/${subnet.prefix}`;
+  }
+
+  /** Returns the bridge's interface name and IPv4 subnet (CIDR). */
+  describe(): { readonly name: string; readonly subnet: string } {
+    return { name: this.#bridge, subnet: printCidr(this.#started()) };
+  }
+
+  /** Call it after the rules of these ports have changed. */
+  redirectFlows(ports: readonly ContainerPort[]): Promise<void> {
+    return redirectFlows({ worker: this.worker, logger: this.#options.logger }, ports);
+  }
+
+  reservedFor(taskId: string): BridgeReservation | undefined {
+    const reserved = this.#reserved.get(taskId);
+    return reserved && this.#subnet && this.#view(reserved, this.#subnet);
+  }
+
+  async #start(): Promise<void> {
+    if (this.#subnet !== undefined) return;
+    const saved = await this.#file.read();
+    const subnet = await this.#chooseSubnet(saved.subnet, saved.reserved.size > 0);
+    this.#subnetV6 = await this.#chooseSubnetV6(saved.subnetV6, saved.reserved.size > 0);
+    this.#reserved = new Map(saved.reserved);
+    this.#lastOffset = saved.lastOffset;
+    // A veth is deleted with its container's namespace, so an existing one means an attached, live container.
+    const veths = new Set(await this.#kernel.veths());
+    this.#attached.clear();
+    for (const taskId of this.#reserved.keys()) if (veths.has(vethName(taskId))) this.#attached.add(taskId);
+    await this.#build(subnet);
+    for (const [taskId, { ports }] of this.#reserved) for (const port of ports) await this.#keep(port, taskId);
+    this.#subnet = subnet;
+    await this.#followPorts();
+    this.#checkLater();
+  }
+
+  /** Reserves an address and the ports until `detach`. Throws FailedPrecondition naming a port in use and its owner. */
+  async reserve(task: { readonly taskId: string; readonly ports: readonly PortConfig[] }): Promise<BridgeReservation> {
+    const subnet = this.#started();
+    const { taskId } = task;
+    const known = this.#reserved.get(taskId);
+    if (known !== undefined) return this.#view(known, subnet);
+    const wanted = task.ports.filter((port) => port.publishMode === PortConfig_PublishMode.HOST);
+    // Recorded before the first await, so that two tasks never get the same address.
+    const address = this.#nextAddress(subnet);
+    const addresses =
+      this.#subnetV6 === undefined
+        ? { address }
+        : { address, addressV6: addressAt(toIpRange(this.#subnetV6), this.#lastOffset) };
+    this.#reserved.set(taskId, { ...addresses, ports: [] });
+    const held: PortConfig[] = [];
+    try {
+      for (const port of wanted) held.push(await this.claims.take(port, taskId));
+      this.#reserved.set(taskId, { ...addresses, ports: held });
+      await this.#save();
+    } catch (error) {
+      this.#reserved.delete(taskId);
+      for (const port of held) await this.claims.release(port, taskId);
+      throw error;
+    }
+    return this.#view({ ...addresses, ports: held }, subnet);
+  }
+
+  /** Connects the container's namespace and publishes its ports. `pid` is a process in that namespace. */
+  async attach(taskId: string, pid: number, signal: AbortSignal): Promise<void> {
+    signal.throwIfAborted();
+    const subnet = this.#started();
+    const reserved = this.#reserved.get(taskId);
+    if (reserved === undefined)
+      throw new SwarmError("FailedPrecondition", `task ${taskId} has no address reserved on this node`);
+    const name = vethName(taskId);
+    await this.#kernel.unplug(name);
+    const subnets = this.#subnetsOf(subnet);
+    const { v6 } = await this.#kernel.plug({ name, pid, address: pairOf(reserved), subnets });
+    if (v6 === undefined && reserved.addressV6 !== undefined) {
+      this.#reserved.set(taskId, { address: reserved.address, ports: reserved.ports });
+      await this.#save();
+    }
+    this.#attached.add(taskId);
+    await this.#kernel.publish(this.#elementsOf(taskId));
+    await this.redirectFlows(this.#portsOf(taskId));
+    await this.#followPorts();
+  }
+
+  /** Does nothing. Only this node's own ports route to the container, and it serves them until it exits. */
+  withdraw(_taskId: string, _signal: AbortSignal): Promise<void> {
+    return Promise.resolve();
+  }
+
+  /** Releases the ports, veth and address after the container has exited. Idempotent. */
+  async detach(taskId: string, _signal: AbortSignal): Promise<void> {
+    const reserved = this.#reserved.get(taskId);
+    if (reserved === undefined) return;
+    const elements = this.#elementsOf(taskId);
+    this.#attached.delete(taskId);
+    await this.#followPorts();
+    await this.#kernel.withdraw(elements);
+    await this.redirectFlows(reserved.ports.map((port) => ({ port, addresses: [] })));
+    await this.#kernel.unplug(vethName(taskId));
+    for (const port of reserved.ports) await this.claims.release(port, taskId);
+    this.#reserved.delete(taskId);
+    await this.#save().catch((error: unknown) => {
+      // A full disk must not prevent a removal. The next save, or the next daemon's `reconcile`, drops the entry.
+      if (!isSwarmError(error, "ResourceExhausted")) throw error;
+    });
+  }
+
+  /** Releases the reservations of tasks not in `live`, deletes orphaned veths and repairs the rest. */
+  async reconcile(live: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
+    await this.#keepOnly(live, signal);
+    await this.#check();
+  }
+
+  async #keepOnly(live: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
+    for (const taskId of [...this.#reserved.keys()]) if (!live.has(taskId)) await this.detach(taskId, signal);
+    const known = new Set([...this.#reserved.keys()].map(vethName));
+    for (const name of await this.#kernel.veths()) {
+      if (known.has(name) || name.startsWith(STANDALONE_VETH_PREFIX)) continue;
+      this.#options.logger.warn("removing an orphaned veth from the bridge", { veth: name });
+      await this.#kernel.unplug(name);
+    }
+  }
+
+  /**
+   * `remove` deletes the bridge, the tables and our host firewall rules. If standalone containers share the bridge, it
+   * only releases the tasks' resources.
+   */
+  stop(options: { readonly remove: boolean }, signal: AbortSignal): Promise<void> {
+    return this.#turn.run(
+      () =>
+        options.remove && this.#standalone !== undefined
+          ? this.#keepOnly(new Set(), signal)
+          : this.#stop(options, signal),
+      signal,
+    );
+  }
+
+  async #stop(options: { readonly remove: boolean }, signal: AbortSignal): Promise<void> {
+    const subnet = this.#subnet;
+    this.#stopCheck();
+    await this.#checking;
+    if (options.remove && subnet !== undefined) {
+      await this.#keepOnly(new Set(), signal);
+      await this.#kernel.remove();
+    }
+    this.#subnet = undefined;
+    await this.#relay.close();
+    await this.claims.releaseAll();
+    await this.worker.stop();
+  }
+
+  /**
+   * Prefers the configured subnet, then the previous one (running containers depend on it), then any that overlaps
+   * nothing.
+   */
+  async #chooseSubnet(saved: string | undefined, inUse: boolean): Promise<IpRange> {
+    if (this.#options.subnet !== undefined) return parseSubnet(this.#options.subnet);
+    const [inUseAddress] = this.#standalone?.addresses() ?? [];
+    const theirs = inUseAddress && CANDIDATES.map(parseSubnet).find((each) => overlaps(each, toIpRange(inUseAddress)));
+    if (typeof theirs === "object") return theirs;
+    const others = (this.#standalone?.subnets() ?? []).filter((each) => !each.includes(":")).map(parseSubnet);
+    const routes = [...others, ...routesOf(await readFile("/proc/thread-self/net/route", "utf8"), this.#bridge)];
+    const isFree = (text: string): boolean => !routes.some((route) => overlaps(route, parseSubnet(text)));
+    if (saved !== undefined && (inUse || isFree(saved))) return parseSubnet(saved);
+    const free = CANDIDATES.find(isFree);
+    if (free === undefined)
+      throw new SwarmError("FailedPrecondition", "all candidate bridge subnets overlap host routes; specify a subnet");
+    return parseSubnet(free);
+  }
+
+  /** Like `#chooseSubnet`, but if no subnet is free the bridge runs without IPv6. */
+  async #chooseSubnetV6(saved: string | undefined, inUse: boolean): Promise<string | undefined> {
+    if (!(await isIpv6Enabled())) return undefined;
+    const routes = routesV6Of(await readFile("/proc/thread-self/net/ipv6_route", "utf8"), this.#bridge);
+    if (saved !== undefined && (inUse || isFreeV6(saved, routes))) return saved;
+    const free = CANDIDATES_V6.find((subnet) => isFreeV6(subnet, routes));
+    if (free === undefined)
+      this.#options.logger.warn(
+        "all candidate IPv6 bridge subnets overlap host routes; containers will have IPv4 only",
+      );
+    return free;
+  }
+
+  /**
+   * Reclaims a running container's port after a restart. If another process took it, the DNAT rule still wins, so warn.
+   */
+  async #keep(port: PortConfig, taskId: string): Promise<void> {
+    const reason = await this.claims.keep(port, taskId);
+    if (reason === undefined) return;
+    this.#options.logger.warn("another process is bound to a published port and will receive no traffic", {
+      port: printPort(port),
+      reason,
+    });
+  }
+
+  /** Runs the periodic check now. */
+  repair(): Promise<void> {
+    this.#checking = this.#checking.catch(() => undefined).then(() => this.#check());
+    return this.#checking;
+  }
+
+  #checkLater(): void {
+    this.#stopCheck = this.#options.clock.after(CHECK_MS, () => {
+      this.#checking = this.#check()
+        .catch((error: unknown) => {
+          this.#options.logger.warn("failed to check the default bridge", { error: errorText(error) });
+        })
+        .finally(() => {
+          if (this.#subnet !== undefined) this.#checkLater();
+        });
+    });
+  }
+
+  async #check(): Promise<void> {
+    const subnet = this.#started();
+    const changed = await this.#kernel.drift(this.#wanted(subnet));
+    if (changed.length > 0) {
+      this.#options.logger.warn("default bridge was modified externally; restoring it", {
+        what: changed.join(", "),
+      });
+      await this.#build(subnet);
+      await this.counters.repair();
+    } else if ((await this.#kernel.firewall.pass()) > 0) {
+      this.#options.logger.info("added host firewall rules to allow container traffic");
+    }
+    await this.#followPorts();
+  }
+
+  async #build(subnet: IpRange): Promise<void> {
+    await this.#kernel.build(() => this.#wanted(subnet));
+    await this.redirectFlows([...this.#attached].flatMap((taskId) => this.#portsOf(taskId)));
+  }
+
+  #portsOf(taskId: string): readonly ContainerPort[] {
+    const reserved = this.#reserved.get(taskId);
+    if (reserved === undefined) return [];
+    const addresses = [reserved.address, reserved.addressV6 ?? []].flat();
+    return reserved.ports.map((port) => ({ port, addresses }));
+  }
+
+  #wanted(subnet: IpRange): DesiredBridge {
+    const attached = [...this.#attached];
+    const elements = attached.flatMap((taskId) => this.#elementsOf(taskId));
+    return { subnets: this.#subnetsOf(subnet), elements, veths: new Set(attached.map(vethName)) };
+  }
+
+  #subnetsOf(subnet: IpRange): Subnets {
+    return { v4: printCidr(subnet), v6: this.#subnetV6 };
+  }
+
+  #elementsOf(taskId: string): readonly PortElement[] {
+    const reserved = this.#reserved.get(taskId);
+    if (reserved === undefined) return [];
+    const { v4, v6 } = pairOf(reserved);
+    const address = v6 === undefined || this.#subnetV6 === undefined ? { v4 } : { v4, v6 };
+    return reserved.ports.flatMap((port) => portElements(port, address));
+  }
+
+  /** Updates the port counters and the [::1] relay. */
+  async #followPorts(): Promise<void> {
+    const ports = [...this.#attached].flatMap((containerId) =>
+      (this.#reserved.get(containerId)?.ports ?? []).map((port) => countedPort(port, { containerId })),
+    );
+    await Promise.all([this.counters.count("host", ports), this.#relay.serve(ports)]);
+  }
+
+  #started(): IpRange {
+    if (this.#subnet === undefined) throw new SwarmError("Unavailable", "the default bridge is not started");
+    return this.#subnet;
+  }
+
+  #nextAddress(subnet: IpRange): string {
+    const taken = new Set(this.#standalone?.addresses());
+    for (const { address } of this.#reserved.values()) taken.add(address);
+    const address = nextAddress(subnet, { last: this.#lastOffset, taken });
+    this.#lastOffset = offsetOf(subnet, address);
+    return address;
+  }
+
+  #view(reserved: Reserved, subnet: IpRange): BridgeReservation {
+    const { address, addressV6: v6, ports } = reserved;
+    const addresses = [`${address}/${subnet.prefix}`, ...(v6 === undefined ? [] : [`${v6}/${PREFIX_V6}`])];
+    return { addresses, gateway: gatewayOf(subnet), ports };
+  }
+
+  #save(): Promise<void> {
+    const subnet = this.#started();
+    return this.#file.write({
+      subnet: printCidr(subnet),
+      subnetV6: this.#subnetV6,
+      lastOffset: this.#lastOffset,
+      reserved: this.#reserved,
+    });
+  }
+}
+
+function pairOf({ address, addressV6: v6 }: Reserved): AddressPair {
+  return v6 === undefined ? { v4: address } : { v4: address, v6 };
+}
+
+/** Names the host end of a container's veth. Interface names are limited to 15 characters. */
+function vethName(taskId: string): string {
+  return `ts${taskId}`.slice(0, VETH_NAME_LENGTH);
+}

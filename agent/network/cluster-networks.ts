@@ -1,0 +1,467 @@
+// Networking for tasks on one node: the default bridge, which provides external access, and the components that apply
+// the leader's network table. Changes are serialized. After a restart, a container's attachments are recovered from its
+// task and the kernel.
+
+import {
+  type NetworkComponent,
+  type NetworkTable,
+  type Resolver,
+  type NetworkSandbox,
+  isInternalOnly,
+} from "./component.ts";
+import { abortable, withDeadline } from "../../proto/base/abort.ts";
+import type { Clock } from "../../proto/base/clock.ts";
+import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import type { Logger } from "../../proto/base/log.ts";
+import { Notifier } from "../../proto/base/notifier.ts";
+import { Semaphore } from "../../proto/base/semaphore.ts";
+import type { DataPath } from "../../proto/gen/objects.ts";
+import type { NetworkEntry, NetworkTableMessage, NodeEntry } from "../../proto/gen/networks.ts";
+import { type PortConfig, PortConfig_PublishMode } from "../../proto/gen/specs.ts";
+import type { ProbeOpen, StreamFrame } from "../../proto/gen/streams.ts";
+import { HOST_DRIVER, NULL_DRIVER } from "../../proto/model/network/driver.ts";
+import type { AttachmentClient } from "../../proto/model/network/attachment-client.ts";
+import { type ReservedPort, reservedPorts } from "../../proto/model/network/reserved-ports.ts";
+import type { NodeAddress } from "./path/data-path.ts";
+import { isMacvlan } from "./device/macvlan.ts";
+import type { DefaultBridge } from "./bridge/default-bridge.ts";
+import { NetworkDiagnostics, type DiagnosedNode } from "./path/diagnostics.ts";
+import type { NetworkAttachRequest, NetworkRequest, Reservation, TaskNetworkState } from "./request.ts";
+import { NetworkComponents } from "./components.ts";
+import { watchRules } from "./rules-watch.ts";
+import { TableFile } from "./table/table-file.ts";
+import { NetworkTableCopy } from "./table/table.ts";
+
+export interface ClusterNetworksOptions {
+  /** `<state>/network`. */
+  readonly dir: string;
+  readonly bridge: DefaultBridge;
+  /** Creates the components once the table has this node's data path and ingress addresses. */
+  readonly parts: (self: NodeEntry) => readonly NetworkComponent[];
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export interface ClusterListener {
+  /** Called when a complete table arrives, as at the start of a session. */
+  onTable(): void;
+  onLeave(signal: AbortSignal): Promise<void>;
+}
+
+/** Asks the leader to stop routing traffic to a task. */
+export type WithdrawTask = (taskId: string, signal: AbortSignal) => Promise<void>;
+
+/** Interval between comparisons of the kernel with the table. */
+const REPAIR_MS = 10_000;
+/** How long a container waits for its networks to appear in the table. */
+const TABLE_MS_MAX = 10_000;
+/**
+ * A grace period for packets in flight when the last node confirmed, and for clients that track a service's tasks
+ * themselves.
+ */
+const DRAIN_MS = 200;
+
+export class ClusterNetworks {
+  readonly #options: ClusterNetworksOptions;
+  readonly #file: TableFile;
+  #table: NetworkTableCopy = new NetworkTableCopy();
+  /** Serializes changes. */
+  readonly #turn: Semaphore = new Semaphore(1);
+  /** Running tasks by container ID. */
+  readonly #running: Map<string, Pick<TaskNetworkState, "namespace" | "pid">> = new Map();
+  /** IDs of containers that can receive traffic through published ports or networks. */
+  readonly #reachable: Set<string> = new Set();
+  /** Waiters to notify when the table changes. */
+  readonly #newer: Set<Notifier> = new Set();
+  readonly #parts: NetworkComponents;
+  #uplink: WithdrawTask | undefined;
+  /** Reports `programPorts` to the leader. */
+  #reportPorts: (() => Promise<void>) | undefined;
+  #leader: AttachmentClient | undefined;
+  #listener: ClusterListener | undefined;
+  #nodeId: string | undefined;
+  #listenAddr = "";
+  #address: NodeAddress = { advertised: "", dataPathAddr: "" };
+  #stopRepairs: () => void = () => undefined;
+  #stopWatch: () => void = () => undefined;
+  readonly #survey: NetworkDiagnostics;
+
+  constructor(options: ClusterNetworksOptions) {
+    this.#options = options;
+    const { bridge, clock, logger } = options;
+    const node = (): DiagnosedNode => ({
+      id: this.#nodeId,
+      address: this.#address,
+      self: this.#parts.self,
+      table: this.#table,
+      parts: this.#parts.all,
+    });
+    this.#survey = new NetworkDiagnostics({ worker: bridge.worker, clock, logger, node });
+    this.#parts = new NetworkComponents({ make: options.parts, table: () => this.#table, logger });
+    this.#file = new TableFile(options);
+  }
+
+  async start(signal: AbortSignal): Promise<void> {
+    await this.#options.bridge.start(signal);
+    this.#repairLater();
+    const { bridge, clock } = this.#options;
+    const stopping = new AbortController();
+    const stop = watchRules({
+      worker: bridge.worker,
+      clock,
+      repair: async () => {
+        await bridge.repair();
+        await this.#repair(stopping.signal);
+      },
+    });
+    this.#stopWatch = () => {
+      stop();
+      stopping.abort(new SwarmError("Cancelled", "node networking is stopping"));
+    };
+  }
+
+  /** Restores the saved network table. `listenAddr` is the host:port that the node listens on as a manager. */
+  async join(
+    self: NodeAddress & { readonly nodeId: string; readonly listenAddr: string },
+    signal: AbortSignal,
+  ): Promise<void> {
+    this.#nodeId = self.nodeId;
+    this.#listenAddr = self.listenAddr;
+    this.#address = self;
+    const saved = await this.#file.read();
+    if (saved !== undefined) await this.take(saved, signal);
+  }
+
+  /** Describes this node's data path and the subnets that networks must not overlap. Undefined outside a cluster. */
+  dataPath(): Promise<DataPath | undefined> {
+    return this.#survey.dataPath();
+  }
+
+  /**
+   * Probes other nodes and answers their probes, as directed by a manager. Throws Unavailable if networking is not
+   * ready.
+   */
+  probe(open: ProbeOpen, input: AsyncIterable<StreamFrame>, signal: AbortSignal): AsyncIterable<StreamFrame> {
+    return this.#survey.prober.run(open, input, signal);
+  }
+
+  /** Sets the links to the leader. They are undefined while no manager is connected. */
+  connect(uplink: WithdrawTask | undefined, reportPorts?: () => Promise<void>, leader?: AttachmentClient): void {
+    this.#uplink = uplink;
+    this.#leader = leader;
+    this.#reportPorts = reportPorts;
+  }
+
+  /** Returns the published ports that host processes have bound, such as "22/tcp". */
+  programPorts(): readonly string[] {
+    return this.#parts.all.flatMap((part) => part.programPorts?.() ?? []);
+  }
+
+  /**
+   * Applies a message from the leader and returns the sequence number that the kernel and DNS now reflect. Returns
+   * undefined if more messages must follow, or after a kernel error, which is logged and retried. Throws OutOfSequence.
+   */
+  async take(message: NetworkTableMessage, signal: AbortSignal): Promise<number | undefined> {
+    return this.#turn.run(async () => {
+      const changes = this.#table.take(message);
+      if (changes === undefined) return undefined;
+      if (message.resultsIn > 0) this.#file.note(() => this.#table.encode());
+      if (changes.nodes.size > 0) this.#survey.measureSoon();
+      const self = this.#table.nodes.get(this.#nodeId ?? "");
+      const followed = await this.#parts.follow(self, changes, signal);
+      if (message.complete) this.#listener?.onTable();
+      for (const notice of this.#newer) notice.raise();
+      return followed ? this.#table.sequence : undefined;
+    }, signal);
+  }
+
+  /**
+   * Reserves the container's addresses and host ports until `detach`. Throws FailedPrecondition naming a port in use.
+   */
+  async reserve(
+    request: { readonly containerId: string; readonly network: NetworkRequest },
+    signal: AbortSignal,
+  ): Promise<Reservation> {
+    const { containerId, network } = request;
+    const namespace = await this.#namespaceOf(network, signal);
+    if (namespace !== "own") return { namespace, addresses: [], ports: [], hasNames: false };
+    const bridged = this.#isBridged(network)
+      ? await this.#options.bridge.reserve({ taskId: containerId, ports: network.ports.filter(isHostPort) })
+      : { addresses: [], ports: [] };
+    this.#note(containerId, network);
+    const addresses = [...bridged.addresses, ...network.networks.flatMap((each) => each.addresses)];
+    const named = network.networks.filter(({ networkId }) => this.#table.networks.get(networkId)?.ingress === false);
+    const hasNames = named.length > 0;
+    // Applications advertise the address of their hostname, and on another node the bridge address belongs to a
+    // different container. So it is used only if there is no other network, and then IPv4 only, as on Docker's default
+    // bridge.
+    const namedAddresses = hasNames ? named.flatMap((each) => each.addresses) : bridged.addresses.slice(0, 1);
+    return { namespace, addresses, namedAddresses, ports: bridged.ports, hasNames };
+  }
+
+  /** For a container that is already attached, this repairs its attachments. */
+  async attach(wires: NetworkAttachRequest, signal: AbortSignal): Promise<void> {
+    const { containerId, network, pid } = wires;
+    if (!(await this.#enter(wires, signal))) return;
+    if (this.#isBridged(network)) await this.#options.bridge.attach(containerId, pid, signal);
+    await this.#attachNetworks(wires, signal);
+  }
+
+  /** Adopts a container from a previous daemon. The default bridge restores its own state. */
+  async resume(wires: NetworkAttachRequest, signal: AbortSignal): Promise<void> {
+    if (!(await this.#enter(wires, signal))) return;
+    this.#note(wires.containerId, wires.network);
+    await this.#attachNetworks(wires, signal);
+  }
+
+  /**
+   * Resolves once no node routes new connections to the container. Does not reject just because no manager is
+   * connected.
+   */
+  async withdraw(containerId: string, signal: AbortSignal): Promise<void> {
+    if (!this.#reachable.has(containerId)) return;
+    const wiring = this.#parts.wired.get(containerId);
+    if (wiring !== undefined && this.#uplink !== undefined)
+      await abortable(this.#uplink(wiring.taskId, signal), signal);
+    await this.#options.clock.sleep(DRAIN_MS, signal);
+  }
+
+  async withdrawAll(signal: AbortSignal): Promise<void> {
+    await Promise.all([...this.#reachable].map((containerId) => this.withdraw(containerId, signal)));
+  }
+
+  async detach(containerId: string, signal: AbortSignal): Promise<void> {
+    this.#reachable.delete(containerId);
+    this.#running.delete(containerId);
+    await this.#turn.run(() => this.#parts.detach(containerId, signal), signal);
+    await this.#options.bridge.detach(containerId, signal);
+  }
+
+  /** Releases the resources of all other containers. */
+  async reconcile(containerIds: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
+    for (const id of this.#running.keys()) if (!containerIds.has(id)) await this.detach(id, signal);
+    await this.#options.bridge.reconcile(containerIds, signal);
+  }
+
+  /** Call this before the daemon exits, because the next daemon applies the saved table to the kernel. */
+  save(): Promise<void> {
+    return this.#file.flush();
+  }
+
+  /** `remove` deletes all kernel state. Without it, the networks keep working. */
+  async stop(options: { readonly remove: boolean }, signal: AbortSignal): Promise<void> {
+    this.#stopRepairs();
+    this.#stopWatch();
+    this.#survey.stop();
+    await this.#turn.run(() => this.#parts.stop(options, signal), signal);
+    if (options.remove) await this.#forget(signal);
+    await this.#file.flush();
+    await this.#options.bridge.stop(options, signal);
+  }
+
+  get table(): NetworkTable {
+    return this.#table;
+  }
+
+  /** The networks that this node participates in. */
+  get networks(): ReadonlyMap<string, NetworkEntry> {
+    return this.#table.networks;
+  }
+
+  /** Also true while a starting daemon has not rejoined its cluster yet. */
+  isInCluster(): boolean {
+    return this.#nodeId !== undefined || this.#file.exists();
+  }
+
+  /** Returns the ports reserved for the cluster. */
+  ownPorts(imagePort: number): readonly ReservedPort[] {
+    if (!this.isInCluster()) return [];
+    return reservedPorts({
+      listeners: [this.#listenAddr],
+      dataPathPort: this.#parts.self?.dataPathPort ?? 0,
+      imagePort,
+    });
+  }
+
+  listen(listener: ClusterListener): void {
+    this.#listener = listener;
+  }
+
+  hasLeader(): boolean {
+    return this.#leader !== undefined;
+  }
+
+  leader(signal: AbortSignal): Promise<AttachmentClient> {
+    return this.#until(() => this.#leader, "a network lookup on a manager", signal);
+  }
+
+  /** Returns the IDs of this node's standalone container attachments in the leader's table. */
+  standaloneIds(): ReadonlySet<string> {
+    const here = this.#table.endpoints
+      .values()
+      .filter(({ nodeId, serviceId }) => serviceId === "" && nodeId === this.#nodeId);
+    return new Set(here.map(({ taskId }) => taskId));
+  }
+
+  /** Attaches a standalone container to exactly these networks. */
+  async attachStandalone(wiring: NetworkSandbox, signal: AbortSignal): Promise<void> {
+    const ids = wiring.attachments.map(({ network }) => network.id);
+    if (ids.length > 0) await this.#untilKnown(ids, signal);
+    await this.detach(wiring.containerId, signal);
+    if (ids.length > 0) await this.resumeStandalone(wiring, signal);
+  }
+
+  /** Does not wait for the table. Components that are created later attach the container then. */
+  resumeStandalone(wiring: NetworkSandbox, signal: AbortSignal): Promise<void> {
+    return this.#turn.run(() => this.#parts.attach(wiring, signal), signal);
+  }
+
+  resolverOf(containerId: string): Resolver | undefined {
+    const wiring = this.#parts.wired.get(containerId);
+    return wiring && this.#parts.all.flatMap((part) => part.resolver?.(wiring) ?? [])[0];
+  }
+
+  taskWires(containerId: string): TaskNetworkState | undefined {
+    const running = this.#running.get(containerId);
+    if (running === undefined) return undefined;
+    const bridged = this.#options.bridge.reservedFor(containerId) ?? { addresses: [], ports: [], gateway: "" };
+    const attachments = this.#parts.wired.get(containerId)?.attachments ?? [];
+    const addresses = [bridged, ...attachments].flatMap((each) => each.addresses);
+    return {
+      ...running,
+      ...bridged,
+      addresses,
+      attachments,
+      hasNames: attachments.some(({ network }) => !network.ingress),
+    };
+  }
+
+  async #forget(signal: AbortSignal): Promise<void> {
+    this.#parts.wired.clear();
+    this.#running.clear();
+    this.#nodeId = undefined;
+    this.#table = new NetworkTableCopy();
+    await this.#file.remove();
+    await this.#listener?.onLeave(signal);
+  }
+
+  /** Records the container and returns whether it has its own namespace to configure. */
+  async #enter({ containerId, network, pid }: NetworkAttachRequest, signal: AbortSignal): Promise<boolean> {
+    const namespace = await this.#namespaceOf(network, signal);
+    this.#running.set(containerId, { namespace, pid });
+    return namespace === "own";
+  }
+
+  #note(containerId: string, { networks, ports }: NetworkRequest): void {
+    if (networks.length > 0 || ports.length > 0) this.#reachable.add(containerId);
+  }
+
+  /** Derives the container's network mode from the drivers of its networks. */
+  async #namespaceOf({ networks }: NetworkRequest, signal: AbortSignal): Promise<"own" | "host" | "none"> {
+    if (networks.length === 0) return "own";
+    const ids = networks.map(({ networkId }) => networkId);
+    await this.#untilKnown(ids, signal);
+    const drivers = ids.map((id) => this.#table.networks.get(id)?.driver);
+    if (drivers.includes(HOST_DRIVER)) return "host";
+    return drivers.includes(NULL_DRIVER) ? "none" : "own";
+  }
+
+  /**
+   * Whether the container needs the default bridge, for host ports or as its only external access. Its networks must be
+   * in the table.
+   */
+  #isBridged(request: NetworkRequest): boolean {
+    const known = this.#known(request);
+    const hasOwnGateway = known.some((network) => isMacvlan(network) && !network.internal);
+    return !isInternalOnly(known) && (!hasOwnGateway || request.ports.some(isHostPort));
+  }
+
+  #known({ networks }: NetworkRequest): readonly NetworkEntry[] {
+    return networks.flatMap(({ networkId }) => this.#table.networks.get(networkId) ?? []);
+  }
+
+  async #attachNetworks({ containerId, network, pid }: NetworkAttachRequest, signal: AbortSignal): Promise<void> {
+    const { dnsServers, networks, taskId } = network;
+    if (networks.length === 0) return;
+    const ids = networks.map(({ networkId }) => networkId);
+    await this.#untilKnown(ids, signal);
+    await this.#turn.run(async () => {
+      const attachments = networks.map(({ networkId, addresses }) => {
+        const entry = this.#table.networks.get(networkId);
+        if (entry === undefined) throw unknown(networkId);
+        return { network: entry, addresses };
+      });
+      await this.#parts.attach({ containerId, taskId, pid, attachments, dnsServers }, signal);
+    }, signal);
+  }
+
+  /** A task can be assigned before its networks arrive. */
+  async #untilKnown(networkIds: readonly string[], signal: AbortSignal): Promise<void> {
+    const missing = (): string | undefined => networkIds.find((id) => !this.#table.networks.has(id));
+    const isKnown = (): true | undefined => (missing() === undefined && this.#parts.self !== undefined) || undefined;
+    await this.#until(isKnown, "waiting for the task's networks from a manager", signal);
+  }
+
+  /** Calls `look` after each table update until it returns a value. */
+  async #until<T>(look: () => T | undefined, what: string, signal: AbortSignal): Promise<T> {
+    const notice = new Notifier();
+    this.#newer.add(notice);
+    try {
+      return await withDeadline(
+        { clock: this.#options.clock, ms: TABLE_MS_MAX, what, parent: signal },
+        async (soon) => {
+          for (let found = look(); ; found = look()) {
+            if (found !== undefined) return found;
+            await notice.wait(soon);
+          }
+        },
+      );
+    } finally {
+      this.#newer.delete(notice);
+    }
+  }
+
+  #repairLater(): void {
+    const ended = new AbortController();
+    const cancel = this.#options.clock.after(REPAIR_MS, () => {
+      this.#repair(ended.signal)
+        .catch((error: unknown) => {
+          if (ended.signal.aborted) return;
+          this.#options.logger.warn("failed to check cluster networks", { error: errorText(error) });
+        })
+        .finally(() => {
+          if (!ended.signal.aborted) this.#repairLater();
+        });
+    });
+    this.#stopRepairs = () => {
+      cancel();
+      ended.abort(new SwarmError("Cancelled", "node networking is stopping"));
+    };
+  }
+
+  /** Takes the lock once per component, so that table changes can be applied in between. */
+  async #repair(signal: AbortSignal): Promise<void> {
+    const before = this.programPorts().join();
+    for (const part of this.#parts.all) {
+      const found = await this.#turn.run(
+        async () => (this.#parts.all.includes(part) ? part.repair(this.#table, signal) : []),
+        signal,
+      );
+      this.#survey.noteRepairs(found);
+      for (const what of found)
+        this.#options.logger.warn("repaired network state", {
+          part: part.name,
+          what,
+        });
+    }
+    if (this.programPorts().join() !== before) await this.#reportPorts?.();
+  }
+}
+
+function isHostPort(port: PortConfig): boolean {
+  return port.publishMode === PortConfig_PublishMode.HOST;
+}
+
+function unknown(networkId: string): SwarmError {
+  return new SwarmError("Unavailable", `network ${networkId} is not known on this node; the task will be retried`);
+}

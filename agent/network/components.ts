@@ -1,0 +1,91 @@
+// Holds a node's network components and their attached containers. The components are created for this node's entry in
+// the table, and recreated when it changes. Callers must serialize changes.
+
+import { errorText } from "../../proto/base/errors.ts";
+import type { Logger } from "../../proto/base/log.ts";
+import type { NodeEntry } from "../../proto/gen/networks.ts";
+import type { NetworkComponent, NetworkTable, TableChanges, NetworkSandbox } from "./component.ts";
+
+export interface NetworkComponentsOptions {
+  readonly make: (self: NodeEntry) => readonly NetworkComponent[];
+  readonly table: () => NetworkTable;
+  readonly logger: Logger;
+}
+
+export class NetworkComponents {
+  /** Keyed by container ID. */
+  readonly wired: Map<string, NetworkSandbox> = new Map();
+  readonly #options: NetworkComponentsOptions;
+  #self: NodeEntry | undefined;
+  #parts: readonly NetworkComponent[] = [];
+
+  constructor(options: NetworkComponentsOptions) {
+    this.#options = options;
+  }
+
+  get all(): readonly NetworkComponent[] {
+    return this.#parts;
+  }
+
+  /** The node entry that the components were created for, if any. */
+  get self(): NodeEntry | undefined {
+    return this.#self;
+  }
+
+  async attach(wiring: NetworkSandbox, signal: AbortSignal): Promise<void> {
+    this.wired.set(wiring.containerId, wiring);
+    for (const part of this.#parts) await part.attach(wiring, this.#options.table(), signal);
+  }
+
+  async detach(containerId: string, signal: AbortSignal): Promise<void> {
+    if (!this.wired.delete(containerId)) return;
+    for (const part of this.#parts.toReversed()) await part.detach(containerId, signal);
+  }
+
+  async stop(options: { readonly remove: boolean }, signal: AbortSignal): Promise<void> {
+    for (const part of this.#parts.toReversed()) await part.stop(options, signal);
+    this.#parts = [];
+    this.#self = undefined;
+  }
+
+  /** Returns whether the kernel and DNS now reflect the table. */
+  async follow(self: NodeEntry | undefined, changes: TableChanges, signal: AbortSignal): Promise<boolean> {
+    if (self === undefined || self.dataPathAddr === "") return false;
+    const isNew = this.#self === undefined || !sameNode(this.#self, self);
+    if (isNew) await this.stop({ remove: true }, signal);
+    let followed = true;
+    for (const part of isNew ? this.#make(self) : this.#parts) {
+      try {
+        if (isNew) await this.#begin(part, signal);
+        else await part.apply(this.#options.table(), changes, signal);
+      } catch (error) {
+        signal.throwIfAborted();
+        followed = false;
+        this.#options.logger.error("failed to apply the network table; will retry", {
+          part: part.name,
+          error: errorText(error),
+        });
+      }
+    }
+    return followed;
+  }
+
+  #make(self: NodeEntry): readonly NetworkComponent[] {
+    this.#self = self;
+    this.#parts = this.#options.make(self);
+    return this.#parts;
+  }
+
+  async #begin(part: NetworkComponent, signal: AbortSignal): Promise<void> {
+    await part.start(this.#options.table(), signal);
+    for (const wiring of this.wired.values()) await part.attach(wiring, this.#options.table(), signal);
+  }
+}
+
+function sameNode(a: NodeEntry, b: NodeEntry): boolean {
+  return (
+    a.dataPathAddr === b.dataPathAddr &&
+    a.dataPathPort === b.dataPathPort &&
+    a.ingressAddresses.join() === b.ingressAddresses.join()
+  );
+}

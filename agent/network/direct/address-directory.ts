@@ -1,0 +1,197 @@
+// Maps each network address to a service, a task or a removed task, according to the network table. An update costs
+// time proportional to the entries that changed. Pure.
+
+import type { EndpointEntry, NetworkEntry, ServiceEntry } from "../../../proto/gen/networks.ts";
+import { addressesOn, stripPrefixLength, pairOf } from "../mesh/plan.ts";
+import { isReachable, textsOf } from "../overlay/plan.ts";
+import type { NetworkTable, TableChanges } from "../component.ts";
+import { ChangeTracker } from "../table/change-tracker.ts";
+
+export type AddressTarget =
+  /** A virtual IP, with the sorted addresses of its serving tasks. */
+  | { readonly kind: "service"; readonly backends: readonly string[] }
+  | { readonly kind: "task" }
+  /** The unassigned address of a removed task. Connections to it are reset. */
+  | { readonly kind: "gone" };
+
+/** Addresses whose target changed, by network ID. */
+export type ChangedAddresses = ReadonlyMap<string, ReadonlySet<string>>;
+
+/** How many addresses of removed tasks are remembered per network. The oldest are evicted first. */
+const GONE_MAX = 1_000;
+const TASK: AddressTarget = { kind: "task" };
+const GONE: AddressTarget = { kind: "gone" };
+
+interface TaskAddresses {
+  readonly addresses: readonly string[];
+  readonly serving: boolean;
+}
+
+interface NetworkIndex {
+  readonly network: NetworkEntry;
+  /** By service, then by task. */
+  readonly places: Map<string, Map<string, TaskAddresses>>;
+  readonly virtual: Map<string, Extract<AddressTarget, { readonly kind: "service" }>>;
+  readonly virtualOf: Map<string, readonly string[]>;
+  /** The number of tasks with each address. A replacement can appear before its predecessor is removed. */
+  readonly living: Map<string, number>;
+  readonly gone: Set<string>;
+}
+
+export class AddressDirectory {
+  readonly #nodeId: string;
+  readonly #networks = new Map<string, NetworkIndex>();
+  readonly #seen = {
+    networks: new ChangeTracker("networks"),
+    services: new ChangeTracker("services"),
+    endpoints: new ChangeTracker("endpoints"),
+  };
+  #changed = new Map<string, Set<string>>();
+
+  /** `nodeId` is the local node. */
+  constructor(nodeId: string) {
+    this.#nodeId = nodeId;
+  }
+
+  meaningOf(networkId: string, address: string): AddressTarget | undefined {
+    const known = this.#networks.get(networkId);
+    const service = known?.virtual.get(address);
+    if (service !== undefined) return service;
+    if (known?.living.has(address) === true) return TASK;
+    return known?.gone.has(address) === true ? GONE : undefined;
+  }
+
+  /** Returns the addresses of services and removed tasks. */
+  addressesOn(networkId: string): readonly string[] {
+    const known = this.#networks.get(networkId);
+    return known === undefined ? [] : [...known.virtual.keys(), ...known.gone];
+  }
+
+  follow(table: NetworkTable, changes: TableChanges): ChangedAddresses {
+    const changed = (this.#changed = new Map<string, Set<string>>());
+    const networks = this.#seen.networks.follow(table, changes);
+    const endpoints = this.#seen.endpoints.follow(table, changes);
+    const services = this.#seen.services.follow(table, changes);
+    for (const { id, before, after } of networks) {
+      if (after === undefined) this.#networks.delete(id);
+      else if (before?.driver !== after.driver) this.#begin(after, table);
+    }
+    const touched = new Map<string, Set<string>>();
+    for (const { before, after } of endpoints)
+      for (const known of this.#networksOf([...(before?.addresses ?? []), ...(after?.addresses ?? [])])) {
+        const serviceIds = touched.get(known.network.id) ?? new Set();
+        touched.set(known.network.id, serviceIds);
+        for (const entry of [before, after]) if (entry !== undefined) serviceIds.add(entry.serviceId);
+        this.#place(known, { before, after });
+      }
+    for (const { id, before, after } of services) {
+      const places = [...(before?.virtualAddresses ?? []), ...(after?.virtualAddresses ?? [])];
+      for (const known of this.#networksOf(places)) this.#name(known, { id, entry: after });
+    }
+    for (const [networkId, serviceIds] of touched) {
+      const known = this.#networks.get(networkId);
+      if (known !== undefined) for (const id of serviceIds) this.#updateBackends(known, id);
+    }
+    return changed;
+  }
+
+  /** Indexes a new network. Its entries may already be in the table because of their other networks. */
+  #begin(network: NetworkEntry, table: NetworkTable): void {
+    if (network.ingress) return;
+    const known: NetworkIndex = {
+      network,
+      places: new Map(),
+      virtual: new Map(),
+      virtualOf: new Map(),
+      living: new Map(),
+      gone: this.#networks.get(network.id)?.gone ?? new Set(),
+    };
+    this.#networks.set(network.id, known);
+    for (const after of table.endpoints.values()) this.#place(known, { before: undefined, after });
+    for (const entry of table.services.values()) this.#name(known, { id: entry.id, entry });
+  }
+
+  #networksOf(places: readonly { readonly networkId: string }[]): ReadonlySet<NetworkIndex> {
+    return new Set(places.flatMap(({ networkId }) => this.#networks.get(networkId) ?? []));
+  }
+
+  /** Counts each task once, replacing its previous entry. */
+  #place(
+    known: NetworkIndex,
+    { before, after }: { readonly before: EndpointEntry | undefined; readonly after: EndpointEntry | undefined },
+  ): void {
+    if (before !== undefined) {
+      const tasks = known.places.get(before.serviceId);
+      for (const address of tasks?.get(before.taskId)?.addresses ?? []) this.#leave(known, address);
+      tasks?.delete(before.taskId);
+      if (tasks?.size === 0) known.places.delete(before.serviceId);
+    }
+    if (after === undefined || !isReachable(known.network, { endpoint: after, nodeId: this.#nodeId })) return;
+    const pair = pairOf(addressesOn(after, known.network));
+    if (pair === undefined) return;
+    const tasks = known.places.get(after.serviceId) ?? new Map<string, TaskAddresses>();
+    if (tasks.has(after.taskId)) return;
+    known.places.set(after.serviceId, tasks);
+    const addresses = textsOf(pair);
+    tasks.set(after.taskId, { addresses, serving: after.serving });
+    for (const address of addresses) this.#arrive(known, address);
+  }
+
+  #arrive(known: NetworkIndex, address: string): void {
+    const count = known.living.get(address) ?? 0;
+    known.living.set(address, count + 1);
+    known.gone.delete(address);
+    if (count === 0) this.#note(known, address);
+  }
+
+  #leave(known: NetworkIndex, address: string): void {
+    const count = (known.living.get(address) ?? 1) - 1;
+    if (count > 0) {
+      known.living.set(address, count);
+      return;
+    }
+    known.living.delete(address);
+    known.gone.add(address);
+    this.#note(known, address);
+    for (const oldest of known.gone) {
+      if (known.gone.size <= GONE_MAX) break;
+      known.gone.delete(oldest);
+      this.#note(known, oldest);
+    }
+  }
+
+  #name(known: NetworkIndex, { id, entry }: { readonly id: string; readonly entry: ServiceEntry | undefined }): void {
+    const own = (entry?.virtualAddresses ?? []).filter(({ networkId }) => networkId === known.network.id);
+    const pair = pairOf(own.map(({ address }) => stripPrefixLength(address)));
+    const texts = pair === undefined ? [] : textsOf(pair);
+    const before = known.virtualOf.get(id) ?? [];
+    if (texts.join() !== before.join())
+      for (const address of before) {
+        known.virtual.delete(address);
+        this.#note(known, address);
+      }
+    if (texts.length === 0) known.virtualOf.delete(id);
+    else known.virtualOf.set(id, texts);
+    this.#updateBackends(known, id);
+  }
+
+  #updateBackends(known: NetworkIndex, serviceId: string): void {
+    const virtual = known.virtualOf.get(serviceId);
+    if (virtual === undefined) return;
+    const places = [...(known.places.get(serviceId)?.values() ?? [])];
+    const serving = places.flatMap((place) => (place.serving ? place.addresses : []));
+    for (const address of virtual) {
+      const backends = serving.filter((each) => each.includes(":") === address.includes(":")).sort();
+      const before = known.virtual.get(address)?.backends;
+      if (before?.join() === backends.join()) continue;
+      known.virtual.set(address, { kind: "service", backends });
+      this.#note(known, address);
+    }
+  }
+
+  #note({ network }: NetworkIndex, address: string): void {
+    const addresses = this.#changed.get(network.id) ?? new Set();
+    this.#changed.set(network.id, addresses);
+    addresses.add(address);
+  }
+}

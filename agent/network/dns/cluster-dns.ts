@@ -1,0 +1,82 @@
+// Service discovery on cluster networks. Each container's DNS server answers from the current network table.
+
+import {
+  type NetworkComponent,
+  type NetworkTable,
+  type Resolver,
+  type TableChanges,
+  type NetworkSandbox,
+  isInternalOnly,
+} from "../component.ts";
+import { NO_CHANGES } from "../table/change-tracker.ts";
+import { NameIndex } from "./name-index.ts";
+import { stripPrefixLength } from "./records.ts";
+import { Resolvers, type ResolversOptions } from "./resolvers.ts";
+
+export interface ClusterDnsOptions extends ResolversOptions {
+  readonly nodeId: string;
+  /**
+   * Installs a container's load-balancing rules for these virtual IPs. If absent, the rules do not depend on DNS
+   * queries.
+   */
+  readonly lead?: (containerId: string, addresses: readonly string[]) => Promise<void>;
+}
+
+export class ClusterDns implements NetworkComponent {
+  readonly name = "names";
+  readonly #options: ClusterDnsOptions;
+  readonly #resolvers: Resolvers;
+  readonly #index: NameIndex;
+
+  constructor(options: ClusterDnsOptions) {
+    this.#options = options;
+    this.#resolvers = new Resolvers(options);
+    this.#index = new NameIndex(options.nodeId);
+  }
+
+  start(table: NetworkTable): Promise<void> {
+    return this.apply(table, NO_CHANGES);
+  }
+
+  async attach(wiring: NetworkSandbox, table: NetworkTable, signal: AbortSignal): Promise<void> {
+    this.#index.follow(table, NO_CHANGES);
+    if (wiring.isStandalone === true || wiring.attachments.every(({ network }) => network.ingress)) return;
+    await this.detach(wiring.containerId);
+    signal.throwIfAborted();
+    await this.#resolvers.serve(this.resolver(wiring));
+  }
+
+  detach(containerId: string): Promise<void> {
+    this.#resolvers.close(containerId);
+    return Promise.resolve();
+  }
+
+  apply(table: NetworkTable, changes: TableChanges): Promise<void> {
+    this.#index.follow(table, changes);
+    return Promise.resolve();
+  }
+
+  repair(_table: NetworkTable): Promise<readonly string[]> {
+    return this.#resolvers.repair();
+  }
+
+  stop(): Promise<void> {
+    this.#resolvers.closeAll();
+    return Promise.resolve();
+  }
+
+  resolver({ attachments, containerId, dnsServers, pid, taskId }: NetworkSandbox): Resolver {
+    const networks = attachments.flatMap(({ network }) => (network.ingress ? [] : [network]));
+    const own = attachments.flatMap(({ addresses }) => addresses.map(stripPrefixLength));
+    return {
+      containerId,
+      title: `task ${taskId}`,
+      pid,
+      dnsServers,
+      isEnclosed: isInternalOnly(networks),
+      find: (name) => this.#index.find(name, networks, own),
+      reverse: (address) => this.#index.reverse(address, networks),
+      lead: async (addresses) => this.#options.lead?.(containerId, addresses),
+    };
+  }
+}

@@ -1,0 +1,84 @@
+// Builds each network's DNS records from the network table: services, tasks, hostnames, containers, aliases and reverse
+// lookups. Pure.
+
+import { containerIdOf } from "../../../proto/base/container-id.ts";
+import type { EndpointEntry } from "../../../proto/gen/networks.ts";
+import { isHostName } from "../../../proto/model/task/host-name.ts";
+import { isReachable } from "../overlay/plan.ts";
+import type { NetworkTable } from "../component.ts";
+import { NetworkNames } from "./network-names.ts";
+import { addService } from "./service-names.ts";
+
+/** Returns each network's names as seen from this node, by network ID. */
+export function namesOf(whole: NetworkTable, nodeId: string): ReadonlyMap<string, NetworkNames> {
+  const table = { ...whole, endpoints: reachedFrom(whole, nodeId) };
+  const [tasks, everywhere] = [endpointsByService(table), endpointsByService(whole)];
+  const names = new Map<string, NetworkNames>();
+  for (const id of table.networks.keys()) names.set(id, new NetworkNames());
+  for (const service of table.services.values())
+    addService(names, {
+      service,
+      endpoints: tasks.get(service.id) ?? [],
+      everywhere: everywhere.get(service.id) ?? [],
+    });
+  for (const endpoint of table.endpoints.values()) addEndpoint(names, endpoint);
+  return names;
+}
+
+/** Returns the endpoints with only the addresses that this node's containers can reach. */
+function reachedFrom(table: NetworkTable, nodeId: string): ReadonlyMap<string, EndpointEntry> {
+  const isHere = (endpoint: EndpointEntry, networkId: string): boolean => {
+    const network = table.networks.get(networkId);
+    return network === undefined || isReachable(network, { endpoint, nodeId });
+  };
+  const entries = [...table.endpoints].map(([id, endpoint]) => {
+    const addresses = endpoint.addresses.filter(({ networkId }) => isHere(endpoint, networkId));
+    return [id, addresses.length === endpoint.addresses.length ? endpoint : { ...endpoint, addresses }] as const;
+  });
+  return new Map(entries);
+}
+
+function addEndpoint(names: ReadonlyMap<string, NetworkNames>, endpoint: EndpointEntry): void {
+  const { hostname, serviceId, serving, starting } = endpoint;
+  const served = serving ? "most" : starting ? "starting" : "none";
+  const fixed = fixedNames(endpoint);
+  for (const place of endpoint.addresses) {
+    const collector = names.get(place.networkId);
+    if (collector === undefined) continue;
+    const address = stripPrefixLength(place.address);
+    collector.addReverse(address, endpoint.name);
+    for (const name of fixed)
+      collector.add(serviceId === "" ? "container" : "task", name, { addresses: [address], lasting: false });
+    if (serviceId === "") continue;
+    collector.add("task", slotName(endpoint), { addresses: serving ? [address] : [], lasting: false, served });
+    // An older manager sends templates as they are written.
+    if (isHostName(hostname)) collector.addHost("host", hostname, { address, served });
+  }
+}
+
+/**
+ * The names that resolve to the endpoint in any state: a task's name and short container ID, or a container's name and
+ * aliases.
+ */
+export function fixedNames({ aliases, name, serviceId, taskId }: EndpointEntry): readonly string[] {
+  return serviceId === "" ? [name, ...aliases] : [name, containerIdOf(taskId).slice(0, 12)];
+}
+
+/** Returns the task's name without its ID, such as "web.2". */
+export function slotName({ name, taskId }: EndpointEntry): string {
+  return name.endsWith(`.${taskId}`) ? name.slice(0, -taskId.length - 1) : name;
+}
+
+function endpointsByService(table: NetworkTable): ReadonlyMap<string, readonly EndpointEntry[]> {
+  const found = new Map<string, EndpointEntry[]>();
+  for (const endpoint of table.endpoints.values()) {
+    const list = found.get(endpoint.serviceId);
+    if (list === undefined) found.set(endpoint.serviceId, [endpoint]);
+    else list.push(endpoint);
+  }
+  return found;
+}
+
+export function stripPrefixLength(address: string): string {
+  return address.split("/", 1)[0] ?? address;
+}

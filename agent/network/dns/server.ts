@@ -1,0 +1,100 @@
+// One container's DNS server, on a UDP and a TCP socket opened in its network namespace. It handles framing, limits and
+// timeouts, and the caller supplies the answers.
+
+import { type Socket as UdpSocket, createSocket } from "node:dgram";
+import { type Server, type Socket, createServer } from "node:net";
+import type { Clock } from "../../../proto/base/clock.ts";
+import { errorText } from "../../../proto/base/errors.ts";
+import type { Logger } from "../../../proto/base/log.ts";
+import { framed } from "./forwarder.ts";
+
+const CONNECTIONS_MAX = 32;
+const IN_FLIGHT_MAX = 256;
+/** The idle timeout of TCP connections. */
+const IDLE_MS_MAX = 10_000;
+const QUERY_BYTES_MAX = 4_096;
+
+/** Returns the response, or undefined to send none. Never rejects. */
+export type AnswerQuery = (query: Buffer, over: { readonly udp: boolean }) => Promise<Buffer | undefined>;
+
+export interface DnsServerOptions {
+  /** Bound sockets, which are closed with the server. */
+  readonly udpFd: number;
+  readonly tcpFd: number;
+  readonly answer: AnswerQuery;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export class DnsServer {
+  readonly #options: DnsServerOptions;
+  readonly #udp: UdpSocket = createSocket("udp4");
+  readonly #tcp: Server = createServer();
+  readonly #connections = new Set<Socket>();
+  /** UDP queries in flight. Those over the limit are dropped, and the client retries. */
+  #underWay = 0;
+
+  constructor(options: DnsServerOptions) {
+    this.#options = options;
+    const failed = (error: Error): void =>
+      options.logger.warn("container DNS server failed", { error: errorText(error) });
+    this.#udp.on("error", failed);
+    this.#tcp.on("error", failed);
+    this.#udp.on("message", (query, from) => void this.#onMessage(query, from));
+    this.#tcp.on("connection", (socket) => this.#accept(socket));
+    this.#udp.bind({ fd: options.udpFd });
+    this.#tcp.listen({ fd: options.tcpFd });
+    this.#udp.unref();
+    this.#tcp.unref();
+  }
+
+  close(): void {
+    this.#udp.close();
+    this.#tcp.close();
+    for (const socket of this.#connections) socket.destroy();
+  }
+
+  async #onMessage(query: Buffer, from: { readonly port: number; readonly address: string }): Promise<void> {
+    if (this.#underWay >= IN_FLIGHT_MAX) return;
+    this.#underWay += 1;
+    const bytes = await this.#options.answer(query, { udp: true });
+    this.#underWay -= 1;
+    // The container may be gone by now.
+    if (bytes !== undefined) this.#udp.send(bytes, from.port, from.address, () => undefined);
+  }
+
+  #accept(socket: Socket): void {
+    if (this.#connections.size >= CONNECTIONS_MAX) {
+      socket.destroy();
+      return;
+    }
+    this.#connections.add(socket);
+    let cancel = this.#options.clock.after(IDLE_MS_MAX, () => socket.destroy());
+    let received = Buffer.alloc(0);
+    let turn = Promise.resolve();
+    socket.on("error", () => socket.destroy());
+    socket.on("close", () => {
+      cancel();
+      this.#connections.delete(socket);
+    });
+    socket.on("data", (bytes) => {
+      cancel();
+      cancel = this.#options.clock.after(IDLE_MS_MAX, () => socket.destroy());
+      received = Buffer.concat([received, bytes]);
+      if (received.length > QUERY_BYTES_MAX) {
+        socket.destroy();
+        return;
+      }
+      while (received.length >= 2 && received.length >= 2 + received.readUInt16BE(0)) {
+        const query = received.subarray(2, 2 + received.readUInt16BE(0));
+        received = received.subarray(2 + query.length);
+        // Answer one query at a time, in order.
+        turn = turn.then(async () => {
+          const answered = await this.#options.answer(query, { udp: false });
+          if (answered === undefined) socket.destroy();
+          else if (!socket.destroyed) socket.write(framed(answered));
+        });
+      }
+    });
+  }
+}

@@ -1,0 +1,58 @@
+// Builds a service's DNS names on each of its networks: its name and aliases, their `tasks.` forms, and how well each
+// is served. During an update, the tasks of a service can differ in their networks and aliases. Pure.
+
+import type { EndpointEntry, ServiceEntry } from "../../../proto/gen/networks.ts";
+import { EndpointSpec_Mode } from "../../../proto/gen/specs.ts";
+import { stripPrefixLength } from "../mesh/plan.ts";
+import type { NetworkNames, Served } from "./network-names.ts";
+
+export interface ServiceTasks {
+  readonly service: ServiceEntry;
+  /** Its endpoints, with only the addresses that this node can reach. */
+  readonly endpoints: readonly EndpointEntry[];
+  /** The same, with all their addresses. */
+  readonly everywhere: readonly EndpointEntry[];
+}
+
+export function addService(names: ReadonlyMap<string, NetworkNames>, tasks: ServiceTasks): void {
+  const { service, endpoints } = tasks;
+  const ids = new Set([
+    ...service.virtualAddresses.map(({ networkId }) => networkId),
+    ...service.aliases.map(({ networkId }) => networkId),
+    ...endpoints.flatMap(({ addresses }) => addresses.map(({ networkId }) => networkId)),
+  ]);
+  for (const id of ids) {
+    const collector = names.get(id);
+    if (collector !== undefined) addOnNetwork(collector, id, tasks);
+  }
+}
+
+function addOnNetwork(collector: NetworkNames, id: string, { service, endpoints, everywhere }: ServiceTasks): void {
+  const onNetwork = ({ networkId }: { readonly networkId: string }): boolean => networkId === id;
+  const addressesOf = ({ addresses }: EndpointEntry): readonly string[] =>
+    addresses.filter(onNetwork).map(({ address }) => stripPrefixLength(address));
+  const namesOf = ({ aliases }: Pick<ServiceEntry, "aliases">): readonly string[] =>
+    [service, ...aliases.filter(onNetwork)].map(({ name }) => name.toLowerCase());
+  const virtual = service.virtualAddresses.filter(onNetwork).map(({ address }) => stripPrefixLength(address));
+  const isVirtual = service.mode === EndpointSpec_Mode.VIP && virtual.length > 0;
+  const isLeaving = service.leavingNetworkIds.includes(id);
+  // Clients on both networks switch once half of the tasks have moved, well before the last task here stops.
+  const all = everywhere.filter(({ serving }) => serving);
+  const lead = 2 * all.filter(({ addresses }) => addresses.some(onNetwork)).length - all.length;
+  const share: Served = lead > 0 || (lead === 0 && !isLeaving) ? "most" : "few";
+  for (const name of new Set(namesOf(service))) {
+    const named = endpoints.filter(({ routes }) => routes === undefined || namesOf(routes).includes(name));
+    const serving = named.filter((endpoint) => endpoint.serving).flatMap(addressesOf);
+    const served = serving.length === 0 ? "none" : share;
+    const addresses = isVirtual ? virtual : serving;
+    collector.add("service", name, { addresses, lasting: isVirtual && !isLeaving, served });
+    collector.add("service", `tasks.${name}`, { addresses: serving, lasting: false, served });
+    // Without a virtual IP, tasks whose hostname is the service name must find each other before any of them is
+    // healthy.
+    for (const endpoint of addresses.length === 0 ? endpoints : [])
+      if (endpoint.starting && endpoint.hostname.toLowerCase() === name)
+        for (const address of addressesOf(endpoint))
+          collector.addHost("service", name, { address, served: "starting" });
+  }
+  for (const address of virtual) collector.addReverse(address, service.name);
+}

@@ -1,0 +1,112 @@
+// Keeps the nftables rules in sync with the local networks and published ports. rules.ts defines the rules.
+
+import { nftables } from "../../../native/index.ts";
+import { isSwarmError } from "../../../proto/base/errors.ts";
+import type { NetworkEntry } from "../../../proto/gen/networks.ts";
+import { elementText, sameTexts } from "../bridge/kernel.ts";
+import type { Family } from "../bridge/rules.ts";
+import { type PortCounters, countedPort } from "../counters/port-counters.ts";
+import { isFamilySupported } from "../device/container-interface.ts";
+import type { ContainerPort } from "../flows/port-flows.ts";
+import type { NamespaceClient } from "../mesh/namespace-client.ts";
+import { ruleText } from "../rule-helpers.ts";
+import type { BoundPort } from "./host-ports.ts";
+import {
+  type PortMapping,
+  LOCAL_TABLES,
+  MAPS,
+  portMappingMessages,
+  portMappingsOf,
+  localRules,
+  localTable,
+} from "./rules.ts";
+
+const FAMILIES: readonly Family[] = isFamilySupported("::") ? ["v4", "v6"] : ["v4"];
+
+export interface Published {
+  readonly ports: readonly BoundPort[];
+  /** The container's addresses, without prefix lengths. If empty, its ports are not forwarded. */
+  readonly addresses: readonly string[];
+}
+
+type RedirectFlows = (ports: readonly ContainerPort[]) => Promise<void>;
+
+/**
+ * Invariant: messages are sent in the same tick in which they are computed, so the kernel receives changes in order.
+ */
+export class Firewall {
+  readonly #space: NamespaceClient;
+  readonly #counters: PortCounters;
+  readonly #redirectFlows: RedirectFlows;
+  /** Keyed by container ID. */
+  readonly #published = new Map<string, Published>();
+  #networks: readonly NetworkEntry[] = [];
+
+  constructor(space: NamespaceClient, counters: PortCounters, redirectFlows: RedirectFlows) {
+    this.#redirectFlows = redirectFlows;
+    this.#counters = counters;
+    this.#space = space;
+  }
+
+  /** Adopts ports published by a previous daemon, so that `write` keeps them. */
+  adopt(containerId: string, published: Published): void {
+    this.#published.set(containerId, published);
+  }
+
+  async write(networks: readonly NetworkEntry[]): Promise<void> {
+    this.#networks = networks;
+    const tables = FAMILIES.flatMap((family) => localTable(family, networks));
+    await this.#space.nft("host", [...tables, ...portMappingMessages("add", this.#mappings())]);
+    await this.#counters.repair();
+    await this.#count();
+    await this.#redirectFlows([...this.#published.values()].flatMap(containerPorts));
+  }
+
+  async publish(containerId: string, { addresses, ports }: Published): Promise<void> {
+    const before = this.#published.get(containerId)?.addresses ?? [];
+    if (addresses.length === 0) this.#published.delete(containerId);
+    else this.#published.set(containerId, { addresses, ports });
+    if (before.join() === addresses.join()) return;
+    try {
+      const old = portMappingMessages("delete", portMappingsOf(ports, before));
+      await this.#space.nft("host", [...old, ...portMappingMessages("add", portMappingsOf(ports, addresses))]);
+    } catch (error) {
+      if (!isSwarmError(error)) throw error;
+      // The table was modified externally.
+      await this.write(this.#networks);
+    }
+    if (ports.length > 0) await this.#count();
+    await this.#redirectFlows(containerPorts({ addresses, ports }));
+  }
+
+  async isIntact(): Promise<boolean> {
+    for (const family of FAMILIES) {
+      const table = LOCAL_TABLES[family];
+      const rules = nftables.rulesOf(await this.#space.nftList("host", nftables.dumpRules(table)));
+      if (!sameTexts(rules.map(ruleText), localRules(family, this.#networks).map(ruleText))) return false;
+      for (const map of MAPS) {
+        const wanted = this.#mappings().filter((mapping) => mapping.family === family && mapping.map === map);
+        const found = nftables.elementsOf(await this.#space.nftList("host", nftables.dumpElements({ ...table, map })));
+        if (!sameTexts(found.map(elementText), wanted.map(elementText))) return false;
+      }
+    }
+    return true;
+  }
+
+  #count(): Promise<void> {
+    return this.#counters.count(
+      "machine",
+      [...this.#published].flatMap(([containerId, { ports }]) =>
+        ports.map(({ port }) => countedPort(port, { containerId })),
+      ),
+    );
+  }
+
+  #mappings(): readonly PortMapping[] {
+    return [...this.#published.values()].flatMap(({ addresses, ports }) => portMappingsOf(ports, addresses));
+  }
+}
+
+function containerPorts({ addresses, ports }: Published): readonly ContainerPort[] {
+  return ports.map(({ hostIp, port }) => ({ port, hostIp, addresses }));
+}

@@ -1,0 +1,83 @@
+// Allocates subnets to new local networks and addresses to their containers. Pure.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { type IpRange, covers, overlaps, printAddress, printCidr, toIpRange } from "../../../proto/base/ip.ts";
+import { IpamConfig, type NetworkSpec } from "../../../proto/gen/specs.ts";
+import { withIpamDefaults, isHostAddress, splitSubnet } from "../../../proto/model/network/ipam.ts";
+
+/** Docker's default pools, split into smaller subnets because a bridge has at most 1,023 ports. */
+const POOLS = {
+  32: { prefix: 20, bases: ["172.18.0.0/15", "172.20.0.0/14", "172.24.0.0/13", "192.168.0.0/16"] },
+  128: { prefix: 64, bases: ["fd00:254:100::/48"] },
+} as const;
+
+export interface UsedSubnet {
+  /** In CIDR notation. */
+  readonly subnet: string;
+  /** The owner, for messages: "network web". */
+  readonly by: string;
+  /** A broad route to remote networks, as VPNs install. A user may still request a subnet inside it. */
+  readonly isWide: boolean;
+}
+
+/** Throws PermissionDenied for a subnet that is in use, as Docker does, and ResourceExhausted if none is free. */
+export function allocateSubnets(spec: NetworkSpec, used: readonly UsedSubnet[]): readonly IpamConfig[] {
+  const others = used.map((each) => ({ ...each, range: toIpRange(each.subnet) }));
+  return (spec.ipv6 ? ([32, 128] as const) : ([32] as const)).map((bits) => {
+    const asked = spec.ipam.find(({ subnet }) => toIpRange(subnet).bits === bits);
+    if (asked === undefined) return withIpamDefaults(IpamConfig.create({ subnet: freeSubnet(bits, others) }));
+    const own = toIpRange(asked.subnet);
+    const other = others.find(({ isWide, range }) => (isWide ? covers(own, range) : overlaps(own, range)));
+    if (other === undefined) return withIpamDefaults({ ...asked, gateway: asked.gateway && canonical(asked.gateway) });
+    throw new SwarmError(
+      "PermissionDenied",
+      `invalid pool request: Pool overlaps with other one on this address space: ${asked.subnet} overlaps with ${other.subnet} of ${other.by}`,
+    );
+  });
+}
+
+function freeSubnet(bits: 32 | 128, others: readonly { readonly range: IpRange }[]): string {
+  const { bases, prefix } = POOLS[bits];
+  for (const base of bases)
+    for (const part of splitSubnet(toIpRange(base), prefix))
+      if (!others.some(({ range }) => overlaps(range, part))) return printCidr(part);
+  throw new SwarmError(
+    "ResourceExhausted",
+    "all predefined address pools have been fully subnetted: remove networks with `network prune`, or specify --subnet",
+  );
+}
+
+export interface AddressRequest {
+  /** The network's name. */
+  readonly network: string;
+  /** The requested address without a prefix length, or empty for any. */
+  readonly asked: string;
+  /** The owner of each assigned address. */
+  readonly taken: ReadonlyMap<string, string>;
+}
+
+/** Returns the lowest free address (CIDR), as Docker does, so a restarted container usually keeps its address. */
+export function chooseAddress(
+  { gateway, ipRange, subnet }: IpamConfig,
+  { asked, network, taken }: AddressRequest,
+): string {
+  const { bits, prefix } = toIpRange(subnet);
+  const holderOf = (address: string): string | undefined => (address === gateway ? "the gateway" : taken.get(address));
+  if (asked !== "") {
+    const holder = holderOf(canonical(asked));
+    if (holder === undefined) return `${canonical(asked)}/${prefix}`;
+    throw new SwarmError("PermissionDenied", `Address already in use: ${holder} has ${asked} on network ${network}`);
+  }
+  for (const each of splitSubnet(toIpRange(ipRange), bits)) {
+    const address = printAddress(each);
+    if (holderOf(address) === undefined && isHostAddress({ subnet, address })) return `${address}/${prefix}`;
+  }
+  throw new SwarmError(
+    "ResourceExhausted",
+    `no available IPv${bits === 32 ? 4 : 6} addresses on this network's address pools: ${network} (${ipRange})`,
+  );
+}
+
+export function canonical(address: string): string {
+  return printAddress(toIpRange(address));
+}

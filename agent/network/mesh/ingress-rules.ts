@@ -1,0 +1,235 @@
+// Builds the nftables rules of the ingress namespace. A packet's source MAC identifies the node where the client
+// connected. Its last four bytes become the connection mark, replies inherit the mark, and an egress rule writes it
+// into the destination MAC. Replies therefore return through the node that tracks the client, for any number of nodes.
+// Pure.
+
+import { expressions, nftables, nftablesSets, statements } from "../../../native/index.ts";
+import { ipBytes } from "../../../proto/base/ip.ts";
+import { type SetName, familiesOf } from "./host-rules.ts";
+import {
+  DESTINATION,
+  type TableRule,
+  type Message,
+  PRIORITY,
+  R,
+  SOURCE,
+  asMessage,
+  dropTable,
+  hostU32,
+  lengthOf,
+  ofFamily,
+  within,
+} from "../rule-helpers.ts";
+import { MESH } from "./constants.ts";
+import type { MeshPlan, AddressPair } from "./plan.ts";
+
+type TableName = Parameters<typeof nftables.addTable>[0];
+
+const { HOOK } = nftables;
+const { TYPE } = nftablesSets;
+const { BASE, CT, DIRECTION } = statements;
+const { COMPARE, META, compare, conntrack, mask, meta, payload } = expressions;
+
+export const INGRESS_TABLE: TableName = { family: nftables.FAMILY.INET, table: "mesh" };
+export const EGRESS_TABLE: TableName = { family: nftablesSets.FAMILY_NETDEV, table: "mesh" };
+/** Addresses of this node's tasks. */
+export const LOCAL: Readonly<Record<keyof AddressPair, SetName>> = {
+  v4: { ...INGRESS_TABLE, set: "local4" },
+  v6: { ...INGRESS_TABLE, set: "local6" },
+};
+/** The subset that may reply but not open connections. */
+export const INTERNAL_ONLY: Readonly<Record<keyof AddressPair, SetName>> = {
+  v4: { ...INGRESS_TABLE, set: "enclosed4" },
+  v6: { ...INGRESS_TABLE, set: "enclosed6" },
+};
+export interface LocalTask {
+  readonly address: AddressPair;
+  /** The task is attached only to internal networks. */
+  readonly enclosed: boolean;
+}
+/** The last four bytes of the source MAC, and the last two, which are enough to distinguish the nodes of one subnet. */
+const SOURCE_NODE = { base: BASE.LINK, offset: 8, length: 4 } as const;
+const SOURCE_ZONE = { base: BASE.LINK, offset: 10, length: 2 } as const;
+const DESTINATION_NODE = { base: BASE.LINK, offset: 2, length: 4 } as const;
+const STATE_NEW = hostU32(8);
+const TCP = 6;
+
+const CHAINS: Readonly<Record<string, Parameters<typeof nftables.addBaseChain>[1]>> = {
+  zones: { type: "filter", hook: HOOK.PREROUTING, priority: PRIORITY.RAW },
+  marks: { type: "filter", hook: HOOK.PREROUTING, priority: PRIORITY.MANGLE },
+  // Deliberately empty. A nat chain gives every connection a unique reply tuple, even if two clients share an address
+  // and port.
+  unique: { type: "nat", hook: HOOK.POSTROUTING, priority: PRIORITY.SRCNAT },
+};
+const FROM_NODES = "from_nodes";
+const FROM_HOST = "from_host";
+
+export interface IngressOptions {
+  readonly plan: MeshPlan;
+  /** Interface indexes, which are cheaper to compare per packet than names. */
+  readonly devices: { readonly ingress: number; readonly vxlan: number };
+}
+
+/** Packets that arrive on neither interface come from a local task. */
+export function ingressRules({ plan, devices }: IngressOptions): readonly TableRule[] {
+  const families = familiesOf(plan);
+  const cameBy = (index: number): TableRule["expressions"] => [meta(META.IIF, R.A), compare(R.A, hostU32(index))];
+  const toLocal = (family: keyof AddressPair): TableRule["expressions"] => [
+    ...ofFamily(family),
+    payload({ base: 1, offset: DESTINATION[family], length: lengthOf(family) }, R.A),
+    statements.inSet({ name: LOCAL[family].set, from: R.A }),
+  ];
+  const isGone = (family: keyof AddressPair): TableRule["expressions"] => [
+    ...[meta(META.L4PROTO, R.A), compare(R.A, Buffer.from([TCP]))],
+    ...ofFamily(family),
+    ...within(plan.subnets[family] ?? "", DESTINATION),
+    statements.fibDestinationPresent(R.A),
+    compare(R.A, Buffer.from([0])),
+  ];
+  const untracked: Omit<TableRule, "chain"> = {
+    comment: "between clients of a node and tasks of others: that node knows the connection",
+    expressions: [statements.notrack()],
+  };
+  return [
+    {
+      chain: "zones",
+      comment: "from other nodes",
+      expressions: [...cameBy(devices.vxlan), statements.goto(FROM_NODES)],
+    },
+    {
+      chain: "zones",
+      comment: "from clients of this node",
+      expressions: [...cameBy(devices.ingress), statements.goto(FROM_HOST)],
+    },
+    ...families.map((family) => ({
+      chain: FROM_NODES,
+      comment: `connections of each node apart, ${family}`,
+      expressions: [
+        ...toLocal(family),
+        payload(SOURCE_ZONE, R.A),
+        statements.setConntrack({ key: CT.ZONE, direction: DIRECTION.ORIGINAL }, R.A),
+        statements.returned(),
+      ],
+    })),
+    ...families.map((family) => ({
+      chain: FROM_NODES,
+      comment: `reset what leads to a task that is gone, by way of the node that it came by, ${family}`,
+      expressions: [
+        ...isGone(family),
+        payload(SOURCE_NODE, R.A),
+        statements.setMeta(META.MARK, R.A),
+        statements.reject("tcpReset"),
+      ],
+    })),
+    { chain: FROM_NODES, ...untracked },
+    ...families.map((family) => ({
+      chain: FROM_HOST,
+      comment: `tasks of this node, ${family}`,
+      expressions: [...toLocal(family), statements.returned()],
+    })),
+    ...families.map((family) => ({
+      chain: FROM_HOST,
+      comment: `reset what leads to a task that is gone, ${family}`,
+      expressions: [...isGone(family), statements.reject("tcpReset")],
+    })),
+    { chain: FROM_HOST, ...untracked },
+    {
+      chain: "marks",
+      comment: "which node the client came in by",
+      expressions: [
+        ...cameBy(devices.vxlan),
+        ...[conntrack(CT.STATE, R.A), mask(R.A, STATE_NEW), compare(R.A, hostU32(0), COMPARE.NEQ)],
+        payload(SOURCE_NODE, R.A),
+        statements.setConntrack({ key: CT.MARK }, R.A),
+      ],
+    },
+    ...families.map((family) => ({
+      chain: "marks",
+      comment: `tasks of internal networks have no way out, ${family}`,
+      expressions: [
+        ...[meta(META.IIF, R.A), compare(R.A, hostU32(devices.ingress), COMPARE.NEQ)],
+        ...[meta(META.IIF, R.A), compare(R.A, hostU32(devices.vxlan), COMPARE.NEQ)],
+        ...[conntrack(CT.DIRECTION, R.A), compare(R.A, Buffer.from([DIRECTION.ORIGINAL]))],
+        ...ofFamily(family),
+        payload({ base: 1, offset: SOURCE[family], length: lengthOf(family) }, R.A),
+        statements.inSet({ name: INTERNAL_ONLY[family].set, from: R.A }),
+        statements.reject("unreachable"),
+      ],
+    })),
+    {
+      chain: "marks",
+      comment: "answers go back that way",
+      expressions: [
+        ...[meta(META.IIF, R.A), compare(R.A, hostU32(devices.ingress), COMPARE.NEQ)],
+        ...[conntrack(CT.DIRECTION, R.A), compare(R.A, Buffer.from([DIRECTION.REPLY]))],
+        conntrack(CT.MARK, R.A),
+        statements.setMeta(META.MARK, R.A),
+      ],
+    },
+  ];
+}
+
+/** Returns one transaction that recreates both tables of the ingress namespace. The VXLAN device must exist. */
+export function ingressMessages(options: IngressOptions, local: readonly LocalTask[]): readonly Message[] {
+  const egress = { ...EGRESS_TABLE, chain: "egress" };
+  return [
+    ...dropTable(INGRESS_TABLE),
+    nftables.addTable(INGRESS_TABLE),
+    ...[LOCAL, INTERNAL_ONLY].flatMap(({ v4, v6 }) => [
+      nftablesSets.addSet(v4, { type: TYPE.IPV4, length: 4 }),
+      nftablesSets.addSet(v6, { type: TYPE.IPV6, length: 16 }),
+    ]),
+    ...Object.entries(CHAINS).map(([chain, base]) => nftables.addBaseChain({ ...INGRESS_TABLE, chain }, base)),
+    ...[FROM_NODES, FROM_HOST].map((chain) => nftablesSets.addChain({ ...INGRESS_TABLE, chain })),
+    ...ingressRules(options).map(asMessage(INGRESS_TABLE)),
+    ...localMessages(local),
+    ...dropTable(EGRESS_TABLE),
+    nftables.addTable(EGRESS_TABLE),
+    nftablesSets.addDeviceChain(egress, { hook: nftablesSets.DEVICE_HOOK.EGRESS, device: MESH.vxlan }),
+    ...egressRules(options.plan).map(asMessage(EGRESS_TABLE)),
+  ];
+}
+
+export function egressRules(plan: MeshPlan): readonly TableRule[] {
+  const { mask: bits, value } = markOf(plan);
+  return [
+    {
+      chain: "egress",
+      comment: "the mark is the node to go back to",
+      expressions: [
+        meta(META.MARK, R.A),
+        mask(R.A, bits),
+        compare(R.A, value),
+        meta(META.MARK, R.A),
+        statements.setPayload(DESTINATION_NODE, R.A),
+      ],
+    },
+  ];
+}
+
+/** Returns the prefix shared by all nodes' marks, in memory order: the first two bytes of their addresses. */
+export function markOf(plan: MeshPlan): { readonly mask: Buffer; readonly value: Buffer } {
+  const [first = 0, second = 0] = plan.self.address.v4.split(".").map(Number);
+  return { mask: Buffer.from([255, 255, 0, 0]), value: Buffer.from([first, second, 0, 0]) };
+}
+
+/** Adds task addresses to the local sets and keeps the existing ones. */
+export function localMessages(local: readonly LocalTask[]): readonly Message[] {
+  return localSets(local).flatMap(([set, keys]) => nftablesSets.addKeys(set, keys));
+}
+
+/** Returns the desired contents of the local task sets. */
+export function localSets(local: readonly LocalTask[]): readonly (readonly [SetName, readonly Buffer[]])[] {
+  const enclosed = local.filter((each) => each.enclosed);
+  return (["v4", "v6"] as const).flatMap((family) => [
+    [LOCAL[family], keysOf(local, family)] as const,
+    [INTERNAL_ONLY[family], keysOf(enclosed, family)] as const,
+  ]);
+}
+
+function keysOf(local: readonly LocalTask[], family: keyof AddressPair): readonly Buffer[] {
+  return local.flatMap(({ address }) => {
+    const text = address[family];
+    return text === undefined ? [] : [ipBytes(text)];
+  });
+}

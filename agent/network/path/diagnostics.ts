@@ -1,0 +1,94 @@
+// Reports a node's network diagnostics: its data path to the managers, and also its repairs to `network doctor`.
+
+import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import type { NodeEntry } from "../../../proto/gen/networks.ts";
+import type { DataPath } from "../../../proto/gen/objects.ts";
+import { isDirect } from "../../../proto/model/network/driver.ts";
+import type { NetworkComponent, NetworkTable } from "../component.ts";
+import { DataPaths, type NodeAddress } from "./data-path.ts";
+import type { PathMtuMeterOptions } from "./mtu-meter.ts";
+import { type ProbeNodeInfo, Prober } from "./prober.ts";
+
+/** The delay between learning of nodes and measuring their paths, so that new nodes are batched. */
+const MEASURE_MS = 1_000;
+/** How many recent repairs are kept for display. */
+const LAST_REPAIRS_MAX = 5;
+
+export interface DiagnosedNode {
+  /** Undefined outside a cluster. */
+  readonly id: string | undefined;
+  readonly address: NodeAddress;
+  /** Undefined until this node appears in the table. */
+  readonly self: NodeEntry | undefined;
+  readonly table: NetworkTable;
+  readonly parts: readonly NetworkComponent[];
+}
+
+export interface NetworkDiagnosticsOptions extends PathMtuMeterOptions {
+  readonly node: () => DiagnosedNode;
+}
+
+export class NetworkDiagnostics {
+  readonly prober: Prober;
+  readonly #options: NetworkDiagnosticsOptions;
+  readonly #paths: DataPaths;
+  /** Undefined if no measurement is scheduled. */
+  #stopMeasuring: (() => void) | undefined;
+  #repairs = 0;
+  readonly #lastRepairs: string[] = [];
+
+  constructor(options: NetworkDiagnosticsOptions) {
+    this.#options = options;
+    this.#paths = new DataPaths(options);
+    this.prober = new Prober({ ...options, facts: () => this.#probeFacts() });
+  }
+
+  async dataPath(): Promise<DataPath | undefined> {
+    const { address, id, table } = this.#options.node();
+    if (id === undefined) return undefined;
+    const peers = [...table.nodes.values()].filter((node) => node.id !== id).map((node) => node.dataPathAddr);
+    return this.#paths.describe({ ...address, peers: peers.filter((addr) => addr !== "") });
+  }
+
+  noteRepairs(found: readonly string[]): void {
+    this.#repairs += found.length;
+    this.#lastRepairs.push(...found);
+    this.#lastRepairs.splice(0, this.#lastRepairs.length - LAST_REPAIRS_MAX);
+  }
+
+  stop(): void {
+    this.#stopMeasuring?.();
+    this.#stopMeasuring = undefined;
+    this.#paths.stop();
+  }
+
+  measureSoon(): void {
+    this.#stopMeasuring ??= this.#options.clock.after(MEASURE_MS, () => {
+      this.#stopMeasuring = undefined;
+      this.dataPath().catch((error: unknown) => {
+        this.#options.logger.warn("failed to measure the paths to other nodes", { error: errorText(error) });
+      });
+    });
+  }
+
+  async #probeFacts(): Promise<ProbeNodeInfo> {
+    const { parts, self, table } = this.#options.node();
+    const path = await this.dataPath();
+    if (self === undefined || path === undefined)
+      throw new SwarmError("Unavailable", "this node has not received the network table yet; try again in a moment");
+    const tunnel = parts.map((part) => part.tunnel?.()).find((each) => each !== undefined);
+    const overlays = [...table.networks.values()].filter((each) => each.vni > 0 && !isDirect(each));
+    const ready = {
+      addr: self.dataPathAddr,
+      tunnelAddr: tunnel?.address ?? "",
+      deviceMtu: path.mtu,
+      tunnelMtu: tunnel?.mtu ?? 0,
+      networkMtu: Math.max(0, ...overlays.map(({ mtu }) => mtu)),
+      segmentsTunnels: path.segmentsTunnels,
+      repairs: this.#repairs,
+      lastRepairs: [...this.#lastRepairs],
+      dataPathPort: self.dataPathPort,
+    };
+    return { ready, tunnel };
+  }
+}

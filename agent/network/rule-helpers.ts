@@ -1,0 +1,124 @@
+// Building blocks shared by all our nftables tables: match expressions, map keys and rule messages. Pure.
+
+import { expressions, nftables, statements, u16be } from "../../native/index.ts";
+import { ipBytes, netmaskOf, networkOf, toBytes, toIpRange } from "../../proto/base/ip.ts";
+import { PROTOCOL_NUMBER } from "../../proto/model/network/port.ts";
+import type { MeshPort, AddressPair } from "./mesh/plan.ts";
+
+const { CT, NF_FAMILY } = statements;
+const { COMPARE, META, compare, conntrack, mask, meta, payload } = expressions;
+
+export type Message = ReturnType<typeof nftables.addTable>;
+export type Expression = ReturnType<typeof expressions.masquerade>;
+export type TableName = Parameters<typeof nftables.addTable>[0];
+
+export interface TableRule<Chain extends string = string> {
+  readonly chain: Chain;
+  /** Shown by `nft list`. It also identifies the rule across daemon versions, so it must not change. */
+  readonly comment: string;
+  readonly expressions: readonly Expression[];
+}
+export const PRIORITY = { RAW: -300, MANGLE: -150, DSTNAT: -100, GUARD: -10, FILTER: 0, SRCNAT: 100 } as const;
+/** Registers are 4 bytes wide. An IPv6 address takes A to D. */
+export const R = { A: 8, B: 9, E: 12 } as const;
+/** Offsets of the addresses in the IP header. */
+export const SOURCE = { v4: 12, v6: 8 } as const;
+export const DESTINATION = { v4: 16, v6: 24 } as const;
+const RTN_LOCAL = hostU32(2);
+const STATUS_DNAT = hostU32(32);
+const STATE_KNOWN = hostU32(2 | 4);
+const ZERO = hostU32(0);
+/** Matches packets to a local address, and loads their protocol and port into A and B as a port map key. */
+export const TO_OWN_PORT: readonly Expression[] = [
+  expressions.fibDestinationType(R.A),
+  compare(R.A, RTN_LOCAL),
+  meta(META.L4PROTO, R.A),
+  payload({ base: 2, offset: 2, length: 2 }, R.B),
+];
+/** Matches DNATed connections, which arrived through a published port. */
+export const TRANSLATED: readonly Expression[] = [
+  conntrack(CT.STATUS, R.A),
+  mask(R.A, STATUS_DNAT),
+  compare(R.A, ZERO, COMPARE.NEQ),
+];
+/** Matches established and related connections. */
+export const ESTABLISHED: readonly Expression[] = [
+  conntrack(CT.STATE, R.A),
+  mask(R.A, STATE_KNOWN),
+  compare(R.A, ZERO, COMPARE.NEQ),
+];
+/** Matches packets that are not DNATed, established or related. */
+export const UNSOLICITED: readonly Expression[] = [
+  ...[conntrack(CT.STATUS, R.A), mask(R.A, STATUS_DNAT), compare(R.A, ZERO)],
+  ...[conntrack(CT.STATE, R.A), mask(R.A, STATE_KNOWN), compare(R.A, ZERO)],
+];
+
+export function hostU32(value: number): Buffer {
+  const bytes = Buffer.alloc(4);
+  bytes.writeUInt32LE(value);
+  return bytes;
+}
+
+/** Matches one address family. */
+export function ofFamily(family: keyof AddressPair): readonly Expression[] {
+  return [meta(META.NFPROTO, R.A), compare(R.A, Buffer.from([family === "v4" ? NF_FAMILY.IPV4 : NF_FAMILY.IPV6]))];
+}
+
+/** Matches an address in `subnet` (CIDR). The family must already have been matched. */
+export function within(subnet: string, offset: typeof SOURCE | typeof DESTINATION): readonly Expression[] {
+  const range = networkOf(toIpRange(subnet));
+  return [
+    payload({ base: 1, offset: range.bits === 32 ? offset.v4 : offset.v6, length: range.bits / 8 }, R.A),
+    mask(R.A, toBytes(netmaskOf(range))),
+    compare(R.A, toBytes(range)),
+  ];
+}
+
+/**
+ * Exempts two kinds of local IPv6 address from DNAT. The kernel drops replies to ::1 from other interfaces, so a relay
+ * listens there instead. Link-local addresses are only valid on one link.
+ */
+export function dnatExemptions<Chain extends string>(chains: {
+  readonly incoming: Chain;
+  readonly own: Chain;
+}): readonly TableRule<Chain>[] {
+  const { incoming, own } = chains;
+  const places = [
+    [own, "::1/128"],
+    [own, "fe80::/10"],
+    [incoming, "fe80::/10"],
+  ] as const;
+  return places.map(([chain, subnet]) => ({
+    chain,
+    comment: `${subnet} is not led to tasks`,
+    expressions: [...ofFamily("v6"), ...within(subnet, DESTINATION), statements.returned()],
+  }));
+}
+
+/** Deletes a table, whether or not it exists. */
+export function dropTable(table: TableName): readonly Message[] {
+  return [nftables.addTable(table), nftables.deleteTable(table)];
+}
+
+export function asMessage(table: TableName): (rule: TableRule) => Message {
+  return ({ chain, comment, expressions: list }) =>
+    nftables.addRule({ ...table, chain }, { comment, expressions: list });
+}
+
+export function ruleText(rule: Pick<TableRule, "chain" | "comment">): string {
+  return `${rule.chain}: ${rule.comment}`;
+}
+
+/** Encodes a published port as a map key. */
+export function elementKey({ port, protocol }: Pick<MeshPort, "port" | "protocol">): Buffer {
+  return Buffer.concat([Buffer.from([PROTOCOL_NUMBER[protocol], 0, 0, 0]), u16be(port), Buffer.alloc(2)]);
+}
+
+/** Encodes a DNAT target as a map value. */
+export function dnatTargetBytes({ address, port }: { readonly address: string; readonly port: number }): Buffer {
+  return Buffer.concat([ipBytes(address), u16be(port), Buffer.alloc(2)]);
+}
+
+export function lengthOf(family: keyof AddressPair): number {
+  return family === "v4" ? 4 : 16;
+}

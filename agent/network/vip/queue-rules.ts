@@ -1,0 +1,59 @@
+// Builds the nftables rules in a container's namespace that queue its first packet to an unknown address until the
+// daemon has looked it up, and that report who connects to the container. Pure.
+
+import { expressions, statements } from "../../../native/index.ts";
+import {
+  DESTINATION,
+  type Expression,
+  R,
+  SOURCE,
+  type TableRule,
+  hostU32,
+  lengthOf,
+  ofFamily,
+  within,
+} from "../rule-helpers.ts";
+
+export type QueueKind = (typeof statements.QUEUE_KINDS)[number];
+
+/** The queue number, which is the same in every container's namespace. */
+export const LOOKUP_QUEUE = 4_711;
+const { COMPARE, compare, conntrack, mask, payload } = expressions;
+const STATE_NEW = hostU32(8);
+const IS_NEW: readonly Expression[] = [
+  conntrack(statements.CT.STATE, R.A),
+  mask(R.A, STATE_NEW),
+  compare(R.A, hostU32(0), COMPARE.NEQ),
+];
+
+export interface QueueRuleOptions {
+  readonly queue: QueueKind;
+  /** In CIDR notation. */
+  readonly subnets: readonly string[];
+  /** Names of the sets of known addresses. */
+  readonly gone: { readonly v4: string; readonly v6: string };
+  readonly near: { readonly v4: string; readonly v6: string };
+}
+
+export function queueRules({ queue, subnets, gone, near }: QueueRuleOptions): readonly TableRule[] {
+  return subnets.flatMap((subnet) => {
+    const family = subnet.includes(":") ? "v6" : "v4";
+    const unknown = (offset: typeof SOURCE | typeof DESTINATION): readonly Expression[] => [
+      ...ofFamily(family),
+      ...IS_NEW,
+      ...within(subnet, offset),
+      payload({ base: 1, offset: offset[family], length: lengthOf(family) }, R.A),
+      statements.inSet({ name: gone[family], from: R.A, not: true }),
+      statements.inSet({ name: near[family], from: R.A, not: true }),
+    ];
+    const told = statements.queue(queue, LOOKUP_QUEUE);
+    return [
+      { chain: "ask", comment: `ask what is new in ${subnet}`, expressions: [...unknown(DESTINATION), told] },
+      {
+        chain: "hear",
+        comment: `tell who calls from ${subnet}`,
+        expressions: [...unknown(SOURCE), statements.addToSet({ name: near[family], from: R.A }), told],
+      },
+    ];
+  });
+}

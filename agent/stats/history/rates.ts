@@ -1,0 +1,79 @@
+// Computes usage rates between two samples.
+
+import { type Figures, Usage } from "../../../proto/gen/figures.ts";
+import { totalUsage, sumsByName } from "../../../proto/model/monitoring/stats.ts";
+import type { ContainerSample, PortSample, Run, Span } from "../types.ts";
+
+const US_A_SECOND = 1_000_000;
+
+/** `tasksOf` names the services whose tasks are listed individually. */
+export function statsBetween({ before, after }: Span, ended: readonly Run[], tasksOf: readonly string[] = []): Figures {
+  const seconds = (after.monotonicMs - before.monotonicMs) / 1_000;
+  // A counter that decreased was reset.
+  const rate = (now: number, was = 0): number => (now < was ? now : now - was) / seconds;
+  const earlier = new Map(before.containers.map((container) => [runKey(container), container]));
+  // A container that started before this span but was not sampled yet has no baseline, so its earlier usage is not
+  // counted.
+  const baseOf = <T extends Run>(now: T): T | ContainerSample | undefined =>
+    earlier.get(runKey(now)) ?? (now.startedAtMs < before.atMs ? now : undefined);
+  const usedBy = (now: Run): Usage => {
+    const was = baseOf(now);
+    return Usage.create({
+      name: now.task?.serviceName ?? "",
+      cpus: rate(now.cpuUs, was?.cpuUs) / US_A_SECOND,
+      read: rate(now.readBytes, was?.readBytes),
+      written: rate(now.writtenBytes, was?.writtenBytes),
+    });
+  };
+  const containers = after.containers.map((now) => {
+    const was = baseOf(now);
+    const traffic = (way: "receivedBytes" | "sentBytes"): number =>
+      now.devices.reduce(
+        (sum, each) => sum + rate(each[way], was?.devices.find(({ name }) => name === each.name)?.[way]),
+        0,
+      );
+    const usage = {
+      ...usedBy(now),
+      tasks: now.task === undefined ? 0 : 1,
+      memoryBytes: now.workingSetBytes,
+      memoryLimitBytes: now.memoryLimitBytes,
+      received: traffic("receivedBytes"),
+      sent: traffic("sentBytes"),
+    };
+    return { usage, name: now.task?.name ?? "" };
+  });
+  const counted = new Map(before.ports.map((port) => [portKey(port), port.connections]));
+  const ports = after.ports
+    .map((port) =>
+      Usage.create({ name: port.serviceName, connections: rate(port.connections, counted.get(portKey(port))) }),
+    )
+    .filter(({ connections }) => connections > 0);
+  const all = [...containers.map(({ usage }) => usage), ...ended.map(usedBy), ...ports];
+  const { machine } = after;
+  return {
+    atMs: before.atMs,
+    count: 1,
+    node: {
+      ...totalUsage(all),
+      cpus: Math.min(machine.cpus, Math.max(0, machine.cpuUs - before.machine.cpuUs) / seconds / US_A_SECOND),
+      cpusTotal: machine.cpus,
+      memoryBytes: machine.memoryUsedBytes,
+      memoryLimitBytes: machine.memoryBytes,
+      diskUsedBytes: machine.diskUsedBytes,
+      diskBytes: machine.diskBytes,
+    },
+    services: sumsByName(all).filter(({ name }) => name !== ""),
+    tasks: containers
+      .filter(({ usage }) => tasksOf.includes(usage.name))
+      .map(({ usage, name }) => ({ ...usage, name })),
+  };
+}
+
+function runKey({ id, startedAtMs }: Run): string {
+  return `${id} ${startedAtMs}`;
+}
+
+/** Omits the service, which is unknown for the port of a task that has not been adopted yet. */
+function portKey({ port, protocol }: PortSample): string {
+  return `${port}/${protocol}`;
+}

@@ -1,0 +1,18 @@
+// The dependencies of a task's container, in addition to those of every container.
+
+import type { RecordSink } from "../../proto/model/redis/sink.ts";
+import type { ContainerDeps } from "../container/deps.ts";
+import type { ContainerEngine } from "../engine/engine.ts";
+import type { CapsuleStore } from "./capsule-store.ts";
+import type { TemplateNode } from "../../proto/model/task/template-context.ts";
+import type { LogShipper } from "./shipping/shipper.ts";
+
+export interface TaskDeps extends ContainerDeps {
+  readonly capsules: Pick<CapsuleStore, "put" | "read">;
+  readonly archive?: RecordSink;
+  readonly shipper?: LogShipper;
+  /** Makes the container visible alongside the node's other containers. */
+  readonly engine?: Pick<ContainerEngine, "show">;
+  /** The node's values for templates. */
+  readonly node: TemplateNode;
+}

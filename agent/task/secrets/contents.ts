@@ -1,0 +1,55 @@
+// Turns the secrets and configs received from the managers into a task's files, and expands their templates.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import type { FileVersion } from "../../../proto/gen/objects.ts";
+import type { FileReference } from "../../../proto/gen/specs.ts";
+import { type TemplateSources, renderFileTemplate } from "../../../proto/model/secrets/file-template.ts";
+import { FILE_MODE, FILE_KIND_NAMES, targetPath, versionId } from "../../../proto/model/secrets/files.ts";
+import type { NormalizedTask } from "../../../proto/model/objects.ts";
+import { type TemplateNode, templateContextOf } from "../../../proto/model/task/template-context.ts";
+import { expandTask } from "../templates.ts";
+
+export interface TaskFile {
+  /** The path in the container. */
+  readonly path: string;
+  readonly uid: number;
+  readonly gid: number;
+  readonly mode: number;
+  readonly data: Uint8Array;
+}
+
+/** Throws InvalidArgument if a template cannot be expanded. */
+export function filesOf(
+  task: NormalizedTask,
+  versions: readonly FileVersion[],
+  node: TemplateNode,
+): readonly TaskFile[] {
+  const { container } = expandTask(task, node).spec;
+  const byId = new Map(versions.map((version) => [version.id, version]));
+  const versionOf = (reference: FileReference): FileVersion => {
+    const version = byId.get(versionId(reference));
+    if (version === undefined) throw new SwarmError("Internal", `the manager did not send ${reference.name}`);
+    return version;
+  };
+  const sources: TemplateSources = {
+    facts: templateContextOf(task, node),
+    env: container.env,
+    byTarget: (noun, target) => {
+      const reference = container[`${noun}s`].find((each) => each.target === target);
+      return reference && versionOf(reference).data;
+    },
+  };
+  return FILE_KIND_NAMES.flatMap((noun) =>
+    container[`${noun}s`].map((reference) => {
+      const { gid, mode = FILE_MODE, name, uid } = reference;
+      const { data, templateDriver } = versionOf(reference);
+      return {
+        path: targetPath(noun, reference),
+        uid: Number(uid),
+        gid: Number(gid),
+        mode,
+        data: templateDriver === "" ? data : renderFileTemplate({ noun, name, data }, sources),
+      };
+    }),
+  );
+}

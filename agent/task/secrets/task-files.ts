@@ -1,0 +1,78 @@
+// Provides a container's secrets and configs. They are written to a dedicated tmpfs and bind-mounted, and the tmpfs is
+// unmounted on the host once the container is created. Only the container's mounts then hold it, so the kernel frees it
+// on exit even if no daemon is running.
+
+import { existsSync } from "node:fs";
+import { chmod, chown, mkdir, readdir, rmdir, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { detachTmpfs, mountPrivateTmpfs } from "../../../native/index.ts";
+import { Semaphore } from "../../../proto/base/semaphore.ts";
+import { Mount, Mount_Type } from "../../../proto/gen/specs.ts";
+import { fileReferences } from "../../../proto/model/secrets/files.ts";
+import type { NormalizedTask } from "../../../proto/model/objects.ts";
+import type { ContainerRequest } from "../../container/request.ts";
+import type { TaskDeps } from "../deps.ts";
+import { requestOf } from "../request.ts";
+import { type TaskFile, filesOf } from "./contents.ts";
+import { FileSource } from "./source.ts";
+
+const PREFIX = "files-";
+/** Limit on tasks whose secrets and configs are in the daemon's memory at once. */
+const TASKS_MAX = 16;
+
+interface Making<T> {
+  readonly make: (request: ContainerRequest) => Promise<T>;
+  readonly say: (message: string) => void;
+}
+
+export class TaskFiles {
+  readonly source: FileSource;
+  readonly #parts: TaskDeps;
+  readonly #slots = new Semaphore(TASKS_MAX);
+
+  constructor(parts: TaskDeps) {
+    this.#parts = parts;
+    this.source = new FileSource(parts.clock);
+  }
+
+  /** Calls `make` with a request that includes the files as bind mounts. Their sources exist until `make` settles. */
+  async provide<T>(task: NormalizedTask, { make, say }: Making<T>, signal: AbortSignal): Promise<T> {
+    const { node, runDir } = this.#parts;
+    const request = requestOf(task, node);
+    const { id, spec } = request;
+    if (fileReferences(spec).length === 0) return make(request);
+    return this.#slots.run(async () => {
+      const files = filesOf(task, await this.source.fetch(task.id, say, signal), node);
+      const dir = join(runDir, `${PREFIX}${id}`);
+      await mkdir(dir, { recursive: true, mode: 0o700 });
+      try {
+        mountPrivateTmpfs(dir);
+        const mounts = [...spec.mounts];
+        for (const [index, file] of files.entries()) mounts.push(await writeTaskFile(join(dir, String(index)), file));
+        return await make({ ...request, spec: { ...spec, mounts } });
+      } finally {
+        await removeTmpfs(dir);
+      }
+    }, signal);
+  }
+
+  /** Removes the mounts left by a daemon that was killed while creating a container. Call it before any task runs. */
+  async sweep(): Promise<void> {
+    const { runDir } = this.#parts;
+    if (!existsSync(runDir)) return;
+    for (const name of await readdir(runDir)) if (name.startsWith(PREFIX)) await removeTmpfs(join(runDir, name));
+  }
+}
+
+async function writeTaskFile(source: string, { data, gid, mode, path, uid }: TaskFile): Promise<Mount> {
+  await writeFile(source, data);
+  await chown(source, uid, gid);
+  await chmod(source, mode);
+  return Mount.create({ type: Mount_Type.BIND, source, target: path, readOnly: true });
+}
+
+/** Removing the directory also unmounts it in containers that have bind-mounted a parent directory in the meantime. */
+async function removeTmpfs(dir: string): Promise<void> {
+  detachTmpfs(dir);
+  await rmdir(dir);
+}

@@ -1,0 +1,41 @@
+// Expands the templates in a task's environment, hostname and mounts, which can refer to the service, the task and the
+// node.
+
+import { SwarmError } from "../../proto/base/errors.ts";
+import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
+import { type TemplateNode, templateContextOf, hostnameOf } from "../../proto/model/task/template-context.ts";
+import { type TemplateContext, renderTemplate, isTemplate } from "../../proto/model/task/template.ts";
+
+/** Returns the task with its templates expanded. Throws InvalidArgument if a result is invalid. */
+export function expandTask(task: NormalizedTask, node: TemplateNode): NormalizedTask {
+  const { container } = task.spec;
+  const texts = [
+    container.hostname,
+    ...container.env,
+    ...container.mounts.flatMap((each) => [each.source, each.target]),
+  ];
+  if (!texts.some(isTemplate)) return task;
+  const facts = templateContextOf(task, node);
+  const filled = {
+    ...container,
+    hostname: hostnameOf(task, node),
+    env: container.env.map((entry) => renderTemplate(entry, facts)),
+    mounts: container.mounts.map((mount) => mountOf(mount, facts)),
+  };
+  return { ...task, spec: { ...task.spec, container: filled } };
+}
+
+function mountOf(mount: Mount, facts: TemplateContext): Mount {
+  const source = mount.type === Mount_Type.VOLUME ? renderTemplate(mount.source, facts) : pathOf(mount.source, facts);
+  return { ...mount, source, target: pathOf(mount.target, facts) };
+}
+
+function pathOf(text: string, facts: TemplateContext): string {
+  const path = renderTemplate(text, facts);
+  if (path === text || (path.startsWith("/") && !path.split("/").includes(".."))) return path;
+  throw new SwarmError(
+    "InvalidArgument",
+    `mount path ${text} expands to ${path}: it must be absolute and must not contain ".."`,
+  );
+}

@@ -1,0 +1,55 @@
+// `tsswarm doctor`: checks that this host can run containers. Each check exercises the feature, cleans up after itself,
+// and says how to fix a failure.
+
+import { accessSync, constants, existsSync, statfsSync } from "node:fs";
+import { dirname } from "node:path";
+import type { Command } from "commander";
+import { type KernelCheck, checkKernel } from "../../../native/index.ts";
+import { errorText } from "../../../proto/base/errors.ts";
+import { printBytes } from "../../../proto/base/units.ts";
+import { type Context, print } from "../context.ts";
+
+const FREE_BYTES_MIN = 1_073_741_824;
+/** The same threshold as the warning in `tsswarm node ls`. */
+const NEARLY_FULL_PERCENT = 90;
+
+export function addDoctor(command: Command, context: Context): void {
+  command
+    .option("--state-dir <dir>", "State directory of the daemon", "/var/lib/tsswarm")
+    .option("--format <format>", "Set to 'json' to print the checks as JSON")
+    .action(async (options: { stateDir: string; format?: string }) => {
+      const checks = [...(await checkKernel(context.signal)), checkStateDir(options.stateDir)];
+      if (options.format === "json") print(context, JSON.stringify(checks));
+      else {
+        const width = Math.max(...checks.map((check) => check.name.length));
+        for (const check of checks)
+          print(context, `${verdict(check).padEnd(7)}  ${check.name.padEnd(width)}  ${check.detail}`);
+      }
+      if (checks.every((check) => check.ok || check.optional)) return;
+      context.exit(1);
+    });
+}
+
+function verdict({ ok, optional }: KernelCheck): string {
+  if (ok) return "ok";
+  return optional ? "without" : "MISSING";
+}
+
+/** Checks that the directory, or its nearest existing parent, is writable and has free space. */
+function checkStateDir(stateDir: string): KernelCheck {
+  const name = "state directory";
+  let folder = stateDir;
+  while (!existsSync(folder)) folder = dirname(folder);
+  try {
+    accessSync(folder, constants.W_OK);
+    const { bavail, bfree, blocks, bsize } = statfsSync(folder);
+    const free = bavail * bsize;
+    const percent = Math.floor((100 * (blocks - bfree)) / Math.max(1, blocks - bfree + bavail));
+    const warning = percent < NEARLY_FULL_PERCENT ? "" : `, the disk is ${percent}% full: see "tsswarm system df"`;
+    const room = `${printBytes(free)} free in ${folder}${warning}`;
+    if (free >= FREE_BYTES_MIN) return { name, ok: true, detail: room };
+    return { name, ok: false, detail: `only ${room}; images and logs need at least ${printBytes(FREE_BYTES_MIN)}` };
+  } catch (error) {
+    return { name, ok: false, detail: `cannot write to ${folder}: ${errorText(error)}` };
+  }
+}

@@ -1,0 +1,62 @@
+// `tsswarm diff`: shows cluster changes with --since, or a container's changed files like Docker.
+
+import type { Command } from "commander";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { TIMESTAMP_EXAMPLES, printTimestamp, printEarliestTimestamp } from "../../../proto/base/timestamp.ts";
+import { compileTemplate } from "../../../proto/base/template.ts";
+import type { ObjectDiff } from "../../../proto/gen/past.ts";
+import { showChangedFiles } from "../container/logs-diff.ts";
+import { type Context, warn, writeAll } from "../context.ts";
+import type { Period } from "../period.ts";
+import { UsageError } from "../usage.ts";
+import { diffJson, diffText } from "./diff-view.ts";
+import { gapText } from "./coverage.ts";
+import { parsePastTime, printHistoryNotice } from "./source.ts";
+
+interface Flags extends Period {
+  readonly format?: string;
+}
+
+export function addDiff(command: Command, context: Context): void {
+  command
+    .argument("[container]")
+    .option("--format <string>", "Format the cluster's changes using a Go template, or 'json'")
+    .option("--since <string>", `Show what changed in the cluster since a time (${TIMESTAMP_EXAMPLES})`)
+    .option("--until <string>", "Compare with this time instead of the present")
+    .action((ref: string | undefined, flags: Flags) => {
+      if (ref !== undefined && Object.keys(flags).length === 0) return showChangedFiles(context, ref);
+      if (ref === undefined && flags.since !== undefined) return showChanges(context, flags.since, flags);
+      throw new UsageError(command, "tsswarm: 'tsswarm diff' requires either --since, or a container and no flags", 1);
+    });
+}
+
+async function showChanges(context: Context, since: string, { format, until }: Flags): Promise<void> {
+  const nowMs = context.now();
+  const sinceMs = parsePastTime(since, { name: "since", nowMs });
+  const untilMs = until === undefined ? undefined : parsePastTime(until, { name: "until", nowMs });
+  const endMs = untilMs ?? nowMs;
+  if (endMs < sinceMs)
+    throw new SwarmError(
+      "InvalidArgument",
+      `--until (${printTimestamp(endMs)}) is before --since (${printTimestamp(sinceMs)})`,
+    );
+  const show = formatOf(format);
+  const local = await context.local();
+  for await (const { objects, source } of local.diffPast({ sinceMs, untilMs }, { signal: context.signal })) {
+    if (source !== undefined) {
+      const { fromMs = 0, gaps = [] } = source.reach ?? {};
+      const period = `from ${sinceMs < fromMs ? printEarliestTimestamp(fromMs) : printTimestamp(sinceMs)} to ${printTimestamp(endMs)}`;
+      printHistoryNotice(context, source, `${objects.length === 0 ? "No changes" : "Changes"} ${period}`);
+      if (sinceMs < fromMs) warn(context, `WARNING: history does not reach back to ${printTimestamp(sinceMs)}`);
+      for (const gap of gaps.filter((each) => each.toMs > sinceMs && each.fromMs < endMs))
+        warn(context, `WARNING: history has a gap from ${gapText(gap)}: edits made in that period are not listed`);
+    }
+    await writeAll(context.stdout, objects.map((object) => `${show(object)}\n`).join(""));
+  }
+}
+
+function formatOf(format: string | undefined): (object: ObjectDiff) => string {
+  if (format === undefined || format === "table") return diffText;
+  const render = format === "json" ? JSON.stringify : compileTemplate(format);
+  return (object) => render(diffJson(object));
+}

@@ -1,0 +1,22 @@
+// Shared by history queries: time parsing, and notices about how complete the answer is.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { parseTimestamp, printTimestamp, printEarliestTimestamp } from "../../../proto/base/timestamp.ts";
+import type { PastSource } from "../../../proto/gen/past.ts";
+import { type Context, warn } from "../context.ts";
+
+/** Throws InvalidArgument for a malformed or future time. */
+export function parsePastTime(text: string, flag: { readonly name: string; readonly nowMs: number }): number {
+  const atMs = Math.round(parseTimestamp(text, flag));
+  if (atMs <= flag.nowMs) return atMs;
+  throw new SwarmError(
+    "InvalidArgument",
+    `invalid value for "${flag.name}": ${text}: that is in the future; it is ${printTimestamp(flag.nowMs)} now`,
+  );
+}
+
+export function printHistoryNotice(context: Context, { isCutOff, reach }: PastSource, shown: string): void {
+  warn(context, `${shown} (history reaches back to ${printEarliestTimestamp(reach?.fromMs ?? 0)})`);
+  if (isCutOff)
+    warn(context, "WARNING: this manager cannot reach a leader, so its history may lack the latest changes");
+}

@@ -1,0 +1,107 @@
+// `tsswarm secret` and `tsswarm config`, which have the same subcommands.
+
+import type { Command } from "commander";
+import { FILE_BYTES_MAX, FILE_KINDS, type FileKindName } from "../../../proto/model/secrets/files.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
+import { NO_DRIVERS, fileJson } from "../../docker/json/files.ts";
+import type { DefineCommand } from "../command-types.ts";
+import { type Context, print } from "../context.ts";
+import { type ListOptions, formatList } from "../format/list.ts";
+import { inspectObjects } from "../inspect.ts";
+import { FORMAT_HELP, addUnsupportedFlags, collect, collectFilter, filtersOf, labelsOf } from "../options.ts";
+import { forEachRef } from "../refs.ts";
+import { readContent } from "./content.ts";
+import { type SetOptions, setFile } from "./set.ts";
+import { columnsOf, fileRow, prettyFile } from "./format.ts";
+
+interface CreateOptions {
+  readonly label?: readonly string[];
+  readonly templateDriver?: string;
+}
+
+export function fileCommands(noun: FileKindName): DefineCommand {
+  return (command, context) => {
+    addWrites(command, context, noun);
+    addReads(command, context, noun);
+  };
+}
+
+function addWrites(command: Command, context: Context, noun: FileKindName): void {
+  const { signal } = context;
+  const kind = FILE_KINDS[noun];
+  const read = (path?: string): Promise<Buffer> =>
+    readContent(context, path, { what: noun, bytesMax: FILE_BYTES_MAX[noun] });
+
+  const create = command
+    .command("create")
+    .description(`Create a ${noun} from a file or STDIN as content`)
+    .argument("<name>")
+    .argument("[file]")
+    .option("-l, --label <list>", `Set labels on the ${noun}`, collect)
+    .option("--template-driver <string>", 'Template driver ("golang")')
+    .action(async (name: string, path: string | undefined, { label, templateDriver = "" }: CreateOptions) => {
+      const request = { kind, spec: { name, labels: labelsOf(label), templateDriver }, data: await read(path) };
+      print(context, (await (await context.control()).createFile(request, { signal })).id);
+    });
+  if (noun === "secret") addUnsupportedFlags(create, { "-d, --driver <string>": NO_DRIVERS });
+
+  command
+    .command("set")
+    .description(`Replace a ${noun}'s content from a file or STDIN and update the services that use it`)
+    .argument(`<${noun}>`)
+    .argument("[file]")
+    .option("-d, --detach", "Exit immediately instead of waiting for the services to converge")
+    .option("-q, --quiet", "Suppress progress output")
+    .action(async (ref: string, path: string | undefined, options: SetOptions) =>
+      setFile(context, { kind, ref, data: await read(path) }, options),
+    );
+
+  command
+    .command("rm")
+    .alias("remove")
+    .description(`Remove one or more ${noun}s`)
+    .argument(`<${noun}...>`)
+    .action(async (refs: readonly string[]) => {
+      const control = await context.control();
+      await forEachRef(context, refs, async (ref) => {
+        await control.removeFile({ kind, ref }, { signal });
+        print(context, ref);
+      });
+    });
+}
+
+function addReads(command: Command, context: Context, noun: FileKindName): void {
+  const { signal } = context;
+  const kind = FILE_KINDS[noun];
+
+  command
+    .command("ls")
+    .alias("list")
+    .description(`List ${noun}s`)
+    .option("-f, --filter <filter>", "Filter output based on conditions provided (id, label, name)", collectFilter)
+    .option("--format <string>", FORMAT_HELP)
+    .option("-q, --quiet", "Only display IDs")
+    .action(async (options: ListOptions & { filter?: readonly string[] }) => {
+      const request = { kind, filters: filtersOf(options.filter), withData: false };
+      const { files } = await collectPages((await context.control()).listFiles(request, { signal }));
+      const rows = files.map((details) => fileRow(noun, details, context.now()));
+      context.stdout.write(formatList({ rows, columns: columnsOf(noun), id: "ID" }, options));
+    });
+
+  command
+    .command("inspect")
+    .description(`Display detailed information on one or more ${noun}s`)
+    .argument(`<${noun}...>`)
+    .option("-f, --format <string>", FORMAT_HELP)
+    .option("--pretty", "Print the information in a human friendly format")
+    .action(async (refs: readonly string[], options: { format?: string; pretty?: boolean }) => {
+      const control = await context.control();
+      await inspectObjects(context, {
+        refs,
+        format: options.format,
+        get: (ref) => control.getFile({ kind, ref }, { signal }),
+        json: fileJson,
+        pretty: options.pretty === true ? prettyFile : undefined,
+      });
+    });
+}

@@ -1,0 +1,50 @@
+// `--secret` and `--config` of a service: NAME, or source=NAME,target=PATH,uid=N,gid=N,mode=0440.
+
+import { parseCsvFields } from "../../../../proto/base/csv.ts";
+import { invalid } from "../../../../proto/base/errors.ts";
+import { CONTAINER } from "../../../../proto/fields/container.ts";
+import { FileReference } from "../../../../proto/gen/specs.ts";
+import { type FileKindName, targetPath } from "../../../../proto/model/secrets/files.ts";
+import type { ListFlag } from "./types.ts";
+
+export function fileFlag(noun: FileKindName): ListFlag<FileReference> {
+  return {
+    name: noun,
+    type: noun,
+    help: `Specify ${noun}s to expose to the service`,
+    one: `a ${noun}`,
+    removedBy: "its name",
+    parse: (text) => [parseFileReference(text)],
+    get: (spec) => spec.task.container[`${noun}s`],
+    set: (spec, items) => CONTAINER.set(spec, { [`${noun}s`]: items }),
+    // References with the same target are kept, and the managers reject them.
+    key: (reference) => `${reference.name.toLowerCase()}:${targetPath(noun, reference)}`,
+    matches: ({ name }, text) => name.toLowerCase() === text.toLowerCase(),
+  };
+}
+
+/** Throws InvalidArgument. */
+export function parseFileReference(text: string): FileReference {
+  const fields = /[=,]/.test(text) ? parseCsvFields(text) : [{ key: "source", value: text }];
+  let reference = FileReference.create();
+  for (const { key, value } of fields) {
+    if (value === undefined) throw invalid(`invalid field '${key}' must be a key=value pair`);
+    reference = { ...reference, ...partOf({ key, value }) };
+  }
+  if (reference.name === "") throw invalid("source is required");
+  return reference;
+}
+
+function partOf({ key, value }: { readonly key: string; readonly value: string }): Partial<FileReference> {
+  if (key === "source" || key === "src") return { name: value };
+  if (key === "target" || key === "uid" || key === "gid") return { [key]: value };
+  if (key === "mode") return { mode: modeOf(value) };
+  throw invalid(`invalid field '${key}': valid fields are source, target, uid, gid and mode`);
+}
+
+/** Octal with a leading 0, otherwise decimal, as in Docker. */
+function modeOf(text: string): number {
+  const mode = /^(0o?[0-7]*|[1-9]\d*)$/.test(text) ? Number(text.replace(/^0o?/, "0o0")) : Infinity;
+  if (mode > 0o7777) throw invalid(`invalid mode specified: "${text}": it must be permission bits, such as 0440`);
+  return mode;
+}

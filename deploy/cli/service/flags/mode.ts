@@ -1,0 +1,50 @@
+// The flags --mode and --replicas. The mode is chosen at create and cannot be changed.
+
+import { SwarmError } from "../../../../proto/base/errors.ts";
+import { parseInteger } from "../../../../proto/base/integer.ts";
+import { MODE } from "../../../../proto/fields/mode.ts";
+import { rangeOf } from "../../../../proto/fields/values.ts";
+import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
+import { SERVICE_MODES } from "../../../../proto/model/service/mode.ts";
+import type { Flag } from "./types.ts";
+
+type Mode = NormalizedServiceSpec["mode"];
+
+export const MODE_FLAG = "--mode <string>";
+export const MODE_HELP = 'Service mode ("replicated", "global", "replicated-job", "global-job") (default "replicated")';
+
+/** Parses `--mode`. Replicated modes start with one task. Throws InvalidArgument. */
+export function parseServiceMode(name: string): Mode {
+  switch (name) {
+    case "replicated":
+      return { $case: "replicated", value: { replicas: 1 } };
+    case "global":
+      return { $case: "global", value: {} };
+    case "replicated-job":
+      return { $case: "replicatedJob", value: { maxConcurrent: 0, totalCompletions: 1, schedule: undefined } };
+    case "global-job":
+      return { $case: "globalJob", value: { schedule: undefined } };
+    default:
+      throw new SwarmError("InvalidArgument", `Unknown mode: ${name}, only ${SERVICE_MODES.join(", ")} supported`);
+  }
+}
+
+/**
+ * Sets the number of replicas, or of a job's completions. Throws FailedPrecondition with `refusal` for global modes.
+ */
+export function withReplicas(mode: Mode, replicas: number, refusal: string): Mode {
+  if (mode.$case === "replicated") return { $case: "replicated", value: { replicas } };
+  if (mode.$case === "replicatedJob")
+    return { $case: "replicatedJob", value: { ...mode.value, totalCompletions: replicas } };
+  throw new SwarmError("FailedPrecondition", refusal);
+}
+
+export const REPLICAS: Flag = {
+  flag: "--replicas <uint>",
+  help: "Number of tasks",
+  set: (spec, value) => {
+    const replicas = parseInteger(value, "--replicas", rangeOf(MODE.rows.replicas));
+    const refusal = "replicas can only be used with replicated or replicated-job mode";
+    return { ...spec, mode: withReplicas(spec.mode, replicas, refusal) };
+  },
+};

@@ -1,0 +1,75 @@
+// The --network flag of services, and the mapping between network names and IDs.
+
+import { parseCsvFields } from "../../../../proto/base/csv.ts";
+import { SwarmError } from "../../../../proto/base/errors.ts";
+import { NetworkAttachmentConfig } from "../../../../proto/gen/specs.ts";
+import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
+import { collectPages } from "../../../../proto/rpc/pages.ts";
+import type { Context } from "../../context.ts";
+import type { FlagValues, ListFlag } from "./types.ts";
+
+export const NETWORKS: ListFlag<NetworkAttachmentConfig> = {
+  name: "network",
+  type: "network",
+  one: "a network",
+  help: "Network attachments (NAME, or name=NAME[,alias=ALIAS][,ip=ADDRESS]; repeat ip= for each slot)",
+  parse: (text) => [parseNetwork(text)],
+  get: (spec) => spec.task.networks,
+  set: (spec, networks) => ({ ...spec, task: { ...spec.task, networks } }),
+  key: (place) => place.target,
+};
+
+/** "web", or "name=web,alias=db,ip=10.0.0.9". Throws InvalidArgument. */
+export function parseNetwork(text: string): NetworkAttachmentConfig {
+  if (!text.includes("=")) return NetworkAttachmentConfig.create({ target: text });
+  const place = { target: "", aliases: [] as string[], addresses: [] as string[] };
+  for (const { key, value = "" } of parseCsvFields(text)) {
+    switch (key) {
+      case "name":
+        place.target = value;
+        break;
+      case "alias":
+        place.aliases.push(value);
+        break;
+      case "ip":
+        place.addresses.push(value);
+        break;
+      default:
+        throw new SwarmError(
+          "InvalidArgument",
+          `invalid network "${text}": invalid field key ${key}; valid keys are name, alias and ip`,
+        );
+    }
+  }
+  if (place.target === "")
+    throw new SwarmError(
+      "InvalidArgument",
+      `invalid network "${text}": the name of the network is missing (name=NAME)`,
+    );
+  return { ...NetworkAttachmentConfig.create(), ...place };
+}
+
+/** Resolves the values of --network-rm to IDs, because services store IDs and users type names. */
+export async function withNetworkIds(context: Context, given: FlagValues): Promise<FlagValues> {
+  const { networkRm } = given;
+  if (!Array.isArray(networkRm)) return given;
+  const control = await context.control();
+  const ids = networkRm.map(async (ref: unknown) => {
+    const { network } = await control.getNetwork({ ref: String(ref) }, { signal: context.signal });
+    return network?.id ?? "";
+  });
+  return { ...given, networkRm: await Promise.all(ids) };
+}
+
+/** Returns a function that replaces the network IDs in a spec with names. */
+export async function networkNameResolver(
+  context: Context,
+): Promise<(spec: NormalizedServiceSpec) => NormalizedServiceSpec> {
+  const control = await context.control();
+  const { networks } = await collectPages(control.listNetworks({ filters: [] }, { signal: context.signal }));
+  const names = new Map(networks.map(({ id, spec }) => [id, spec?.name]));
+  return (spec) => {
+    const places = spec.task.networks.map((place) => ({ ...place, target: names.get(place.target) ?? place.target }));
+    return { ...spec, task: { ...spec.task, networks: places } };
+  };
+}

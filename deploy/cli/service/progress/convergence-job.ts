@@ -1,0 +1,61 @@
+// Computes the progress of a job's latest run. The CLI does not wait for scheduled jobs. Pure.
+
+import type { JobStatus } from "../../../../proto/gen/objects.ts";
+import type { NormalizedService, NormalizedTask } from "../../../../proto/model/objects.ts";
+import { completionsOf, isGlobal, maxConcurrentOf, scheduleOf } from "../../../../proto/model/service/mode.ts";
+import { TaskState, isTerminal } from "../../../../proto/model/task/state.ts";
+import { isoTime } from "../../../docker/json/value.ts";
+import { type Outcome, type ProgressView, failureOf, groupBySlot, slotViews } from "./view.ts";
+
+export function jobProgress(
+  service: NormalizedService,
+  tasks: readonly NormalizedTask[],
+  sinceMs: number,
+): ProgressView {
+  const { jobStatus, spec } = service;
+  if (jobStatus === undefined || jobStatus.specVersion !== service.specVersion) return notStarted({ kind: "waiting" });
+  if (scheduleOf(spec) !== undefined) return notStarted({ kind: "complete", message: scheduleText(jobStatus) });
+  if (jobStatus.halted)
+    return notStarted({
+      kind: "complete",
+      message: "job was stopped by a stack rollback: use --force to run it again",
+    });
+  const places = groupBySlot(tasks.filter((task) => task.jobIteration === jobStatus.iteration));
+  // A global job's tasks are all created at once, so the nodes that have one give the total.
+  if (isGlobal(spec) && places.size === 0) return notStarted({ kind: "waiting" });
+  const total = completionsOf(spec) ?? places.size;
+  const states = [...places.values()].map((there) => there.map(({ status }) => status.state));
+  // More tasks than the total may be complete if the job was scaled down.
+  const complete = Math.min(total, states.filter((there) => there.includes(TaskState.COMPLETE)).length);
+  const active = states.filter((there) => there.some((state) => !isTerminal(state))).length;
+  const countText = `${String(complete).padStart(String(total).length)} out of ${total} complete`;
+  const atOnce = Math.min(maxConcurrentOf(spec) ?? total, Math.max(0, total - complete));
+  return {
+    running: complete,
+    wanted: total,
+    countText: countText.trim(),
+    summary: [
+      `job progress: ${countText}`,
+      ...(isGlobal(spec) ? [] : [`active tasks: ${active} out of ${atOnce} tasks`]),
+    ],
+    slots: slotViews(places, { service, wanted: total, last: TaskState.COMPLETE }).slice(0, total),
+    mayBeIdle: states.flat().includes(TaskState.RUNNING),
+    outcome:
+      complete >= total ? { kind: "complete", message: "job complete" } : failureOrWait(failureOf(places, sinceMs)),
+  };
+}
+
+function notStarted(outcome: Outcome): ProgressView {
+  const countText = "waiting for tasks";
+  const summary = outcome.kind === "waiting" ? [`job progress: ${countText}`] : [];
+  return { running: 0, wanted: 0, countText, summary, slots: [], mayBeIdle: false, outcome };
+}
+
+function failureOrWait(reason: string | undefined): Outcome {
+  return reason === undefined ? { kind: "waiting" } : { kind: "failed", reason };
+}
+
+function scheduleText({ nextRunAtMs, message }: JobStatus): string {
+  if (nextRunAtMs === 0) return `job schedule: no next run: ${message}`;
+  return `job schedule: next run at ${isoTime(nextRunAtMs)}`;
+}

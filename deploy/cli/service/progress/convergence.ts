@@ -1,0 +1,115 @@
+// Computes a service's progress from its tasks and decides when to stop waiting. Pure: progress.ts supplies the changes
+// and draws the result. Jobs are handled in convergence-job.ts.
+
+import type { NormalizedService, NormalizedTask } from "../../../../proto/model/objects.ts";
+import { isJob, replicasOf } from "../../../../proto/model/service/mode.ts";
+import { taskName } from "../../../../proto/model/task/name.ts";
+import { TaskState, wantsToRun } from "../../../../proto/model/task/state.ts";
+import {
+  isPaused,
+  isRollback,
+  isUpdateInProgress,
+  skippedSlots,
+  stoppedByFailures,
+} from "../../../../proto/model/service/update-plan.ts";
+import { isStandby, volumeErrorOf } from "../../../../proto/model/volume/wait.ts";
+import { jobProgress } from "./convergence-job.ts";
+import {
+  type Outcome,
+  type ProgressView,
+  type TasksBySlot,
+  failureOf,
+  slotKeyOf,
+  groupBySlot,
+  slotViews,
+} from "./view.ts";
+
+/** The wait fails once this many tasks of one slot have exited successfully since it began. */
+const EXITS_MAX = 3;
+
+/** `sinceMs` is when the wait began. */
+export function serviceProgress(
+  service: NormalizedService,
+  tasks: readonly NormalizedTask[],
+  sinceMs: number,
+): ProgressView {
+  if (isJob(service.spec)) return jobProgress(service, tasks, sinceMs);
+  const replicas = replicasOf(service.spec);
+  const wanted = replicas ?? desiredNodeCount(tasks);
+  const places = groupBySlot(tasks.filter((task) => task.specVersion === service.specVersion));
+  // A task with a standby is about to be replaced, or its node is down and its running state is stale.
+  const unsettled = new Set(
+    tasks.filter((task) => isStandby(task) || volumeErrorOf(task) !== undefined).map(slotKeyOf),
+  );
+  const running = [...places].filter(([place, there]) => there.some(isUp) && !unsettled.has(place)).length;
+  // A global service's tasks are all created at once. Until then the number of nodes is unknown.
+  const isUnmade = replicas === undefined && wanted === 0;
+  const countText = isUnmade ? "waiting for new tasks" : `${running} out of ${wanted} tasks`;
+  const isBack = isUpdateInProgress(service.updateStatus) && isRollback(service.updateStatus);
+  const shown = new Map([...places].filter(([, there]) => there.some((task) => wantsToRun(task.desiredState))));
+  return {
+    running,
+    wanted,
+    countText,
+    summary: [`overall progress: ${isBack ? "rolling back update: " : ""}${countText}`],
+    slots: slotViews(shown, { service, wanted, last: TaskState.RUNNING }),
+    mayBeIdle: isUpdateInProgress(service.updateStatus),
+    outcome: outcomeOf({ service, places, sinceMs, isThere: !isUnmade && running >= wanted }),
+  };
+}
+
+/** Counts the nodes that should have a task, of any spec version. */
+function desiredNodeCount(tasks: readonly NormalizedTask[]): number {
+  return new Set(tasks.filter((task) => wantsToRun(task.desiredState)).map(slotKeyOf)).size;
+}
+
+function isUp(task: NormalizedTask): boolean {
+  return task.desiredState === TaskState.RUNNING && task.status.state === TaskState.RUNNING;
+}
+
+function outcomeOf(facts: {
+  readonly service: NormalizedService;
+  readonly places: TasksBySlot;
+  readonly sinceMs: number;
+  readonly isThere: boolean;
+}): Outcome {
+  const { service, places, sinceMs, isThere } = facts;
+  const { updateStatus: update } = service;
+  if (isPaused(update)) {
+    if (update.canary > 0 && !stoppedByFailures(update)) return { kind: "held", message: update.message };
+    return {
+      kind: "failed",
+      reason: `service ${isRollback(update) ? "rollback" : "update"} paused: ${update.message}`,
+    };
+  }
+  const isOver = !isUpdateInProgress(update);
+  const ends = isOver ? repeatedExitReason(places, sinceMs) : undefined;
+  if (ends !== undefined) return { kind: "failed", reason: ends };
+  if (isThere) return { kind: "converged", isOver };
+  if (update !== undefined && skippedSlots(update) && update.completedAtMs >= sinceMs)
+    return { kind: "failed", reason: `${update.message}; run "tsswarm why ${service.spec.name}" for details` };
+  // During an update, the update config decides how many failures are tolerated.
+  const reason = isOver ? (failureOf(places, sinceMs) ?? finalExitReason(places)) : undefined;
+  return reason === undefined ? { kind: "waiting" } : { kind: "failed", reason };
+}
+
+/** Detects a process that always exits with status 0. It restarts forever without failing or staying up. */
+function repeatedExitReason(places: TasksBySlot, sinceMs: number): string | undefined {
+  for (const there of places.values()) {
+    const ended = there.filter(({ status }) => status.state === TaskState.COMPLETE && status.atMs >= sinceMs);
+    const [last] = ended;
+    if (last !== undefined && ended.length >= EXITS_MAX)
+      return `task ${taskName(last)} exits every time it is started; use --mode replicated-job for tasks that run to completion`;
+  }
+  return undefined;
+}
+
+/** Detects a task that exited and will not be restarted, so the service can never converge. */
+function finalExitReason(places: TasksBySlot): string | undefined {
+  for (const [last, ...others] of places.values()) {
+    const isGone = ![last, ...others].some((task) => task !== undefined && wantsToRun(task.desiredState));
+    if (isGone && last?.status.state === TaskState.COMPLETE)
+      return `task ${taskName(last)} exited and its restart policy does not restart it; use --mode replicated-job for tasks that run to completion`;
+  }
+  return undefined;
+}

@@ -1,0 +1,108 @@
+// The gRPC services on the local socket. Local acts on this node. Control is forwarded to the node's manager, and fails
+// with Docker's error message if there is none.
+
+import { release } from "node:os";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { HOST_ARCHITECTURE } from "../../../proto/base/host-architecture.ts";
+import { ControlService } from "../../../proto/gen/control.ts";
+import {
+  type LocalService,
+  type RestoreHeader,
+  type RestoreUpload,
+  VersionResponse,
+} from "../../../proto/gen/local.ts";
+import type { CallContext } from "../../../proto/rpc/caller.ts";
+import type { Handlers } from "../../../proto/rpc/methods.ts";
+import type { Access } from "../../../proto/rpc/server.ts";
+import { VERSION } from "../../version.ts";
+import type { SwarmNode } from "../node.ts";
+import type { NetworkServiceDeps } from "../services/network-lookup.ts";
+import { createClusterNetwork, removeClusterNetwork } from "../services/networks.ts";
+
+type Handler = (input: never, context: CallContext) => unknown;
+
+const LOCAL_ONLY = ["local"] as const;
+
+/** Restricts every method of the service to callers on the local socket. */
+export function localAccess<S extends object>(service: S): Access<S> {
+  return Object.fromEntries(Object.keys(service).map((name) => [name, LOCAL_ONLY])) as unknown as Access<S>;
+}
+
+export function controlHandlers(node: SwarmNode): Handlers<typeof ControlService> {
+  const entries = Object.keys(ControlService).map((name) => [
+    name,
+    (input: never, context: CallContext) => {
+      const control = node.control() as unknown as Readonly<Record<string, Handler>>;
+      return control[name]?.(input, context);
+    },
+  ]);
+  return Object.fromEntries(entries) as Handlers<typeof ControlService>;
+}
+
+/** Control as the local socket serves it: network changes go through the network service, as those of Docker's API do. */
+export function withNetworkService(deps: NetworkServiceDeps): Handlers<typeof ControlService> {
+  return {
+    ...deps.control,
+    createNetwork: (request, context) => createClusterNetwork(deps, request, context),
+    removeNetwork: (request, context) => removeClusterNetwork(deps, request, context),
+  };
+}
+
+export function localHandlers(node: SwarmNode): Handlers<typeof LocalService> {
+  return {
+    ...node.imageHandlers,
+    ...node.volumeHandlers,
+    diskUsage: (_request, { signal }) => node.diskUsage(signal),
+    version: () => Promise.resolve(versionResponse()),
+    info: () => node.info(),
+    swarmInit: (request, { signal }) => node.init(request, signal),
+    swarmJoin: (request, { signal }) => node.join(request, signal),
+    swarmLeave: async ({ force }, { signal }) => {
+      await node.leave({ force }, signal);
+      return {};
+    },
+    openPast: (request, context) => node.manager().past.openPast(request, context),
+    readPast: (request, context) => node.manager().past.readPast(request, context),
+    diffPast: (request, context) => node.manager().past.diffPast(request, context),
+    async *backup({ passphrase }, { signal }) {
+      for await (const chunk of node.manager().backup(signal, passphrase)) yield { chunk };
+    },
+    async *restoreCluster(requests, { signal }) {
+      const { header, backup } = await openRestore(requests);
+      yield await node.restore({ header, backup }, signal);
+    },
+  };
+}
+
+/** Splits a restore upload into its header and the backup data that follows. */
+async function openRestore(
+  requests: AsyncIterable<RestoreUpload>,
+): Promise<{ readonly header: RestoreHeader; readonly backup: AsyncIterable<Uint8Array> }> {
+  const iterator = requests[Symbol.asyncIterator]();
+  const first = await iterator.next();
+  if (first.done === true || first.value.part?.$case !== "header")
+    throw new SwarmError("InvalidArgument", "a restore must start with a header");
+  return { header: first.value.part.value, backup: chunksOf(iterator) };
+}
+
+async function* chunksOf(iterator: AsyncIterator<RestoreUpload>): AsyncGenerator<Uint8Array> {
+  try {
+    for (let next = await iterator.next(); next.done !== true; next = await iterator.next()) {
+      const { part } = next.value;
+      if (part?.$case !== "chunk")
+        throw new SwarmError("InvalidArgument", "a restore must have one header, followed only by chunks");
+      yield part.value;
+    }
+  } finally {
+    await iterator.return?.();
+  }
+}
+
+function versionResponse(): VersionResponse {
+  return VersionResponse.create({
+    version: VERSION,
+    nodeVersion: process.versions.node,
+    kernelVersion: release(),
+    platform: { os: process.platform, architecture: HOST_ARCHITECTURE },
+  });
+}

@@ -1,0 +1,43 @@
+// Version 2 of POST /build, which libraries and Docker CLIs before 23 use to request BuildKit. A session runs alongside
+// the request, and BuildKit's progress is embedded in the JSON messages.
+
+import { StatusResponse } from "../../../../../proto/gen/buildkit.ts";
+import type { ApiRequest } from "../../server/request.ts";
+import type { Backend } from "../../route.ts";
+import { type ParsedBuildRequest, invalidBuildRequest } from "../request.ts";
+import { statusMessages } from "../grpc/status.ts";
+import type { TimedEvent } from "../progress.ts";
+import { clientDirectory } from "../session/context.ts";
+import { clientSecrets } from "../session/secrets.ts";
+import { sessionsOf } from "../session/sessions.ts";
+import type { RunningBuild } from "./lines.ts";
+
+export async function withSession(
+  asked: ParsedBuildRequest,
+  request: ApiRequest,
+  backend: Backend,
+): Promise<ParsedBuildRequest> {
+  const { query } = request;
+  if (query.string("remote") === "upload-request" || query.string("buildid").startsWith("upload-request:"))
+    throw invalidBuildRequest(
+      "uploading the context in a separate request is not supported: install buildx, or set DOCKER_BUILDKIT=0",
+    );
+  if (query.string("session") === "") return asked;
+  const session = await sessionsOf(backend).find(query.string("session"), request.signal);
+  const secrets = clientSecrets(session);
+  return {
+    ...asked,
+    ...secrets,
+    login: async (registry, signal) => (await asked.login?.(registry, signal)) ?? secrets.login(registry, signal),
+    ...(query.string("remote") === "client-session" && {
+      context: clientDirectory(session, "context"),
+      dockerfile: { ...asked.dockerfile, from: clientDirectory(session, "dockerfile") },
+    }),
+  };
+}
+
+export async function* tracedMessages({ events, result }: RunningBuild<TimedEvent>): AsyncGenerator {
+  for await (const status of statusMessages(events))
+    yield { id: "moby.buildkit.trace", aux: Buffer.from(StatusResponse.encode(status).finish()).toString("base64") };
+  yield { id: "moby.image.id", aux: { ID: (await result).imageId } };
+}

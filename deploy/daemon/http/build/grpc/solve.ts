@@ -1,0 +1,133 @@
+// The gRPC calls that run a build. Solve lasts for the whole build. It either carries the Dockerfile options itself or,
+// with buildx, leaves them to the bridge service. In that case the build starts only after the client has requested a
+// plan and returned it.
+
+import type { BuildEvent, BuildRequest, BuildResult } from "../../../../../agent/index.ts";
+import { abortable } from "../../../../../proto/base/abort.ts";
+import { singleMessage } from "../../../../../proto/buildkit/messages.ts";
+import { BRIDGE, CONTROL } from "../../../../../proto/buildkit/methods.ts";
+import { type GrpcCallContext, type Handler, streaming, unary } from "../../../../../proto/buildkit/server.ts";
+import { GrpcError, STATUS, excerptIn } from "../../../../../proto/buildkit/status.ts";
+import type { Plan, PlanRequest, Pong, SolveRequest, SolveResponse } from "../../../../../proto/gen/buildkit.ts";
+import { fullReference, parseImageReference } from "../../../../../proto/model/image/reference.ts";
+import type { Backend } from "../../route.ts";
+import { imageOutput, invalidBuildRequest } from "../request.ts";
+import { sessionsOf } from "../session/sessions.ts";
+import { type Warning, checkResult } from "./check.ts";
+import { type Job, Jobs } from "./jobs.ts";
+import { linkedJobs, planOf, withLinkedImages } from "./linked.ts";
+import { readSolve } from "./options.ts";
+import { statusMessages, withExcerpt } from "./status.ts";
+
+const enabled = (...ids: string[]): Pong["frontend"] => ids.map((id) => ({ id, enabled: true }));
+const PONG: Pong = {
+  frontend: enabled(
+    "return",
+    "proto.refarray",
+    "importcaches",
+    "frontend.inputs",
+    "reference.output",
+    "gateway.evaluate",
+    "gateway.solve.evaluate",
+  ),
+  graph: enabled("gc.freespacefilter"),
+};
+
+interface Scope {
+  readonly backend: Backend;
+  readonly jobs: Jobs;
+  readonly job: Job;
+  readonly signal: AbortSignal;
+}
+
+export function solveHandlers(backend: Backend): Handler[] {
+  const jobs = new Jobs(backend.clock);
+  const jobOf = (call: GrpcCallContext): Job => jobs.getOrCreate(call.metadata("buildkit-controlapi-buildid")[0]);
+  return [
+    unary(CONTROL.solve, (request, { signal }) =>
+      solve(request, { backend, jobs, job: jobs.getOrCreate(request.ref), signal }),
+    ),
+    streaming(CONTROL.status, async (call) => {
+      const { progress } = jobs.getOrCreate((await singleMessage(call)).name);
+      for await (const message of statusMessages(progress.read(call.signal))) await call.send(message);
+    }),
+    unary(BRIDGE.ping, () => PONG),
+    unary(BRIDGE.plan, async (request, call) => ({
+      plan: await makePlan(request, { backend, jobs, job: jobOf(call), signal: call.signal }),
+    })),
+    // Evaluate asks for the steps to run now. They run before Solve returns, and Solve reports any failure.
+    unary(BRIDGE.evaluate, () => ({})),
+    unary(BRIDGE.return, (request, call) => {
+      jobOf(call).returned.resolve(request);
+      return {};
+    }),
+  ];
+}
+
+async function solve(request: SolveRequest, scope: Scope): Promise<SolveResponse> {
+  const { job } = scope;
+  if (job.state !== "named") throw invalidBuildRequest(`build ${job.ref} was already requested`);
+  job.state = "solving";
+  job.asked.resolve(request);
+  try {
+    const plan = await awaitPlan(request, scope);
+    const result = plan === undefined ? { imageId: "", tags: [] } : await build(plan, scope);
+    job.ended.resolve(result);
+    return { exported: result.imageId === "" ? {} : exportedOf(result) };
+  } catch (error) {
+    job.ended.resolve({ error });
+    throw error;
+  } finally {
+    job.state = "ended";
+    job.progress.end();
+  }
+}
+
+/** Returns undefined if there is nothing to build, such as when buildx only probes the builder's capabilities. */
+async function awaitPlan(request: SolveRequest, { job, signal }: Scope): Promise<PlanRequest | undefined> {
+  if (request.frontend !== "" || request.definition.length > 0) return { ...request, cacheImports: [] };
+  const { failure } = await abortable(job.returned.promise, signal);
+  if (failure === undefined) return job.plan;
+  throw new GrpcError(failure.code || STATUS.unknown, failure.message, excerptIn(failure));
+}
+
+async function makePlan(plan: PlanRequest, scope: Scope): Promise<Plan> {
+  const { job, signal } = scope;
+  if (plan.options["requestid"] === undefined) {
+    job.plan = plan;
+    for (const [, linked] of linkedJobs(plan, scope.jobs)) linked.isContext = true;
+    return planOf(job);
+  }
+  const warnings: Warning[] = [];
+  const progress = (event: BuildEvent): Promise<void> | undefined =>
+    event.kind === "warning" ? void warnings.push(event) : job.progress.report(event, signal);
+  await build(plan, scope, progress);
+  return checkResult(warnings);
+}
+
+async function build(
+  plan: PlanRequest,
+  { backend, jobs, job, signal }: Scope,
+  progress: BuildRequest["progress"] = (event) => job.progress.report(event, signal),
+): Promise<BuildResult> {
+  if (plan.frontend !== "dockerfile.v0")
+    throw invalidBuildRequest("tsswarm only builds Dockerfiles: LLB and other frontends are not supported");
+  const request = await abortable(job.asked.promise, signal);
+  const session = await sessionsOf(backend).find(request.session, signal);
+  const client = { session, signal, spoolDir: backend.options.stateDir };
+  const asked = readSolve(request, await withLinkedImages(plan, jobs, signal), client);
+  const output = job.isContext === true && asked.output.kind === "cache" ? imageOutput([]) : asked.output;
+  try {
+    return await (await backend.machine.builder()).build({ ...asked, output, progress }, signal);
+  } catch (error) {
+    throw withExcerpt(error);
+  }
+}
+
+function exportedOf({ imageId, tags }: BuildResult): SolveResponse["exported"] {
+  return {
+    "containerimage.config.digest": imageId,
+    "containerimage.digest": imageId,
+    ...(tags.length > 0 && { "image.name": tags.map((tag) => fullReference(parseImageReference(tag))).join(",") }),
+  };
+}

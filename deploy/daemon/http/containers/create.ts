@@ -1,0 +1,92 @@
+// POST /containers/create: resolves the request against this node's images and networks, and passes it to the engine.
+
+import { MASKED_PATHS, READ_ONLY_PATHS } from "../../../../agent/index.ts";
+import { SwarmError, isSwarmError } from "../../../../proto/base/errors.ts";
+import { type ContainerConfig, NetworkPlace, type PublishedPort } from "../../../../proto/gen/containers.ts";
+import { normalizeArchitecture } from "../../../../proto/model/image/architecture.ts";
+import { portKey } from "../../../docker/json/container/host-config.ts";
+import { type CreateRequest, readCreateRequest } from "../../../docker/json/container/read-create.ts";
+import { HOST_GATEWAY, exposedPorts, linkOf, publishedAt } from "../../../docker/json/container/read-network.ts";
+import { discarded } from "../../../docker/json/container/unsupported.ts";
+import type { Fields } from "../../../docker/json/fields.ts";
+import type { Machine } from "../../machine.ts";
+import { json } from "../server/response.ts";
+import type { CheckedRoute } from "../route.ts";
+
+export const create: CheckedRoute<"POST /containers/create"> = async (request, { machine }) => {
+  const { query, signal } = request;
+  const body = await request.json();
+  const creation = readCreateRequest(body);
+  const { container } = creation.config;
+  const warnings = [...creation.warnings, ...pathWarnings(body.object("HostConfig"))];
+  await checkPlatform(machine, { image: container.image, platform: query.string("platform") });
+  const network = await networkOf(creation, machine, signal).catch((error: unknown) => {
+    // Clients treat 404 as a missing image and would try to pull it.
+    const isMissing = isSwarmError(error, "NotFound") && error.message.startsWith("network ");
+    throw isMissing ? new SwarmError("InvalidArgument", error.message, { cause: error }) : error;
+  });
+  if (network.ports.length < creation.config.ports.length)
+    warnings.push(`Published ports are discarded when using ${network.networkMode} network mode`);
+  const hosts = await withGateway(container.hosts, machine);
+  const config = { ...creation.config, ...network, container: { ...container, hosts } };
+  const { volumesFrom } = creation.asked;
+  const { id } = await machine.engine.create({ name: query.string("name"), config, volumesFrom }, signal);
+  return json({ Id: id, Warnings: warnings }, 201);
+};
+
+/** NotFound makes clients pull the image for that platform. */
+async function checkPlatform({ images }: Machine, asked: { image: string; platform: string }): Promise<void> {
+  if (asked.platform === "") return;
+  const { os, architecture } = await images.inspect(asked.image);
+  const wanted = asked.platform.toLowerCase().split("/", 2).map(normalizeArchitecture);
+  if (wanted.every((part) => part === os || part === architecture)) return;
+  throw new SwarmError(
+    "NotFound",
+    `image with reference ${asked.image} was found but its platform (${os}/${architecture}) does not match the specified platform (${asked.platform})`,
+  );
+}
+
+async function networkOf(
+  creation: CreateRequest,
+  machine: Machine,
+  signal: AbortSignal,
+): Promise<Pick<ContainerConfig, "networkMode" | "places" | "ports">> {
+  const { asked, config, mac } = creation;
+  if (config.networkMode.startsWith("container:")) {
+    if (config.ports.length === 0 && !asked.publishAll)
+      return { networkMode: config.networkMode, places: [], ports: [] };
+    throw new SwarmError("InvalidArgument", "conflicting options: port publishing and the container type network mode");
+  }
+  const networks = machine.localNetworks;
+  const { id, name } = await networks.resolve(config.networkMode, signal);
+  const named = await networks.check(config.places, signal);
+  const given = named.find((place) => place.network === id) ?? NetworkPlace.create({ network: id });
+  const first = { ...given, mac: given.mac || mac, links: [...new Set([...given.links, ...asked.links.map(linkOf)])] };
+  return {
+    networkMode: ["bridge", "host", "none"].includes(name) ? name : id,
+    places: await networks.check([first, ...named.filter((place) => place !== given)], signal),
+    ports: name === "host" || name === "none" ? [] : await portsOf(creation, machine),
+  };
+}
+
+async function portsOf({ asked, config }: CreateRequest, { images }: Machine): Promise<readonly PublishedPort[]> {
+  if (!asked.publishAll) return config.ports;
+  const image = await images.resolve(config.container.image);
+  const bound = new Set(config.ports.map(portKey));
+  const exposed = exposedPorts([...asked.exposed, ...Object.keys(image.config.config.ExposedPorts ?? {})]);
+  return [...config.ports, ...exposed.filter((key) => !bound.has(key)).map((key) => publishedAt(key, 0))];
+}
+
+async function withGateway(hosts: readonly string[], machine: Machine): Promise<readonly string[]> {
+  const isGateway = (line: string): boolean => line.startsWith(HOST_GATEWAY);
+  if (!hosts.some(isGateway)) return hosts;
+  const address = await machine.localNetworks.hostGateway();
+  return hosts.map((line) => (isGateway(line) ? line.replace(HOST_GATEWAY, address) : line));
+}
+
+/** Only the default lists or empty ones are supported. */
+function pathWarnings(host: Fields): string[] {
+  return Object.entries({ MaskedPaths: MASKED_PATHS, ReadonlyPaths: READ_ONLY_PATHS })
+    .filter(([key, usual]) => ![String(usual.toSorted()), ""].includes(String(host.strings(key).sort())))
+    .map(([key]) => discarded(`a list of ${key} other than the default one`));
+}

@@ -1,0 +1,136 @@
+// GET /containers/{ref}/json: a container's details in Docker's JSON.
+
+import { join } from "node:path";
+import { type ContainerView, MASKED_PATHS, READ_ONLY_PATHS, directoryBytes } from "../../../../agent/index.ts";
+import { isSwarmError } from "../../../../proto/base/errors.ts";
+import { Mount_Type } from "../../../../proto/gen/specs.ts";
+import { type RequestedConfig, requestedConfigOf } from "../../../docker/json/container/requested.ts";
+import { type JsonObject, hostConfigJson, listOrNull } from "../../../docker/json/container/host-config.ts";
+import { cleanTarget } from "../../../docker/json/container/read-mounts.ts";
+import { healthcheckJson } from "../../../docker/json/health.ts";
+import type { ContainerDetails, ContainerSummary } from "../../../docker/json/responses.ts";
+import { type Json, compact, isoTime } from "../../../docker/json/value.ts";
+import type { Machine } from "../../machine.ts";
+import { json } from "../server/response.ts";
+import type { CheckedRoute } from "../route.ts";
+import { exposedOf, networkModeOf, networkSettingsJson } from "./network-json.ts";
+import { stateJson } from "./state-json.ts";
+
+export const STORAGE_DRIVER = "overlay2";
+
+export const inspect: CheckedRoute<"GET /containers/{ref}/json"> = async ({ query, ref, signal }, { machine }) => {
+  const view = machine.engine.find(ref).view();
+  const { container, options } = view.config;
+  const asked = requestedConfigOf(view.config);
+  const [path = "", ...args] = [...container.command, ...container.args];
+  const paths = (usual: readonly string[]): Json => (options.privileged ? null : options.unmasked ? [] : usual);
+  return json({
+    Id: view.id,
+    Created: isoTime(view.createdAtMs),
+    Path: path,
+    Args: args,
+    State: stateJson(view.state),
+    Image: view.imageId,
+    Name: `/${view.name}`,
+    RestartCount: view.state.restarts,
+    Platform: "linux",
+    MountLabel: "",
+    ProcessLabel: "",
+    AppArmorProfile: "",
+    ExecIDs: listOrNull(view.execIds),
+    HostConfig: {
+      NetworkMode: networkModeOf(view, asked),
+      ...hostConfigJson(view.config, asked),
+      MaskedPaths: paths(MASKED_PATHS),
+      ReadonlyPaths: paths(READ_ONLY_PATHS),
+    },
+    ...filesJson(view),
+    Mounts: mountsJson(view, asked),
+    Config: configJson(view, asked),
+    NetworkSettings: networkSettingsJson(view, asked),
+    ...(query.boolean("size") ? await sizesOf(view, machine, signal) : {}),
+  });
+};
+
+function filesJson({ dir, id, logPath, state }: ContainerView): JsonObject {
+  const written = (name: string): string => (state.startedAtMs === 0 ? "" : join(dir, name));
+  return {
+    ResolvConfPath: written("resolv.conf"),
+    HostnamePath: written("hostname"),
+    HostsPath: written("hosts"),
+    LogPath: logPath,
+    Driver: STORAGE_DRIVER,
+    GraphDriver: { Name: STORAGE_DRIVER, Data: { ID: id, UpperDir: join(dir, "upper"), WorkDir: join(dir, "work") } },
+  };
+}
+
+export function configJson(view: ContainerView, asked: RequestedConfig): JsonObject & ContainerDetails["Config"] {
+  const { container, options } = view.config;
+  const setOf = (keys: readonly string[]): Json => Object.fromEntries(keys.map((key) => [key, {}]));
+  const volumes = [...Object.keys(view.imageConfig.Volumes ?? {}), ...asked.volumes];
+  const check = {
+    ...view.imageConfig.Healthcheck,
+    ...(healthcheckJson(container.healthcheck) as JsonObject | undefined),
+  };
+  const optional = {
+    ExposedPorts: setOf(exposedOf(view, asked)),
+    Healthcheck: check as Json,
+    StopSignal: container.stopSignal,
+  };
+  return {
+    Hostname: container.hostname,
+    Domainname: options.domainName,
+    User: container.user,
+    ...asked.attach,
+    Tty: container.tty,
+    OpenStdin: options.openStdin,
+    StdinOnce: options.stdinOnce,
+    Env: listOrNull(container.env),
+    Cmd: listOrNull(container.args),
+    Image: container.image,
+    Volumes: volumes.length === 0 ? null : setOf(volumes),
+    WorkingDir: container.dir,
+    Entrypoint: listOrNull(container.command),
+    OnBuild: null,
+    Labels: container.labels,
+    ...compact(optional),
+    ...(container.stopGraceMs === undefined ? {} : { StopTimeout: Math.ceil(container.stopGraceMs / 1_000) }),
+  };
+}
+
+/** Excludes the mounts of HostConfig.Tmpfs. */
+export function mountsJson(
+  { mounts }: ContainerView,
+  asked: RequestedConfig,
+): readonly (JsonObject & ContainerSummary["Mounts"][number])[] {
+  const binds = asked.binds.map((text) => text.split(":"));
+  const modes = new Map(binds.map(([source = "", target = source, mode = ""]) => [cleanTarget(target), mode]));
+  const hidden = new Set(Object.keys(asked.tmpfs).map(cleanTarget));
+  return mounts
+    .filter(({ mount }) => !hidden.has(mount.target))
+    .map(({ mount, path }) => ({
+      ...(mount.type === Mount_Type.VOLUME
+        ? { Type: "volume", Name: mount.source, Driver: "local" }
+        : { Type: mount.type === Mount_Type.BIND ? "bind" : "tmpfs" }),
+      Source: path,
+      Destination: mount.target,
+      Mode: modes.get(mount.target) ?? "",
+      RW: !mount.readOnly,
+      Propagation: mount.type === Mount_Type.BIND ? mount.bindPropagation || "rprivate" : "",
+    }));
+}
+
+/** The size of the writable layer, without and with the image. */
+export async function sizesOf(
+  { dir, imageId }: ContainerView,
+  { images }: Machine,
+  signal: AbortSignal,
+): Promise<{ readonly SizeRw: number; readonly SizeRootFs: number }> {
+  const written = await directoryBytes(join(dir, "upper"), signal);
+  try {
+    return { SizeRw: written, SizeRootFs: written + (await images.inspect(imageId)).sizeBytes };
+  } catch (error) {
+    if (!isSwarmError(error, "NotFound")) throw error;
+    return { SizeRw: written, SizeRootFs: written };
+  }
+}

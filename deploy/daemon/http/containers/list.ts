@@ -1,0 +1,104 @@
+// GET /containers/json and POST /containers/prune.
+
+import type { ContainerView } from "../../../../agent/index.ts";
+import { isSwarmError } from "../../../../proto/base/errors.ts";
+import { compileFilters } from "../../../../proto/model/filters.ts";
+import { byUntil, labelFilters } from "../../../../proto/model/prune-filters.ts";
+import { requestedConfigOf } from "../../../docker/json/container/requested.ts";
+import { type JsonObject, listOrNull } from "../../../docker/json/container/host-config.ts";
+import type { ContainerSummary } from "../../../docker/json/responses.ts";
+import { JSON_TYPE, json } from "../server/response.ts";
+import type { Backend, CheckedRoute, Route } from "../route.ts";
+import { filterContainers } from "./filters.ts";
+import { mountsJson, sizesOf } from "./inspect.ts";
+import { networkModeOf, networksJson, portsJson } from "./network-json.ts";
+import { isRunning, statusText } from "./state-json.ts";
+
+/**
+ * Caches each summary's JSON without the closing brace. A stopped container's view keeps its identity until it changes.
+ */
+const cachedSummaries = new WeakMap<ContainerView, string>();
+
+export const list: Route = async ({ query, signal }, backend) => {
+  const filters = query.filters();
+  for (const key of ["since", "before"])
+    if (query.string(key) !== "") filters.push({ key, values: [query.string(key)] });
+  const limit = query.integer("limit") ?? 0;
+  const wantsAll = query.boolean("all") || limit > 0 || filters.some(({ key }) => key === "status");
+  const views = (await filterContainers(filters, backend.machine))
+    .filter(({ state }) => wantsAll || isRunning(state))
+    .slice(0, limit > 0 ? limit : undefined);
+  if (query.boolean("size")) return json(await sizedSummaries(views, backend, signal));
+  const nowMs = backend.clock.now();
+  const texts = views.map((view) => {
+    const text = cachedSummaries.get(view) ?? JSON.stringify(summaryJson(view)).slice(0, -1);
+    if (!isRunning(view.state)) cachedSummaries.set(view, text);
+    return `${text},"Status":"${statusText(view.state, nowMs)}"}`;
+  });
+  return { kind: "whole", status: 200, headers: JSON_TYPE, body: `[${texts.join(",")}]\n` };
+};
+
+export async function sizedSummaries(
+  views: readonly ContainerView[],
+  backend: Backend,
+  signal: AbortSignal,
+): Promise<ContainerSummary[]> {
+  const summaries: ContainerSummary[] = [];
+  for (const view of views) {
+    const sizes = await sizesOf(view, backend.machine, signal);
+    summaries.push({ ...summaryJson(view), ...sizes, Status: statusText(view.state, backend.clock.now()) });
+  }
+  return summaries;
+}
+
+/** Omits Status, which depends on the current time. */
+function summaryJson(
+  view: ContainerView,
+): Omit<ContainerSummary, "Status"> & { readonly ImageID: string; readonly HostConfig: JsonObject } {
+  const { args, command, image, labels } = view.config.container;
+  const asked = requestedConfigOf(view.config);
+  return {
+    Id: view.id,
+    Names: [`/${view.name}`],
+    Image: image,
+    ImageID: view.imageId,
+    Command: [...command, ...args].map((word, at) => (at > 0 && word.includes(" ") ? `'${word}'` : word)).join(" "),
+    Created: Math.floor(view.createdAtMs / 1_000),
+    Ports: portsJson(view, asked),
+    Labels: labels,
+    State: view.state.status,
+    HostConfig: { NetworkMode: networkModeOf(view, asked) },
+    NetworkSettings: { Networks: networksJson(view) },
+    Mounts: mountsJson(view, asked),
+  };
+}
+
+/** Skips task containers, which the cluster removes. */
+export const prune: CheckedRoute<"POST /containers/prune"> = async ({ query, signal }, { clock, machine }) => {
+  const holds = compileFilters<ContainerView>(query.filters(), {
+    ...labelFilters(({ config }) => config.container.labels),
+    until: byUntil(({ createdAtMs }) => createdAtMs, clock.now()),
+  });
+  const deleted: string[] = [];
+  let reclaimed = 0;
+  for (const container of machine.engine.list()) {
+    const view = container.view();
+    if (view.owner !== "person" || isRunning(view.state) || !holds(view)) continue;
+    const { SizeRw } = await sizesOf(view, machine, signal);
+    try {
+      await container.remove({ force: false, volumes: false });
+      deleted.push(view.id);
+      reclaimed += SizeRw;
+    } catch (error) {
+      // The container was started or removed in the meantime.
+      if (!isSwarmError(error, "NotFound", "FailedPrecondition")) throw error;
+    }
+  }
+  machine.engine.events.publish({
+    type: "container",
+    action: "prune",
+    id: "",
+    attributes: { reclaimed: `${reclaimed}` },
+  });
+  return json({ ContainersDeleted: listOrNull(deleted), SpaceReclaimed: reclaimed });
+};

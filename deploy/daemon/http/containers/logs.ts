@@ -1,0 +1,60 @@
+// GET /containers/{ref}/logs: sends one frame per line, as Docker does.
+
+import type { ContainerView } from "../../../../agent/index.ts";
+import type { LogLineRecord } from "../../../../native/index.ts";
+import { SwarmError } from "../../../../proto/base/errors.ts";
+import { printLogTimestamp } from "../../../../proto/base/log-timestamp.ts";
+import { requestedConfigOf } from "../../../docker/json/container/requested.ts";
+import { type Output, outputStream } from "../server/response.ts";
+import { HttpError } from "../server/errors.ts";
+import type { Route } from "../route.ts";
+
+const NEWLINE = Buffer.from("\n");
+
+export const logs: Route = (request, { machine }) => {
+  const { query, ref, signal } = request;
+  const streams = { stdout: query.boolean("stdout"), stderr: query.boolean("stderr") };
+  if (!streams.stdout && !streams.stderr)
+    throw new SwarmError("InvalidArgument", "Bad parameters: you must choose at least one stream");
+  const container = machine.engine.find(ref);
+  const view = container.view();
+  // On 501, Compose continues without this container's logs.
+  if (view.config.container.logDriver === "none")
+    throw new HttpError(501, "configured logging driver does not support reading");
+  const range = { tail: query.tail(), sinceMs: query.timeMs("since"), untilMs: query.timeMs("until") };
+  const records = container.logs({ ...streams, ...range, follow: query.boolean("follow") }, signal);
+  const details = query.boolean("details") ? `${detailsOf(view)} ` : "";
+  const prefix = query.boolean("timestamps")
+    ? (atUs: number) => `${printLogTimestamp(atUs)} ${details}`
+    : () => details;
+  return outputStream(request, logOutput(records, prefix), view.config.container.tty);
+};
+
+export async function* logOutput(
+  records: AsyncIterable<LogLineRecord>,
+  prefix: (atUs: number) => string,
+): AsyncGenerator<Output> {
+  const isInLine = { stdout: false, stderr: false };
+  for await (const record of records) {
+    if (record.kind === "lost") {
+      yield { stream: "stderr", data: Buffer.from(`tsswarm: ${record.lines} log lines are missing here\n`) };
+      continue;
+    }
+    const stream = record.stderr ? "stderr" : "stdout";
+    const before = Buffer.from(isInLine[stream] ? "" : prefix(record.atUs));
+    isInLine[stream] = record.partial;
+    yield { stream, data: Buffer.concat(record.partial ? [before, record.data] : [before, record.data, NEWLINE]) };
+  }
+}
+
+/** Formats the labels and environment variables listed in the log options. */
+function detailsOf({ config }: ContainerView): string {
+  const { labels = "", env = "" } = requestedConfigOf(config).logOptions;
+  const variables = config.container.env.map((entry) => entry.split(/=(.*)/s, 2) as [string, string]);
+  const details = new URLSearchParams([
+    ...Object.entries(config.container.labels).filter(([key]) => labels.split(",").includes(key)),
+    ...variables.filter(([key]) => env.split(",").includes(key)),
+  ]);
+  details.sort();
+  return details.toString().replaceAll("&", ",");
+}

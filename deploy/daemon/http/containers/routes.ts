@@ -1,0 +1,96 @@
+// The container lifecycle routes, from create to remove.
+
+import type { EngineContainer, StopOptions, WaitCondition } from "../../../../agent/index.ts";
+import { SwarmError } from "../../../../proto/base/errors.ts";
+import { parseSignal } from "../../../../proto/base/signals.ts";
+import { requestedConfigOf } from "../../../docker/json/container/requested.ts";
+import { listOrNull } from "../../../docker/json/container/host-config.ts";
+import { withLimits } from "../../../docker/json/container/read-limits.ts";
+import { graceMsOf } from "../../../docker/json/container/read-process.ts";
+import { checkUnsupported, discarded } from "../../../docker/json/container/unsupported.ts";
+import { Fields } from "../../../docker/json/fields.ts";
+import type { Responses } from "../../../docker/json/responses.ts";
+import { empty, json, jsonStream } from "../server/response.ts";
+import type { Query } from "../server/query.ts";
+import type { CheckedRoute, Route, Routes } from "../route.ts";
+import { attach, terminalSize } from "./attach.ts";
+import { create } from "./create.ts";
+import { EXEC_ROUTES } from "./exec.ts";
+import { inspect } from "./inspect.ts";
+import { list, prune } from "./list.ts";
+import { logs } from "./logs.ts";
+
+const CONDITIONS: Readonly<Record<string, WaitCondition>> = {
+  "": "not-running",
+  "not-running": "not-running",
+  "next-exit": "next-exit",
+  removed: "removed",
+};
+
+/** `act` returns false if there was nothing to do. */
+function actionRoute(act: (container: EngineContainer, query: Query) => Promise<unknown>, status = 204): Route {
+  return async ({ query, ref }, { machine }) =>
+    empty((await act(machine.engine.find(ref), query)) === false ? 304 : status);
+}
+
+function stopOptions(query: Query): StopOptions {
+  const [signal, seconds] = [query.string("signal"), query.integer("t")];
+  return {
+    signalNumber: signal === "" ? undefined : parseSignal(signal),
+    graceMs: seconds === undefined ? undefined : graceMsOf(seconds),
+  };
+}
+
+function remove(container: EngineContainer, query: Query): Promise<void> {
+  if (query.boolean("link"))
+    throw new SwarmError("InvalidArgument", "removing a link is not supported: recreate the container without it");
+  return container.remove({ force: query.boolean("force"), volumes: query.boolean("v") });
+}
+
+/** Clients start the container only after they receive this response's headers. */
+const wait: CheckedRoute<"POST /containers/{ref}/wait"> = ({ query, ref, signal, version }, { machine }) => {
+  const condition = Fields.of({ condition: query.string("condition") }).choice("condition", CONDITIONS);
+  const container = machine.engine.find(ref);
+  // The body starts in the same tick as the headers are written, so no exit is missed.
+  async function* result(): AsyncGenerator<Responses["POST /containers/{ref}/wait"]> {
+    const { exitCode, error } = await container.wait(condition, signal);
+    // A start failure is already reported by the start request. The Docker CLI would print it twice.
+    const isStartError = container.view().state.startedAtMs === 0 && error === container.view().state.error;
+    const none = version < 42 ? null : undefined;
+    yield { StatusCode: exitCode, Error: error === "" || isStartError ? none : { Message: error } };
+  }
+  return jsonStream(result());
+};
+
+const update: CheckedRoute<"POST /containers/{ref}/update"> = async (request, { machine }) => {
+  const body = await request.json();
+  const fixed = ["Devices", "Ulimits"].filter((key) => body.objects(key).length > 0);
+  const warnings = [...checkUnsupported(body), ...fixed.map((key) => discarded(`an update of ${key}`))];
+  await machine.engine.find(request.ref).update((config) => withLimits(config, body));
+  return json({ Warnings: listOrNull(warnings) });
+};
+
+export const CONTAINER_ROUTES: Routes = {
+  "GET /containers/json": list,
+  "POST /containers/create": create,
+  "POST /containers/prune": prune,
+  "GET /containers/{ref}/json": inspect,
+  "GET /containers/{ref}/logs": logs,
+  "POST /containers/{ref}/attach": attach,
+  "POST /containers/{ref}/wait": wait,
+  "POST /containers/{ref}/update": update,
+  "POST /containers/{ref}/start": actionRoute((container) =>
+    container.start({ size: requestedConfigOf(container.view().config).size }),
+  ),
+  "POST /containers/{ref}/stop": actionRoute((container, query) => container.stop(stopOptions(query))),
+  "POST /containers/{ref}/restart": actionRoute((container, query) => container.restart(stopOptions(query))),
+  "POST /containers/{ref}/kill": actionRoute((container, query) =>
+    container.kill(parseSignal(query.string("signal") || "KILL")),
+  ),
+  "POST /containers/{ref}/pause": actionRoute((container) => container.pause()),
+  "POST /containers/{ref}/unpause": actionRoute((container) => container.unpause()),
+  "POST /containers/{ref}/rename": actionRoute((container, query) => container.rename(query.string("name"))),
+  "POST /containers/{ref}/resize": actionRoute((container, query) => container.resize(terminalSize(query)), 200),
+  "DELETE /containers/{ref}": actionRoute(remove),
+  ...EXEC_ROUTES,
+};

@@ -1,0 +1,38 @@
+// Runs the Docker Engine API in the daemon. It listens before the agent's components open, because tasks that start
+// then may bind-mount its socket. Requests wait until the daemon is ready.
+
+import { aborted } from "../../../../proto/base/abort.ts";
+import { linkSockets } from "../../../../proto/base/socket-links.ts";
+import { ApiServer } from "../server/server.ts";
+import type { Backend } from "../route.ts";
+import { ROUTES } from "../routes.ts";
+import type { DaemonContext } from "../../machine.ts";
+import { takeActivatedSockets } from "./socket-activation.ts";
+import { ApiListeners } from "./listeners.ts";
+
+export interface EngineApi {
+  /** Serves requests until the signal aborts. */
+  run(parts: Pick<Backend, "control" | "local" | "machine" | "manager" | "role">, signal: AbortSignal): Promise<void>;
+}
+
+export async function openEngineApi({ options, clock, logger: parent }: DaemonContext): Promise<EngineApi> {
+  const logger = parent.child("api");
+  const ready = Promise.withResolvers<Backend>();
+  const server = new ApiServer({ routes: ROUTES, backend: ready.promise, clock, logger });
+  const activated = takeActivatedSockets(process.env, process.pid);
+  const listeners = await ApiListeners.open({
+    ...options.api,
+    activated,
+    logger,
+    accept: (socket) => server.accept(socket),
+  });
+  linkSockets({ rpc: options.socket, api: options.api.sockets[0] });
+  return {
+    async run(parts, signal) {
+      const backend = { ...parts, options, clock, logger };
+      ready.resolve(backend);
+      await aborted(signal);
+      listeners.close();
+    },
+  };
+}

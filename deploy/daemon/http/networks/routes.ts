@@ -1,0 +1,88 @@
+// The routes for local and cluster networks.
+
+import { type JsonObject, listOrNull } from "../../../docker/json/container/host-config.ts";
+import { readAttachment } from "../../../docker/json/container/read-network.ts";
+import { type ListedNetwork, networkMetadataJson, networkServicesJson } from "../../../docker/json/network.ts";
+import { readNetwork } from "../../../docker/json/read-network.ts";
+import { type KnownNetwork, attachedContainers, findNetwork, listNetworks } from "../../services/network-lookup.ts";
+import { createClusterNetwork, createLocalNetwork, pruneNetworks, removeNetwork } from "../../services/networks.ts";
+import { empty, json } from "../server/response.ts";
+import type { ApiRequest } from "../server/request.ts";
+import type { Backend, CheckedRoute, Routes } from "../route.ts";
+
+/** Only the tsswarm CLI sends `cluster-view`. */
+const list: CheckedRoute<"GET /networks"> = async (request, backend) => {
+  const { query, version } = request;
+  const found = await listNetworks(
+    backend,
+    { filters: query.filters(), clusterView: query.boolean("cluster-view") },
+    request,
+  );
+  // Before API 1.28 the list included the containers.
+  return json(found.map((each) => scopedJson(each, version < 28 ? containersJson(each, backend) : {})));
+};
+
+export const NETWORK_ROUTES: Routes = {
+  "GET /networks": list,
+  "GET /networks/": list,
+  "GET /networks/{ref}": async (request, backend) => {
+    const network = await findNetwork(backend, lookupOf(request), request);
+    const shown = scopedJson(network, containersJson(network, backend));
+    if (!request.query.boolean("verbose") || network.scope === "local" || backend.role() !== "manager")
+      return json(shown);
+    const details = await backend.control.getNetwork({ ref: network.id }, request);
+    return json(
+      details.services.length === 0 ? shown : { ...shown, Services: networkServicesJson(details, network.id) },
+    );
+  },
+  "POST /networks/create": async (request, backend) => {
+    const { auxiliary, scope, spec } = readNetwork(await request.json());
+    if (scope === "local")
+      return json({ Id: await createLocalNetwork(backend, { spec, auxiliary }, request), Warning: "" }, 201);
+    const { network, warnings } = await createClusterNetwork(backend, { spec }, request);
+    return json({ Id: network?.id ?? "", Warning: warnings.join("\n") }, 201);
+  },
+  "POST /networks/prune": async (request, backend) =>
+    json({ NetworksDeleted: listOrNull(await pruneNetworks(backend, request.query.filters(), request)) }),
+  "DELETE /networks/{ref}": async (request, backend) => {
+    await removeNetwork(backend, lookupOf(request), request);
+    return empty();
+  },
+  "POST /networks/{ref}/connect": async (request, { machine }) => {
+    const body = await request.json();
+    await machine.engine
+      .find(body.string("Container"))
+      .connect(readAttachment(request.ref, body.object("EndpointConfig")));
+    return empty(200);
+  },
+  "POST /networks/{ref}/disconnect": async (request, backend) => {
+    const container = backend.machine.engine.find((await request.json()).string("Container"));
+    // Check the container's own attachments first, because the network may no longer exist.
+    const known = container.view().networks.find(({ name, networkId }) => [name, networkId].includes(request.ref));
+    await container.disconnect(known?.networkId ?? (await findNetwork(backend, lookupOf(request), request)).id);
+    return empty(200);
+  },
+};
+
+function lookupOf({ query, ref }: ApiRequest): { readonly ref: string; readonly scope: string } {
+  return { ref, scope: query.string("scope") };
+}
+
+function scopedJson(network: KnownNetwork, containers: JsonObject): ListedNetwork & JsonObject {
+  return { ...networkMetadataJson(network, network.auxiliary), Scope: network.scope, Containers: containers };
+}
+
+function containersJson(network: KnownNetwork, backend: Backend): JsonObject {
+  return Object.fromEntries(
+    attachedContainers(backend, network.id).map(({ endpoint, id, name }) => [
+      id,
+      {
+        Name: name,
+        EndpointID: endpoint.id,
+        MacAddress: endpoint.mac,
+        IPv4Address: endpoint.address,
+        IPv6Address: endpoint.addressV6,
+      },
+    ]),
+  );
+}

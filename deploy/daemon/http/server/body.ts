@@ -1,0 +1,34 @@
+// Reads a request body into memory, up to a size limit.
+
+import { SwarmError } from "../../../../proto/base/errors.ts";
+import { Fields } from "../../../docker/json/fields.ts";
+import { HttpError } from "./errors.ts";
+
+/** Twice the kernel's usual limit on a process's arguments and environment. */
+const BODY_BYTES_MAX = 4 * 1024 * 1024;
+
+export async function readFields(body: AsyncIterable<Uint8Array>): Promise<Fields> {
+  return Fields.of(parseJson(await readText(body), "request body"));
+}
+
+export async function readText(body: AsyncIterable<Uint8Array>): Promise<string> {
+  const pieces: Uint8Array[] = [];
+  let sizeBytes = 0;
+  for await (const piece of body) {
+    sizeBytes += piece.length;
+    if (sizeBytes > BODY_BYTES_MAX) throw new HttpError(413, "request body is larger than 4 MiB");
+    pieces.push(piece);
+  }
+  return new TextDecoder().decode(Buffer.concat(pieces));
+}
+
+/** Returns undefined for an empty string. */
+export function parseJson(text: string, what: string): unknown {
+  try {
+    return text.trim() === "" ? undefined : JSON.parse(text);
+  } catch (error) {
+    // The parser's message quotes the input, which may contain secrets.
+    const where = / at position \d+/.exec(String(error))?.[0] ?? "";
+    throw new SwarmError("InvalidArgument", `invalid ${what}: invalid JSON${where}`, { cause: error });
+  }
+}

@@ -1,0 +1,18 @@
+// Overrides error statuses for routes where Docker deviates from its usual mapping.
+
+import { type ErrorCode, isSwarmError } from "../../../../proto/base/errors.ts";
+import type { Route } from "../route.ts";
+import { HttpError, statusOf } from "./errors.ts";
+
+export function withStatuses(statuses: Readonly<Partial<Record<ErrorCode, number>>>, route: Route): Route {
+  return async (request, backend) => {
+    try {
+      return await route(request, backend);
+    } catch (error) {
+      if (!isSwarmError(error)) throw error;
+      const status = statuses[error.code];
+      const isWrongNode = error.code === "FailedPrecondition" && statusOf(error) === 503;
+      throw status === undefined || isWrongNode ? error : new HttpError(status, error.message, { cause: error });
+    }
+  };
+}

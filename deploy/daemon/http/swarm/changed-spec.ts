@@ -1,0 +1,118 @@
+// Works out which changes a Docker API client intends when it sends back a full spec. Clients drop unknown settings,
+// fill in defaults and sort lists. The request is therefore compared with the spec that the client was shown, and only
+// the differences are applied to the stored spec.
+
+import { isDeepStrictEqual } from "node:util";
+import { isSwarmError } from "../../../../proto/base/errors.ts";
+import type { ContainerSpec, Placement } from "../../../../proto/gen/specs.ts";
+import { fullReference, parseImageReference } from "../../../../proto/model/image/reference.ts";
+import type { NormalizedServiceSpec, NormalizedTaskSpec } from "../../../../proto/model/objects.ts";
+import { imageWithDigest } from "../../../../proto/model/image/service-image.ts";
+import { withMemoryLimit } from "../../../../proto/model/task/swap.ts";
+import { Fields } from "../../../docker/json/fields.ts";
+import { apiSpecJson } from "../../../docker/json/swarm/api-json.ts";
+import { readServiceSpec } from "../../../docker/json/swarm/read-service.ts";
+
+interface Versions<T> {
+  readonly stored: T;
+  readonly shown: T;
+  readonly asked: T;
+}
+
+/** Lists whose order is irrelevant. */
+const SETS = new Set([
+  "mounts",
+  "ulimits",
+  "capabilityAdd",
+  "capabilityDrop",
+  "groups",
+  "secrets",
+  "configs",
+  "ports",
+  "constraints",
+]);
+
+/** `asked` must refer to networks by ID. */
+export function changedSpec({ asked, stored }: Omit<Versions<NormalizedServiceSpec>, "shown">): NormalizedServiceSpec {
+  const shown = readServiceSpec(Fields.of(apiSpecJson(stored)));
+  const spec = merged({ stored, shown, asked }, "") as NormalizedServiceSpec;
+  const tasks = { stored: stored.task, shown: shown.task, asked: asked.task };
+  const isSameImage = fullImage(asked.task.container) === fullImage(stored.task.container);
+  const { image, imageDigest, localImage } = (isSameImage ? stored : asked).task.container;
+  const { container, limits, placement } = spec.task;
+  const task = {
+    ...spec.task,
+    container: { ...container, image, imageDigest, localImage },
+    limits: withMemoryLimit({ ...limits, memoryBytes: stored.task.limits.memoryBytes }, limits.memoryBytes),
+    placement: { ...placement, ...changedPlatforms(tasks, isSameImage) },
+    networks: changedNetworks(tasks),
+  };
+  return { ...spec, task };
+}
+
+function merged({ asked, shown, stored }: Versions<unknown>, name: string): unknown {
+  if (isDeepStrictEqual(comparable(asked, name), comparable(shown, name))) return stored;
+  if (!isObject(asked) || !isObject(shown) || !isObject(stored)) return asked;
+  const own = (object: object, key: string): unknown =>
+    Object.hasOwn(object, key) ? Reflect.get(object, key) : undefined;
+  const fields = Object.keys({ ...stored, ...asked }).map(
+    (key) => [key, merged({ asked: own(asked, key), shown: own(shown, key), stored: own(stored, key) }, key)] as const,
+  );
+  return Object.fromEntries(fields.filter(([key, value]) => value !== undefined || Object.hasOwn(asked, key)));
+}
+
+function comparable(value: unknown, name: string): unknown {
+  if (!Array.isArray(value)) return value;
+  // If a variable appears twice, the last value wins.
+  if (name === "env") return new Map(value.map((line) => [String(line).split("=", 1)[0], line]));
+  return SETS.has(name) ? value.map((item) => JSON.stringify(item, withSortedKeys)).sort() : value;
+}
+
+function withSortedKeys(_key: string, value: unknown): unknown {
+  return isObject(value) ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))) : value;
+}
+
+function isObject(value: unknown): value is object {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+/** Clients shorten docker.io/library/web to web:latest. */
+function fullImage(container: ContainerSpec): string {
+  try {
+    return fullReference(parseImageReference(imageWithDigest(container)));
+  } catch (error) {
+    if (!isSwarmError(error, "InvalidArgument")) throw error;
+    // An image ID, or an invalid reference that the managers will reject.
+    return imageWithDigest(container);
+  }
+}
+
+/** Docker uses one list for both the platforms that the user requested and those that the image supports. */
+function changedPlatforms(
+  { asked, shown, stored }: Versions<NormalizedTaskSpec>,
+  isSameImage: boolean,
+): Partial<Placement> {
+  const listed = ({ placement }: NormalizedTaskSpec): Placement["platforms"] => [
+    ...placement.platforms,
+    ...placement.imagePlatforms,
+  ];
+  const { imagePlatforms, platforms } = stored.placement;
+  const isUntouched = listed(asked).length === 0 || isDeepStrictEqual(listed(asked), listed(shown));
+  if (!isUntouched) return {};
+  return { platforms, imagePlatforms: isSameImage ? imagePlatforms : asked.placement.imagePlatforms };
+}
+
+/** Networks that remain keep their position and static addresses. */
+function changedNetworks({ asked, shown, stored }: Versions<NormalizedTaskSpec>): NormalizedTaskSpec["networks"] {
+  const kept = stored.networks.flatMap((attachment, index) =>
+    asked.networks
+      .filter(({ target }) => target === attachment.target)
+      .map(
+        (again) => merged({ stored: attachment, shown: shown.networks[index], asked: again }, "") as typeof attachment,
+      ),
+  );
+  return [
+    ...kept,
+    ...asked.networks.filter(({ target }) => stored.networks.every((attachment) => attachment.target !== target)),
+  ];
+}

@@ -1,0 +1,68 @@
+// The cluster in the JSON shape of Docker's Engine API.
+
+import { X509Certificate } from "node:crypto";
+import type { Cluster } from "../../../../proto/gen/objects.ts";
+import { DEFAULTS } from "../../../../proto/model/defaults.ts";
+import { normalizeCluster } from "../../../../proto/model/objects.ts";
+import { metaFields } from "../../../docker/json/objects.ts";
+import type { Json } from "../../../docker/json/value.ts";
+
+const NS_PER_MS = 1_000_000;
+/** The managers' Raft settings, which are not configurable. */
+export const RAFT_SETTINGS: Readonly<Record<string, number>> = {
+  SnapshotInterval: 10_000,
+  KeepOldSnapshots: 1,
+  LogEntriesForSlowFollowers: 500,
+  ElectionTick: 10,
+  HeartbeatTick: 1,
+};
+
+/** Omits the join tokens. */
+export function clusterJson(cluster: Cluster): Readonly<Record<string, Json>> {
+  const { id, meta, spec } = normalizeCluster(cluster);
+  const pools = spec.addressPools.length > 0 ? spec.addressPools : DEFAULTS.addressPools;
+  return {
+    ID: id,
+    ...metaFields(meta),
+    Spec: {
+      Name: spec.name,
+      Labels: {},
+      Orchestration: { TaskHistoryRetentionLimit: spec.taskHistoryLimit ?? DEFAULTS.taskHistoryLimit },
+      Raft: RAFT_SETTINGS,
+      Dispatcher: { HeartbeatPeriod: (spec.heartbeatPeriodMs ?? DEFAULTS.heartbeatPeriodMs) * NS_PER_MS },
+      CAConfig: { NodeCertExpiry: (spec.nodeCertExpiryMs ?? DEFAULTS.nodeCertExpiryMs) * NS_PER_MS },
+      TaskDefaults: {},
+      EncryptionConfig: { AutoLockManagers: false },
+    },
+    TLSInfo: tlsInfoJson(cluster),
+    RootRotationInProgress: false,
+    DefaultAddrPool: pools.map(({ base }) => base),
+    SubnetSize: pools[0]?.size ?? 0,
+    DataPathPort: spec.dataPathPort || DEFAULTS.dataPathPort,
+  };
+}
+
+export function tlsInfoJson(cluster: Cluster): Json {
+  const root = new X509Certificate(normalizeCluster(cluster).rootCa.caCertPem);
+  return {
+    TrustRoot: root.toString(),
+    CertIssuerSubject: subjectOf(root.raw).toString("base64"),
+    CertIssuerPublicKey: root.publicKey.export({ type: "spki", format: "der" }).toString("base64"),
+  };
+}
+
+/**
+ * Returns the DER subject: the sixth element of tbsCertificate, after version, serial number, algorithm, issuer and
+ * validity.
+ */
+function subjectOf(certificate: Buffer): Buffer {
+  const element = (at: number): { readonly content: number; readonly end: number } => {
+    const first = certificate.readUInt8(at + 1);
+    const lengthBytes = Math.max(0, first - 0x80);
+    const content = at + 2 + lengthBytes;
+    return { content, end: content + (lengthBytes === 0 ? first : certificate.readUIntBE(at + 2, lengthBytes)) };
+  };
+  let start = element(element(0).content).content;
+  for (let skipped = 0; skipped < 5; skipped++) start = element(start).end;
+  return certificate.subarray(start, element(start).end);
+}

@@ -1,0 +1,72 @@
+// Service and task logs, collected from the nodes that have them. Each frame is one complete line, as the Docker CLI
+// expects.
+
+import { SwarmError, errorText, isSwarmError } from "../../../../proto/base/errors.ts";
+import { printLogTimestamp } from "../../../../proto/base/log-timestamp.ts";
+import { type LogsMessage, LogsRequest } from "../../../../proto/gen/control.ts";
+import { normalizeService, normalizeTask } from "../../../../proto/model/objects.ts";
+import { type JoinedLine, JoinedLines } from "../../../docker/json/swarm/joined-lines.ts";
+import { type Output, outputStream } from "../server/response.ts";
+import type { ApiRequest } from "../server/request.ts";
+import type { Routes } from "../route.ts";
+import { noteLoggedTask } from "./logged-tasks.ts";
+
+export const SWARM_LOG_ROUTES: Routes = {
+  "GET /services/{ref}/logs": async (request, { control }) => {
+    const { id, spec } = normalizeService(await control.getService({ ref: request.ref }, request));
+    const messages = control.logs({ ...readLogsRequest(request), serviceRef: id }, request);
+    return outputStream(request, outputOf(messages, printer(id, request)), spec.task.container.tty);
+  },
+  "GET /tasks/{ref}/logs": async (request, { control }) => {
+    const { id, serviceId, spec } = normalizeTask(await control.getTask({ ref: request.ref }, request));
+    const messages = control.logs({ ...readLogsRequest(request), taskRefs: [id] }, request);
+    return outputStream(request, outputOf(messages, printer(serviceId, request)), spec.container.tty);
+  },
+};
+
+type Printer = (line: JoinedLine) => Output;
+
+const WARNINGS_MAX = 10;
+
+function readLogsRequest({ query }: ApiRequest): LogsRequest {
+  const [stdout, stderr] = [query.boolean("stdout"), query.boolean("stderr")];
+  if (!stdout && !stderr)
+    throw new SwarmError("InvalidArgument", "Bad parameters: you must choose at least one stream");
+  const sinceMs = Math.max(0, Math.floor(query.timeMs("since")));
+  return LogsRequest.create({ stdout, stderr, sinceMs, follow: query.boolean("follow"), tail: query.tail() });
+}
+
+/** Reports missing logs at the end, because clients stop reading at the first failure. */
+async function* outputOf(messages: AsyncIterable<LogsMessage>, print: Printer): AsyncGenerator<Output> {
+  const joined = new JoinedLines();
+  const warnings = new Set<string>();
+  try {
+    for await (const { lines, warning } of messages) {
+      if (warning !== "" && warnings.size < WARNINGS_MAX) warnings.add(warning);
+      yield* lines.flatMap((part) => joined.take(part) ?? []).map(print);
+    }
+  } catch (error) {
+    if (!isSwarmError(error)) throw error;
+    warnings.add(errorText(error));
+  }
+  yield* joined.rest().map(print);
+  if (warnings.size > 0)
+    yield { stream: "failure", data: Buffer.from(`incomplete log stream: ${[...warnings].join("; ")}\n`) };
+}
+
+function printer(serviceId: string, { query }: ApiRequest): Printer {
+  const [withTime, withDetails] = [query.boolean("timestamps"), query.boolean("details")];
+  return ({ data, first, isTerminated }) => {
+    const { line, nodeId, taskId } = first;
+    if (withDetails) noteLoggedTask(first, serviceId);
+    const time = withTime ? `${printLogTimestamp(line?.atUs ?? 0)} ` : "";
+    const details = withDetails
+      ? `com.docker.swarm.node.id=${nodeId},com.docker.swarm.service.id=${serviceId},com.docker.swarm.task.id=${taskId} `
+      : "";
+    const end = isTerminated || withTime || withDetails ? "\n" : "";
+    return {
+      stream: line?.stderr === true ? "stderr" : "stdout",
+      data: Buffer.concat([Buffer.from(time + details), data, Buffer.from(end)]),
+    };
+  };
+}

@@ -1,0 +1,32 @@
+// The routes for the nodes of the swarm.
+
+import { normalizeNode } from "../../../../proto/model/objects.ts";
+import { collectPages } from "../../../../proto/rpc/pages.ts";
+import { apiNodeJson } from "../../../docker/json/swarm/api-json.ts";
+import { readNodeSpec } from "../../../docker/json/swarm/read-cluster.ts";
+import { empty, json } from "../server/response.ts";
+import type { Routes } from "../route.ts";
+import { mutationRoute, versionOf } from "./request.ts";
+import { tlsInfoJson } from "./cluster-json.ts";
+
+export const NODE_ROUTES: Routes = {
+  "GET /nodes": async (request, { control }) => {
+    const tlsInfo = tlsInfoJson(await control.getCluster({}, request));
+    const { nodes } = await collectPages(control.listNodes({ filters: request.query.filters() }, request));
+    return json(nodes.map((node) => apiNodeJson(normalizeNode(node), tlsInfo)));
+  },
+  "GET /nodes/{ref}": async (request, { control }) => {
+    const node = normalizeNode(await control.getNode({ ref: request.ref }, request));
+    return json(apiNodeJson(node, tlsInfoJson(await control.getCluster({}, request))));
+  },
+  "POST /nodes/{ref}/update": mutationRoute(async (request, { control }) => {
+    const body = await request.json();
+    const { id, spec } = normalizeNode(await control.getNode({ ref: request.ref }, request));
+    await control.updateNode({ id, version: versionOf(request), spec: readNodeSpec(body, spec) }, request);
+    return empty(200);
+  }),
+  "DELETE /nodes/{ref}": mutationRoute(async (request, { control }) => {
+    await control.removeNode({ ref: request.ref, force: request.query.boolean("force") }, request);
+    return empty(200);
+  }),
+};

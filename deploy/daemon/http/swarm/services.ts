@@ -1,0 +1,139 @@
+// The routes for services.
+
+import { isDeepStrictEqual } from "node:util";
+import { SwarmError } from "../../../../proto/base/errors.ts";
+import { systemRandom } from "../../../../proto/base/random.ts";
+import type { ServiceWithCounts } from "../../../../proto/gen/control.ts";
+import { Service } from "../../../../proto/gen/objects.ts";
+import { registryOfImage } from "../../../../proto/model/image/reference.ts";
+import { type NormalizedServiceSpec, normalizeService } from "../../../../proto/model/objects.ts";
+import { randomName } from "../../../../proto/model/random-name.ts";
+import { imageWithDigest } from "../../../../proto/model/image/service-image.ts";
+import { type OfferedCredentials, offerCredentials } from "../../../../proto/rpc/service-credentials.ts";
+import { effectiveSettingsJson } from "../../../docker/json/objects.ts";
+import type { Json } from "../../../docker/json/value.ts";
+import { apiServiceJson, mergeJson } from "../../../docker/json/swarm/api-json.ts";
+import { serviceWarnings } from "../../../docker/json/swarm/read-container.ts";
+import { readServiceSpec } from "../../../docker/json/swarm/read-service.ts";
+import { type ApiResponse, empty, json } from "../server/response.ts";
+import { jsonList } from "../server/json-list.ts";
+import type { ApiRequest } from "../server/request.ts";
+import { requestCredentials } from "../images/request.ts";
+import type { Backend, Routes } from "../route.ts";
+import { mutationRoute, versionOf } from "./request.ts";
+import { changedSpec } from "./changed-spec.ts";
+import { networksById } from "./networks-by-id.ts";
+import { imageVolumesOf, withImagePinned } from "./pinned.ts";
+import { settledService, withoutPastUpdate } from "./progress.ts";
+
+export const SERVICE_ROUTES: Routes = {
+  "GET /services": (request, { control }) =>
+    jsonList(control.listServices({ filters: request.query.filters() }, request), ({ services }) =>
+      services.map((counted) => listedJson(counted, request)),
+    ),
+  "GET /services/{ref}": async (request, backend) => {
+    const service = withoutPastUpdate(await settledService(request, backend));
+    const { spec: cluster } = await backend.control.getCluster({}, request);
+    const shown = apiServiceJson(service, { withDefaults: request.query.boolean("insertDefaults") });
+    return json(mergeJson(shown, effectiveSettingsJson(service, cluster)));
+  },
+  "POST /services/create": mutationRoute(create),
+  "POST /services/{ref}/update": mutationRoute((request, backend) =>
+    ["", "none"].includes(request.query.string("rollback")) ? update(request, backend) : rollBack(request, backend),
+  ),
+  "DELETE /services/{ref}": mutationRoute(async (request, { control }) => {
+    await control.removeService({ ref: request.ref }, request);
+    return empty(200);
+  }),
+};
+
+function listedJson(counted: ServiceWithCounts, { query }: ApiRequest): Json {
+  const { completedTasks, desiredTasks, runningTasks, service = Service.create() } = counted;
+  const ServiceStatus = { RunningTasks: runningTasks, DesiredTasks: desiredTasks, CompletedTasks: completedTasks };
+  return mergeJson(
+    apiServiceJson(withoutPastUpdate(normalizeService(service)), { withDefaults: false }),
+    query.boolean("status") ? { ServiceStatus } : {},
+  );
+}
+
+async function create(request: ApiRequest, backend: Backend): Promise<ApiResponse> {
+  const body = await request.json();
+  const { spec: asked, warnings: ofImage } = await withImagePinned(readServiceSpec(body), { request, backend });
+  const ignored = [...serviceWarnings(body), ...ofImage];
+  const offered = await offerRequestCredentials(asked, request, backend);
+  const spec = { ...asked, name: asked.name || randomName(systemRandom) };
+  const imageVolumes = await imageVolumesOf(spec, { request, backend, isChanged: true });
+  const { service, warnings } = await backend.control.createService(
+    { spec, imageVolumes, login: offered.logins[0] },
+    request,
+  );
+  return json({ ID: service?.id, Warnings: orNull([...ignored, ...offered.warnings, ...warnings]) }, 201);
+}
+
+async function update(request: ApiRequest, backend: Backend): Promise<ApiResponse> {
+  const { control } = backend;
+  const version = versionOf(request);
+  const body = await request.json();
+  const ignored = serviceWarnings(body);
+  const asked = await withNetworkIds(readServiceSpec(body), request, backend);
+  const before = normalizeService(await control.getService({ ref: request.ref }, request));
+  const { id, spec: stored } = before;
+  const { spec, warnings: ofImage } = await withImagePinned(changedSpec({ stored, asked }), {
+    request,
+    backend,
+    before,
+  });
+  const isKept = imageWithDigest(spec.task.container) === imageWithDigest(stored.task.container);
+  const offered = await offerRequestCredentials(spec, request, backend);
+  const isChanged = !isKept || !isDeepStrictEqual(spec.task.container.mounts, stored.task.container.mounts);
+  const imageVolumes = await imageVolumesOf(spec, { request, backend, isChanged });
+  const { warnings } = await control.updateService(
+    { id, version, spec, imageVolumes, login: offered.logins[0], imageResolved: true, knowsFiles: true },
+    request,
+  );
+  return json({ Warnings: orNull([...ignored, ...ofImage, ...offered.warnings, ...warnings]) });
+}
+
+async function rollBack(request: ApiRequest, backend: Backend): Promise<ApiResponse> {
+  const { control } = backend;
+  if (request.query.string("rollback") !== "previous")
+    throw new SwarmError("InvalidArgument", "unrecognized rollback option: it must be previous or none");
+  const version = versionOf(request);
+  const { previousSpec } = normalizeService(await control.getService({ ref: request.ref }, request));
+  const imageVolumes = previousSpec && (await imageVolumesOf(previousSpec, { request, backend, isChanged: false }));
+  const { warnings } = await control.updateService(
+    { id: request.ref, version, spec: undefined, rollbackTo: 0, imageVolumes },
+    request,
+  );
+  return json({ Warnings: orNull(warnings) });
+}
+
+/** Stacks refer to networks by name. Unknown names are left for the managers to reject. */
+async function withNetworkIds(
+  spec: NormalizedServiceSpec,
+  request: ApiRequest,
+  backend: Backend,
+): Promise<NormalizedServiceSpec> {
+  if (spec.task.networks.length === 0) return spec;
+  const known = await networksById(request, backend);
+  const ids = new Map(known.values().map((network) => [network.spec.name, network.id]));
+  const networks = spec.task.networks.map((place) =>
+    known.has(place.target) ? place : { ...place, target: ids.get(place.target) ?? place.target },
+  );
+  return { ...spec, task: { ...spec.task, networks } };
+}
+
+/** Handles `--with-registry-auth`: the managers store the credentials for the service. */
+function offerRequestCredentials(
+  spec: NormalizedServiceSpec,
+  request: ApiRequest,
+  { control }: Backend,
+): Promise<OfferedCredentials> {
+  const registry = registryOfImage(spec.task.container.image);
+  const login = registry === undefined ? undefined : requestCredentials(registry, request);
+  return offerCredentials(control, login === undefined ? [] : [login], request);
+}
+
+function orNull(warnings: readonly string[]): Json {
+  return warnings.length === 0 ? null : warnings;
+}

@@ -1,0 +1,53 @@
+// GET /system/df. Measures only the requested types, because large volumes are slow to measure.
+
+import { volumeMessage } from "../../../../agent/index.ts";
+import { SwarmError } from "../../../../proto/base/errors.ts";
+import type { JsonObject } from "../../../docker/json/container/host-config.ts";
+import { imageSummaryJson } from "../../../docker/json/image.ts";
+import { volumeJson } from "../../../docker/json/volume.ts";
+import type { Machine } from "../../machine.ts";
+import { sizedSummaries } from "../containers/list.ts";
+import { json } from "../server/response.ts";
+import type { CheckedRoute } from "../route.ts";
+
+const KINDS = ["container", "image", "volume", "build-cache"];
+
+export const diskUsage: CheckedRoute<"GET /system/df"> = async ({ query, signal, version }, backend) => {
+  const { machine } = backend;
+  const asked = query.strings("type");
+  const unknown = asked.find((kind) => !KINDS.includes(kind));
+  if (unknown !== undefined)
+    throw new SwarmError("InvalidArgument", `unknown object type: ${unknown}; valid types are ${KINDS.join(", ")}`);
+  const wants = (kind: string): boolean => asked.length === 0 || asked.includes(kind);
+  const views = machine.engine.list().map((container) => container.view());
+  return json({
+    ...(wants("image") ? await imageUsage(machine, version) : { LayersSize: 0, Images: null }),
+    Containers: wants("container") ? await sizedSummaries(views, backend, signal) : null,
+    Volumes: wants("volume") ? await volumeUsage(machine, signal) : null,
+    BuildCache: wants("build-cache") ? await (await import("../build/classic/cache.ts")).cacheUsage(backend) : null,
+  });
+};
+
+async function imageUsage({ images }: Machine, version: number): Promise<JsonObject> {
+  const usage = await images.usage();
+  const byId = new Map(usage.images.map((image) => [image.id, image]));
+  const summaries = (await images.list()).map((image) => {
+    const { sharedBytes = 0, sizeBytes = 0 } = byId.get(image.id) ?? {};
+    return {
+      ...imageSummaryJson({ ...image, sizeBytes }, version),
+      SharedSize: sharedBytes,
+      Containers: image.containers,
+    };
+  });
+  return { LayersSize: usage.sizeBytes, Images: summaries };
+}
+
+async function volumeUsage({ volumes }: Machine, signal: AbortSignal): Promise<JsonObject[]> {
+  const all: JsonObject[] = [];
+  for (const volume of volumes.list()) {
+    const message = volumeMessage(volume);
+    const usage = { Size: await volumes.sizeBytes(volume, signal), RefCount: message.containers };
+    all.push({ ...(volumeJson(message) as JsonObject), UsageData: usage });
+  }
+  return all;
+}

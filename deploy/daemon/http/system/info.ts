@@ -1,0 +1,134 @@
+// GET /info: the host, the container features that it supports, and its swarm membership.
+
+import { createHash } from "node:crypto";
+import { readFile, readdir } from "node:fs/promises";
+import { machine as architecture } from "node:os";
+import type { RegistryClientOptions } from "../../../../agent/index.ts";
+import type { InfoResponse } from "../../../../proto/gen/local.ts";
+import { LOG_DRIVERS } from "../../../../proto/model/task/log-driver.ts";
+import { type JsonObject, listOrNull } from "../../../docker/json/container/host-config.ts";
+import { RUNTIME } from "../../../docker/json/container/unsupported.ts";
+import { hostInfoJson } from "../../../docker/json/info.ts";
+import { isoTime } from "../../../docker/json/value.ts";
+import { genericJson } from "../../../docker/json/spec.ts";
+
+import { STORAGE_DRIVER } from "../containers/inspect.ts";
+import { json } from "../server/response.ts";
+import type { CheckedRoute } from "../route.ts";
+import { swarmInfo } from "./swarm-info.ts";
+import { ENGINE_VERSION } from "./version.ts";
+
+const NO_COMMIT = { ID: "", Expected: "" };
+
+/** Values that are the same on every node. */
+const BUILT_IN = {
+  ServerVersion: ENGINE_VERSION,
+  Driver: STORAGE_DRIVER,
+  DriverStatus: [],
+  Plugins: {
+    Volume: ["local"],
+    Network: ["bridge", "host", "macvlan", "null", "overlay"],
+    Authorization: null,
+    Log: LOG_DRIVERS,
+  },
+  LoggingDriver: "json-file",
+  CgroupDriver: "cgroupfs",
+  IndexServerAddress: "https://index.docker.io/v1/",
+  ExperimentalBuild: false,
+  Runtimes: { [RUNTIME]: { path: "tsswarm-shim" } },
+  DefaultRuntime: RUNTIME,
+  LiveRestoreEnabled: true,
+  Isolation: "",
+  InitBinary: "tsswarm-init",
+  ContainerdCommit: NO_COMMIT,
+  RuncCommit: NO_COMMIT,
+  InitCommit: NO_COMMIT,
+  SecurityOptions: ["name=seccomp,profile=builtin", "name=cgroupns"],
+  CDISpecDirs: [],
+  KernelMemoryTCP: false,
+  NGoroutines: 0,
+};
+
+export const info: CheckedRoute<"GET /info"> = async (request, backend) => {
+  const { clock, local, machine, options } = backend;
+  const node = await local.info({}, request);
+  const states = machine.engine.list().map((container) => container.view().state.status);
+  const { running = [], paused = [] } = Object.groupBy(states, (status) => status);
+  return json({
+    ...hostInfoJson(node),
+    ...(await hostDetailsJson(node)),
+    Containers: states.length,
+    ContainersRunning: running.length,
+    ContainersPaused: paused.length,
+    ContainersStopped: states.length - running.length - paused.length,
+    ...BUILT_IN,
+    ...(await limitsJson(node)),
+    ...registriesJson(machine.registries.options),
+    Debug: options.logLevel === "debug",
+    NEventsListener: machine.engine.events.listeners,
+    SystemTime: isoTime(clock.now()),
+    Labels: Object.entries(options.labels).map((label) => label.join("=")),
+    GenericResources: listOrNull(genericJson(options.genericResources)),
+    Swarm: await swarmInfo(node, backend, request),
+    Warnings:
+      node.description?.diskNearlyFull === true ? [`WARNING: the disk of ${node.stateDir} is nearly full`] : null,
+  });
+};
+
+async function hostDetailsJson({ description, stateDir }: InfoResponse): Promise<JsonObject> {
+  const { hostname = "" } = description ?? {};
+  const release = await textOf("/etc/os-release");
+  const released = (key: string): string => new RegExp(`^${key}="?([^"\n]*)`, "m").exec(release)?.[1] ?? "";
+  const digest = createHash("sha256").update([await textOf("/etc/machine-id"), hostname, stateDir].join("\n"));
+  return {
+    ID: digest.digest("hex").replace(/^(.{8})(.{4})(.{4})(.{4})(.{12}).*/, "$1-$2-$3-$4-$5"),
+    OperatingSystem: released("PRETTY_NAME") || "Linux",
+    OSVersion: released("VERSION_ID"),
+    Architecture: architecture(),
+    IPv4Forwarding: (await textOf("/proc/sys/net/ipv4/ip_forward")).trim() === "1",
+    NFd: (await readdir("/proc/self/fd")).length,
+  };
+}
+
+/** Reports which limits the kernel's cgroup controllers support. */
+async function limitsJson({ cgroupVersion }: InfoResponse): Promise<JsonObject> {
+  const isUnified = cgroupVersion === "v2";
+  const names = (await textOf(isUnified ? "/sys/fs/cgroup/cgroup.controllers" : "/proc/self/cgroup")).split(/[\s:,]/);
+  return {
+    CgroupVersion: isUnified ? "2" : "1",
+    MemoryLimit: names.includes("memory"),
+    SwapLimit: names.includes("memory"),
+    OomKillDisable: names.includes("memory") && !isUnified,
+    CpuCfsPeriod: names.includes("cpu"),
+    CpuCfsQuota: names.includes("cpu"),
+    CPUShares: names.includes("cpu"),
+    CPUSet: names.includes("cpuset"),
+    PidsLimit: names.includes("pids"),
+  };
+}
+
+function registriesJson({ settings, environment }: RegistryClientOptions): JsonObject {
+  const { mirrors, insecure } = settings;
+  const { ranges = [], hosts = [] } = Object.groupBy(insecure, (text) => (text.includes("/") ? "ranges" : "hosts"));
+  const indexes = [
+    { Name: "docker.io", Mirrors: mirrors, Secure: true, Official: true },
+    ...hosts.map((host) => ({ Name: host, Mirrors: [], Secure: false, Official: false })),
+  ];
+  const withoutLogin = (name: string): string =>
+    (environment[name] ?? environment[name.toLowerCase()] ?? "").replace(/^(\w+:\/\/)?.*@/s, "$1xxxxx:xxxxx@");
+  return {
+    RegistryConfig: {
+      IndexConfigs: Object.fromEntries(indexes.map((index) => [index.Name, index])),
+      InsecureRegistryCIDRs: ["::1/128", "127.0.0.0/8", ...ranges],
+      Mirrors: mirrors,
+    },
+    HttpProxy: withoutLogin("HTTP_PROXY"),
+    HttpsProxy: withoutLogin("HTTPS_PROXY"),
+    NoProxy: withoutLogin("NO_PROXY"),
+  };
+}
+
+/** Returns an empty string if the file cannot be read. */
+function textOf(path: string): Promise<string> {
+  return readFile(path, "utf8").catch(() => "");
+}

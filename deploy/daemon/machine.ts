@@ -1,0 +1,90 @@
+// Opens the agent's components with the daemon's flags, this host's registry settings and its stored credentials.
+
+import { statfs } from "node:fs/promises";
+import { join } from "node:path";
+import { type AgentComponents, type AgentComponentsOptions, openAgentComponents } from "../../agent/index.ts";
+import type { ImageLookupState } from "../../manager/index.ts";
+import type { Clock } from "../../proto/base/clock.ts";
+import { isSwarmError } from "../../proto/base/errors.ts";
+import type { Logger } from "../../proto/base/log.ts";
+import type { Random } from "../../proto/base/random.ts";
+import type { RegistryLogin } from "../../proto/gen/specs.ts";
+import type { ReservedPort } from "../../proto/model/network/reserved-ports.ts";
+import { VERSION } from "../version.ts";
+import { readCredentials } from "../docker/credentials/credentials.ts";
+import { DiskPressure } from "./disk-pressure.ts";
+import type { DaemonOptions } from "./options.ts";
+import { registryOptions } from "./registry-settings.ts";
+
+/** A credential helper may have to query an external password store. */
+const CREDENTIAL_HELPER_MS = 10_000;
+
+export interface DaemonContext {
+  readonly options: DaemonOptions;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+export type Machine = AgentComponents;
+
+export async function openMachine(
+  context: DaemonContext &
+    Pick<AgentComponentsOptions, "askSoleManager"> & {
+      /** Undefined on a node that is not a manager. */
+      readonly lookupFacts: () => ImageLookupState | undefined;
+    },
+  signal: AbortSignal,
+): Promise<Machine> {
+  const { options, lookupFacts, ...shared } = context;
+  const registryLogger = shared.logger.child("registries");
+  const diskPressure = new DiskPressure(() => statfs(join(options.stateDir, "images")));
+  return openAgentComponents(
+    {
+      ...options,
+      ...shared,
+      version: VERSION,
+      daemonPorts: daemonPorts(options),
+      dockerSocket: options.api.sockets[0],
+      keepsStatsFilesOpen: options.metricsAddr !== undefined,
+      registries: await registryOptions({ flags: options, environment: process.env }, registryLogger),
+      hostCredentials: (registry, until) => readHostCredentials(registry, registryLogger, until),
+      managerCredentials: (registry, serviceId) => lookupFacts()?.loginsFor(registry, serviceId) ?? [],
+      pinnedAs: (tag) => lookupFacts()?.pinnedAs(tag) ?? [],
+      isDiskNearlyFull: () => diskPressure.check(),
+    },
+    signal,
+  );
+}
+
+function daemonPorts(options: DaemonOptions): readonly ReservedPort[] {
+  const ports = options.api.ports.map(({ port }): ReservedPort => ({
+    port,
+    protocol: "tcp",
+    use: "the Docker API is served there",
+  }));
+  if (options.metricsAddr !== undefined)
+    ports.push({ port: options.metricsAddr.port, protocol: "tcp", use: "metrics are served there", yields: true });
+  return ports;
+}
+
+/** Returns the credentials that root has stored on this host. */
+async function readHostCredentials(
+  registry: string,
+  logger: Logger,
+  signal: AbortSignal,
+): Promise<readonly RegistryLogin[]> {
+  try {
+    const login = await readCredentials(registry, { env: process.env, signal, helperMs: CREDENTIAL_HELPER_MS });
+    return login === undefined ? [] : [login];
+  } catch (error) {
+    signal.throwIfAborted();
+    if (!isSwarmError(error)) throw error;
+    // Public images can still be pulled.
+    logger.warn("failed to read this host's registry credentials; pulling without them", {
+      registry,
+      reason: error.message,
+    });
+    return [];
+  }
+}

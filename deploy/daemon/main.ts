@@ -1,0 +1,115 @@
+// The `tsswarmd` entry point. Locks the state directory, opens the components, serves the sockets, and shuts down in
+// order on SIGTERM.
+
+import { chmod } from "node:fs/promises";
+import { CommanderError } from "commander";
+import type { GroupManager } from "../../manager/index.ts";
+import { disableCoreDumps, sdNotify } from "../../native/index.ts";
+import { aborted } from "../../proto/base/abort.ts";
+import { systemClock } from "../../proto/base/clock.ts";
+import { errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { createLogger } from "../../proto/base/log.ts";
+import { systemRandom } from "../../proto/base/random.ts";
+import { ControlService } from "../../proto/gen/control.ts";
+import { LocalService } from "../../proto/gen/local.ts";
+import { RpcServer, localCaller } from "../../proto/rpc/server.ts";
+import { VERSION } from "../version.ts";
+import { openEngineApi } from "./http/listeners/api.ts";
+import { claimSocket, claimStateDir } from "./claim.ts";
+import { controlHandlers, localAccess, localHandlers, withNetworkService } from "./grpc/handlers.ts";
+import { pingSocket } from "./health.ts";
+import { openMachine } from "./machine.ts";
+import { SwarmNode } from "./node.ts";
+import { claimStateLevel } from "./state-level.ts";
+import { type DaemonOptions, parseDaemonOptions } from "./options.ts";
+import { reportTo, takeSupervisor } from "./systemd-notify.ts";
+
+/** Time for local calls to finish on shutdown. */
+const CLOSE_GRACE_MS = 1_000;
+
+async function serve(options: DaemonOptions): Promise<void> {
+  disableCoreDumps();
+  const logger = createLogger({
+    component: "tsswarmd",
+    level: options.logLevel,
+    now: () => systemClock.now(),
+    write: (line) => process.stderr.write(line),
+  });
+  const stopping = new AbortController();
+  const stop = (): void => stopping.abort();
+  process.on("SIGTERM", stop);
+  process.on("SIGINT", stop);
+  const lock = claimStateDir(options.stateDir);
+  await claimStateLevel(options.stateDir);
+  await claimSocket(options.socket, "--socket");
+  const supervisor = takeSupervisor(process.env, process.pid);
+  const context = { options, clock: systemClock, random: systemRandom, logger };
+  logger.info("starting", { version: VERSION, pid: process.pid, state: options.stateDir });
+  const api = await openEngineApi(context);
+  const { metricsAddr } = options;
+  const metrics =
+    metricsAddr && (await (await import("./metrics/metrics.ts")).openMetrics(context, metricsAddr, stopping.signal));
+  const machine = await openMachine(
+    {
+      ...context,
+      askSoleManager: (images) => (node.role() === "manager" ? node.manager().neededImages(images) : undefined),
+      lookupFacts: () => (node.role() === "manager" ? node.manager().lookupFacts() : undefined),
+    },
+    stopping.signal,
+  );
+  const node: SwarmNode = new SwarmNode({
+    ...context,
+    machine,
+    onFailure: (error) => {
+      logger.error("a daemon component failed; exiting so that a restart can recover", {
+        error: errorText(error),
+        stack: error instanceof Error ? (error.stack ?? "") : "",
+      });
+      process.exitCode = 1;
+      stop();
+    },
+  });
+  const imageGc = machine.images.run(stopping.signal);
+  await node.start(stopping.signal);
+  metrics?.ready({ machine, node });
+  const local = localHandlers(node);
+  const services = { control: controlHandlers(node), machine, role: () => node.role(), clock: systemClock };
+  const manager = (): GroupManager | undefined => (node.role() === "manager" ? node.manager() : undefined);
+  const serving = api.run({ ...services, local, manager }, stopping.signal);
+  const server = new RpcServer({ logger: logger.child("rpc"), callerOf: localCaller });
+  server.add(LocalService, local, localAccess(LocalService));
+  server.add(ControlService, withNetworkService(services), localAccess(ControlService));
+  await server.listenUnix(options.socket);
+  await chmod(options.socket, 0o600);
+  machine.engine.beginRestarts();
+  logger.info("ready", { socket: options.socket });
+  const health = async (signal: AbortSignal): Promise<string> => {
+    await pingSocket(options.socket, signal);
+    return node.health();
+  };
+  if (supervisor === undefined) await aborted(stopping.signal);
+  else await reportTo(supervisor, { ...context, send: sdNotify, health }, stopping.signal);
+  logger.info("stopping; containers keep running");
+  await machine.endBuilds();
+  await serving;
+  await server.close(CLOSE_GRACE_MS);
+  await node.close();
+  await machine.clusterNetworks.save();
+  await machine.archive.close();
+  await imageGc;
+  await machine.images.close();
+  await machine.engine.events.flush();
+  lock.release();
+}
+
+try {
+  await serve(parseDaemonOptions(process.argv.slice(2)));
+  process.exit();
+} catch (error) {
+  if (error instanceof CommanderError) process.exit(error.exitCode);
+  const text = errorText(error);
+  process.stderr.write(
+    `tsswarmd: ${isSwarmError(error) || !(error instanceof Error) ? text : (error.stack ?? text)}\n`,
+  );
+  process.exit(1);
+}

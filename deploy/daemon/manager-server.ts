@@ -1,0 +1,152 @@
+// Opens and closes this node's manager together with its cluster listener. membership.ts decides when. The manager's
+// code is loaded lazily here, so workers use less memory.
+
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+import type { NodeIdentity } from "../../agent/index.ts";
+import type { GroupManager, GroupManagerOptions, GroupManagers } from "../../manager/index.ts";
+import { Group } from "../../proto/base/task-group.ts";
+import { tlsChannel } from "../../proto/rpc/channel.ts";
+import { RpcServer } from "../../proto/rpc/server.ts";
+import { tlsCallerOf } from "../../proto/rpc/tls-caller.ts";
+import { clientCredentials, serverCredentials } from "../../proto/rpc/tls.ts";
+import type { NodeAddresses } from "./config.ts";
+import type { Machine, DaemonContext } from "./machine.ts";
+import { webhookPoster } from "./post-webhook.ts";
+import { registryOptions } from "./registry-settings.ts";
+
+export interface ManagerServerOptions extends DaemonContext {
+  readonly machine: Machine;
+  readonly identity: NodeIdentity;
+  readonly addresses: NodeAddresses;
+}
+
+/** Time for calls to finish when the listener closes. */
+const CLOSE_GRACE_MS = 500;
+
+/** Timeout for transferring leadership before closing. An election takes about as long. */
+const LEADERSHIP_TRANSFER_MS = 2_000;
+
+export class ManagerServer {
+  readonly manager: GroupManager;
+  readonly #server: RpcServer;
+  readonly #group: Group = new Group(new AbortController().signal);
+  readonly #unsubscribe: () => void;
+
+  private constructor(manager: GroupManager, listener: Listener) {
+    this.manager = manager;
+    this.#server = listener.server;
+    const unsubscribe = listener.identity.onChange(() => manager.identityChanged());
+    this.#unsubscribe = () => {
+      unsubscribe();
+      listener.forget();
+    };
+  }
+
+  /** Opens the listener for an open manager. Closes the manager on failure. */
+  static async over(options: ManagerServerOptions, manager: GroupManager): Promise<ManagerServer> {
+    const listener = createListener(options);
+    try {
+      manager.register(listener.server);
+      await listener.listen();
+      return new ManagerServer(manager, listener);
+    } catch (error) {
+      listener.forget();
+      await manager.close();
+      throw error;
+    }
+  }
+
+  /** Joins the Raft group of the given managers (host:port). They probe this node's listener first. */
+  static async join(
+    options: ManagerServerOptions,
+    contacts: readonly string[],
+    signal: AbortSignal,
+  ): Promise<ManagerServer> {
+    const managers = await loadManagers();
+    const listener = createListener(options);
+    try {
+      await listener.listen();
+      const { clusterId, nodeId } = options.identity.facts;
+      const manager = await managers.join(
+        managerOptions(options, () => options.identity),
+        { nodeId, clusterId, managers: contacts },
+        signal,
+      );
+      manager.register(listener.server);
+      return new ManagerServer(manager, listener);
+    } catch (error) {
+      listener.forget();
+      await listener.server.close(0);
+      throw error;
+    }
+  }
+
+  /** Starts the manager. `onFailure` is called for a failure that is fatal to the daemon. */
+  run(onFailure: (error: unknown) => void): void {
+    this.#group.spawn((signal) => this.manager.run(signal));
+    this.#group.join().catch(onFailure);
+  }
+
+  /** Transfers leadership if possible, stops calls and loops, and closes the log. */
+  async close(): Promise<void> {
+    await this.manager.handOver(AbortSignal.timeout(LEADERSHIP_TRANSFER_MS));
+    this.#group.stop();
+    this.#unsubscribe();
+    await this.#server.close(CLOSE_GRACE_MS);
+    // Any failure was already reported through onFailure.
+    await this.#group.join().catch(() => undefined);
+    await this.manager.close();
+  }
+}
+
+/** Loads the manager's code on demand. */
+export async function loadManagers(): Promise<GroupManagers> {
+  const { Manager } = await import("../../manager/index.ts");
+  return Manager;
+}
+
+/** `identity` is called for each connection, because the identity may not exist yet and gets renewed. */
+export function managerOptions(
+  options: Omit<ManagerServerOptions, "identity">,
+  identity: () => NodeIdentity,
+): GroupManagerOptions {
+  const { addresses, clock, logger, random } = options;
+  return {
+    stateDir: options.options.stateDir,
+    advertiseAddr: addresses.advertiseAddr,
+    dial: (addr) => tlsChannel(addr, clientCredentials(identity().tls)),
+    postWebhook: webhookPoster(clock, async () => {
+      const { environment } = await registryOptions({ flags: options.options, environment: process.env }, logger);
+      return environment;
+    }),
+    archive: options.machine.archive,
+    clock,
+    random,
+    logger: logger.child("manager"),
+  };
+}
+
+/** Deletes the manager's state. Its log must be closed. */
+export async function removeManagerState(stateDir: string): Promise<void> {
+  await rm(join(stateDir, "manager"), { recursive: true, force: true });
+}
+
+interface Listener {
+  readonly server: RpcServer;
+  readonly identity: NodeIdentity;
+  listen(): Promise<void>;
+  /** Unsubscribes from certificate renewals. */
+  forget(): void;
+}
+
+function createListener({ addresses, identity, logger }: ManagerServerOptions): Listener {
+  const credentials = serverCredentials(() => identity.tls);
+  const forget = identity.onChange(() => credentials.reload());
+  const server = new RpcServer({ logger: logger.child("rpc"), callerOf: tlsCallerOf });
+  const listen = async (): Promise<void> => {
+    await server.listenTls(addresses.listenAddr, credentials);
+    logger.info("listening for nodes", { addr: addresses.listenAddr });
+  };
+  return { server, identity, listen, forget };
+}

@@ -1,0 +1,298 @@
+// A node's membership in one cluster: its identity, its agent and, while it has a manager certificate, its manager. It
+// opens on join or when the daemon starts as a member, and closes on leave or shutdown. Role changes do not affect
+// tasks.
+
+import { hostname } from "node:os";
+import { join } from "node:path";
+import { Agent, MinuteFile, NodeStats, type NodeIdentity, receiveImage, renewingIssuer } from "../../agent/index.ts";
+import type { GroupManager } from "../../manager/index.ts";
+import { AssertionError } from "../../proto/base/assert.ts";
+import { childSignal } from "../../proto/base/abort.ts";
+import { Backoff } from "../../proto/base/backoff.ts";
+import { errorText } from "../../proto/base/errors.ts";
+import { Group } from "../../proto/base/task-group.ts";
+import { Notifier } from "../../proto/base/notifier.ts";
+import { ImageSourcesService } from "../../proto/gen/blobs.ts";
+import { DispatcherService } from "../../proto/gen/dispatcher.ts";
+import { NetworksService } from "../../proto/gen/networks.ts";
+import { NodeRole } from "../../proto/gen/specs.ts";
+import { createClient } from "../../proto/rpc/client.ts";
+import { type RpcChannel, tlsChannel } from "../../proto/rpc/channel.ts";
+import { type ClientSecurity, clientCredentials } from "../../proto/rpc/tls.ts";
+import { localListenerAddr, splitHostPort } from "./addresses.ts";
+import type { NodeAddresses } from "./config.ts";
+import { openImageListener } from "./image-listener.ts";
+import type { Machine, DaemonContext } from "./machine.ts";
+import { ManagerServer, removeManagerState, loadManagers, managerOptions } from "./manager-server.ts";
+
+export interface MembershipOptions extends DaemonContext {
+  readonly machine: Machine;
+  readonly identity: NodeIdentity;
+  readonly addresses: NodeAddresses;
+  /** Set if the node is already a manager. */
+  readonly part: ManagerServer | undefined;
+  /** Called when a component fails and the daemon cannot continue. */
+  readonly onFailure: (error: unknown) => void;
+}
+
+/** Backoff between attempts to start the manager. */
+const RETRY_FIRST_MS = 1_000;
+const RETRY_MAX_MS = 30_000;
+
+export class Membership {
+  readonly identity: NodeIdentity;
+  readonly agent: Agent;
+  readonly #stats: NodeStats;
+  readonly #options: MembershipOptions;
+  readonly #group: Group = new Group(new AbortController().signal);
+  /** Raised when the certificate is renewed or this manager is removed from the Raft group. */
+  readonly #roleChanged: Notifier = new Notifier();
+  #addresses: NodeAddresses;
+  #managerServer: ManagerServer | undefined;
+  /** Serializes starting and stopping the manager. */
+  #lock: Promise<void> = Promise.resolve();
+  #problem = "";
+  /** Stops serving images to other nodes. */
+  #closeImages: () => Promise<void> = () => Promise.resolve();
+
+  private constructor(options: MembershipOptions) {
+    const { addresses, clock, identity, logger, machine, part, random } = options;
+    this.#options = options;
+    this.identity = identity;
+    this.#addresses = addresses;
+    const dir = join(options.options.stateDir, "agent");
+    this.#stats = new NodeStats({
+      node: { id: identity.facts.nodeId, name: hostname() },
+      file: new MinuteFile(dir),
+      hasAdopted: () => machine.executor.hasAdopted,
+      sampler: machine.sampler,
+      endedRuns: machine.endedRuns,
+      archive: machine.archive,
+      clock,
+      logger: logger.child("figures"),
+    });
+    this.agent = new Agent({
+      dir,
+      managers: part === undefined ? identity.managers : [addresses.advertiseAddr, ...identity.managers],
+      dial: (address) => {
+        const channel = this.#dial(address, clientCredentials(identity.tls));
+        const client = createClient(DispatcherService, channel);
+        return {
+          client,
+          networks: createClient(NetworksService, channel),
+          images: createClient(ImageSourcesService, channel),
+          close: () => channel.close(),
+        };
+      },
+      figures: (open, signal) => this.#stats.serve(open, signal),
+      executor: machine.executor,
+      networks: machine.clusterNetworks,
+      images: {
+        run: (client, signal) => machine.peers.news.run(client, signal),
+        receive: (open, signal) => receiveImage({ store: machine.images, peers: machine.peers, clock }, open, signal),
+      },
+      volumes: machine.volumeReporter,
+      logins: machine.logins,
+      onRedis: (setting) => machine.archive.use(setting),
+      clock,
+      random,
+      logger: logger.child("agent"),
+      onNode: (node) => identity.expectRole(node.role === NodeRole.MANAGER ? "manager" : "worker"),
+    });
+    if (part !== undefined) this.#startManager(part);
+  }
+
+  /** Starts all components. Tasks keep running whether or not a manager responds. Closes the manager on failure. */
+  static async open(options: MembershipOptions, signal: AbortSignal): Promise<Membership> {
+    try {
+      await options.machine.clusterNetworks.start(signal);
+      const { advertiseAddr, dataPathAddr, listenAddr } = options.addresses;
+      const { host } = splitHostPort(advertiseAddr, { flag: "--advertise-addr" });
+      const { nodeId } = options.identity.facts;
+      await options.machine.clusterNetworks.join({ nodeId, advertised: host, dataPathAddr, listenAddr }, signal);
+    } catch (error) {
+      await options.part?.close();
+      throw error;
+    }
+    const membership = new Membership(options);
+    const { identity, machine } = options;
+    const { listenAddr } = options.addresses;
+    membership.#closeImages = await openImageListener({ ...options, identity, listenAddr, peers: machine.peers });
+    membership.#run();
+    return membership;
+  }
+
+  /** Dials the local manager at its listen address, because the advertised one may be stale or belong to a router. */
+  readonly #dial = (address: string, security: ClientSecurity): RpcChannel => {
+    const { advertiseAddr, listenAddr } = this.#addresses;
+    return tlsChannel(
+      this.#managerServer !== undefined && address === advertiseAddr ? localListenerAddr(listenAddr) : address,
+      security,
+    );
+  };
+
+  get addresses(): NodeAddresses {
+    return this.#addresses;
+  }
+
+  /** Undefined while this node is not a manager. */
+  get manager(): GroupManager | undefined {
+    return this.#managerServer?.manager;
+  }
+
+  /** Why this node's role differs from its certificate's. Empty if they match. */
+  get problem(): string {
+    return this.#problem;
+  }
+
+  /** Makes this node's manager the cluster's only one, keeping all the state in its log. */
+  async forceNewCluster(addresses: NodeAddresses, signal: AbortSignal): Promise<void> {
+    await this.#exclusively(async () => {
+      await this.#managerServer?.close();
+      this.#managerServer = undefined;
+      this.#addresses = addresses;
+      try {
+        const options = { ...this.#options, addresses };
+        const managers = await loadManagers();
+        const manager = await managers.forceNewCluster(
+          managerOptions(options, () => this.identity),
+          signal,
+        );
+        this.#startManager(await ManagerServer.over(options, manager));
+      } finally {
+        // After a failure, this retries opening the state on disk.
+        this.#roleChanged.raise();
+      }
+    });
+  }
+
+  /** Stops calls, sessions and loops. Containers keep running. */
+  async close(): Promise<void> {
+    this.#group.stop();
+    await this.#closeImages();
+    await this.#exclusively(async () => {
+      await this.#managerServer?.close();
+      this.#managerServer = undefined;
+    });
+    // Any failure was already reported through onFailure.
+    await this.#group.join().catch(() => undefined);
+  }
+
+  #run(): void {
+    const { identity } = this;
+    const others = renewingIssuer(() => identity, { addresses: () => this.#issuers(), dial: this.#dial });
+    const issuer: typeof others = (csrPem, signal) => {
+      const { manager } = this;
+      const hasExpired = this.#options.clock.now() >= identity.facts.expiresAtMs;
+      // No peer accepts an expired certificate, and the other managers' certificates may have expired too.
+      return hasExpired && manager !== undefined ? manager.certifySelf(csrPem) : others(csrPem, signal);
+    };
+    const unsubscribe = identity.onChange(() => this.#roleChanged.raise());
+    this.#group.signal.addEventListener("abort", unsubscribe, { once: true });
+    this.#group.spawn((signal) => this.agent.run(signal));
+    this.#group.spawn((signal) => this.#stats.run(signal));
+    this.#group.spawn((signal) => identity.run(issuer, signal));
+    this.#group.spawn((signal) => this.#followRole(signal));
+    this.#group.join().catch((error: unknown) => this.#options.onFailure(error));
+  }
+
+  /** The managers to request certificates from, starting with the connected one. */
+  #issuers(): readonly string[] {
+    const { connection, managers } = this.agent;
+    const own = this.#managerServer === undefined ? [] : [this.#addresses.advertiseAddr];
+    return [...new Set([...(connection.kind === "connected" ? [connection.manager] : []), ...own, ...managers])];
+  }
+
+  /** Starts and stops the manager to match the certificate and the Raft membership, until the signal aborts. */
+  async #followRole(signal: AbortSignal): Promise<void> {
+    const { clock, logger, options, random } = this.#options;
+    const backoff = new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: RETRY_MAX_MS, random });
+    if (this.identity.facts.role === "worker") await removeManagerState(options.stateDir);
+    for (;;) {
+      let retryMs: number | undefined;
+      try {
+        this.#problem = await this.#exclusively(() => this.#reconcileRole(signal));
+      } catch (error) {
+        signal.throwIfAborted();
+        if (error instanceof AssertionError) throw error;
+        this.#problem = `this node cannot become a manager: ${errorText(error)}`;
+        logger.warn("this node cannot become a manager yet; retrying", { error: errorText(error) });
+      }
+      if (this.#problem === "") backoff.reset();
+      else retryMs = backoff.nextMs();
+      const cancel = retryMs === undefined ? undefined : clock.after(retryMs, () => this.#roleChanged.raise());
+      try {
+        await this.#roleChanged.wait(signal);
+      } finally {
+        cancel?.();
+      }
+    }
+  }
+
+  /** Starts or stops the manager as needed. Returns the remaining problem, or an empty string. */
+  async #reconcileRole(signal: AbortSignal): Promise<string> {
+    signal.throwIfAborted();
+    const { role } = this.identity.facts;
+    const { logger, options } = this.#options;
+    if (this.#managerServer !== undefined) {
+      const removed = this.#managerServer.manager.removed.aborted;
+      if (role === "manager" && !removed) return "";
+      await this.#managerServer.close();
+      this.#managerServer = undefined;
+      await removeManagerState(options.stateDir);
+      logger.warn(
+        "this node is no longer a manager (demoted or removed from the Raft group); its containers keep running",
+      );
+      if (role === "worker") return "";
+      return "this node was removed from the Raft group; it becomes a worker as soon as a manager issues it a worker certificate";
+    }
+    if (role === "worker") return "";
+    this.#startManager(await this.#becomeManager(signal));
+    logger.info("this node is now a manager");
+    return "";
+  }
+
+  async #becomeManager(signal: AbortSignal): Promise<ManagerServer> {
+    const { identity } = this;
+    const options = { ...this.#options, addresses: this.#addresses };
+    const child = childSignal(signal);
+    const unsubscribe = identity.onChange(() => {
+      if (identity.facts.role === "worker") child.abort(new Error("this node was demoted to a worker"));
+    });
+    try {
+      const managers = await loadManagers();
+      const own = await managers.open(
+        managerOptions(options, () => identity),
+        child.signal,
+      );
+      if (own !== undefined) return await ManagerServer.over(options, own);
+      const contacts = this.#issuers().filter((addr) => addr !== this.#addresses.advertiseAddr);
+      return await ManagerServer.join(options, contacts, child.signal);
+    } finally {
+      unsubscribe();
+      child.release();
+    }
+  }
+
+  #startManager(part: ManagerServer): void {
+    this.#managerServer = part;
+    const { removed } = part.manager;
+    // A removal recorded in the log is signaled before a listener can be added.
+    if (removed.aborted) this.#roleChanged.raise();
+    else removed.addEventListener("abort", () => this.#roleChanged.raise(), { once: true });
+    part.run((error) => this.#options.onFailure(error));
+    this.agent.dialNext(this.#addresses.advertiseAddr);
+  }
+
+  async #exclusively<T>(body: () => Promise<T>): Promise<T> {
+    const before = this.#lock;
+    const turn = Promise.withResolvers<undefined>();
+    this.#lock = turn.promise;
+    await before;
+    try {
+      return await body();
+    } finally {
+      turn.resolve(undefined);
+    }
+  }
+}

@@ -1,0 +1,213 @@
+// The flags of `tsswarmd`.
+
+import { isAbsolute } from "node:path";
+import { Command, Option } from "commander";
+import { checkInsecure, checkMirror } from "../../agent/index.ts";
+import { SwarmError } from "../../proto/base/errors.ts";
+import { parseBytes } from "../../proto/base/units.ts";
+import type { LogLevel } from "../../proto/base/log.ts";
+import type { GenericResource, Ulimit } from "../../proto/gen/specs.ts";
+import { DEFAULTS } from "../../proto/model/defaults.ts";
+import { parseNodeResources } from "../../proto/model/service/generic-resource.ts";
+import { checkUlimit, parseUlimit } from "../../proto/model/task/ulimit.ts";
+import { versionLine } from "../version.ts";
+import { type ApiOptions, addApiFlags, apiOptionsOf } from "./http/listeners/options.ts";
+import { METRICS_PORT, type MetricsAddr, parseMetricsAddr } from "./metrics/address.ts";
+
+export interface DaemonOptions {
+  readonly stateDir: string;
+  readonly runDir: string;
+  /** Path of the local socket. */
+  readonly socket: string;
+  readonly api: ApiOptions;
+  /** Undefined if metrics are disabled. */
+  readonly metricsAddr: MetricsAddr | undefined;
+  /** The ADDRESS[:PORT] at which other nodes reach this one. Empty to detect it. */
+  readonly advertiseAddr: string;
+  readonly listenAddr: string;
+  /** The port for serving images to other nodes, or 0 to disable it. */
+  readonly imagePort: number;
+  readonly cgroupParent: string;
+  readonly labels: Readonly<Record<string, string>>;
+  /** Resources declared by the operator. */
+  readonly genericResources: readonly GenericResource[];
+  /** Apply to every container unless its service overrides them. */
+  readonly defaultUlimits: readonly Ulimit[];
+  /** URLs with a trailing slash. */
+  readonly registryMirrors: readonly string[];
+  /** host[:port] or CIDR. */
+  readonly insecureRegistries: readonly string[];
+  /**
+   * Image garbage collection starts at `fromPercent` disk usage and stops at `toPercent`. A `fromPercent` of 100
+   * disables it.
+   */
+  readonly imageCleaning: { readonly fromPercent: number; readonly toPercent: number };
+  /** Undefined to use a share of the disk. */
+  readonly buildCacheBytes: number | undefined;
+  readonly logLevel: LogLevel;
+}
+
+const RUN_DIR = "/run/tsswarm";
+
+/** Parses the arguments, without the program name. Throws CommanderError or InvalidArgument. */
+export function parseDaemonOptions(argv: readonly string[]): DaemonOptions {
+  return optionsOf(daemonCommand().parse(argv, { from: "user" }));
+}
+
+export function daemonCommand(): Command {
+  const command = new Command("tsswarmd")
+    .description("The tsswarm daemon: runs a node's containers and, on a manager, manages the cluster")
+    .version(versionLine("tsswarmd"), "-v, --version", "Print version information and quit")
+    .option("--state-dir <directory>", "Root directory of persistent state", "/var/lib/tsswarm")
+    .option("--run-dir <directory>", "Directory for sockets (socket paths are limited to 107 bytes)", RUN_DIR)
+    .option("--socket <path>", `Unix socket for the tsswarm CLI (default ${RUN_DIR}/tsswarmd.sock)`)
+    .option("--listen-addr <address>", "Listen address for cluster traffic (ADDRESS[:PORT])", "0.0.0.0:2377")
+    .option("--advertise-addr <address>", "Address advertised to other nodes (ADDRESS[:PORT] or INTERFACE)", "")
+    .option(
+      "--image-port <port>",
+      `Port for serving images to other nodes, 0 to disable (default ${DEFAULTS.imagePort})`,
+      parsePort,
+    )
+    .option(
+      "--metrics-addr <address>",
+      `Serve Prometheus metrics on this address (IP[:PORT], default port ${METRICS_PORT}; off unless set)`,
+    )
+    .option("--cgroup-parent <path>", "Set parent cgroup for all containers", "/tsswarm")
+    .option(
+      "--label <label>",
+      "Set an engine label on this node (key=value)",
+      (value: string, all: string[]) => [...all, value],
+      [],
+    )
+    .option(
+      "--node-generic-resource <resource>",
+      "Advertise a resource that tasks can reserve (a count such as gpu=4, or a name such as gpu=UUID1)",
+      (value: string, all: string[]) => [...all, value],
+      [],
+    )
+    .option(
+      "--default-ulimit <ulimit>",
+      "Default ulimit for containers (NAME=SOFT[:HARD]; nofile defaults to 1024 and the daemon's hard limit)",
+      (value: string, all: string[]) => [...all, value],
+      [],
+    )
+    .option(
+      "--registry-mirror <url>",
+      "Preferred registry mirror for docker.io (such as https://mirror.example:5000)",
+      (value: string, all: string[]) => [...all, value],
+      [],
+    )
+    .option(
+      "--image-gc-high-threshold <percent>",
+      "Disk usage at which image garbage collection starts (100 to disable)",
+      "85",
+    )
+    .option("--image-gc-low-threshold <percent>", "Disk usage at which image garbage collection stops", "80")
+    .option(
+      "--build-cache-size <bytes>",
+      "Maximum size of the build cache (such as 20g; default 10% of the disk)",
+      parseBytes,
+    )
+    .option(
+      "--insecure-registry <registry>",
+      "Allow plain HTTP or an unverified certificate for a registry (HOST[:PORT] or CIDR)",
+      (value: string, all: string[]) => [...all, value],
+      [],
+    )
+    .addOption(
+      new Option("--log-level <level>", "Set the logging level")
+        .choices(["debug", "info", "warn", "error"])
+        .default("info"),
+    )
+    .exitOverride();
+  return addApiFlags(command);
+}
+
+function optionsOf(command: Command): DaemonOptions {
+  const given = command.opts<{
+    stateDir: string;
+    runDir: string;
+    socket?: string;
+    listenAddr: string;
+    advertiseAddr: string;
+    imagePort?: number;
+    metricsAddr?: string;
+    cgroupParent: string;
+    label: readonly string[];
+    nodeGenericResource: readonly string[];
+    defaultUlimit: readonly string[];
+    registryMirror: readonly string[];
+    insecureRegistry: readonly string[];
+    imageGcHighThreshold: string;
+    imageGcLowThreshold: string;
+    buildCacheSize?: number;
+    logLevel: LogLevel;
+  }>();
+  const { stateDir, runDir, listenAddr, advertiseAddr, cgroupParent, logLevel, imagePort = DEFAULTS.imagePort } = given;
+  const socket = given.socket ?? `${runDir}/tsswarmd.sock`;
+  for (const [flag, path] of Object.entries({
+    "--state-dir": stateDir,
+    "--run-dir": runDir,
+    "--socket": socket,
+    "--cgroup-parent": cgroupParent,
+  })) {
+    if (!isAbsolute(path)) throw new SwarmError("InvalidArgument", `${flag} ${path} must be an absolute path`);
+  }
+  const labels = labelsOf(given.label);
+  const genericResources = parseNodeResources(given.nodeGenericResource);
+  const addresses = { listenAddr, advertiseAddr, imagePort, metricsAddr: parseMetricsAddr(given.metricsAddr ?? "") };
+  const defaultUlimits = ulimitsOf(given.defaultUlimit);
+  const registries = {
+    registryMirrors: given.registryMirror.map(checkMirror),
+    insecureRegistries: given.insecureRegistry.map(checkInsecure),
+    buildCacheBytes: given.buildCacheSize,
+    imageCleaning: parseGcThresholds(given.imageGcHighThreshold, given.imageGcLowThreshold),
+  };
+  const containers = { cgroupParent, labels, genericResources, defaultUlimits };
+  return {
+    stateDir,
+    runDir,
+    socket,
+    api: apiOptionsOf(command, socket),
+    ...addresses,
+    ...containers,
+    ...registries,
+    logLevel,
+  };
+}
+
+function parsePort(text: string): number {
+  const port = /^\d{1,5}$/.test(text) ? Number(text) : NaN;
+  if (port <= 65_535) return port;
+  throw new SwarmError("InvalidArgument", `invalid --image-port "${text}": it must be a port, or 0 to disable`);
+}
+
+function parseGcThresholds(high: string, low: string): DaemonOptions["imageCleaning"] {
+  const fromPercent = Number(high);
+  // Capped, so that lowering only the high threshold works.
+  const toPercent = Math.min(Number(low), fromPercent);
+  if ([high, low].every((text) => /^[0-9]{1,3}$/.test(text)) && Number(low) <= 100 && fromPercent <= 100) {
+    return { fromPercent, toPercent };
+  }
+  throw new SwarmError(
+    "InvalidArgument",
+    "--image-gc-high-threshold and --image-gc-low-threshold must be integers from 0 to 100, such as 85 and 80",
+  );
+}
+
+/** If a name is repeated, the last value wins, as in Docker. */
+function ulimitsOf(texts: readonly string[]): readonly Ulimit[] {
+  const limits = texts.map(parseUlimit);
+  limits.forEach(checkUlimit);
+  return [...new Map(limits.map((limit) => [limit.name, limit])).values()];
+}
+
+function labelsOf(texts: readonly string[]): Record<string, string> {
+  return Object.fromEntries(
+    texts.map((text) => {
+      const at = text.indexOf("=");
+      if (at <= 0) throw new SwarmError("InvalidArgument", `invalid --label "${text}": it must be KEY=VALUE`);
+      return [text.slice(0, at), text.slice(at + 1)];
+    }),
+  );
+}

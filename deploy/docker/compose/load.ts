@@ -1,0 +1,81 @@
+// Loads Compose files as a project. It first applies the rules of `docker stack`. If those reject the files, it applies
+// the rules of current Compose, and reports only that error. It does not build specs.
+
+import { basename, dirname, resolve } from "node:path";
+import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { Notes } from "./notes.ts";
+import { errorAt, withLocation } from "./location.ts";
+import { type CombineContext, combineForCompose, combineForStack } from "./project/combine.ts";
+import { withEnvFiles } from "./project/environment.ts";
+import { checkProject, resolveResources } from "./project/references.ts";
+import { type Source, Sources } from "./project/sources.ts";
+import type { Dialect, Files, ReadContext, Variables } from "./read-context.ts";
+import { member } from "./schema/field.ts";
+import { text } from "./schema/values.ts";
+import type { Model } from "./types.ts";
+
+export interface LoadRequest {
+  /** As typed by the user. "-" is stdin. */
+  readonly paths: readonly string[];
+  readonly envFiles: readonly string[];
+  readonly profiles: readonly string[];
+  readonly interpolates: boolean;
+  /** The stack's name, if one was given. */
+  readonly name?: string | undefined;
+  readonly cwd: string;
+  readonly env: Variables;
+  readonly files: Files;
+}
+
+export interface Project {
+  readonly model: Model;
+  readonly reading: ReadContext;
+}
+
+const VALUES_MAX = 500_000;
+
+/** Throws SwarmError, naming the file and the line. */
+export function loadProject(request: LoadRequest): Project {
+  if (request.paths.length === 0) throw errorAt(undefined, "Specify a Compose file (with --compose-file)");
+  const sources = new Sources(request.files, request.cwd);
+  const files = request.paths.map((path) => ({ path: path === "-" ? path : resolve(request.cwd, path) }));
+  try {
+    const how = begin(request, sources, "stack");
+    return { model: resolveResources(combineForStack(files, how), { keepsUnused: true }), reading: how.reading };
+  } catch (error) {
+    if (!isSwarmError(error, "InvalidArgument", "NotFound")) throw error;
+  }
+  const how = begin(request, sources, "compose");
+  const env = { COMPOSE_PROJECT_NAME: request.name ?? projectName(files, how), ...how.reading.env };
+  const reading = { ...how.reading, env };
+  const model = combineForCompose(files, { ...how, reading });
+  checkProject(model);
+  return { model: resolveResources(model, { keepsUnused: false }), reading };
+}
+
+function begin(request: LoadRequest, sources: Sources, dialect: Dialect): CombineContext {
+  const { cwd, files, interpolates } = request;
+  const directory = dirname(resolve(cwd, request.paths[0] ?? "-"));
+  const notes = { warnings: new Notes(), hints: new Notes() };
+  const reading = { dialect, files, env: request.env, interpolates, directory, ...notes, spend: budget() };
+  const envFiles = request.envFiles.map((path) => ({ path, absolute: resolve(cwd, path) }));
+  const env = withEnvFiles(envFiles, reading);
+  const profiles = request.profiles.length > 0 ? request.profiles : (env["COMPOSE_PROFILES"]?.split(",") ?? []);
+  return { sources, reading: { ...reading, env }, profiles: profiles.map((name) => name.trim()), above: [] };
+}
+
+function budget(): ReadContext["spend"] {
+  let left = VALUES_MAX;
+  return (at, values) => {
+    left -= values;
+    if (left >= 0) return;
+    const message = `the files have more than ${VALUES_MAX} values after expanding aliases, ranges, variables and includes`;
+    throw new SwarmError("ResourceExhausted", withLocation(at, message));
+  };
+}
+
+function projectName(files: readonly Source[], { sources, reading }: CombineContext): string {
+  const roots = files.flatMap((file) => sources.roots(file, reading));
+  const written = roots.flatMap((root) => member(root, "name") ?? []).at(-1);
+  return (written === undefined ? basename(reading.directory) : text(written)).toLowerCase().replace(/[^\w-]/g, "");
+}

@@ -1,0 +1,76 @@
+// Source locations in Compose files, and their format in errors and warnings. A mapping of the model stores the
+// locations of its keys under a symbol, which survives copying and merging and is not printed.
+
+import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+
+export interface SourceLocation {
+  /** The path as the user gave it. */
+  readonly file: string;
+  readonly line: number;
+  /** How the value is merged with that of an earlier file. */
+  readonly tag?: "!reset" | "!override";
+}
+
+export const ORIGIN: unique symbol = Symbol("origin");
+
+export interface Origin {
+  readonly at: SourceLocation;
+  readonly keys: ReadonlyMap<string, SourceLocation>;
+  /** "fields" if the format defines the keys, "names" if the user chooses them. */
+  readonly kind: "fields" | "names";
+}
+
+export type Located = {
+  readonly [ORIGIN]?: Origin | undefined;
+};
+
+export type Named<T> = Readonly<Record<string, T>> & Located;
+
+/** The location of a key, or of the mapping itself if the key is absent. */
+export function locationOf(mapping: Located, key = ""): SourceLocation | undefined {
+  return mapping[ORIGIN]?.keys.get(key) ?? mapping[ORIGIN]?.at;
+}
+
+export function withLocation(at: SourceLocation | undefined, message: string): string {
+  return at === undefined ? message : `${at.file}:${at.line}: ${message}`;
+}
+
+export function errorAt(at: SourceLocation | undefined, message: string): SwarmError {
+  return new SwarmError("InvalidArgument", withLocation(at, message));
+}
+
+/** Runs `work`, and prefixes any SwarmError that it throws with the location and `what`. */
+export function withErrorContext<T>(at: SourceLocation | undefined, what: string, work: () => T): T {
+  try {
+    return work();
+  } catch (error) {
+    if (!isSwarmError(error)) throw error;
+    throw new SwarmError(error.code, withLocation(at, `${what}: ${error.message}`), { cause: error });
+  }
+}
+
+/** Looks up own properties only, because a user-chosen name may be "constructor". */
+export function own<T>(mapping: Readonly<Record<string, T>> | undefined, name: string): T | undefined {
+  return mapping !== undefined && Object.hasOwn(mapping, name) ? mapping[name] : undefined;
+}
+
+/** Maps the values, keeping the names and locations. Entries that map to undefined are dropped. */
+export function mapNamed<T, U>(
+  mapping: Named<T> | undefined,
+  change: (value: T, name: string) => U | undefined,
+): Named<U> {
+  const entries = Object.entries(mapping ?? {}).flatMap(([name, value]) => {
+    const changed = change(value, name);
+    return changed === undefined ? [] : [[name, changed] as const];
+  });
+  return { ...Object.fromEntries(entries), [ORIGIN]: mapping?.[ORIGIN] };
+}
+
+export function isMapping(value: unknown): value is Named<unknown> {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+/** Compares by code point, regardless of the locale. */
+export function sortedBy<T>(items: readonly T[], key: (item: T) => string | number): readonly T[] {
+  return items.toSorted((a, b) => Number(key(a) > key(b)) - Number(key(a) < key(b)));
+}

@@ -1,0 +1,58 @@
+// Resolves the environment of services (from env files, `environment` and the shell) and of a project (from .env
+// files). text/env-file.ts parses the files.
+
+import { isSwarmError } from "../../../../proto/base/errors.ts";
+import { mapNamed, own, locationOf, withErrorContext } from "../location.ts";
+import { CHARACTERS_PER_VALUE, type ReadContext, type Variables } from "../read-context.ts";
+import { dotEnvEntries, rawEntries } from "../text/env-file.ts";
+import type { EnvFile, Model, Service } from "../types.ts";
+
+/**
+ * The variables for interpolation. Variables that are already set override the files, and later files override earlier
+ * ones.
+ */
+export function withEnvFiles(files: readonly EnvFile[], reading: ReadContext): Variables {
+  return { ...entriesOf(files, { ...reading, dialect: "compose" }), ...reading.env };
+}
+
+export function resolveEnvironments(model: Model, reading: ReadContext): Model {
+  return { ...model, services: mapNamed(model.services, (service) => resolveEnvironment(service, reading)) };
+}
+
+function resolveEnvironment(service: Service, reading: ReadContext): Service {
+  const isStack = reading.dialect === "stack";
+  const { env_file: envFiles = [], label_file: labelFiles = [] } = service;
+  const env = isStack
+    ? reading.env
+    : { ...mapNamed(service.environment, (value) => value ?? undefined), ...reading.env };
+  const environment = mapNamed({ ...entriesOf(envFiles, { ...reading, env }), ...service.environment }, (value, name) =>
+    value === null || (isStack && value === "") ? (own(reading.env, name) ?? value) : value,
+  );
+  if (isStack) return { ...service, environment };
+  const labels = { ...entriesOf(labelFiles, reading), ...service.labels };
+  return { ...service, environment, labels, env_file: undefined, label_file: undefined };
+}
+
+function entriesOf(files: readonly EnvFile[], reading: ReadContext): Readonly<Record<string, string>> {
+  let all: Readonly<Record<string, string>> = {};
+  for (const file of files) {
+    const text = textOf(file, reading);
+    const isRaw = reading.dialect === "stack" || file.format === "raw";
+    const source = { file: file.path ?? file.absolute, text };
+    const entries = isRaw
+      ? rawEntries(source, reading)
+      : dotEnvEntries(source, { ...reading, env: { ...all, ...reading.env } });
+    all = { ...all, ...Object.fromEntries(entries) };
+    reading.spend(locationOf(file), Object.keys(all).length + text.length / CHARACTERS_PER_VALUE);
+  }
+  return all;
+}
+
+function textOf(file: EnvFile, { files }: ReadContext): string {
+  try {
+    return withErrorContext(locationOf(file), "env file", () => files.text(file.absolute));
+  } catch (error) {
+    if (file.required === false && isSwarmError(error, "NotFound")) return "";
+    throw error;
+  }
+}

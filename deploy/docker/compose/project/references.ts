@@ -1,0 +1,86 @@
+// Checks the references of services to top-level networks, volumes, secrets and configs. Compose checks them on load
+// and drops unused resources. `docker stack` checks them only on deploy.
+
+import { type Named, type SourceLocation, mapNamed, own, locationOf, errorAt } from "../location.ts";
+import { dependenciesOf, networksOf } from "../schema/model.ts";
+import type { Model, Resource, Service } from "../types.ts";
+
+type Kind = "network" | "volume" | "secret" | "config";
+
+interface Reference {
+  readonly kind: Kind;
+  readonly key: string;
+  readonly at: SourceLocation | undefined;
+}
+
+function referencesOf(service: Service): readonly Reference[] {
+  const volumes = (service.volumes ?? []).filter(({ type, source = "" }) => type === "volume" && source !== "");
+  const lists = [
+    ["volume", volumes],
+    ["secret", service.secrets],
+    ["config", service.configs],
+  ] as const;
+  return [
+    ...networksOf(service).map((key): Reference => ({
+      kind: "network",
+      key,
+      at: locationOf(service.networks ?? service, key),
+    })),
+    ...lists.flatMap(([kind, uses = []]) => uses.map((use) => ({ kind, key: use.source ?? "", at: locationOf(use) }))),
+  ];
+}
+
+/** Throws InvalidArgument for the first resource that is used but not declared. */
+export function checkReferences(model: Model): void {
+  for (const [name, service] of Object.entries(model.services ?? {}))
+    for (const { kind, key, at } of referencesOf(service)) {
+      if (own<unknown>(model[`${kind}s`], key) !== undefined || (kind === "network" && key === "default")) continue;
+      const orPath = kind === "volume" ? ", or start the path with ./" : "";
+      throw errorAt(
+        at,
+        `service ${name}: undefined ${kind} "${key}": declare it under the top-level ${kind}s${orPath}`,
+      );
+    }
+}
+
+/** The checks that Compose runs on a complete project. Throws InvalidArgument. */
+export function checkProject(model: Model): void {
+  for (const [name, service] of Object.entries(model.services ?? {})) {
+    if ((service.image ?? "") === "" && service.build === undefined && service.provider === undefined)
+      throw errorAt(locationOf(service), `service ${name} has neither an image nor a build context specified`);
+    if ((service.network_mode ?? "") !== "" && Object.keys(service.networks ?? {}).length > 0)
+      throw errorAt(
+        locationOf(service, "network_mode"),
+        `service ${name} has both network_mode and networks: remove one`,
+      );
+    const dependencies = dependenciesOf(service);
+    for (const [other, { required }] of Object.entries(dependencies))
+      if (required !== false && own(model.services, other) === undefined)
+        throw errorAt(
+          locationOf(dependencies, other),
+          `service ${name} depends on undefined service "${other}": declare it, or enable it with --profile`,
+        );
+  }
+  checkReferences(model);
+}
+
+/** An external resource without a name is named after its key. */
+export function resolveResources(model: Model, { keepsUnused }: { readonly keepsUnused: boolean }): Model {
+  const used = new Set(
+    Object.values(model.services ?? {})
+      .flatMap((service) => [...referencesOf(service), ...referencesOf({ secrets: service.build?.secrets })])
+      .map(({ kind, key }) => `${kind} ${key}`),
+  );
+  const settled = <T extends Resource>(kind: Kind, all: Named<T> | undefined): Named<T> =>
+    mapNamed(all, (each, key) => {
+      if (!keepsUnused && !used.has(`${kind} ${key}`)) return undefined;
+      return each.external === true && (each.name ?? "") === "" ? { ...each, name: key } : each;
+    });
+  return {
+    ...model,
+    networks: settled("network", model.networks),
+    volumes: settled("volume", model.volumes),
+    secrets: settled("secret", model.secrets),
+    configs: settled("config", model.configs),
+  };
+}

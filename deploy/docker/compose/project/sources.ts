@@ -1,0 +1,57 @@
+// Caches the Compose files of a project as YAML documents. Each file is read and parsed once, however often it is
+// included or extended, and in either dialect.
+
+import { relative } from "node:path";
+import { type SourceLocation, errorAt, withErrorContext } from "../location.ts";
+import type { Files, ReadContext } from "../read-context.ts";
+import type { Field } from "../schema/field.ts";
+import { type YamlDocument, documentsOf } from "../text/tree.ts";
+
+export interface Source {
+  /** Absolute, or "-". */
+  readonly path: string;
+  /** The location of the reference, if another file refers to this one. */
+  readonly from?: SourceLocation | undefined;
+}
+
+export class Sources {
+  readonly #documents = new Map<string, readonly YamlDocument[]>();
+  readonly #files: Files;
+  readonly #cwd: string;
+
+  constructor(files: Files, cwd: string) {
+    this.#files = files;
+    this.#cwd = cwd;
+  }
+
+  /** The path as shown in messages. */
+  nameOf(path: string): string {
+    if (path === "-") return "stdin";
+    const near = relative(this.#cwd, path);
+    return near.startsWith("../") ? path : near;
+  }
+
+  /** Returns at least one document. `docker stack` reads only the first. */
+  roots(source: Source, reading: ReadContext): readonly Field[] {
+    const all = this.#parsed(source);
+    const [first, second] = all;
+    if (first === undefined)
+      throw errorAt(
+        { file: this.nameOf(source.path), line: 1 },
+        "top-level object must be a mapping: the file is empty",
+      );
+    const isCut = reading.dialect === "stack" && second !== undefined;
+    if (isCut) reading.hints.add(second.at, "documents after --- are ignored: move them to separate files");
+    return (isCut ? [first] : all).map((document) => ({ node: document.root(), path: [], reading }));
+  }
+
+  #parsed({ path, from }: Source): readonly YamlDocument[] {
+    const known = this.#documents.get(path);
+    if (known !== undefined) return known;
+    const read = (): string => this.#files.text(path);
+    const text = from === undefined ? read() : withErrorContext(from, "compose file", read);
+    const documents = documentsOf({ file: this.nameOf(path), text }).filter(({ isEmpty }) => !isEmpty);
+    this.#documents.set(path, documents);
+    return documents;
+  }
+}

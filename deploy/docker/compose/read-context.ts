@@ -1,0 +1,46 @@
+// The context for reading Compose files: file access, variables and the dialect. All code under compose/ reaches the
+// disk and the process environment only through it.
+
+import { join, resolve } from "node:path";
+import type { Notes } from "./notes.ts";
+import type { SourceLocation } from "./location.ts";
+
+export type Variables = Readonly<Record<string, string | undefined>>;
+
+/** Both methods throw SwarmError, with NotFound for a missing file. */
+export interface Files {
+  /** Lines are separated by "\n". The path "-" is stdin. */
+  text(path: string): string;
+  bytes(path: string): Uint8Array;
+}
+
+/**
+ * "stack" applies the rules of `docker stack` to files that it accepts. "compose" applies those of current Compose to
+ * the rest.
+ */
+export type Dialect = "stack" | "compose";
+
+export interface ReadContext {
+  readonly dialect: Dialect;
+  readonly files: Files;
+  readonly env: Variables;
+  readonly interpolates: boolean;
+  /** The base directory for relative paths. */
+  readonly directory: string;
+  /** Warnings about input that is certainly not read as intended. */
+  readonly warnings: Notes;
+  /** Warnings about input that may not be read as intended. */
+  readonly hints: Notes;
+  /** Counts produced values, and throws if aliases, ranges or includes expand to too many. */
+  spend(at: SourceLocation | undefined, values: number): void;
+}
+
+/** A string counts as one value per this many characters. */
+export const CHARACTERS_PER_VALUE = 64;
+
+/** Absolute paths are unchanged, and "~" is the user's home directory. */
+export function absolutePath(path: string, { directory, env }: ReadContext): string {
+  const home = env["HOME"];
+  if (path.startsWith("~") && home !== undefined) return join(home, path.slice(1));
+  return path.startsWith("/") ? path : resolve(directory, path);
+}

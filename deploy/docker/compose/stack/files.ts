@@ -1,0 +1,54 @@
+// Reads the secrets and configs of a stack, and the references of services to them. Contents are copied byte for byte
+// and never appear in messages.
+
+import { FileReference } from "../../../../proto/gen/specs.ts";
+import { StackFile } from "../../../../proto/gen/stacks.ts";
+import { own, locationOf, errorAt, sortedBy, withErrorContext } from "../location.ts";
+import type { ReadContext } from "../read-context.ts";
+import type { FileObject, Service } from "../types.ts";
+import { type StackScope, fullName, isSet, createMessage, stackLabels } from "./scope.ts";
+
+type Kind = "secret" | "config";
+
+export function stackFiles(kind: Kind, scope: StackScope): readonly StackFile[] {
+  const declared = Object.entries<FileObject>(scope.model[`${kind}s`] ?? {}).filter(
+    ([key, { external }]) => external !== true && !(kind === "secret" && isBuildOnly(key, scope)),
+  );
+  return sortedBy(declared, ([key]) => key).map(([key, each]) =>
+    createMessage(StackFile, {
+      name: fullName(scope, key, each),
+      labels: stackLabels(scope, each.labels),
+      templateDriver: each.template_driver,
+      data: withErrorContext(locationOf(each, "file"), `${kind} ${key}`, () => contentOf(each, scope.reading)),
+    }),
+  );
+}
+
+/** A secret that only builds use stays on the build host. */
+function isBuildOnly(key: string, { model }: StackScope): boolean {
+  const services = Object.values(model.services ?? {});
+  const usesIt = ({ secrets = [] }: Pick<Service, "secrets"> = {}): boolean =>
+    secrets.some(({ source }) => source === key);
+  return services.some(({ build }) => usesIt(build)) && !services.some(usesIt);
+}
+
+export function contentOf(
+  { file, environment, content, driver }: FileObject,
+  { env, files, directory }: ReadContext,
+): Uint8Array {
+  if (isSet(driver)) throw errorAt(undefined, "drivers are not supported: use a file, or make it external");
+  if (file === directory || [file, environment, content].filter((each) => each !== undefined).length !== 1)
+    throw errorAt(undefined, "exactly one of file, environment, external or (for a config) content is required");
+  if (file !== undefined) return files.bytes(file);
+  const text = environment === undefined ? content : own(env, environment);
+  if (text === undefined) throw errorAt(undefined, `the variable ${environment ?? ""} is not set`);
+  return Buffer.from(text);
+}
+
+export function fileReferences(kind: Kind, service: Service, scope: StackScope): readonly FileReference[] {
+  const references = (service[`${kind}s`] ?? []).map(({ source = "", target, uid = "0", gid = "0", mode = 0o444 }) => {
+    const name = fullName(scope, source, own<FileObject>(scope.model[`${kind}s`], source));
+    return createMessage(FileReference, { name, target: isSet(target) ? target : source, uid, gid, mode });
+  });
+  return sortedBy(references, ({ name }) => name);
+}

@@ -1,0 +1,88 @@
+// Converts a service's `volumes` and `tmpfs` to mounts. The deploy does not create named volumes: the mount carries the
+// driver options and labels, and each node creates the volume when a task first needs it.
+
+import { posix } from "node:path";
+import { parseBytes } from "../../../../proto/base/units.ts";
+import { Mount, Mount_Type } from "../../../../proto/gen/specs.ts";
+import { checkVolumeDriver, volumeMount } from "../../../../proto/model/volume/volume.ts";
+import { type SourceLocation, own, locationOf, errorAt, withErrorContext } from "../location.ts";
+import type { Service, ServiceMount } from "../types.ts";
+import { type StackScope, choice, fullName, warnIgnored, createMessage, stackLabels } from "./scope.ts";
+
+const TYPES = { bind: Mount_Type.BIND, volume: Mount_Type.VOLUME, tmpfs: Mount_Type.TMPFS };
+/** Options that every tmpfs has anyway. */
+const DEFAULT_TMPFS_OPTIONS: readonly string[] = ["", "rw", "noexec", "nosuid", "nodev"];
+
+export function mountsOf(service: Service, scope: StackScope): readonly Mount[] {
+  const mounts = (service.volumes ?? []).map((each) => mountOf(each, scope));
+  const at = locationOf(service, "tmpfs");
+  const inMemory = (service.tmpfs ?? []).map((each) =>
+    withErrorContext(at, `tmpfs ${each}`, () => tmpfsOf(each, at, scope)),
+  );
+  // Docker ignores `tmpfs`, so files written for it often repeat the mount under `volumes`.
+  const targets = new Set(mounts.map(({ target }) => target));
+  return [...mounts, ...inMemory.filter(({ target }) => !targets.has(target))];
+}
+
+function mountOf(mount: ServiceMount, scope: StackScope): Mount {
+  const { source = "", target = "", bind = {}, volume = {}, tmpfs = {} } = mount;
+  const type = choice(mount, "type", TYPES) ?? Mount_Type.VOLUME;
+  const isBind = type === Mount_Type.BIND;
+  for (const path of isBind ? [source, target] : [target])
+    if (!path.startsWith("/"))
+      throw errorAt(locationOf(mount), `invalid mount: "${path}" is not an absolute Linux path`);
+  warnIgnored(scope, bind, { selinux: "SELinux relabeling is not supported" });
+  if (bind.recursive === "writable")
+    warnIgnored(scope, bind, { recursive: "submounts of a read-only bind mount are always read-only" });
+  return createMessage(Mount, {
+    type,
+    source: isBind ? withoutDots(source) : source,
+    target: withoutDots(target),
+    readOnly: mount.read_only,
+    bindPropagation: bind.propagation,
+    bindCreateSrc: bind.create_host_path,
+    bindNonRecursive: bind.recursive === "disabled",
+    volumeNoCopy: volume.nocopy,
+    volumeSubpath: volume.subpath,
+    volumeLabels: volume.labels,
+    tmpfsSizeBytes: tmpfs.size,
+    tmpfsMode: tmpfs.mode,
+    ...(type === Mount_Type.VOLUME && source !== "" ? namedVolume(mount, scope) : {}),
+  });
+}
+
+/** Normalizes paths such as "${PWD}/../data". */
+function withoutDots(path: string): string {
+  return path.includes("/..") ? posix.normalize(path) : path;
+}
+
+function namedVolume({ source: key = "", volume }: ServiceMount, scope: StackScope): Partial<Mount> {
+  const declared = own(scope.model.volumes, key) ?? {};
+  const source = fullName(scope, key, declared);
+  if (declared.external === true) return { source };
+  const { driver: volumeDriver = "", driver_opts: volumeOptions = {} } = declared;
+  withErrorContext(locationOf(declared, "driver"), `volume ${key}`, () => checkVolumeDriver(volumeDriver));
+  withErrorContext(locationOf(declared, "driver_opts"), `volume ${key}`, () => volumeMount(volumeOptions));
+  warnIgnored(scope, declared, { "x-cluster-spec": "volumes are local to each node" });
+  return {
+    source,
+    volumeDriver,
+    volumeOptions,
+    volumeLabels: stackLabels(scope, { ...declared.labels, ...volume?.labels }),
+  };
+}
+
+/** Parses "/run:size=64m,mode=700". */
+function tmpfsOf(written: string, at: SourceLocation | undefined, { notes }: StackScope): Mount {
+  const [target, options = ""] = written.split(":");
+  let mount = createMessage(Mount, { type: Mount_Type.TMPFS, target });
+  for (const option of options.split(",")) {
+    const [key, value = ""] = option.split("=");
+    if (key === "size") mount = { ...mount, tmpfsSizeBytes: parseBytes(value) };
+    else if (key === "mode" && /^[0-7]{1,5}$/.test(value)) mount = { ...mount, tmpfsMode: Number.parseInt(value, 8) };
+    else if (key === "ro") mount = { ...mount, readOnly: true };
+    else if (!DEFAULT_TMPFS_OPTIONS.includes(option))
+      notes.add(at, `tmpfs option ${option} is ignored: supported options are size, mode and ro`);
+  }
+  return mount;
+}

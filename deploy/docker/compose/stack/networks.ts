@@ -1,0 +1,109 @@
+// Converts a stack's networks and each service's attachments. As in Docker, only networks that a service uses are
+// created, a service without networks joins "default", and its key in the file is its alias on each network.
+
+import { NetworkAttachmentConfig, NetworkSpec } from "../../../../proto/gen/specs.ts";
+import {
+  DATAPATH_OPTION,
+  MTU_OPTION,
+  OVERLAY_DRIVER,
+  PARENT_OPTION,
+  PREDEFINED_NETWORKS,
+} from "../../../../proto/model/network/driver.ts";
+import { type Named, mapNamed, own, locationOf, errorAt, sortedBy } from "../location.ts";
+import { networksOf } from "../schema/model.ts";
+import type { Attachment, Network, Service } from "../types.ts";
+import { type StackScope, fullName, warnIgnored, isSet, createMessage, stackLabels } from "./scope.ts";
+
+const OPTIONS: readonly string[] = [MTU_OPTION, DATAPATH_OPTION, PARENT_OPTION];
+const SECURITY_OPTION = /^(encrypted|secure)=|\.enable_icc=(false|0)$|\.host_binding_ipv4=(?!0\.0\.0\.0$)/;
+const NO_SETTING = "service network attachments do not support this setting";
+
+/** The specs of the networks that the stack creates. `used` holds the full names of those that its services use. */
+export function networkSpecs(used: ReadonlySet<string>, scope: StackScope): readonly NetworkSpec[] {
+  const declared: Named<Network> = { default: {}, ...scope.model.networks };
+  const byName = new Map(Object.entries(declared).map(([key, network]) => [fullName(scope, key, network), network]));
+  const made = [...byName].filter(
+    ([name, { external }]) => used.has(name) && external !== true && !PREDEFINED_NETWORKS.includes(name),
+  );
+  return sortedBy(made, ([name]) => name).map(([name, network]) => networkSpec(name, network, scope));
+}
+
+function networkSpec(name: string, network: Network, scope: StackScope): NetworkSpec {
+  const { ipam = {}, driver_opts: written = {} } = network;
+  const options = mapNamed(written, (value, key) => {
+    if (OPTIONS.includes(key)) return value;
+    const at = locationOf(written, key);
+    if (SECURITY_OPTION.test(`${key}=${value}`))
+      throw errorAt(
+        at,
+        `network ${name}: the option ${key} is not supported: remove it to run without that protection`,
+      );
+    scope.notes.add(at, `network option ${key} is ignored: supported options are ${OPTIONS.join(", ")}`);
+    return undefined;
+  });
+  const byManagers = "the managers allocate addresses";
+  if (ipam.driver !== "default") warnIgnored(scope, ipam, { driver: byManagers });
+  warnIgnored(scope, ipam, { options: byManagers });
+  for (const each of ipam.config ?? []) warnIgnored(scope, each, { aux_addresses: "use ip_range to exclude them" });
+  if (network.enable_ipv4 === false)
+    scope.notes.add(locationOf(network, "enable_ipv4"), "enable_ipv4 is ignored: IPv4 cannot be disabled");
+  return createMessage(NetworkSpec, {
+    name,
+    labels: stackLabels(scope, network.labels),
+    driver: isSet(network.driver) ? network.driver : OVERLAY_DRIVER,
+    options,
+    internal: network.internal,
+    attachable: network.attachable,
+    ipv6: network.enable_ipv6 ?? ipam.config?.some(({ subnet = "" }) => subnet.includes(":")),
+    ipam: ipam.config?.filter(isSet).map(({ subnet, ip_range: ipRange, gateway }) => ({ subnet, ipRange, gateway })),
+  });
+}
+
+interface Member {
+  readonly key: string;
+  readonly service: Service;
+  /** Only replicated services have slots that can take fixed addresses. */
+  readonly isReplicated: boolean;
+}
+
+export function attachmentsOf(member: Member, scope: StackScope): readonly NetworkAttachmentConfig[] {
+  const { service } = member;
+  const alone = networkOfMode(service, scope);
+  if (alone !== undefined) return [createMessage(NetworkAttachmentConfig, { target: alone })];
+  const places = networksOf(service).map((key) => {
+    const target = fullName(scope, key, own(scope.model.networks, key));
+    const place = own(service.networks, key) ?? {};
+    const unknown = ["driver_opts", "interface_name", "link_local_ips", "mac_address", "priority", "gw_priority"];
+    warnIgnored(scope, place, Object.fromEntries(unknown.map((each) => [each, NO_SETTING])));
+    const aliases = [...(place.aliases ?? []), ...(PREDEFINED_NETWORKS.includes(target) ? [] : [member.key])];
+    return createMessage(NetworkAttachmentConfig, { target, aliases, addresses: addressesOf(place, member, scope) });
+  });
+  return sortedBy(places, ({ target }) => target);
+}
+
+/**
+ * `docker stack` ignores network_mode, and its files rely on the default network. Modes that isolate the container are
+ * never ignored.
+ */
+function networkOfMode(service: Service, scope: StackScope): string | undefined {
+  const { network_mode: mode = "" } = service;
+  if (mode === "none" || (mode === "host" && scope.reading.dialect === "compose")) return mode;
+  if (/^(service|container):/.test(mode))
+    throw errorAt(
+      locationOf(service, "network_mode"),
+      `network_mode ${mode} is not supported: remove it to give the service its own addresses and external access`,
+    );
+  warnIgnored(scope, service, {
+    network_mode: "use networks, with the external network host for the node's own network",
+  });
+  return undefined;
+}
+
+function addressesOf(place: Attachment, { isReplicated }: Member, scope: StackScope): readonly string[] {
+  const reason = "connect to the service by name";
+  warnIgnored(scope, place, { ipv6_address: reason });
+  const { ipv4_address: address = "" } = place;
+  if (address !== "" && isReplicated && scope.reading.dialect === "compose") return [address];
+  warnIgnored(scope, place, { ipv4_address: reason });
+  return [];
+}

@@ -1,0 +1,66 @@
+// The context and helpers shared by all parts of the stack conversion, including Docker's naming rules for the objects
+// of a stack.
+
+import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
+import type { Project } from "../load.ts";
+import type { Notes } from "../notes.ts";
+import { type Named, type Located, own, locationOf, errorAt } from "../location.ts";
+import type { Resource } from "../types.ts";
+
+export interface StackScope extends Project {
+  readonly stack: string;
+  /** Warnings about ignored settings. */
+  readonly notes: Notes;
+}
+
+type Labels = Readonly<Record<string, string>>;
+
+/** The name with the stack prefix ("shop_db"), unless the resource sets its own name. */
+export function fullName({ stack }: StackScope, key: string, { name = "" }: Resource = {}): string {
+  return name === "" ? `${stack}_${key}` : name;
+}
+
+export function stackLabels({ stack }: StackScope, labels: Labels | undefined): Labels {
+  return { ...labels, [STACK_LABEL]: stack };
+}
+
+/**
+ * Looks up the value of `key` in `meanings`. Returns undefined if it is unset, and throws InvalidArgument if it is
+ * unknown.
+ */
+export function choice<K extends string, T>(
+  mapping: Located & { readonly [key in K]?: string | undefined },
+  key: K,
+  meanings: Readonly<Record<string, T>>,
+): T | undefined {
+  const written: string = mapping[key] ?? "";
+  const meaning = own(meanings, written.toLowerCase());
+  if (meaning === undefined && written !== "")
+    throw errorAt(
+      locationOf(mapping, key),
+      `invalid ${key} "${written}": valid values are ${Object.keys(meanings).join(", ")}`,
+    );
+  return meaning;
+}
+
+/** Whether a value is set and not empty, zero or false. */
+export function isSet(value: unknown): boolean {
+  return typeof value === "object" && value !== null ? Object.keys(value).length > 0 : Boolean(value);
+}
+
+/** Adds a warning for each of these keys that is set, with the reason why it has no effect. */
+export function warnIgnored({ notes }: StackScope, mapping: Named<unknown> | undefined, reasons: Labels): void {
+  for (const [key, reason] of Object.entries(reasons))
+    if (mapping !== undefined && isSet(mapping[key]))
+      notes.add(locationOf(mapping, key), `${key} is ignored: ${reason}`);
+}
+
+type Loose<T> = T extends object ? { readonly [K in keyof T]?: Loose<T[K]> | undefined } : T;
+
+/** Calls `create` of a generated type, which accepts undefined for unset fields although its signature does not. */
+export function createMessage<T>(
+  type: { decode(bytes: Uint8Array): T; create(values: never): unknown },
+  values: NoInfer<Loose<T>>,
+): T {
+  return type.create(values as never) as T;
+}

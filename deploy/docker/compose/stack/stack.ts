@@ -1,0 +1,81 @@
+// Converts a project to a stack spec, with the names, labels and defaults of `docker stack deploy`. It does not contact
+// the cluster: images are not pinned, and the managers check that external resources exist.
+
+import { SERVICE, TASK } from "../../../../proto/fields/service.ts";
+import { type ServiceSpec, VolumePolicy } from "../../../../proto/gen/specs.ts";
+import { StackSpec } from "../../../../proto/gen/stacks.ts";
+import { normalizeServiceSpec } from "../../../../proto/model/objects.ts";
+import type { Project } from "../load.ts";
+import { Notes } from "../notes.ts";
+import { sortedBy } from "../location.ts";
+import { checkReferences } from "../project/references.ts";
+import type { Service } from "../types.ts";
+import { type ServiceBuild, asBuilt, buildsOf } from "./builds.ts";
+import { containerOf } from "./container.ts";
+import { endpointOf } from "./endpoint.ts";
+import { messageOf } from "./field-values.ts";
+import { stackFiles } from "./files.ts";
+import { networkSpecs, attachmentsOf } from "./networks.ts";
+import { awaitedServices, dependencies } from "./order.ts";
+import { modeOf, placementOf, resourcesOf, restartOf, updatesOf } from "./policies.ts";
+import { type StackScope, fullName, warnIgnored, createMessage, stackLabels } from "./scope.ts";
+import { warnUnsupported } from "./unsupported.ts";
+import { withExtension } from "./x-tsswarm.ts";
+
+const IMAGE_LABEL = "com.docker.stack.image";
+
+/** `notes` lists the ignored settings. Throws SwarmError, naming the file and the line. */
+export function stackOf(
+  project: Project,
+  name: string,
+  { build = false }: { readonly build?: boolean } = {},
+): { readonly spec: StackSpec; readonly builds: readonly ServiceBuild[]; readonly notes: readonly string[] } {
+  const { model } = project;
+  const scope = { ...project, stack: name, notes: new Notes() };
+  checkReferences(model);
+  const awaited = awaitedServices(model);
+  const waits = dependencies(scope);
+  const services = sortedBy(Object.entries(model.services ?? {}), ([key]) => key).map(([key, service]) => ({
+    spec: serviceSpec(
+      { key, service: build ? asBuilt(key, service, scope) : service, isAwaited: awaited.has(key) },
+      scope,
+    ),
+    dependsOn: waits.get(key),
+    preDeploy: service["x-pre-deploy"],
+  }));
+  const used = new Set(services.flatMap(({ spec }) => spec.task?.networks ?? []).map(({ target }) => target));
+  const networks = networkSpecs(used, scope);
+  const files = { secrets: stackFiles("secret", scope), configs: stackFiles("config", scope) };
+  const builds = build ? buildsOf(scope) : [];
+  return { spec: createMessage(StackSpec, { name, services, networks, ...files }), builds, notes: scope.notes.lines() };
+}
+
+function serviceSpec(
+  { key, service, isAwaited }: { readonly key: string; readonly service: Service; readonly isAwaited: boolean },
+  scope: StackScope,
+): ServiceSpec {
+  const { deploy = {} } = service;
+  const container = containerOf(key, service, scope);
+  warnUnsupported(service, scope);
+  const mode = modeOf(service, isAwaited);
+  const isJob = mode.$case.endsWith("Job");
+  const runsAgain = "jobs are run again instead of updated";
+  if (isJob) warnIgnored(scope, deploy, { update_config: runsAgain, rollback_config: runsAgain });
+  const spec = messageOf(SERVICE, service, {
+    name: fullName(scope, key),
+    labels: { ...stackLabels(scope, deploy.labels), [IMAGE_LABEL]: service.image ?? "" },
+    mode,
+    task: messageOf(TASK, service, {
+      container,
+      ...resourcesOf(service),
+      restart: restartOf(service, isAwaited),
+      placement: placementOf(service, mode.$case.startsWith("global")),
+      networks: attachmentsOf({ key, service, isReplicated: mode.$case === "replicated" }, scope),
+    }),
+    // Always set, because an absent value would keep the service's current policy.
+    onVolumeUnavailable: VolumePolicy.DEFAULT,
+    endpoint: endpointOf(service, scope),
+    ...updatesOf(isJob ? {} : service),
+  });
+  return withExtension(normalizeServiceSpec(spec), service, scope);
+}

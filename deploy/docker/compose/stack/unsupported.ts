@@ -1,0 +1,93 @@
+// The service keys that tsswarm does not support. Most cause a warning. Those that would confine the container or
+// preserve its data are rejected.
+
+import { locationOf, errorAt } from "../location.ts";
+import type { Service } from "../types.ts";
+import { type StackScope, warnIgnored, isSet } from "./scope.ts";
+
+const NOT_FOR_SERVICES = "services do not support this setting";
+const CPU = "use deploy.resources.limits.cpus";
+const DEVICES = "services cannot use host devices";
+const NAMESPACE = "each task has its own namespace";
+const LINKS = "services on the same network resolve each other by name and alias";
+const HOOK = "hooks are not supported; use a job with x-pre-deploy to run a command before the services start";
+const PULL = "images are pulled when they are missing or their digest has changed (--resolve-image)";
+
+const IGNORED: Readonly<Record<string, string>> = {
+  annotations: "use labels",
+  blkio_config: NOT_FOR_SERVICES,
+  build: "use --build to build the image",
+  cgroup: NAMESPACE,
+  cgroup_parent: NOT_FOR_SERVICES,
+  cgroupns_mode: NAMESPACE,
+  container_name: "containers are named after their tasks; use a network alias for another host name",
+  cpu_count: CPU,
+  cpu_percent: CPU,
+  cpu_period: CPU,
+  cpu_quota: CPU,
+  cpu_rt_period: CPU,
+  cpu_rt_runtime: CPU,
+  cpu_shares: CPU,
+  cpuset: CPU,
+  credential_spec: "it is only for Windows",
+  develop: "files are not watched",
+  device_cgroup_rules: DEVICES,
+  devices: DEVICES,
+  domainname: "set the sysctl kernel.domainname",
+  expose: "services on the same network can reach each other on every port",
+  external_links: LINKS,
+  gpus: DEVICES,
+  ipc: NAMESPACE,
+  isolation: "it is only for Windows",
+  links: LINKS,
+  mac_address: NOT_FOR_SERVICES,
+  models: NOT_FOR_SERVICES,
+  oom_kill_disable: "use oom_score_adj",
+  pid: NAMESPACE,
+  post_start: HOOK,
+  pre_start: HOOK,
+  pre_stop: HOOK,
+  privileged: "services are never privileged; use cap_add",
+  provider: NOT_FOR_SERVICES,
+  pull_policy: PULL,
+  pull_refresh_after: PULL,
+  shm_size: "mount a tmpfs of that size at /dev/shm",
+  stdin_open: "tasks have no standard input",
+  storage_opt: NOT_FOR_SERVICES,
+  use_api_socket: "bind mount /var/run/docker.sock instead",
+  userns_mode: "user namespaces are not supported",
+  uts: NAMESPACE,
+};
+
+/** Runtimes that isolate no more than tsswarm's own. */
+const PLAIN_RUNTIME = /^(|runc|crun|nvidia|io\.containerd\.runc\.v\d)$/;
+const NO_NEW_PRIVILEGES = /^no-new-privileges(?:[:=](true|false|1|0))?$/;
+const LOOSENING = /^((seccomp|apparmor|systempaths)[:=] ?unconfined|label[:=]disable|seccomp[:=]builtin)$/;
+
+/** Throws InvalidArgument for settings that are unsafe to ignore. */
+export function warnUnsupported(service: Service, scope: StackScope): void {
+  const { runtime = "", security_opt: options = [] } = service;
+  if (isSet(service.volumes_from))
+    throw errorAt(
+      locationOf(service, "volumes_from"),
+      "volumes_from is not supported: list the volumes in both services",
+    );
+  if (!PLAIN_RUNTIME.test(runtime))
+    throw errorAt(
+      locationOf(service, "runtime"),
+      `runtime ${runtime} is not supported: remove it to run without that sandbox`,
+    );
+  const at = locationOf(service, "security_opt");
+  for (const option of options.filter((each) => !NO_NEW_PRIVILEGES.test(each))) {
+    if (!LOOSENING.test(option))
+      throw errorAt(at, `security_opt ${option} is not supported: remove it to run with the default confinement`);
+    scope.notes.add(at, `security_opt ${option} is ignored: services run with the default confinement`);
+  }
+  warnIgnored(scope, service, { ...IGNORED, runtime: "tsswarm uses its own runtime" });
+  warnIgnored(scope, service.deploy?.resources?.reservations, { devices: DEVICES });
+}
+
+export function hasNoNewPrivileges({ security_opt: options = [] }: Service): boolean {
+  const last = options.findLast((option) => NO_NEW_PRIVILEGES.test(option));
+  return last !== undefined && !/(false|0)$/.test(last);
+}

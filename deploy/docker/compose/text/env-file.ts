@@ -1,0 +1,74 @@
+// Parses env files in two syntaxes: Docker's, where everything after the = is the value, and that of .env files, with
+// quotes, comments and variables. Messages name the line but never a value.
+
+import { parseEnvFile } from "../../../../proto/parse/env-file.ts";
+import { type SourceLocation, own, errorAt, withErrorContext } from "../location.ts";
+import { CHARACTERS_PER_VALUE, type ReadContext } from "../read-context.ts";
+import { interpolate } from "./interpolate.ts";
+
+interface EnvFile {
+  readonly file: string;
+  readonly text: string;
+}
+
+type Entries = ReadonlyMap<string, string>;
+type EnvContext = Pick<ReadContext, "env" | "hints" | "spend">;
+
+const NAME = /(?:export[ \t]+)?([\p{L}\p{N}_.[\]-]+)[ \t]*(?:([=:])[ \t]*|(?=\n|$))/uy;
+const VALUE = /"([^"\\]*(?:\\.[^"\\]*)*)"|'([^'\\]*(?:\\.[^'\\]*)*)'|(?!["'])([^\n]*)/sy;
+const BLANK = /\s+|#[^\n]*/y;
+const ESCAPES: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t", '"': '"', "\\": "\\", $: "$$" };
+
+/** A name without a value is looked up in `env`, and omitted if it is not set there. */
+export function rawEntries({ file, text }: EnvFile, { env }: EnvContext): Entries {
+  const entries = new Map<string, string>();
+  for (const [name, written] of parseEnvFile(text.split("\n"), (line) => invalidLine({ file, line }))) {
+    const value = written ?? own(env, name);
+    if (value !== undefined) entries.set(name, value);
+  }
+  return entries;
+}
+
+/** Variables in values are looked up in `env` first, then in the preceding lines. */
+export function dotEnvEntries({ file, text }: EnvFile, around: EnvContext): Entries {
+  const entries = new Map<string, string>();
+  let offset = 0;
+  let line = 1;
+  const take = (pattern: RegExp): readonly (string | undefined)[] => {
+    pattern.lastIndex = offset;
+    const match = pattern.exec(text);
+    if (match === null) return [];
+    offset = pattern.lastIndex;
+    line += match[0].split("\n").length - 1;
+    return match;
+  };
+  while (offset < text.length) {
+    if (take(BLANK).length > 0) continue;
+    const at = { file, line };
+    const [, name, sign] = take(NAME);
+    if (name === undefined) throw invalidLine(at);
+    const expand = (value: string): string =>
+      interpolate(value, {
+        dialect: "compose",
+        lookUp: (other) => own(around.env, other) ?? entries.get(other),
+        missing: () => around.hints.add(at, "a $ starts a variable that is not set: use single quotes for a literal $"),
+      });
+    const value =
+      sign === undefined ? own(around.env, name) : withErrorContext(at, name, () => valueOf(take(VALUE), expand));
+    if (value === undefined) continue;
+    around.spend(at, value.length / CHARACTERS_PER_VALUE);
+    entries.set(name, value);
+  }
+  return entries;
+}
+
+function valueOf([, double, single, bare]: readonly (string | undefined)[], expand: (text: string) => string): string {
+  if (single !== undefined) return single.replaceAll("\\'", "'");
+  if (double !== undefined) return expand(double.replace(/\\(.)/gs, (all, letter: string) => ESCAPES[letter] ?? all));
+  if (bare === undefined) throw errorAt(undefined, "unterminated quote");
+  return expand((bare.split(" #", 1)[0] ?? "").trimEnd());
+}
+
+function invalidLine(at: SourceLocation): Error {
+  return errorAt(at, "invalid env file: each line must be NAME=VALUE, with no whitespace in the name");
+}

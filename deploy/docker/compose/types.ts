@@ -1,0 +1,150 @@
+// The model: a Compose file in its long forms, after interpolation. Merging, printing and the stack conversion work on
+// it. Keys are spelled as in the file. Durations are strings in Go's format, and sizes are byte counts as strings. Keys
+// that are only printed, or only read through the field table, need not be listed.
+
+import type { Named, Located } from "./location.ts";
+
+/** A mapping defined by the format, in which every key is optional. */
+export type Mapping<T> = { readonly [K in keyof T]?: T[K] | undefined } & Located;
+
+type Texts = readonly string[];
+
+export type Model = Mapping<{
+  version: string;
+  include: readonly Include[];
+  services: Named<Service>;
+  networks: Named<Network>;
+  volumes: Named<Volume>;
+  secrets: Named<FileObject>;
+  configs: Named<FileObject>;
+}>;
+
+export type Include = Mapping<{ path: Texts; env_file: Texts; project_directory: string }>;
+
+export type Service = Mapping<
+  Record<"image" | "restart" | "stop_grace_period", string> &
+    Record<
+      "network_mode" | "platform" | "runtime" | "cpus" | "mem_limit" | "mem_reservation" | "memswap_limit",
+      string
+    > &
+    Record<"cap_add" | "cap_drop" | "extra_hosts", Texts> &
+    Record<"profiles" | "security_opt" | "tmpfs" | "volumes_from", Texts> &
+    Record<"pids_limit" | "scale", number> & {
+      "x-pre-deploy": boolean;
+      "x-tsswarm": Extension;
+      build: Build;
+      provider: unknown;
+      command: Texts | null;
+      entrypoint: Texts | null;
+      /** A list in the stack dialect, a mapping in the Compose dialect. */
+      depends_on: Texts | Named<Dependency>;
+      deploy: Deploy;
+      /** Null is a name without a value. */
+      environment: Named<string | null>;
+      env_file: readonly EnvFile[];
+      label_file: readonly EnvFile[];
+      extends: Mapping<{ service: string; file: string }>;
+      healthcheck: Health;
+      labels: Named<string>;
+      logging: Mapping<{ driver: string; options: Named<string> }>;
+      networks: Named<Attachment | null>;
+      ports: readonly Port[];
+      secrets: readonly FileUse[];
+      configs: readonly FileUse[];
+      ulimits: Named<Ulimit>;
+      volumes: readonly ServiceMount[];
+    }
+>;
+
+/** The values of x-tsswarm, as written. */
+export type Extension = Named<
+  ExtensionScalar | readonly ExtensionScalar[] | Named<readonly ExtensionScalar[]> | undefined
+>;
+export type ExtensionScalar = string | number;
+
+export type Attachment = Mapping<{ aliases: Texts; ipv4_address: string }>;
+export type Dependency = Mapping<{
+  condition: "service_started" | "service_healthy" | "service_completed_successfully";
+  required: boolean;
+}>;
+export type EnvFile = Mapping<{ path: string; required: boolean; format: "raw" }> & { readonly absolute: string };
+export type FileUse = Mapping<{ source: string; target: string; uid: string; gid: string; mode: number }>;
+export type Build = Mapping<
+  Record<"context" | "dockerfile" | "dockerfile_inline" | "network" | "target" | "shm_size", string> &
+    Record<"cache_from" | "cache_to" | "entitlements" | "extra_hosts" | "platforms" | "ssh" | "tags", Texts> &
+    Record<"no_cache" | "pull" | "privileged", boolean> &
+    Record<"labels" | "additional_contexts", Named<string>> & {
+      args: Named<string | null>;
+      secrets: readonly FileUse[];
+      ulimits: Named<Ulimit>;
+    }
+>;
+
+export type Ulimit = number | Mapping<{ soft: number; hard: number }>;
+
+type Health = Mapping<
+  Record<"timeout" | "interval" | "start_period" | "start_interval", string> & {
+    test: Texts;
+    retries: number;
+    disable: boolean;
+  }
+>;
+
+export type Port = Mapping<{
+  name: string;
+  mode: string;
+  host_ip: string;
+  target: number;
+  /** A string is a range, meaning any one port in it. */
+  published: number | string;
+  protocol: string;
+}>;
+
+export type ServiceMount = Mapping<{
+  type: string;
+  source: string;
+  target: string;
+  read_only: boolean;
+  bind: Mapping<{ propagation: string; create_host_path: boolean; recursive: string }>;
+  volume: Mapping<{ nocopy: boolean; subpath: string; labels: Named<string> }>;
+  tmpfs: Mapping<{ size: number; mode: number }>;
+}>;
+
+export type Deploy = Mapping<{
+  mode: string;
+  replicas: number;
+  labels: Named<string>;
+  resources: Mapping<{ limits: Amounts; reservations: Amounts }>;
+  restart_policy: Mapping<{ condition: string; delay: string; max_attempts: number; window: string }>;
+  placement: Mapping<{
+    constraints: Texts;
+    preferences: readonly Mapping<{ spread: string }>[];
+    max_replicas_per_node: number;
+  }>;
+}>;
+
+type Amounts = Mapping<{
+  cpus: string;
+  memory: string;
+  pids: number;
+  generic_resources: readonly Mapping<{ discrete_resource_spec: Mapping<{ kind: string; value: number }> }>[];
+}>;
+
+/** The keys that networks, volumes, secrets and configs share. */
+export type Resource = Mapping<{
+  name: string;
+  external: boolean;
+  labels: Named<string>;
+  driver: string;
+  driver_opts: Named<string>;
+}>;
+
+export type Volume = Resource;
+export type FileObject = Resource & Mapping<Record<"file" | "environment" | "content" | "template_driver", string>>;
+export type Network = Resource &
+  Mapping<Record<"internal" | "attachable" | "enable_ipv4" | "enable_ipv6", boolean> & { ipam: Ipam }>;
+
+type Ipam = Mapping<{
+  driver: string;
+  config: readonly Mapping<{ subnet: string; gateway: string; ip_range: string }>[];
+}>;

@@ -1,0 +1,90 @@
+// Finds, reads and atomically writes Docker's config.json. It tolerates hand-edited files and preserves unknown keys.
+
+import { randomBytes } from "node:crypto";
+import { mkdir, readFile, readlink, realpath, rm, stat } from "node:fs/promises";
+import { homedir } from "node:os";
+import { basename, dirname, join, resolve } from "node:path";
+import { writeAtomic } from "../../../proto/base/durable.ts";
+import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+
+export type Json = Readonly<Record<string, unknown>>;
+export type Environment = Readonly<Record<string, string | undefined>>;
+
+/** No real configuration is larger. */
+const BYTES_MAX = 4 * 1024 * 1024;
+const LINKS_MAX = 40;
+
+export function configPath(env: Environment): string {
+  const folder = env["DOCKER_CONFIG"] ?? "";
+  return join(folder === "" ? join(env["HOME"] || homedir(), ".docker") : folder, "config.json");
+}
+
+/**
+ * Returns an empty object if the file does not exist. Throws FailedPrecondition, naming the file, if it is unreadable
+ * or invalid.
+ */
+export async function readConfig(path: string): Promise<Json> {
+  try {
+    const bytes = await readFile(path);
+    if (bytes.length > BYTES_MAX) throw new Error(`the file is larger than ${BYTES_MAX} bytes`);
+    const text = bytes.toString("utf8").replace(/^\uFEFF/, "");
+    return text.trim() === "" ? {} : asObject(parseConfig(text), "the content");
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return {};
+    throw new SwarmError("FailedPrecondition", `cannot read ${path}: ${errorText(error)}`, { cause: error });
+  }
+}
+
+/** Atomically replaces the file, or the target of a symlink. The new file is accessible only to its owner. */
+export async function writeConfig(path: string, config: Json): Promise<void> {
+  try {
+    const target = await linkTarget(path);
+    await mkdir(dirname(target), { recursive: true, mode: 0o700 });
+    const draft = join(dirname(target), `.${basename(target)}.${randomBytes(6).toString("hex")}`);
+    // Under sudo, the file must still belong to the user.
+    const owner = process.getuid?.() === 0 ? await stat(target).catch(() => undefined) : undefined;
+    try {
+      const options = { sync: "data", temporary: draft, exclusive: true, owner } as const;
+      await writeAtomic(target, JSON.stringify(config, null, "\t"), options);
+    } finally {
+      await rm(draft, { force: true });
+    }
+  } catch (error) {
+    throw new SwarmError("FailedPrecondition", `cannot write ${path}: ${errorText(error)}`, { cause: error });
+  }
+}
+
+/**
+ * Throws FailedPrecondition with the position of a syntax error. The parser's own message is dropped, because it may
+ * quote a password.
+ */
+export function parseConfig(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch (error) {
+    const place = / \(line \d+ column \d+\)$/.exec(errorText(error))?.[0] ?? "";
+    throw new SwarmError("FailedPrecondition", `invalid JSON${place}`);
+  }
+}
+
+/** Throws FailedPrecondition if `value` is not an object. */
+export function asObject(value: unknown, what: string): Json {
+  if (typeof value === "object" && value !== null && !Array.isArray(value)) return value as Json;
+  throw new SwarmError("FailedPrecondition", `${what} is not a JSON object`);
+}
+
+/** Resolves symlinks, even if the final target does not exist yet. */
+async function linkTarget(path: string): Promise<string> {
+  let target = resolve(path);
+  for (let links = 0; links < LINKS_MAX; links += 1) {
+    try {
+      return await realpath(target);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
+    }
+    const next = await readlink(target).catch(() => undefined);
+    if (next === undefined) return target;
+    target = resolve(dirname(target), next);
+  }
+  throw new Error("too many symbolic links");
+}

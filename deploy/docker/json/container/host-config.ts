@@ -1,0 +1,117 @@
+// A container's HostConfig, as `inspect` shows it.
+
+import type { PublishedPort } from "../../../../proto/gen/containers.ts";
+import { PortConfig } from "../../../../proto/gen/specs.ts";
+import { protocolName } from "../../../../proto/model/network/port.ts";
+import { type Json, compact } from "../value.ts";
+import type { RequestedConfig } from "./requested.ts";
+import type { CreateRequest } from "./read-create.ts";
+import { type UpdatableConfig, RESTART_POLICIES } from "./read-limits.ts";
+import { IGNORED_LISTS, IGNORED_NUMBERS, RUNTIME } from "./unsupported.ts";
+
+export type JsonObject = Readonly<Record<string, Json>>;
+
+type Binding = Readonly<Record<"HostIp" | "HostPort", string>>;
+
+const SHM_BYTES = 64 * 1024 * 1024;
+
+/** Go encodes a nil slice as null. */
+export function listOrNull<T extends Json>(list: readonly T[]): readonly T[] | null {
+  return list.length === 0 ? null : list;
+}
+
+/** For example "80/tcp". */
+export function portKey({ port = PortConfig.create() }: PublishedPort): string {
+  return `${port.targetPort}/${protocolName(port.protocol)}`;
+}
+
+export function bindingsJson(ports: readonly PublishedPort[]): Readonly<Record<string, readonly Binding[]>> {
+  const binding = ({ hostIp, port, lastPort }: PublishedPort): Binding => ({
+    HostIp: hostIp,
+    HostPort: [port?.publishedPort, lastPort].filter(Boolean).join("-"),
+  });
+  return Object.fromEntries([...Map.groupBy(ports, portKey)].map(([key, same]) => [key, same.map(binding)]));
+}
+
+export function hostConfigJson(
+  config: CreateRequest["config"],
+  asked: RequestedConfig,
+): JsonObject & { readonly AutoRemove: boolean } {
+  const { container, options } = config;
+  return {
+    Binds: listOrNull(asked.binds),
+    ContainerIDFile: asked.idFile,
+    LogConfig: { Type: container.logDriver || "json-file", Config: asked.logOptions },
+    PortBindings: bindingsJson(config.ports.slice(0, asked.bindings)),
+    AutoRemove: config.autoRemove,
+    VolumeDriver: asked.volumeDriver,
+    VolumesFrom: listOrNull(asked.volumesFrom),
+    ConsoleSize: [asked.size?.rows ?? 0, asked.size?.columns ?? 0],
+    Dns: container.dnsServers,
+    DnsOptions: container.dnsOptions,
+    DnsSearch: container.dnsSearch,
+    ExtraHosts: asked.extraHosts,
+    Links: listOrNull(asked.links),
+    PublishAllPorts: asked.publishAll,
+    SecurityOpt: listOrNull(asked.securityOptions),
+    ...isolationJson(config),
+    ...limitsJson(config),
+    ...compact({
+      Annotations: options.annotations,
+      Tmpfs: asked.tmpfs,
+      Sysctls: container.sysctls,
+      Mounts: asked.mounts,
+      Init: container.init,
+    }),
+  };
+}
+
+function isolationJson({ container, options }: CreateRequest["config"]): JsonObject {
+  return {
+    CapAdd: listOrNull(container.capabilityAdd),
+    CapDrop: listOrNull(container.capabilityDrop),
+    GroupAdd: listOrNull(container.groups),
+    Privileged: options.privileged,
+    ReadonlyRootfs: container.readOnly,
+    CgroupnsMode: options.cgroupNamespace || "private",
+    IpcMode: options.ipc || "private",
+    PidMode: options.pid,
+    UTSMode: options.uts,
+    UsernsMode: "",
+    Cgroup: "",
+    CgroupParent: options.cgroupParent,
+    OomScoreAdj: container.oomScoreAdj ?? 0,
+    ShmSize: options.shmBytes || SHM_BYTES,
+    Runtime: RUNTIME,
+    Isolation: "",
+    Devices: options.devices.map(({ source, target, access }) => ({
+      PathOnHost: source,
+      PathInContainer: target,
+      CgroupPermissions: access,
+    })),
+    DeviceCgroupRules: listOrNull(options.deviceRules),
+    DeviceRequests: null,
+    Ulimits: container.ulimits.map(({ name, hard, soft }) => ({ Name: name, Hard: hard, Soft: soft })),
+  };
+}
+
+function limitsJson({ limits, options, restart }: UpdatableConfig): JsonObject {
+  const policy = Object.keys(RESTART_POLICIES).find((name) => RESTART_POLICIES[name] === restart.condition);
+  return {
+    RestartPolicy: { Name: policy ?? "no", MaximumRetryCount: restart.maxRetries },
+    NanoCpus: limits.nanoCpus,
+    CpuShares: options.cpuShares,
+    CpuPeriod: options.cpuPeriodUs,
+    CpuQuota: options.cpuQuotaUs,
+    CpusetCpus: options.cpus,
+    CpusetMems: options.memoryNodes,
+    Memory: limits.memoryBytes,
+    MemoryReservation: options.memoryReservationBytes,
+    MemorySwap: limits.memorySwapBytes ?? 2 * limits.memoryBytes,
+    MemorySwappiness: limits.memorySwappiness ?? null,
+    OomKillDisable: options.oomKillDisable,
+    PidsLimit: limits.pids || null,
+    ...Object.fromEntries(IGNORED_NUMBERS.map((key) => [key, 0])),
+    ...Object.fromEntries(IGNORED_LISTS.map((key) => [key, []])),
+  };
+}

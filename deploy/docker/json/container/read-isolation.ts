@@ -1,0 +1,57 @@
+// Reads a container's isolation settings: namespaces, devices and security options.
+
+import type { DeviceMapping, MachineOptions } from "../../../../proto/gen/containers.ts";
+import type { Fields } from "../fields.ts";
+
+export function readIsolation(host: Fields): Partial<MachineOptions> {
+  const mode = (key: string, words: readonly string[]): string => {
+    const text = host.string(key);
+    if (text === "" || words.includes(text.replace(/^container:.+/, "container:NAME"))) return text;
+    throw host.invalid(key, `"${text}" is not one of ${words.join(", ")}`);
+  };
+  const deviceRules = host.strings("DeviceCgroupRules");
+  const bad = deviceRules.find((rule) => !/^[abc] (\d+|\*):(\d+|\*) [rwm]{1,3}$/.test(rule));
+  if (bad !== undefined) throw host.invalid("DeviceCgroupRules", `"${bad}" is not a rule such as "c 189:* rwm"`);
+  return {
+    privileged: host.boolean("Privileged"),
+    devices: host.objects("Devices").map(readDevice),
+    deviceRules,
+    pid: mode("PidMode", ["host", "container:NAME"]),
+    ipc: mode("IpcMode", ["private", "shareable", "host", "none", "container:NAME"]),
+    uts: mode("UTSMode", ["host"]),
+    cgroupNamespace: mode("CgroupnsMode", ["private", "host"]),
+    cgroupParent: host.string("CgroupParent"),
+    shmBytes: host.integer("ShmSize", { min: 0 }),
+    unmasked: ["MaskedPaths", "ReadonlyPaths"].every((key) => host.has(key) && host.strings(key).length === 0),
+    annotations: host.stringMap("Annotations"),
+  };
+}
+
+function readDevice(given: Fields): DeviceMapping {
+  const source = given.string("PathOnHost");
+  const target = given.string("PathInContainer") || source;
+  const access = given.string("CgroupPermissions");
+  if (!source.startsWith("/")) throw given.invalid("PathOnHost", "it must be an absolute path");
+  if (!target.startsWith("/")) throw given.invalid("PathInContainer", "it must be an absolute path");
+  if (!/^[rwm]{0,3}$/.test(access)) throw given.invalid("CgroupPermissions", "it must be a combination of r, w and m");
+  return { source, target, access };
+}
+
+/** Enabling an unsupported security module is rejected. Disabling one is accepted. */
+export function readSecurity(host: Fields): { readonly seccomp: string; readonly noNewPrivileges: boolean } {
+  const security = { seccomp: "", noNewPrivileges: false };
+  for (const text of host.strings("SecurityOpt")) {
+    const [, name = "", value = ""] = /^([^=:]*)[=:]?(.*)$/s.exec(text) ?? [];
+    if (name === "seccomp") security.seccomp = value === "builtin" ? "" : value;
+    else if (name === "no-new-privileges" && /^(|true|false|1|0)$/i.test(value))
+      security.noNewPrivileges = !/^(false|0)$/i.test(value);
+    else if (
+      !["apparmor=unconfined", "label=disable", "disable=", "writable-cgroups=false"].includes(`${name}=${value}`)
+    )
+      throw host.invalid(
+        "SecurityOpt",
+        `"${text.slice(0, 80)}" is not supported: tsswarm supports seccomp and no-new-privileges, but not AppArmor or SELinux`,
+      );
+  }
+  return security;
+}

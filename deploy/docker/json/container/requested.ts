@@ -1,0 +1,71 @@
+// The parts of a create request that the container's configuration lacks or stores in another form. They are saved in
+// the configuration's description, so that the output of `inspect` can recreate the container.
+
+import type { ContainerConfig } from "../../../../proto/gen/containers.ts";
+import { Fields } from "../fields.ts";
+import type { Json } from "../value.ts";
+import { mountJson } from "../spec.ts";
+import { readMount } from "./read-mounts.ts";
+import { readConsoleSize } from "./read-process.ts";
+
+export interface RequestedConfig {
+  readonly attach: { readonly AttachStdin: boolean; readonly AttachStdout: boolean; readonly AttachStderr: boolean };
+  readonly exposed: readonly string[];
+  readonly volumes: readonly string[];
+  readonly size: ReturnType<typeof readConsoleSize>;
+  /** The name as the client gave it. Empty for a task container. */
+  readonly networkMode: string;
+  readonly binds: readonly string[];
+  readonly mounts: readonly Json[];
+  readonly tmpfs: Readonly<Record<string, string>>;
+  readonly volumesFrom: readonly string[];
+  readonly volumeDriver: string;
+  readonly publishAll: boolean;
+  /** The number of ports in the configuration that were requested explicitly. The rest come from `publishAll`. */
+  readonly bindings: number;
+  readonly extraHosts: readonly string[];
+  readonly links: readonly string[];
+  readonly securityOptions: readonly string[];
+  readonly logOptions: Readonly<Record<string, string>>;
+  readonly idFile: string;
+}
+
+export function readRequestedConfig(
+  body: Fields,
+  network: Pick<RequestedConfig, "networkMode" | "bindings">,
+): RequestedConfig {
+  const host = body.object("HostConfig");
+  return {
+    ...network,
+    attach: {
+      AttachStdin: body.boolean("AttachStdin"),
+      AttachStdout: body.boolean("AttachStdout"),
+      AttachStderr: body.boolean("AttachStderr"),
+    },
+    exposed: Object.keys(body.object("ExposedPorts").json),
+    volumes: Object.keys(body.object("Volumes").json),
+    size: readConsoleSize(host),
+    binds: host.strings("Binds"),
+    mounts: host.objects("Mounts").map((given) => mountJson(readMount(given))),
+    tmpfs: host.stringMap("Tmpfs"),
+    volumesFrom: host.strings("VolumesFrom"),
+    volumeDriver: host.string("VolumeDriver"),
+    publishAll: host.boolean("PublishAllPorts"),
+    extraHosts: host.strings("ExtraHosts"),
+    links: host.strings("Links"),
+    securityOptions: host.strings("SecurityOpt"),
+    logOptions: host.object("LogConfig").stringMap("Config"),
+    idFile: host.string("ContainerIDFile"),
+  };
+}
+
+const EMPTY = readRequestedConfig(Fields.of({}), { networkMode: "", bindings: Infinity });
+
+/** For a container that no client created, derives an equivalent request from its configuration. */
+export function requestedConfigOf({ description, container }: ContainerConfig): RequestedConfig {
+  if (description !== "") return { ...EMPTY, ...(JSON.parse(description) as Partial<RequestedConfig>) };
+  const { mounts = [], hosts = [], logOptions = {}, noNewPrivileges = false } = container ?? {};
+  const extraHosts = hosts.map((line) => line.replace(/^(\S+)\s+(.*)$/, "$2:$1"));
+  const securityOptions = noNewPrivileges ? ["no-new-privileges"] : [];
+  return { ...EMPTY, mounts: mounts.map(mountJson), extraHosts, logOptions, securityOptions };
+}

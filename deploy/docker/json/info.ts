@@ -1,0 +1,35 @@
+// The fields of Docker's `info` that come straight from the Info RPC. GET /info adds the rest, and the CLI uses these alone with a daemon
+// that has no HTTP API. Pure.
+
+import { type InfoResponse, InfoResponse_LocalNodeState } from "../../../proto/gen/local.ts";
+import type { JsonObject } from "./container/host-config.ts";
+
+export const LOCAL_NODE_STATES: Readonly<Record<InfoResponse_LocalNodeState, string>> = {
+  [InfoResponse_LocalNodeState.INACTIVE]: "inactive",
+  [InfoResponse_LocalNodeState.PENDING]: "pending",
+  [InfoResponse_LocalNodeState.ACTIVE]: "active",
+  [InfoResponse_LocalNodeState.ERROR]: "error",
+};
+
+export function hostInfoJson({ description, images, stateDir }: InfoResponse): JsonObject {
+  const { hostname = "", kernelVersion = "", resources } = description ?? {};
+  return {
+    Name: hostname,
+    KernelVersion: kernelVersion,
+    OSType: "linux",
+    NCPU: Math.ceil((resources?.nanoCpus ?? 0) / 1e9),
+    MemTotal: resources?.memoryBytes ?? 0,
+    DockerRootDir: stateDir,
+    Images: images,
+  };
+}
+
+export function membershipJson(node: InfoResponse): JsonObject {
+  return {
+    NodeID: node.nodeId,
+    NodeAddr: node.nodeAddr,
+    LocalNodeState: LOCAL_NODE_STATES[node.state],
+    ControlAvailable: node.isManager,
+    Error: node.error,
+  };
+}

@@ -1,0 +1,53 @@
+// Reads cluster and node settings from Docker's JSON. Settings that Docker has no field for are unchanged. Pure.
+
+import {
+  type AddressPool,
+  type ClusterSpec,
+  NodeRole,
+  type NodeSpec,
+  NodeSpec_Availability,
+} from "../../../../proto/gen/specs.ts";
+import { DEFAULTS } from "../../../../proto/model/defaults.ts";
+import type { Fields } from "../fields.ts";
+import { UINT32 } from "./read-values.ts";
+
+/** Docker's default, which its CLI always sends. */
+const SUBNET_SIZE = 24;
+const { ACTIVE, DRAIN, PAUSE } = NodeSpec_Availability;
+const AVAILABILITIES = { active: ACTIVE, pause: PAUSE, drain: DRAIN };
+
+export function readClusterSpec(spec: Fields, before: ClusterSpec): ClusterSpec {
+  const orchestration = spec.object("Orchestration");
+  const limit = "TaskHistoryRetentionLimit";
+  return {
+    ...before,
+    name: spec.string("Name") || before.name,
+    taskHistoryLimit: orchestration.has(limit) ? orchestration.integer(limit, UINT32) : before.taskHistoryLimit,
+    heartbeatPeriodMs: spec.object("Dispatcher").durationMs("HeartbeatPeriod") || before.heartbeatPeriodMs,
+    nodeCertExpiryMs: spec.object("CAConfig").durationMs("NodeCertExpiry") || before.nodeCertExpiryMs,
+  };
+}
+
+/** Reads the address pools of an init request. An empty result means the default pools. */
+export function readPools(init: Fields): readonly AddressPool[] {
+  const size = init.integer("SubnetSize", { min: 0, max: 29 }) || SUBNET_SIZE;
+  const named = init.strings("DefaultAddrPool");
+  const bases = named.length > 0 || size === SUBNET_SIZE ? named : DEFAULTS.addressPools.map(({ base }) => base);
+  return bases.map((base) => ({ base, size }));
+}
+
+/** For an init or join request. */
+export function readAvailability(request: Fields): NodeSpec_Availability {
+  return request.choice("Availability", { "": ACTIVE, ...AVAILABILITIES });
+}
+
+export function readNodeSpec(spec: Fields, before: NodeSpec): NodeSpec {
+  const availability = spec.choice("Availability", AVAILABILITIES);
+  return {
+    name: spec.string("Name"),
+    labels: spec.stringMap("Labels"),
+    role: spec.choice("Role", { worker: NodeRole.WORKER, manager: NodeRole.MANAGER }),
+    availability,
+    drainForce: before.drainForce && availability === DRAIN,
+  };
+}

@@ -1,0 +1,73 @@
+// Reads a task spec from the TaskTemplate of Docker's JSON. The managers validate the result. Pure.
+
+import { PLACEMENT } from "../../../../proto/fields/placement.ts";
+import { LIMITS, RESERVATIONS } from "../../../../proto/fields/resources.ts";
+import { RESTART } from "../../../../proto/fields/restart.ts";
+import { TASK } from "../../../../proto/fields/service.ts";
+import {
+  type GenericResource,
+  NetworkAttachmentConfig,
+  type Placement,
+  type Resources,
+  type TaskSpec,
+} from "../../../../proto/gen/specs.ts";
+import { readMessage } from "../field-json.ts";
+import type { Fields } from "../fields.ts";
+import { readTaskContainer } from "./read-container.ts";
+
+export function readTaskSpec(service: Fields): TaskSpec {
+  const task = service.object("TaskTemplate");
+  task.choice("Runtime", { "": true, container: true });
+  const container = readTaskContainer(task);
+  // Old clients send the networks next to the template instead of inside it.
+  const networks = (task.objects("Networks").length > 0 ? task : service).objects("Networks");
+  const resources = task.object("Resources");
+  const [limits, reservations] = [resources.object("Limits"), resources.object("Reservations")];
+  return readMessage(TASK, task, {
+    container,
+    limits: readMessage(LIMITS, limits, readCounts(limits)),
+    reservations: readMessage(RESERVATIONS, reservations, readCounts(reservations)),
+    restart: readMessage(RESTART, task.object("RestartPolicy"), {}),
+    placement: readPlacement(task.object("Placement"), { isPinned: container.imageDigest !== "" }),
+    // Some tools send a timestamp here. Only a change of the value matters.
+    forceUpdate: task.integer("ForceUpdate", { min: 0, max: 2 ** 64 }) % (2 ** 32 - 1),
+    networks: networks.map((place) =>
+      NetworkAttachmentConfig.create<Partial<NetworkAttachmentConfig>>({
+        target: place.string("Target"),
+        aliases: place.strings("Aliases"),
+        driverOptions: place.stringMap("DriverOpts"),
+      }),
+    ),
+  });
+}
+
+function readCounts(resources: Fields): Pick<Resources, "pids" | "generic"> {
+  return {
+    pids: Math.max(0, resources.integer("Pids", { min: -1 })),
+    generic: resources.objects("GenericResources").map(readGeneric),
+  };
+}
+
+function readGeneric(resource: Fields): GenericResource {
+  if (resource.has("NamedResourceSpec"))
+    throw resource.invalid(
+      "NamedResourceSpec",
+      "a service can reserve only a count of a resource: use DiscreteResourceSpec",
+    );
+  const counted = resource.object("DiscreteResourceSpec");
+  return { kind: counted.string("Kind"), count: counted.integer("Value"), names: [] };
+}
+
+/** The platforms sent with a pinned image belong to that image, and are replaced with it. */
+function readPlacement(placement: Fields, { isPinned }: { readonly isPinned: boolean }): Placement {
+  const platforms = placement
+    .objects("Platforms")
+    .map((one) => ({ architecture: one.string("Architecture"), os: one.string("OS") }));
+  return readMessage(PLACEMENT, placement, {
+    preferences: placement
+      .objects("Preferences")
+      .map((one) => ({ spread: one.object("Spread").string("SpreadDescriptor") })),
+    platforms: isPinned ? [] : platforms,
+    imagePlatforms: isPinned ? platforms : [],
+  });
+}

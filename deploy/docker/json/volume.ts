@@ -1,0 +1,20 @@
+// Volumes in the JSON shape of Docker's Engine API. Pure.
+
+import type { Volume } from "../../../proto/gen/local.ts";
+import { type Json, isoTime } from "./value.ts";
+
+export function volumeJson({ createdAtMs, driver, labels, mountpoint, name, options }: Volume): Json {
+  return {
+    CreatedAt: isoTime(createdAtMs),
+    Driver: driver,
+    Labels: orNull(labels),
+    Mountpoint: mountpoint,
+    Name: name,
+    Options: orNull(options),
+    Scope: "local",
+  };
+}
+
+function orNull(texts: Readonly<Record<string, string>>): Json {
+  return Object.keys(texts).length === 0 ? null : texts;
+}

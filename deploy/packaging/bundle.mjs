@@ -1,0 +1,120 @@
+// Builds dist/: the daemon and its workers as ES modules with shared chunks, the CLI as one script with a V8 code
+// cache, the native binaries, koffi, the demo image and the third-party licenses. Bundled packages are devDependencies,
+// because an installation does not need them.
+
+import { execFileSync } from "node:child_process";
+import { cpSync, mkdirSync, rmSync, renameSync, existsSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { build } from "esbuild";
+import { buildDemoImage } from "./demo-image/build.ts";
+import { LICENSES_FILE_NAME, licensesOfBundle } from "./package/licenses.ts";
+
+const ROOT = fileURLToPath(new URL("../..", import.meta.url));
+const STAGING = join(ROOT, "dist.new");
+const DIST = join(ROOT, "dist");
+const OLD = join(ROOT, "dist.old");
+
+/** Defines require() for bundled CommonJS packages, because ES modules do not have it. */
+const REQUIRE =
+  'import { createRequire as tsswarmRequire } from "node:module"; const require = tsswarmRequire(import.meta.url);';
+
+/**
+ * Selects the koffi files needed at run time. Its sources and musl build are left out, because the pinned Node uses
+ * glibc.
+ */
+function isRuntimeFile(path) {
+  return statSync(path).isDirectory()
+    ? !/\/koffi\/(doc|lib|vendor|src\/koffi\/src\/abi)$|\/musl_/.test(path)
+    : /\.(node|js|cjs)$|package\.json$|LICENSE/.test(path) && !path.endsWith("cnoke.cjs");
+}
+
+const COMMON = {
+  absWorkingDir: ROOT,
+  outdir: STAGING,
+  bundle: true,
+  platform: "node",
+  target: "node24",
+  external: ["koffi"],
+  sourcemap: "linked",
+  sourcesContent: false,
+  legalComments: "none",
+  logLevel: "warning",
+};
+
+const SAMPLE = `version: "3.8"
+services:
+  web: # Some of what most files have.
+    image: web:\${TAG:-1}
+    command: serve --all
+    environment:
+      - A=1
+    ports: ["80:80"]
+    volumes: [data:/data]
+    deploy: { replicas: 2, update_config: { delay: 5s } }
+volumes:
+  data:
+`;
+
+/** Runs a CLI command that needs no daemon and saves the code that V8 compiled for it. */
+function compileCommand() {
+  const program = `
+    import { writeFileSync } from "node:fs";
+    import { runBundled } from ${JSON.stringify(import.meta.resolve("../cli/bundled.ts"))};
+    const compiled = await runBundled({ dirname: process.cwd(), url: import.meta.url });
+    writeFileSync("command.cache", compiled());`;
+  const words = ["tsswarm", "stack", "config", "-c", "-"];
+  execFileSync(process.execPath, ["--input-type=module", "--eval", program, "--", ...words], {
+    cwd: STAGING,
+    env: {},
+    input: SAMPLE,
+  });
+}
+
+for (const left of [STAGING, OLD]) rmSync(left, { recursive: true, force: true });
+await build({
+  ...COMMON,
+  entryPoints: {
+    tsswarmd: "deploy/daemon/main.ts",
+    "copy-worker": "agent/builder/copy/copy-worker.ts",
+    "files-worker": "native/files/files-worker.ts",
+    "layer-worker": "native/tar/layer-worker.ts",
+    "network-worker": "native/network/network-worker.ts",
+  },
+  splitting: true,
+  format: "esm",
+  banner: { js: REQUIRE },
+});
+await build({ ...COMMON, entryPoints: { tsswarm: "deploy/cli/start.ts" }, format: "esm" });
+await build({
+  ...COMMON,
+  entryPoints: { command: "deploy/cli/main.ts" },
+  format: "cjs",
+  // The Node build of yaml prints its input if the user has LOG_STREAM or LOG_TOKENS set.
+  alias: { yaml: "./node_modules/yaml/browser/index.js" },
+  banner: { js: '(function (require, tsswarmMeta) { "use strict"; const module = {};' },
+  footer: { js: "return module.exports; })" },
+  define: { "import.meta": "tsswarmMeta" },
+  supported: { "dynamic-import": false },
+  // The whole file is read at every start.
+  minifyWhitespace: true,
+  lineLimit: 200,
+});
+compileCommand();
+mkdirSync(join(STAGING, "node_modules"));
+for (const name of ["koffi", `@koromix/koffi-linux-${process.arch}`]) {
+  cpSync(join(ROOT, "node_modules", name), join(STAGING, "node_modules", name), {
+    recursive: true,
+    filter: isRuntimeFile,
+  });
+}
+for (const name of ["tsswarm-shim", "tsswarm-init", "tsswarm-volume"]) {
+  cpSync(join(ROOT, "native/build", name), join(STAGING, "build", name));
+}
+await buildDemoImage({ outDir: STAGING });
+writeFileSync(join(STAGING, LICENSES_FILE_NAME), licensesOfBundle(STAGING));
+// Swaps by renaming, so that a CLI that starts meanwhile never sees a partial bundle. dist/ is missing only between the
+// two renames.
+if (existsSync(DIST)) renameSync(DIST, OLD);
+renameSync(STAGING, DIST);
+rmSync(OLD, { recursive: true, force: true, maxRetries: 3 });

@@ -1,0 +1,57 @@
+// Builds the directory tree of the Debian package: the installed files, the control file and the maintainer scripts.
+
+import { lstatSync, readFileSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import { HOST_ARCHITECTURE } from "../../../proto/base/host-architecture.ts";
+import { VERSION } from "../../version.ts";
+import { LICENSES_FILE_NAME } from "./licenses.ts";
+import { writeInstallTree, writeFile } from "./tree.ts";
+
+const DEBIAN_PATHS = {
+  programs: "/usr/lib/tsswarm",
+  commands: "/usr/bin",
+  units: "/usr/lib/systemd/system",
+  completions: {
+    bash: "/usr/share/bash-completion/completions/tsswarm",
+    zsh: "/usr/share/zsh/vendor-completions/_tsswarm",
+    fish: "/usr/share/fish/vendor_completions.d/tsswarm.fish",
+  },
+};
+
+/** Writes the tree for dpkg-deb and returns the package's file name. */
+export function writeDebianTree(root: string): { readonly name: string } {
+  writeInstallTree(root, DEBIAN_PATHS);
+  const programs = join(root, DEBIAN_PATHS.programs);
+  const terms = ["LICENSE", LICENSES_FILE_NAME].map((name) => readFileSync(join(programs, name), "utf8"));
+  writeFile(join(root, "usr/share/doc/tsswarm/copyright"), terms.join("\n"));
+  const architecture = HOST_ARCHITECTURE;
+  writeFile(join(root, "DEBIAN/control"), control(architecture, kibibytes(root)));
+  const scripts = join(import.meta.dirname, "debian");
+  for (const name of readdirSync(scripts))
+    writeFile(join(root, "DEBIAN", name), readFileSync(join(scripts, name), "utf8"), 0o755);
+  return { name: `tsswarm_${VERSION}_${architecture}.deb` };
+}
+
+/** The dependencies are the pinned Node's libraries and the tools that the daemon and `doctor` run. */
+function control(architecture: string, installedKib: number): string {
+  return `Package: tsswarm
+Version: ${VERSION}
+Architecture: ${architecture}
+Maintainer: The tsswarm maintainers <maintainers@tsswarm.invalid>
+Installed-Size: ${installedKib}
+Depends: libc6 (>= 2.28), libgcc-s1, libstdc++6 (>= 5.2), init-system-helpers (>= 1.54), util-linux
+Recommends: iproute2, kmod, nftables
+Section: admin
+Priority: optional
+Description: container cluster manager
+ Runs containers on a cluster of hosts, with the commands, flags and output of
+ Docker Swarm but without Docker. A single daemon on each host stores the
+ cluster state, schedules tasks and runs containers.
+`;
+}
+
+function kibibytes(folder: string): number {
+  return readdirSync(folder, { recursive: true, encoding: "utf8" })
+    .map((name) => lstatSync(join(folder, name)))
+    .reduce((sum, file) => sum + (file.isFile() ? Math.ceil(file.size / 1024) : 1), 0);
+}

@@ -1,0 +1,75 @@
+// Collects the licenses of shipped third-party code: bundled npm packages, koffi, Node, and the Debian packages in the
+// static binaries and the demo image. A package without a license is an error.
+
+import { existsSync, readFileSync, readdirSync } from "node:fs";
+import { basename, join } from "node:path";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { type LicenseNotice, debianLicenses, formatLicenses } from "../demo-image/debian-licenses.ts";
+
+const LICENSE_FILE_PATTERN = /^(licen[cs]e|notice|copying|copyright)/i;
+
+/** This file ships next to the binaries, also in the npm package. */
+export const LICENSES_FILE_NAME = "THIRD-PARTY-LICENSES";
+
+/** Returns the licenses of everything in the bundle at `dist`. */
+export function licensesOfBundle(dist: string): string {
+  const all = [
+    ...bundledPackages(dist).map(({ folder, files }) => readLicense(folder, files)),
+    ...unbundledPackages(join(dist, "node_modules")).map((folder) => readLicense(folder, [])),
+    ...debianLicenses(),
+  ];
+  const unique = [...new Map(all.map((terms) => [terms.name, terms])).values()];
+  return `tsswarm is licensed under the Apache License 2.0 (see LICENSE). It includes third-party software under the following licenses:\n\n${formatLicenses(unique)}`;
+}
+
+/** Returns the license of a package that ships unbundled, such as Node in the archive and the Debian package. */
+export function licensesOfPackage(folder: string): string {
+  return formatLicenses([readLicense(folder, [])]);
+}
+
+interface BundledPackage {
+  readonly folder: string;
+  /** The package's files that are in the bundle. */
+  readonly files: readonly string[];
+}
+
+/** Finds the bundled packages from the source maps. */
+function bundledPackages(dist: string): readonly BundledPackage[] {
+  const maps = readdirSync(dist).filter((name) => name.endsWith(".map"));
+  const sources = maps.flatMap(
+    (name) => (JSON.parse(readFileSync(join(dist, name), "utf8")) as { readonly sources: readonly string[] }).sources,
+  );
+  const files = Map.groupBy(
+    [...new Set(sources)].map((source) => join(dist, source)).sort(),
+    (file) => /^.*\/node_modules\/(@[^/]+\/)?[^/@.][^/]*(?=\/)/.exec(file)?.[0],
+  );
+  // Drops tsswarm's own files, which belong to no package.
+  files.delete(undefined);
+  if (files.size === 0)
+    throw new SwarmError("FailedPrecondition", `cannot list the bundled packages: ${dist} has no source maps`);
+  return [...files].map(([folder = "", own]) => ({ folder, files: own }));
+}
+
+/** Lists the packages that ship unbundled, such as "koffi" and "@koromix/koffi-linux-x64". */
+function unbundledPackages(folder: string): readonly string[] {
+  const names = readdirSync(folder).sort();
+  return names.flatMap((name) => (name.startsWith("@") ? unbundledPackages(join(folder, name)) : [join(folder, name)]));
+}
+
+/** Reads a package's license files or, if it has none, the copyright headers of its source files. */
+function readLicense(folder: string, files: readonly string[]): LicenseNotice {
+  const about = JSON.parse(readFileSync(join(folder, "package.json"), "utf8")) as Readonly<Record<string, string>>;
+  const own = readdirSync(folder).filter((name) => LICENSE_FILE_PATTERN.test(name));
+  const texts = own.map((name) => readFileSync(join(folder, name), "utf8").trim());
+  const notices = texts.length > 0 ? [] : [...new Set(files.filter((file) => existsSync(file)).map(noticeOf))];
+  const license = about["license"] ?? "";
+  const shown = [...texts, ...notices].filter((text) => text !== "");
+  if (shown.length === 0 && license === "")
+    throw new SwarmError("FailedPrecondition", `cannot ship ${folder}: it has no license information`);
+  return { name: `${about["name"] ?? basename(folder)} ${about["version"] ?? ""} (${license})`, texts: shown };
+}
+
+function noticeOf(file: string): string {
+  const [head = ""] = /^(\/\/[^\n]*\n|\s*\/\*[\s\S]*?\*\/)+/.exec(readFileSync(file, "utf8")) ?? [];
+  return /copyright/i.test(head) ? head.replace(/^(\/\/|\/\*+| \*+\/?) ?/gm, "").trim() : "";
+}

@@ -1,0 +1,76 @@
+// `npm run package`: builds a tar archive with install.sh and a Debian package, for hosts without npm. Both builds are
+// reproducible.
+
+import { execFileSync } from "node:child_process";
+import { copyFileSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import { parseArgs } from "node:util";
+import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { VERSION } from "../../version.ts";
+import { writeDebianTree } from "./debian.ts";
+import { ROOT, writeInstallTree } from "./tree.ts";
+
+/** The archive installs under /usr/local, which distributions leave to the administrator. */
+const LOCAL = {
+  programs: "/usr/local/lib/tsswarm",
+  commands: "/usr/local/bin",
+  units: "/usr/local/lib/systemd/system",
+  completions: {
+    bash: "/usr/local/share/bash-completion/completions/tsswarm",
+    zsh: "/usr/local/share/zsh/site-functions/_tsswarm",
+    fish: "/usr/local/share/fish/vendor_completions.d/tsswarm.fish",
+  },
+};
+
+/** Returns SOURCE_DATE_EPOCH or the last commit's time, in Unix seconds. */
+function sourceDateEpoch(): string {
+  const given = process.env["SOURCE_DATE_EPOCH"];
+  if (given !== undefined) return given;
+  try {
+    return execFileSync("git", ["log", "-1", "--format=%ct"], { cwd: ROOT, encoding: "utf8" }).trim();
+  } catch (error) {
+    throw new SwarmError(
+      "FailedPrecondition",
+      `cannot get the commit time from git (${errorText(error)}); set SOURCE_DATE_EPOCH to a Unix time in seconds`,
+      { cause: error },
+    );
+  }
+}
+
+function run(program: string, args: readonly string[], env: NodeJS.ProcessEnv = {}): void {
+  execFileSync(program, args, { stdio: ["ignore", "ignore", "inherit"], env: { ...process.env, ...env } });
+}
+
+/** Returns the archive's path. */
+function makeArchive(folder: string, { out, time }: { readonly out: string; readonly time: string }): string {
+  const name = `tsswarm-${VERSION}-linux-${process.arch}`;
+  writeInstallTree(join(folder, name, "files"), LOCAL);
+  copyFileSync(join(import.meta.dirname, "install.sh"), join(folder, name, "install.sh"));
+  const archive = join(out, `${name}.tar.gz`);
+  const same = ["--sort=name", "--format=gnu", "--owner=0", "--group=0", "--numeric-owner", "--mode=u=rwX,go=rX"];
+  run("tar", [...same, `--mtime=@${time}`, "-C", folder, "-I", "gzip -n", "-cf", archive, name]);
+  return archive;
+}
+
+function makeDebianPackage(folder: string, { out, time }: { readonly out: string; readonly time: string }): string {
+  const { name } = writeDebianTree(join(folder, "debian"));
+  const path = join(out, name);
+  const words = ["--root-owner-group", "-Zzstd", "--build", join(folder, "debian"), path];
+  run("dpkg-deb", words, { SOURCE_DATE_EPOCH: time });
+  return path;
+}
+
+const { values } = parseArgs({ options: { out: { type: "string", default: ROOT } } });
+const out = resolve(values.out);
+const folder = mkdtempSync(join(tmpdir(), "tsswarm-package-"));
+// File modes must not depend on the caller's umask.
+process.umask(0o022);
+try {
+  mkdirSync(out, { recursive: true });
+  const made = { out, time: sourceDateEpoch() };
+  console.log(makeArchive(folder, made));
+  console.log(makeDebianPackage(folder, made));
+} finally {
+  rmSync(folder, { recursive: true, force: true });
+}

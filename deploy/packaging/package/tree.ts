@@ -1,0 +1,61 @@
+// Writes the files that every package format installs: the contents of the npm package, Node, the systemd units and
+// shell completions. Only their paths differ between formats.
+
+import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { dirname, join, relative } from "node:path";
+import { fileURLToPath } from "node:url";
+import { SHELLS } from "../../cli/completion/scripts.ts";
+import { LICENSES_FILE_NAME, licensesOfPackage } from "./licenses.ts";
+
+export const ROOT: string = fileURLToPath(new URL("../../..", import.meta.url));
+/** The npm package that contains Node. */
+const NODE = `node-linux-${process.arch}`;
+/** The installation directory in deploy/tsswarmd.service. */
+const UNIT_PROGRAMS = "/opt/tsswarm";
+/** Source maps are only for debugging. The licenses file is rewritten below to include Node's. */
+const NOT_SHIPPED = new RegExp(`\\.map$|/${LICENSES_FILE_NAME}$`);
+
+/** Absolute paths on the target host. */
+export interface InstallPaths {
+  readonly programs: string;
+  readonly commands: string;
+  readonly units: string;
+  /** Completion files, by shell. */
+  readonly completions: Readonly<Record<string, string>>;
+}
+
+/** Writes the files under `root`, which represents the target's "/". */
+export function writeInstallTree(root: string, places: InstallPaths): void {
+  const programs = join(root, places.programs);
+  const { files } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as {
+    readonly files: readonly string[];
+  };
+  const node = `node_modules/${NODE}/bin/node`;
+  for (const name of ["package.json", "LICENSE", ...files, node])
+    cpSync(join(ROOT, name), join(programs, name), {
+      recursive: true,
+      dereference: true,
+      filter: (path) => !NOT_SHIPPED.test(path),
+    });
+  cpSync(join(import.meta.dirname, "may-remove.sh"), join(programs, "may-remove.sh"));
+  const terms = [
+    readFileSync(join(ROOT, "dist", LICENSES_FILE_NAME), "utf8"),
+    licensesOfPackage(join(ROOT, "node_modules", NODE)),
+  ];
+  writeFile(join(programs, LICENSES_FILE_NAME), terms.join("\n"));
+  for (const name of ["tsswarm", "tsswarmd"]) {
+    mkdirSync(join(root, places.commands), { recursive: true });
+    const program = relative(places.commands, join(places.programs, "deploy/bin", name));
+    symlinkSync(program, join(root, places.commands, name));
+  }
+  const unit = readFileSync(join(ROOT, "deploy/tsswarmd.service"), "utf8").replaceAll(UNIT_PROGRAMS, places.programs);
+  writeFile(join(root, places.units, "tsswarmd.service"), unit);
+  cpSync(join(ROOT, "deploy/tsswarmd.socket"), join(root, places.units, "tsswarmd.socket"));
+  for (const [shell, path] of Object.entries(places.completions))
+    writeFile(join(root, path), SHELLS[shell]?.script ?? "");
+}
+
+export function writeFile(path: string, text: string, mode = 0o644): void {
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(path, text, { mode });
+}

@@ -1,0 +1,96 @@
+// The pass that maintains one alert per incident while the cluster has a webhook. It runs after the passes that pause
+// updates and restart tasks, so a failure and its alert are committed together.
+
+import type { UnixMs } from "../../proto/base/clock.ts";
+import { sanitizeLine } from "../../proto/base/sanitize.ts";
+import { Alert } from "../../proto/gen/alerts.ts";
+import { withMeta } from "../../proto/model/service/stack.ts";
+import { redactReason } from "../../proto/model/monitoring/redact-reason.ts";
+import { type NewId, type Pass, earlier, visit } from "../pass.ts";
+import type { StoreEvent } from "../store/events.ts";
+import type { ReadTx, WriteTx } from "../store/tx.ts";
+import { CHECKS, type Check, affectedObject } from "./detect.ts";
+
+/** A condition that recurs within this time belongs to the same incident. */
+const RESOLVE_DELAY_MS = 60_000;
+const REASON_LENGTH_MAX = 300;
+
+export class AlertPass implements Pass {
+  readonly name = "alerts";
+  readonly carriesOn = true;
+  readonly #newId: NewId;
+  /** Keys have the form "<check index>/<object id>". */
+  readonly #dirty = new Set<string>();
+  readonly #wakes = new Map<string, UnixMs>();
+  readonly #healthySince = new Map<string, UnixMs>();
+  #isOn = false;
+
+  constructor(newId: NewId) {
+    this.#newId = newId;
+  }
+
+  observe(event: StoreEvent): void {
+    const object = this.#isOn ? affectedObject(event) : undefined;
+    if (object !== undefined) this.#mark(object);
+  }
+
+  run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
+    const wasOn = this.#isOn;
+    this.#isOn = tx.webhooks.count() > 0;
+    if (!this.#isOn) return null;
+    if (!wasOn) this.#markAll(tx);
+    for (const [key, at] of this.#wakes) if (at <= now) this.#dirty.add(key);
+    const isDone = visit(tx, this.#dirty, (key) => {
+      const [position, id = ""] = key.split("/");
+      const check = CHECKS[Number(position)];
+      if (check !== undefined && !this.#evaluate(tx, { check, id, key }, { now, limit })) return "full";
+      return check?.event === "crash-loop" ? tx.tasks.byService(id).length : 1;
+    });
+    return isDone ? earlier([...this.#wakes.values()]) : now;
+  }
+
+  #mark({ id, type }: { readonly type: string; readonly id: string }): void {
+    for (const [position, check] of CHECKS.entries())
+      if (check.objectType === type) this.#dirty.add(`${position}/${id}`);
+  }
+
+  #markAll(view: ReadTx): void {
+    for (const { id } of view.nodes.all()) this.#mark({ type: "node", id });
+    for (const { id } of view.services.all()) this.#mark({ type: "service", id });
+    for (const { stack } of view.deployments.all()) this.#mark({ type: "stack", id: stack });
+    for (const alert of view.alerts.all()) this.#mark({ type: alert.objectType, id: alert.objectId });
+  }
+
+  /** Returns false if the transaction is full. */
+  #evaluate(
+    tx: WriteTx,
+    { check, id, key }: { readonly check: Check; readonly id: string; readonly key: string },
+    { limit, now }: { readonly now: UnixMs; readonly limit: number },
+  ): boolean {
+    const { event, everyMs, objectType } = check;
+    const stored = tx.alerts.byObject(id).find((alert) => alert.event === event);
+    const write = (change: Partial<Alert>): boolean => {
+      const before = stored ?? Alert.create({ id: this.#newId(), event, objectType, objectId: id });
+      const alert = withMeta({ ...before, ...change });
+      if (!tx.fits(limit, [alert])) return false;
+      tx.alerts[stored === undefined ? "create" : "update"](alert);
+      return true;
+    };
+    const finding = check.find(tx, id, now);
+    const wellSince = Math.min(now, this.#healthySince.get(key) ?? now);
+    this.#wakes.delete(key);
+    this.#healthySince.delete(key);
+    if (finding === "undecided") return true;
+    if (finding === "well") {
+      if (stored === undefined || stored.resolved) return true;
+      this.#healthySince.set(key, wellSince);
+      this.#wakes.set(key, wellSince + RESOLVE_DELAY_MS);
+      return now < wellSince + RESOLVE_DELAY_MS || write({ resolved: true });
+    }
+    if (everyMs !== undefined) this.#wakes.set(key, now + everyMs);
+    const { objectName, occurrence = "" } = finding;
+    if (stored?.occurrence === occurrence) return !stored.resolved || write({ resolved: false });
+    const reason = sanitizeLine(redactReason(finding.reason)).slice(0, REASON_LENGTH_MAX).toWellFormed();
+    return write({ objectName, occurrence, reason, announced: false, resolved: false });
+  }
+}

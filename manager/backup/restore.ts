@@ -1,0 +1,107 @@
+// Builds a new Raft group's initial state from a backup, with this node as the only manager and a new certificate for
+// it. Services, tasks, workers, tokens and the CA are unchanged.
+
+import type { Clock } from "../../proto/base/clock.ts";
+import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import type { Random } from "../../proto/base/random.ts";
+import { ManagerStatus_Reachability, Node } from "../../proto/gen/objects.ts";
+import { NodeRole, NodeSpec } from "../../proto/gen/specs.ts";
+import { DEFAULTS } from "../../proto/model/defaults.ts";
+import { normalizeNode } from "../../proto/model/objects.ts";
+import { DeploymentState, hasEnded } from "../../proto/model/service/stack.ts";
+import type { RestoreGroupRequest } from "../types.ts";
+import { type Backup, decodeBackup } from "./format.ts";
+import { decryptBackup } from "./encryption.ts";
+import type { BootstrapResult } from "../membership/bootstrap.ts";
+import { Authority } from "../ca/authority.ts";
+import { draftStore } from "../membership/initial-state.ts";
+import { beginHold, dropEarlierHold, inheritHomes } from "./restore-hold.ts";
+import type { Store } from "../store/store.ts";
+
+/** Throws InvalidArgument for an invalid or incomplete backup, or an invalid signing request. */
+export async function restoreGroup(
+  parts: { readonly clock: Clock; readonly random: Random; readonly advertiseAddr: string },
+  request: RestoreGroupRequest,
+): Promise<{ readonly draft: Store; readonly made: BootstrapResult }> {
+  const { advertiseAddr, clock, random } = parts;
+  const backup = await decodeBackup(decryptBackup(request.backup, request.passphrase ?? ""));
+  const draft = savedStore(clock, backup);
+  const [cluster] = draft.view().clusters.all();
+  if (cluster?.id !== backup.clusterId)
+    throw new SwarmError(
+      "InvalidArgument",
+      "the backup cannot be used: it does not contain the cluster named in its header",
+    );
+  const { caCertPem, caKeyPem, joinTokenWorker } = cluster.rootCa;
+  const caCertificatePem = Buffer.from(caCertPem).toString();
+  const authority = await Authority.open(
+    { clock, random },
+    { keyPem: Buffer.from(caKeyPem).toString(), certPem: caCertificatePem },
+  );
+  const issued = await authority.issue(request.csrPem, {
+    nodeId: request.nodeId,
+    role: "manager",
+    clusterId: cluster.id,
+    expiryMs: cluster.spec.nodeCertExpiryMs ?? DEFAULTS.nodeCertExpiryMs,
+  });
+  await draft.update((tx) => {
+    for (const node of tx.nodes.all()) {
+      if (node.id === request.nodeId || (node.spec.role === NodeRole.WORKER && node.role === NodeRole.WORKER)) continue;
+      const spec = { ...node.spec, role: NodeRole.WORKER };
+      tx.nodes.update({ ...node, spec, role: NodeRole.WORKER, managerStatus: undefined });
+    }
+    const known = tx.nodes.get(request.nodeId);
+    const self = {
+      ...(known ?? normalizeNode({ ...Node.create(), id: request.nodeId })),
+      spec: {
+        ...(known?.spec ?? { ...NodeSpec.create(), availability: request.availability }),
+        role: NodeRole.MANAGER,
+      },
+      role: NodeRole.MANAGER,
+      managerStatus: { addr: advertiseAddr, leader: false, reachability: ManagerStatus_Reachability.UNKNOWN },
+      certExpiresAtMs: issued.notAfterMs,
+    };
+    if (known === undefined) tx.nodes.create(self);
+    else tx.nodes.update(self);
+  });
+  await endDeployments(draft);
+  await dropEarlierHold(draft);
+  await inheritHomes(draft, { nodeId: request.nodeId, advertiseAddr, hostname: request.hostname ?? "" });
+  if (request.apply !== true) await beginHold(draft, { nodeId: request.nodeId, advertiseAddr, random });
+  return {
+    draft,
+    made: {
+      nodeId: request.nodeId,
+      clusterId: cluster.id,
+      certificatePem: issued.certPem,
+      caCertificatePem,
+      certExpiresAtMs: issued.notAfterMs,
+      joinTokenWorker,
+    },
+  };
+}
+
+/**
+ * Fails the backup's unfinished deployments, whose outcome is unknown. Resuming would rerun migrations, and rolling
+ * back would replace working tasks.
+ */
+async function endDeployments(draft: Store): Promise<void> {
+  const reason = "the cluster was restored from a backup taken during this operation: run the command again";
+  for (const deployment of draft.view().deployments.all())
+    if (!hasEnded(deployment) && deployment.state !== DeploymentState.STORING)
+      await draft.update((tx) => tx.deployments.update({ ...deployment, state: DeploymentState.FAILED, reason }));
+}
+
+function savedStore(clock: Clock, { index, state }: Backup): Store {
+  try {
+    return draftStore(clock, { bytes: state, index });
+  } catch (error) {
+    throw new SwarmError(
+      "InvalidArgument",
+      `the backup cannot be used: its state cannot be read: ${errorText(error)}`,
+      {
+        cause: error,
+      },
+    );
+  }
+}

@@ -1,0 +1,97 @@
+// Finds the users of a network and counts its allocated addresses.
+
+import type { NetworkTask, SubnetUse } from "../../../proto/gen/control.ts";
+import { isIngressPort } from "../../../proto/model/network/port.ts";
+import type { NormalizedNetwork, NormalizedService } from "../../../proto/model/objects.ts";
+import { taskName } from "../../../proto/model/task/name.ts";
+import { isOnNetwork } from "../../../proto/model/task/networks.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
+import { offsetOf, spanOf } from "../../addresses/span.ts";
+import { isUpdateHeld } from "../../../proto/model/service/update-plan.ts";
+import { UNTIL_UPDATED, specStillNeeded } from "../../../proto/model/service/working-spec.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { compareText } from "../text.ts";
+
+/** Address usage, in percent, at which warnings begin. */
+const NEARLY_FULL = 75;
+
+/** Returns the attached services. For the ingress network, these are the services with ingress ports. */
+export function servicesOn(view: ReadTx, { id, spec }: NormalizedNetwork): readonly NormalizedService[] {
+  return view.services.all().filter((service) => {
+    if (service.pendingDelete) return false;
+    if (spec.ingress) return service.spec.endpoint.ports.some(isIngressPort);
+    return isOnNetwork(service.spec.task, id);
+  });
+}
+
+/** Returns the attached tasks that have not exited and the standalone containers, sorted by name. */
+export function networkTasks(view: ReadTx, networkId: string): readonly NetworkTask[] {
+  const found = view.tasks.all().flatMap((task): readonly NetworkTask[] => {
+    if (isTerminal(task.status.state)) return [];
+    if (task.status.state < TaskState.ASSIGNED && !wantsToRun(task.desiredState)) return [];
+    const attachment = task.networks.find((each) => each.networkId === networkId);
+    if (attachment === undefined) return [];
+    const { id, nodeId, serviceId } = task;
+    return [{ id, name: taskName(task), serviceId, nodeId, addresses: attachment.addresses }];
+  });
+  for (const { addresses, id, names, nodeId } of view.attachments.byNetwork(networkId))
+    found.push({ id, name: names[0] ?? "", serviceId: "", nodeId, addresses });
+  return found.sort((a, b) => compareText(a.name, b.name) || compareText(a.id, b.id));
+}
+
+/** Describes a user that blocks the network's removal, such as "service web" or "task web.1". */
+export function userOf(view: ReadTx, networkId: string): string | undefined {
+  const service = view.services
+    .all()
+    .find(({ pendingDelete, spec }) => !pendingDelete && isOnNetwork(spec.task, networkId));
+  if (service !== undefined) return `service ${service.spec.name}`;
+  const updating = view.services.all().find((each) => !each.pendingDelete && mayNeedAgain(view, each, networkId));
+  if (updating !== undefined) return `service ${updating.spec.name} ${UNTIL_UPDATED}`;
+  const [task] = networkTasks(view, networkId);
+  if (task?.serviceId === "")
+    return `container ${task.name} on node ${view.nodes.get(task.nodeId)?.description.hostname ?? task.nodeId}`;
+  if (task !== undefined) return `task ${task.name} (${task.id}), which has not stopped yet`;
+  // A service holds its virtual IP until the allocator releases it.
+  const holder = view.services
+    .all()
+    .find(({ endpoint }) => endpoint?.virtualAddresses.some((each) => each.networkId === networkId) === true);
+  return holder === undefined ? undefined : `service ${holder.spec.name}, which still has an address there`;
+}
+
+/** Whether an unfinished update may still create a task with an earlier spec that uses the network. */
+function mayNeedAgain(view: ReadTx, service: NormalizedService, networkId: string): boolean {
+  const heldBack = isUpdateHeld(service.updateStatus) ? view.tasks.byService(service.id) : [];
+  const specs = heldBack.filter((task) => wantsToRun(task.desiredState)).map(({ spec }) => spec);
+  return [specStillNeeded(service)?.task, ...specs].some((spec) => spec !== undefined && isOnNetwork(spec, networkId));
+}
+
+/** Returns the address usage of each subnet. */
+export function usageOf(view: ReadTx, network: NormalizedNetwork): SubnetUse[] {
+  const addresses = [
+    ...networkTasks(view, network.id).flatMap((task) => task.addresses),
+    ...view.services
+      .all()
+      .flatMap(({ endpoint }) => endpoint?.virtualAddresses ?? [])
+      .flatMap(({ address, networkId }) => (networkId === network.id ? [address] : [])),
+    ...(network.spec.ingress ? view.nodes.all().flatMap((node) => node.ingressAddresses) : []),
+  ];
+  return network.ipam.map((config) => {
+    const span = spanOf(config);
+    const used = addresses.filter((address) => offsetOf(span, address) !== undefined).length;
+    return { subnet: config.subnet, total: span.total, used };
+  });
+}
+
+/** Returns a warning for each nearly full subnet. Skips counting if the whole cluster would fit. */
+export function usageWarnings(view: ReadTx, network: NormalizedNetwork): string[] {
+  const holders = view.tasks.count() + view.services.count() + view.nodes.count() + view.attachments.count();
+  if (network.ipam.every((config) => holders * 100 < spanOf(config).total * NEARLY_FULL)) return [];
+  return usageOf(view, network).flatMap(({ subnet, total, used }) => {
+    if (used * 100 < total * NEARLY_FULL) return [];
+    const share = total === 0 ? 100 : Math.floor((used * 100) / total);
+    return [
+      `network ${network.spec.name} is ${share}% full: ${used} of the ${total} addresses of ${subnet} are in use; ` +
+        "new tasks will stay pending when none is left",
+    ];
+  });
+}

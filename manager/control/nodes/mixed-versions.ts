@@ -1,0 +1,40 @@
+// Warns when nodes run different versions of tsswarm, and lists the managers that hold back features or are excluded.
+
+import { shortList } from "../../../proto/base/short-list.ts";
+import { NodeRole } from "../../../proto/gen/specs.ts";
+import { levelOfVersion, firstReleaseOfLevel } from "../../../proto/model/levels.ts";
+import { nodeName } from "../../../proto/model/node-name.ts";
+import type { NormalizedNode } from "../../../proto/model/objects.ts";
+
+/** Maximum nodes listed by name. The rest are counted. */
+const NAMES_MAX = 5;
+
+/** Returns no warning if all reported versions are equal. `needsLevel` is the format level of the stored state. */
+export function mixedVersionWarnings(nodes: readonly NormalizedNode[], needsLevel: number): readonly string[] {
+  const known = nodes.filter(({ description }) => description.engineVersion !== "");
+  const byVersion = Map.groupBy(known, ({ description }) => description.engineVersion);
+  if (byVersion.size < 2) return [];
+  const groups = [...byVersion].sort(([a], [b]) => a.localeCompare(b, "en", { numeric: true }));
+  const parts = groups.map(([version, those]) => `${version} on ${named(those)}`);
+  const managers = known.filter(({ role }) => role === NodeRole.MANAGER);
+  const levelOf = ({ description }: NormalizedNode): number => levelOfVersion(description.engineVersion);
+  const newest = Math.max(...managers.map(levelOf));
+  const older = managers.filter((node) => levelOf(node) < newest);
+  const out = managers.filter((node) => levelOf(node) < needsLevel);
+  const sentence = `the nodes run different versions of tsswarm: ${parts.join(", ")}`;
+  if (out.length > 0)
+    return [
+      `${sentence}; the cluster state requires ${firstReleaseOfLevel(needsLevel)}, so older managers cannot participate until they are upgraded: ${named(out)}`,
+    ];
+  if (older.length > 0)
+    return [
+      `${sentence}; the new features of ${firstReleaseOfLevel(newest)} can be used once ${named(older)} ${older.length === 1 ? "is" : "are"} upgraded`,
+    ];
+  return [sentence];
+}
+
+function named(nodes: readonly NormalizedNode[]): string {
+  const names = nodes.map(nodeName).sort();
+  if (names.length <= NAMES_MAX) return names.join(" and ").replace(/ and (?=.* and )/g, ", ");
+  return shortList(names, NAMES_MAX);
+}

@@ -1,0 +1,124 @@
+// Lists, updates and removes nodes. A role change is only recorded here, and role-manager.ts carries it out.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import type {
+  ListNodesResponse,
+  ListRequest,
+  RemoveNodeRequest,
+  RemoveNodeResponse,
+  UpdateNodeRequest,
+} from "../../../proto/gen/control.ts";
+import { Node, NodeStatus_State } from "../../../proto/gen/objects.ts";
+import { NodeRole } from "../../../proto/gen/specs.ts";
+import { nodeName } from "../../../proto/model/node-name.ts";
+import type { NormalizedNode } from "../../../proto/model/objects.ts";
+import type { Store } from "../../store/store.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { type MemberInfo, demotionProblem, withManagerStatus } from "./members.ts";
+import { type FilterTable, byLabels, compileFilters, oneOf } from "../../../proto/model/filters.ts";
+import { paginate } from "../../../proto/rpc/pages.ts";
+import { type ImageServers, imageServerWarnings } from "../images/servers.ts";
+import { mixedVersionWarnings } from "./mixed-versions.ts";
+import { portConflicts } from "../services/port-conflicts.ts";
+import { resolve } from "../resolve.ts";
+import { restoreWarnings } from "../restore.ts";
+import { compareText } from "../text.ts";
+import { validateNodeSpec } from "../validate/node.ts";
+import { fieldError } from "../validate/fields.ts";
+import { checkVersion } from "../versions.ts";
+import { lostHomes } from "../volumes/lost-homes.ts";
+
+export interface NodeDeps {
+  readonly store: Store;
+  /** The current Raft members. */
+  readonly members: () => readonly MemberInfo[];
+  /** Published ports that a host process already uses, keyed by node ID. */
+  readonly programPorts?: () => ReadonlyMap<string, readonly string[]>;
+  /** Absent if image sharing between nodes is disabled. */
+  readonly imageGates?: ImageServers;
+}
+
+type ReadDeps = Omit<NodeDeps, "store"> & { readonly store: Pick<Store, "needsLevel" | "view"> };
+
+/** `warnings` are sent with the first page. */
+export function* listNodes(
+  { imageGates, members, programPorts: told, store }: ReadDeps,
+  { filters }: ListRequest,
+  warnings: readonly string[],
+): Generator<ListNodesResponse> {
+  const nodes = [...store.view().nodes.all()].filter(compileFilters(filters, FILTERS));
+  nodes.sort((a, b) => compareText(nodeName(a), nodeName(b)) || compareText(a.id, b.id));
+  const group = members();
+  const mixed = mixedVersionWarnings(store.view().nodes.all(), store.needsLevel);
+  const shown = nodes.map((node) => withManagerStatus(node, group));
+  let rest = [...warnings, ...restoreWarnings(store.view()), ...mixed, ...imageServerWarnings(nodes, imageGates)];
+  let ports = told === undefined ? [] : [...portConflicts(store.view(), told())];
+  for (const page of paginate(shown, Node)) {
+    yield { nodes: [...page], warnings: rest, programPorts: ports };
+    rest = [];
+    ports = [];
+  }
+}
+
+export function getNode({ store, members }: ReadDeps, ref: string): Node {
+  return withManagerStatus(findNode(store.view(), ref), members());
+}
+
+/** Finds a node by ID, ID prefix, hostname or assigned name. */
+export function findNode(view: ReadTx, ref: string): NormalizedNode {
+  return resolve(ref, {
+    noun: "node",
+    byId: (id) => view.nodes.get(id),
+    all: () => view.nodes.all(),
+    byName: (name) => view.nodes.all().filter((node) => node.description.hostname === name || node.spec.name === name),
+  });
+}
+
+/** Throws OutOfSequence for a stale version and FailedPrecondition for a demotion that would lose the quorum. */
+export async function updateNode(deps: NodeDeps, request: UpdateNodeRequest): Promise<Node> {
+  const { store, members } = deps;
+  const { spec } = request;
+  if (spec === undefined) throw fieldError("spec", "a node update needs a complete spec");
+  validateNodeSpec(spec);
+  const { id } = findNode(store.view(), request.id);
+  await store.update((tx) => {
+    const node = findNode(tx, id);
+    checkVersion({ found: node.meta.version, asked: request.version });
+    if (spec.role !== node.spec.role && spec.role === NodeRole.WORKER) {
+      const problem = demotionProblem(node, { nodes: tx.nodes.all(), members: members() });
+      if (problem !== undefined) throw new SwarmError("FailedPrecondition", problem);
+    }
+    tx.nodes.update({ ...node, spec });
+  });
+  return getNode(deps, id);
+}
+
+/** Fails for a Raft member and, without `force`, for a node that is not down. */
+export async function removeNode(
+  { store, members }: NodeDeps,
+  request: RemoveNodeRequest,
+): Promise<RemoveNodeResponse> {
+  const { id } = findNode(store.view(), request.ref);
+  return store.update((tx) => {
+    const node = findNode(tx, id);
+    if (members().some((member) => member.nodeId === id))
+      throw new SwarmError(
+        "FailedPrecondition",
+        `node ${request.ref} is a cluster manager and is a member of the raft cluster. It must be demoted to worker before removal`,
+      );
+    if (node.status.state !== NodeStatus_State.DOWN && !request.force)
+      throw new SwarmError("FailedPrecondition", `node ${request.ref} is not down and can't be removed`);
+    const warnings = lostHomes(tx, node);
+    tx.nodes.remove(id);
+    return { id, warnings };
+  });
+}
+
+const FILTERS: FilterTable<NormalizedNode> = {
+  id: (value) => (node) => node.id.startsWith(value),
+  label: byLabels(({ description }) => description.engineLabels),
+  membership: oneOf("membership", ["accepted", "pending"], () => "accepted"),
+  name: (value) => (node) => node.description.hostname.startsWith(value) || node.spec.name.startsWith(value),
+  "node.label": byLabels(({ spec }) => spec.labels),
+  role: oneOf("role", ["manager", "worker"], (node) => (node.spec.role === NodeRole.MANAGER ? "manager" : "worker")),
+};

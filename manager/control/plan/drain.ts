@@ -1,0 +1,53 @@
+// Predicts what a drain would do to the tasks of nodes, for `node drain --plan` and drain warnings. Writes nothing.
+
+import type { PlanDrainRequest, PlanServiceResponse } from "../../../proto/gen/control.ts";
+import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
+import { nodeName } from "../../../proto/model/node-name.ts";
+import type { NormalizedNode, NormalizedTask } from "../../../proto/model/objects.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
+import type { CallContext } from "../../../proto/rpc/caller.ts";
+import { slotKey } from "../../store/slot-name.ts";
+import type { Store } from "../../store/store.ts";
+import { drainWarnings } from "../../volumes/warnings.ts";
+import { findNode } from "../nodes/nodes.ts";
+import { plannedTasks } from "./planned-tasks.ts";
+import { checkNumber } from "../validate/fields.ts";
+
+const NODES_MAX = 100;
+const WARNINGS_MAX = 200;
+
+export interface PlanDrainDeps {
+  readonly store: Store;
+  /** Simulates storing these nodes, and returns the resulting desired tasks of the services on them. */
+  readonly playOutDrain?: (nodes: readonly NormalizedNode[], signal: AbortSignal) => Promise<readonly NormalizedTask[]>;
+}
+
+/** Throws NotFound for an unknown node. */
+export async function planDrain(
+  { playOutDrain, store }: PlanDrainDeps,
+  { force, refs, warningsOnly }: PlanDrainRequest,
+  { signal }: CallContext,
+): Promise<PlanServiceResponse> {
+  checkNumber({ path: "the number of nodes", value: refs.length }, { min: 1, max: NODES_MAX });
+  const view = store.view();
+  const nodes = [...new Set(refs.map((ref) => findNode(view, ref)))];
+  const drained = nodes.map((node) => ({
+    ...node,
+    spec: { ...node.spec, availability: NodeSpec_Availability.DRAIN, drainForce: force },
+  }));
+  const warnings = drained.flatMap((node) => drainWarnings(view, node)).slice(0, WARNINGS_MAX);
+  if (warningsOnly || playOutDrain === undefined) return { differences: [], tasks: [], warnings };
+  const present = nodes
+    .flatMap(({ id }) => view.tasks.byNode(id))
+    .filter(
+      ({ desiredState, status }) =>
+        wantsToRun(desiredState) && status.state >= TaskState.ASSIGNED && !isTerminal(status.state),
+    );
+  const slots = new Set(present.map(slotKey));
+  const future = (await playOutDrain(drained, signal)).filter((task) => slots.has(slotKey(task)));
+  return {
+    differences: nodes.map((node) => `~ node ${nodeName(node)}: drain${force ? " --force" : ""}`),
+    tasks: plannedTasks({ present, future }, () => true),
+    warnings,
+  };
+}

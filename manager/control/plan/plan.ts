@@ -1,0 +1,71 @@
+// `service create --plan` and `service update --plan`: shows what would change and where tasks would go. The passes are
+// simulated on a copy of the state, so nothing is written.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import type { Random } from "../../../proto/base/random.ts";
+import type { PlanServiceRequest, PlanServiceResponse } from "../../../proto/gen/control.ts";
+import { Service } from "../../../proto/gen/objects.ts";
+import { newId } from "../../../proto/model/ids.ts";
+import { type NormalizedService, type NormalizedTask, normalizeService } from "../../../proto/model/objects.ts";
+import { specDifferences } from "../../../proto/model/service/spec-diff.ts";
+import { taskName } from "../../../proto/model/task/name.ts";
+import { wantsToRun } from "../../../proto/model/task/state.ts";
+import { mergeVolumePolicy } from "../../../proto/model/volume/policy.ts";
+import { volumeErrorOf, volumeWarningOf } from "../../../proto/model/volume/wait.ts";
+import type { CallContext } from "../../../proto/rpc/caller.ts";
+import { liveServiceNamed } from "../../store/lookups.ts";
+import type { Store } from "../../store/store.ts";
+import { withFileVersions } from "../secrets/references.ts";
+import { checkHostSysctls } from "../validate/host-sysctls.ts";
+import { plannedTasks } from "./planned-tasks.ts";
+import { withEffectiveDigest } from "../services/image.ts";
+import { checkConflicts, withNetworkIds, withNetworkNames } from "../services/networks.ts";
+import { checkedSpec, findService, warningsOf } from "../services/services.ts";
+import { withSpec } from "../services/update-service.ts";
+
+export interface PlanDeps {
+  readonly store: Store;
+  readonly random: Random;
+  /** Simulates the change, assuming no failures, and returns the service's resulting desired tasks. */
+  readonly playOut: (service: NormalizedService, signal: AbortSignal) => Promise<readonly NormalizedTask[]>;
+}
+
+/** Throws the same errors as the create or update would. */
+export async function planService(
+  deps: PlanDeps,
+  request: PlanServiceRequest,
+  { signal }: CallContext,
+): Promise<PlanServiceResponse> {
+  const view = deps.store.view();
+  const before = request.id === "" ? undefined : findService(view, request.id);
+  const asked = withFileVersions(view, mergeVolumePolicy(checkedSpec(request), before?.spec), before?.spec);
+  const spec = withNetworkIds(view, withEffectiveDigest(asked, { before: before?.spec, isResolved: true }));
+  if (before === undefined && liveServiceNamed(view, spec.name) !== undefined)
+    throw new SwarmError(
+      "AlreadyExists",
+      `name conflicts with an existing object: service ${spec.name} already exists`,
+    );
+  checkConflicts(view, before?.id ?? "", spec);
+  checkHostSysctls(view, spec, before?.spec);
+  const after =
+    before === undefined
+      ? normalizeService(Service.create({ id: newId(deps.random), spec, specVersion: 1 }))
+      : withSpec({ ...view, atMs: 0 }, before, spec);
+  const present = before === undefined ? [] : desiredTasks(view.tasks.byService(before.id));
+  const future = after === before ? present : await deps.playOut(after, signal);
+  return {
+    differences: [...specDifferences(withNetworkNames(view, before?.spec), withNetworkNames(view, spec))],
+    tasks: plannedTasks({ present, future }, (task) => volumeErrorOf(task) !== undefined),
+    warnings: [...warningsOf(view, spec, request.imageVolumes), ...future.flatMap(dataWarning)],
+  };
+}
+
+function dataWarning(task: NormalizedTask): readonly string[] {
+  const warning = volumeWarningOf(task);
+  return warning === undefined ? [] : [`${taskName(task)}: ${warning}`];
+}
+
+/** Returns the tasks that should run, oldest first, so that a replacement follows its predecessor. */
+function desiredTasks(tasks: readonly NormalizedTask[]): readonly NormalizedTask[] {
+  return tasks.filter(({ desiredState }) => wantsToRun(desiredState)).sort((a, b) => a.generation - b.generation);
+}

@@ -1,0 +1,42 @@
+// Redacts stored objects before they leave the managers, by emptying the fields that their kind declares secret.
+
+import { isClusterCredential } from "../../proto/model/image/registry-credentials.ts";
+import type { Caller } from "../../proto/rpc/caller.ts";
+import type { StoreEvent } from "../store/events.ts";
+import { KINDS, KIND_NAMES, type Kind, type Objects } from "../store/kinds.ts";
+
+interface Secret {
+  readonly steps: readonly string[];
+  readonly toOperators: boolean;
+}
+
+const SECRETS: ReadonlyMap<Kind, readonly Secret[]> = new Map(
+  KIND_NAMES.map((kind) => [
+    kind,
+    Object.entries(KINDS[kind].secrets).map(([path, rule]) => ({
+      steps: path.split("."),
+      toOperators: rule === "shown to operators",
+    })),
+  ]),
+);
+
+/** Returns the object as the caller may see it. Every API response with a kind that has secrets must use this. */
+export function redactFor<K extends Kind>(caller: Caller, kind: K, object: Objects[K]): Objects[K] {
+  const secrets = SECRETS.get(kind) ?? [];
+  if (secrets.length === 0) return object;
+  const isOperator = caller.kind === "local" || (caller.kind === "node" && caller.role === "manager");
+  return secrets
+    .filter(({ toOperators }) => !(toOperators && isOperator))
+    .reduce((shown, { steps }) => emptied(shown, steps) as Objects[K], object);
+}
+
+/** Registry credentials of services and stacks are omitted from events, history and watches. */
+export function isHidden({ kind, object }: Pick<StoreEvent, "kind" | "object">): boolean {
+  return kind === "registryCredential" && !isClusterCredential(object as Objects["registryCredential"]);
+}
+
+function emptied(value: unknown, [step, ...rest]: readonly string[]): unknown {
+  if (step === undefined) return typeof value === "string" ? "" : new Uint8Array(0);
+  if (typeof value !== "object" || value === null) return value;
+  return { ...value, [step]: emptied((value as Readonly<Record<string, unknown>>)[step], rest) };
+}

@@ -1,0 +1,65 @@
+// Sets, changes and removes the cluster's Redis. The leader tests a new server before storing the setting.
+
+import { assert } from "../../proto/base/assert.ts";
+import { SwarmError } from "../../proto/base/errors.ts";
+import type { Random } from "../../proto/base/random.ts";
+import { RedisSetting, type SetRedisRequest, type SetRedisResponse } from "../../proto/gen/redis.ts";
+import { type RecordSink, DAY_MS } from "../../proto/model/redis/sink.ts";
+import { newId } from "../../proto/model/ids.ts";
+import { normalizeRedisSetting } from "../../proto/model/objects.ts";
+import { parseRedisUrl, redisAddress } from "../../proto/model/redis/url.ts";
+import type { Store } from "../store/store.ts";
+import { fieldError } from "./validate/fields.ts";
+
+const RETENTION_DAYS = 30;
+const RETENTION_DAYS_MAX = 730;
+const CA_BYTES_MAX = 65_536;
+
+interface RedisDeps {
+  readonly store: Store;
+  readonly random: Random;
+  readonly archive?: RecordSink | undefined;
+}
+
+export async function setRedis(
+  { archive, random, store }: RedisDeps,
+  request: SetRedisRequest,
+  signal: AbortSignal,
+): Promise<SetRedisResponse> {
+  if (request.remove) {
+    await store.update((tx) => {
+      for (const { id } of tx.redisSettings.all()) tx.redisSettings.remove(id);
+    });
+    return {};
+  }
+  const [cluster] = store.view().clusters.all();
+  assert(cluster !== undefined, "the cluster object exists on a leader");
+  const [before] = store.view().redisSettings.all();
+  const first = RedisSetting.create({ id: newId(random), clusterId: cluster.id, retentionMs: RETENTION_DAYS * DAY_MS });
+  const setting = normalizeRedisSetting(changed(before ?? first, request));
+  if (request.url !== undefined || request.caPem !== undefined) await archive?.check(setting, signal);
+  await store.update((tx) => {
+    if (tx.redisSettings.all()[0]?.meta.version !== before?.meta.version)
+      throw new SwarmError("OutOfSequence", "the Redis setting was changed concurrently; try again");
+    if (before === undefined) tx.redisSettings.create(setting);
+    else tx.redisSettings.update(setting);
+  });
+  return {};
+}
+
+function changed(before: RedisSetting, request: SetRedisRequest): RedisSetting {
+  const { url = before.url, retentionMs = before.retentionMs } = request;
+  if (url === "") throw new SwarmError("FailedPrecondition", "this swarm has no Redis: set one with --redis-url-stdin");
+  const parsed = parseRedisUrl(url);
+  const { caPem = parsed.isTls ? before.caPem : "" } = request;
+  if (caPem !== "" && !parsed.isTls)
+    throw fieldError("caPem", "--redis-ca is for TLS: use a URL that begins with rediss");
+  if (caPem.length > CA_BYTES_MAX)
+    throw fieldError(
+      "caPem",
+      "--redis-ca is larger than 64KiB: include only the CA that signed the server's certificate",
+    );
+  if (retentionMs < DAY_MS || retentionMs > RETENTION_DAYS_MAX * DAY_MS)
+    throw fieldError("retentionMs", `--redis-retention must be from 1d to ${RETENTION_DAYS_MAX}d`);
+  return { ...before, url, address: redisAddress(parsed), caPem, retentionMs };
+}

@@ -1,0 +1,61 @@
+// Completes a service's secret and config references with ID, name, version, target, owner and mode. The version is
+// part of the task spec, so changing it is an ordinary update and a rollback restores the previous one.
+
+import type { FileReference } from "../../../proto/gen/specs.ts";
+import { FILE_MODE, type FileKindName, fileReferences, versionId } from "../../../proto/model/secrets/files.ts";
+import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { fieldError } from "../validate/fields.ts";
+import { versionsIn } from "./usage.ts";
+
+/**
+ * A reference without a version keeps the one in `before`, or gets the current one. Throws InvalidArgument if the
+ * secret, config or version does not exist.
+ */
+export function withFileVersions(
+  view: ReadTx,
+  spec: NormalizedServiceSpec,
+  before?: NormalizedServiceSpec,
+): NormalizedServiceSpec {
+  return mapReferences(spec, (asked, noun) => {
+    const files = view[`${noun}s`];
+    const path = `task.container.${noun}s`;
+    const file = asked.id === "" ? files.byName(asked.name)[0] : files.get(asked.id);
+    if (file === undefined) throw fieldError(path, `${noun} not found: ${asked.name}`);
+    const {
+      id,
+      spec: { name },
+    } = file;
+    if (name.toLowerCase() !== asked.name.toLowerCase())
+      throw fieldError(path, `${noun} not found: ${asked.name}; the ID ${id} belongs to ${name}`);
+    const version = asked.version || (versionsIn(before?.task, id)[0] ?? file.current);
+    if (view.fileVersions.get(versionId({ id, version })) === undefined)
+      throw fieldError(path, `${noun} ${name} has no version ${version}; the current version is ${file.current}`);
+    const { target, uid, gid, mode = FILE_MODE } = asked;
+    return { id, name, version, target: target || asked.name, uid: uid || "0", gid: gid || "0", mode };
+  });
+}
+
+/** Restores the references dropped by a client that does not support secrets and configs. */
+export function withExistingFiles(asked: NormalizedServiceSpec, before: NormalizedServiceSpec): NormalizedServiceSpec {
+  return fileReferences(asked.task.container).length > 0 ? asked : withFiles(asked, before.task.container);
+}
+
+export function mapReferences(
+  spec: NormalizedServiceSpec,
+  change: (reference: FileReference, noun: FileKindName) => FileReference,
+): NormalizedServiceSpec {
+  const { container } = spec.task;
+  if (fileReferences(container).length === 0) return spec;
+  return withFiles(spec, {
+    secrets: container.secrets.map((reference) => change(reference, "secret")),
+    configs: container.configs.map((reference) => change(reference, "config")),
+  });
+}
+
+function withFiles(
+  spec: NormalizedServiceSpec,
+  { secrets, configs }: Readonly<Record<`${FileKindName}s`, readonly FileReference[]>>,
+): NormalizedServiceSpec {
+  return { ...spec, task: { ...spec.task, container: { ...spec.task.container, secrets, configs } } };
+}

@@ -1,0 +1,42 @@
+// Finds the services that use a secret or config.
+
+import { fileReferences } from "../../../proto/model/secrets/files.ts";
+import type { NormalizedService, NormalizedTaskSpec } from "../../../proto/model/objects.ts";
+import { wantsToRun } from "../../../proto/model/task/state.ts";
+import { UNTIL_UPDATED, specStillNeeded } from "../../../proto/model/service/working-spec.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { compareText } from "../text.ts";
+
+/** Returns the versions of the secret or config that this task spec references. */
+export function versionsIn(spec: NormalizedTaskSpec | undefined, fileId: string): readonly number[] {
+  if (spec === undefined) return [];
+  return fileReferences(spec.container)
+    .filter(({ id }) => id === fileId)
+    .map(({ version }) => version);
+}
+
+/** Returns the services whose spec references it, sorted by name. */
+export function servicesReferencing(view: ReadTx, fileId: string): readonly NormalizedService[] {
+  return view.services
+    .all()
+    .filter(({ pendingDelete, spec }) => !pendingDelete && versionsIn(spec.task, fileId).length > 0)
+    .sort((a, b) => compareText(a.spec.name, b.spec.name));
+}
+
+/** Names the services that block its removal: those that reference it, or are still in an update that removes it. */
+export function usersOf(view: ReadTx, fileId: string): readonly string[] {
+  const has = (spec: NormalizedTaskSpec | undefined): boolean => versionsIn(spec, fileId).length > 0;
+  // An exited task that should be running is about to be restarted, with the same spec if a canary holds the update.
+  const runsWith = ({ id }: NormalizedService): boolean =>
+    view.tasks.byService(id).some((task) => wantsToRun(task.desiredState) && has(task.spec));
+  return view.services
+    .all()
+    .filter(({ pendingDelete }) => !pendingDelete)
+    .flatMap((service) => {
+      const { spec } = service;
+      if (has(spec.task)) return [spec.name];
+      const isLeaving = has(specStillNeeded(service)?.task) || runsWith(service);
+      return isLeaving ? [`${spec.name} ${UNTIL_UPDATED}`] : [];
+    })
+    .sort(compareText);
+}

@@ -1,0 +1,67 @@
+// Decides which image digest an incoming spec gets. A digest is valid only for its image name, but clients unaware of
+// digests either drop it from an unchanged name or send it back with a different name.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { IMAGE_DIGEST } from "../../../proto/model/features.ts";
+import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { imageDigestOf, imageWithDigest } from "../../../proto/model/image/service-image.ts";
+import type { WriteTx } from "../../store/tx.ts";
+
+export interface RollbackDeps {
+  /** Returns the reason if it is certain that no node can get the image. */
+  readonly whyImageIsLost?: (container: NormalizedServiceSpec["task"]["container"]) => string | undefined;
+}
+
+/**
+ * Keeps the digest of `before` for an unchanged image and drops a stale one. `isResolved` means that the client looked
+ * the digest up for this name.
+ */
+export function withEffectiveDigest(
+  asked: NormalizedServiceSpec,
+  { before, isResolved }: { readonly before: NormalizedServiceSpec | undefined; readonly isResolved: boolean },
+): NormalizedServiceSpec {
+  const { image, imageDigest } = asked.task.container;
+  const isSame = before !== undefined && before.task.container.image === image;
+  if (imageDigest === undefined) return withDigest(asked, isSame ? before : undefined);
+  // Pushing the image, or deploying from another manager, must not replace tasks that run the same digest.
+  if (isSame && imageDigest === before.task.container.imageDigest) {
+    const container = { ...asked.task.container, localImage: before.task.container.localImage };
+    return { ...asked, task: { ...asked.task, container } };
+  }
+  const isStale = !isSame && !isResolved && before?.task.container.imageDigest === imageDigest;
+  return imageDigest === "" || isStale ? withDigest(asked, undefined) : asked;
+}
+
+/** Removes the digest while any manager is too old to store it. */
+export function withSupportedDigest(tx: WriteTx, spec: NormalizedServiceSpec): NormalizedServiceSpec {
+  return spec.task.container.imageDigest === undefined || tx.allows(IMAGE_DIGEST) ? spec : withDigest(spec, undefined);
+}
+
+/** Throws FailedPrecondition if the rollback would start tasks that cannot get their image. */
+export function checkRollbackImage(
+  { whyImageIsLost }: RollbackDeps,
+  { from, to }: { readonly from: NormalizedServiceSpec; readonly to: NormalizedServiceSpec },
+): void {
+  const { container } = to.task;
+  if (imageDigestOf(container) === imageDigestOf(from.task.container)) return;
+  const reason = whyImageIsLost?.(container);
+  if (reason === undefined) return;
+  throw new SwarmError(
+    "FailedPrecondition",
+    `service ${to.name} cannot roll back to image ${imageWithDigest(container)}: it was not pushed to a registry and ${reason}. Load or pull that image on a running node, or choose another with "tsswarm service update --image"`,
+  );
+}
+
+function withDigest(spec: NormalizedServiceSpec, of: NormalizedServiceSpec | undefined): NormalizedServiceSpec {
+  const { task } = spec;
+  const { imageDigest, localImage } = of?.task.container ?? {};
+  const imagePlatforms = imageDigest === undefined ? [] : (of?.task.placement.imagePlatforms ?? []);
+  return {
+    ...spec,
+    task: {
+      ...task,
+      container: { ...task.container, imageDigest, localImage },
+      placement: { ...task.placement, imagePlatforms },
+    },
+  };
+}

@@ -1,0 +1,30 @@
+// Decides, when a service changes, whether its current version has run. That determines the target of a later automatic
+// rollback.
+
+import type { UnixMs } from "../../../proto/base/clock.ts";
+import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { isJob } from "../../../proto/model/service/mode.ts";
+import { TaskState, wantsToRun } from "../../../proto/model/task/state.ts";
+import { currentPlan, isCompleted, isPaused, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
+import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
+import type { ReadTx } from "../../store/tx.ts";
+
+/** Returns the current spec if it has run or is the only one, otherwise the last spec that ran. */
+export function lastWorkingSpec(tx: ReadTx, service: NormalizedService, now: UnixMs): NormalizedServiceSpec {
+  const earlier = workingSpecOf(service);
+  return earlier === undefined || hasRun(tx, service, now) ? service.spec : earlier;
+}
+
+/** True if its update completed with a running task, or all placed tasks have it and ran for the monitor period. */
+function hasRun(tx: ReadTx, service: NormalizedService, now: UnixMs): boolean {
+  const { updateStatus: status } = service;
+  if (isJob(service.spec) || (isCompleted(status) && service.workingSpec === undefined)) return true;
+  const placed = tx.tasks
+    .byService(service.id)
+    .filter((task) => wantsToRun(task.desiredState) && task.status.state >= TaskState.ASSIGNED);
+  if (placed.some(({ specVersion }) => specVersion !== service.specVersion)) return false;
+  const latest = now - currentPlan(service).monitorMs;
+  const steady = placed.filter((task) => task.status.state === TaskState.RUNNING && task.runningAtMs <= latest);
+  // Outside an update, a task that is being restarted does not count against the version.
+  return steady.length > 0 && (steady.length === placed.length || !(isUpdateInProgress(status) || isPaused(status)));
+}

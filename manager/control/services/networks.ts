@@ -1,0 +1,181 @@
+// Checks a service's network attachments and published ports against the rest of the cluster, and resolves network
+// names to IDs. The rest of the spec is validated without the store.
+
+import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { networkOf, parseAddress, parseCidr } from "../../../proto/base/ip.ts";
+import {
+  type EndpointSpec,
+  type NetworkAttachmentConfig,
+  type PortConfig,
+  type ServiceSpec,
+} from "../../../proto/gen/specs.ts";
+import { HOST_DRIVER, NULL_DRIVER } from "../../../proto/model/network/driver.ts";
+import type { NormalizedNetwork, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { isIngressPort, printPort } from "../../../proto/model/network/port.ts";
+import { reservedPortsOf } from "../../addresses/reserved-ports.ts";
+import { offsetOf, spanOf } from "../../addresses/span.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { checkDnsNames } from "../validate/name-conflicts.ts";
+import { findNetwork } from "../networks/networks.ts";
+import { usageWarnings } from "../networks/usage.ts";
+import { invalidField, fieldError } from "../validate/fields.ts";
+
+/** Replaces network names with IDs. Throws if a network does not exist or the attachment is invalid. */
+export function withNetworkIds(view: ReadTx, spec: NormalizedServiceSpec): NormalizedServiceSpec {
+  if (spec.task.networks.length === 0) return spec;
+  const seen = new Set<string>();
+  const networks = spec.task.networks.map((place, index) => {
+    const path = `task.networks[${index}]`;
+    const network = networkNamed(view, place.target, path);
+    const { id } = network;
+    const { name } = network.spec;
+    if (seen.has(id)) throw fieldError(`${path}.target`, `network ${name} is specified more than once`);
+    seen.add(id);
+    checkAttachment(network, spec, path);
+    place.addresses.forEach((address, at) => {
+      checkAddress(network, { path: `${path}.addresses[${at}]`, value: address });
+    });
+    return { ...place, target: id };
+  });
+  checkHostPortsReachable(view, spec, [...seen]);
+  return { ...spec, task: { ...spec.task, networks } };
+}
+
+/** Replaces the IDs of existing networks with their names, for display. */
+export function withNetworkNames<T extends ServiceSpec | undefined>(view: ReadTx, spec: T): T {
+  if (spec?.task === undefined) return spec;
+  const networks = spec.task.networks.map((place) => ({
+    ...place,
+    target: view.networks.get(place.target)?.spec.name ?? place.target,
+  }));
+  return { ...spec, task: { ...spec.task, networks } };
+}
+
+/**
+ * Throws if a name, port or static address belongs to another service, or a port is reserved by the cluster. `id` is
+ * the service's own ID, so that it keeps what it already has.
+ */
+export function checkConflicts(view: ReadTx, id: string, spec: NormalizedServiceSpec): void {
+  checkReservedPorts(view, spec, view.services.get(id)?.spec);
+  checkDnsNames(view, id, spec);
+  const places = spec.task.networks.filter(({ addresses }) => addresses.length > 0);
+  const ports = spec.endpoint.ports.filter(({ publishedPort }) => publishedPort !== 0);
+  if (places.length + ports.length === 0) return;
+  for (const other of view.services.all()) {
+    if (other.id === id || other.pendingDelete) continue;
+    const named = `service '${other.spec.name}' (${other.id})`;
+    const theirs = [...other.spec.endpoint.ports, ...(other.endpoint?.ports ?? [])];
+    for (const port of ports) checkPort(port, theirs, named);
+    for (const place of places) checkSlots(place, other.spec, named);
+  }
+}
+
+/** Warns about the service's networks that are nearly full. */
+export function networkWarnings(view: ReadTx, { task }: NormalizedServiceSpec): string[] {
+  return task.networks.flatMap(({ target }) => {
+    const network = view.networks.get(target);
+    return network === undefined ? [] : usageWarnings(view, network);
+  });
+}
+
+function networkNamed(view: ReadTx, ref: string, path: string): NormalizedNetwork {
+  try {
+    return findNetwork(view, ref);
+  } catch (error) {
+    if (!isSwarmError(error, "NotFound", "InvalidArgument")) throw error;
+    throw new SwarmError(error.code, error.message, { details: { field: `${path}.target` }, cause: error });
+  }
+}
+
+function checkAttachment(network: NormalizedNetwork, { endpoint, task }: NormalizedServiceSpec, path: string): void {
+  const { driver, ingress, name } = network.spec;
+  if (ingress)
+    throw fieldError(
+      `${path}.target`,
+      `service cannot be explicitly attached to the ingress network "${name}": publish a port instead`,
+    );
+  if (driver !== HOST_DRIVER && driver !== NULL_DRIVER) return;
+  if (task.networks.length > 1)
+    throw fieldError(`${path}.target`, `network ${name} cannot be combined with other networks`);
+  checkNoPorts(endpoint, name);
+  const [place] = task.networks;
+  if ((place?.aliases.length ?? 0) + (place?.addresses.length ?? 0) > 0)
+    throw fieldError(path, `network ${name} does not support aliases or static addresses: remove alias and ip`);
+}
+
+/** Host ports are forwarded through the egress interface, which tasks on only internal networks lack. */
+function checkHostPortsReachable(
+  view: ReadTx,
+  { endpoint }: NormalizedServiceSpec,
+  networkIds: readonly string[],
+): void {
+  if (!networkIds.every((id) => view.networks.get(id)?.spec.internal === true)) return;
+  endpoint.ports.forEach((port, index) => {
+    if (!isIngressPort(port))
+      throw fieldError(
+        `endpoint.ports[${index}]`,
+        `port ${port.targetPort} cannot be published with mode=host: the service is only on internal networks; publish it with mode=ingress, or add a network that is not internal`,
+      );
+  });
+}
+
+function checkNoPorts({ ports }: EndpointSpec, name: string): void {
+  const [port] = ports;
+  if (port === undefined) return;
+  throw fieldError(
+    "endpoint.ports[0]",
+    name === "none"
+      ? `port ${port.targetPort} cannot be published: the service is on network none`
+      : `port ${port.targetPort} cannot be published: on network ${name}, tasks use the node's ports directly`,
+  );
+}
+
+function checkAddress(network: NormalizedNetwork, field: { readonly path: string; readonly value: string }): void {
+  const found = parseAddress(field.value);
+  const { name } = network.spec;
+  const subnets = network.ipam.map(({ subnet }) => subnet);
+  const config = network.ipam.find(({ subnet }) => parseCidr(subnet)?.bits === found?.bits);
+  if (found === undefined || config === undefined)
+    throw invalidField(field, `it must be an address of network ${name} (${subnets.join(", ")})`);
+  if (offsetOf(spanOf(config), field.value) !== undefined) return;
+  const range = parseCidr(config.ipRange);
+  const where =
+    range === undefined
+      ? config.subnet
+      : `${config.ipRange}${config.ipRange === config.subnet ? "" : ` of ${config.subnet}`}`;
+  const isNetwork = range !== undefined && networkOf(range).address === found.address;
+  throw invalidField(
+    field,
+    `network ${name} assigns addresses from ${where}, except ${isNetwork ? "the first address and " : ""}the gateway ${config.gateway}`,
+  );
+}
+
+function checkReservedPorts(
+  view: ReadTx,
+  spec: NormalizedServiceSpec,
+  before: NormalizedServiceSpec | undefined,
+): void {
+  const published = spec.endpoint.ports.filter(({ publishedPort }) => publishedPort !== 0).map(printPort);
+  if (published.length === 0) return;
+  const had = new Set(before?.endpoint.ports.map(printPort));
+  for (const { port, protocol, use } of reservedPortsOf(view)) {
+    const name = `${port}/${protocol}`;
+    if (published.includes(name) && !had.has(name))
+      throw fieldError("endpoint.ports", `port ${name} is reserved by the cluster (${use}): publish a different port`);
+  }
+}
+
+function checkPort(port: PortConfig, theirs: readonly PortConfig[], named: string): void {
+  const other = theirs.find((each) => each.publishedPort !== 0 && printPort(each) === printPort(port));
+  // The scheduler handles host ports: two services may use the same one on different nodes.
+  if (other === undefined || (!isIngressPort(port) && !isIngressPort(other))) return;
+  const as = isIngressPort(other) ? "an ingress port" : "a host-published port";
+  throw fieldError("endpoint.ports", `port '${port.publishedPort}' is already in use by ${named} as ${as}`);
+}
+
+function checkSlots(place: NetworkAttachmentConfig, other: NormalizedServiceSpec, named: string): void {
+  const theirs = other.task.networks.find(({ target }) => target === place.target)?.addresses ?? [];
+  const taken = place.addresses.find((address) => theirs.includes(address));
+  if (taken !== undefined)
+    throw fieldError("task.networks", `address ${taken} is already in use by a slot of ${named}: choose another`);
+}

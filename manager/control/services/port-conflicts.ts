@@ -1,0 +1,29 @@
+// Lists the published ports that nodes report as already in use by a host process.
+
+import type { ProgramPort } from "../../../proto/gen/control.ts";
+import { nodeName } from "../../../proto/model/node-name.ts";
+import { isIngressPort, effectivePorts, printPort } from "../../../proto/model/network/port.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { compareText } from "../text.ts";
+
+const NODES_MAX = 20;
+
+/** `told` holds the reported ports, keyed by node ID. */
+export function portConflicts(view: ReadTx, told: ReadonlyMap<string, readonly string[]>): readonly ProgramPort[] {
+  const nodesOf = new Map<string, string[]>();
+  for (const [nodeId, ports] of told) {
+    const node = view.nodes.get(nodeId);
+    if (node === undefined) continue;
+    for (const port of ports) nodesOf.set(port, [...(nodesOf.get(port) ?? []), nodeName(node)]);
+  }
+  if (nodesOf.size === 0) return [];
+  return [...view.services.all()].flatMap((service) =>
+    effectivePorts(service)
+      .filter(isIngressPort)
+      .flatMap((published): readonly ProgramPort[] => {
+        const port = printPort(published);
+        const nodes = nodesOf.get(port)?.sort(compareText).slice(0, NODES_MAX);
+        return nodes === undefined ? [] : [{ serviceId: service.id, serviceName: service.spec.name, port, nodes }];
+      }),
+  );
+}

@@ -1,0 +1,163 @@
+// Creates, lists and removes services, and lists their revisions. Names are unique among services that are not being
+// removed. Updates are in update-service.ts.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import type { Random } from "../../../proto/base/random.ts";
+import {
+  type CreateServiceRequest,
+  type CreateServiceResponse,
+  type ListRequest,
+  type ListRevisionsResponse,
+  type ListServicesResponse,
+  type RefRequest,
+  type RemoveResponse,
+  type UpdateServiceRequest,
+  ServiceWithCounts,
+} from "../../../proto/gen/control.ts";
+import { Revision, Service } from "../../../proto/gen/objects.ts";
+import type { ImageVolumes } from "../../../proto/gen/specs.ts";
+import { newId } from "../../../proto/model/ids.ts";
+import { REDIS_DRIVER } from "../../../proto/model/task/log-driver.ts";
+import {
+  type NormalizedService,
+  type NormalizedServiceSpec,
+  normalizeService,
+  normalizeServiceSpec,
+} from "../../../proto/model/objects.ts";
+import { isIngressPort } from "../../../proto/model/network/port.ts";
+import { SERVICE_MODES, modeOf, replicasOf } from "../../../proto/model/service/mode.ts";
+import { mergeVolumePolicy } from "../../../proto/model/volume/policy.ts";
+import type { CallContext } from "../../../proto/rpc/caller.ts";
+import { liveService, liveServiceNamed } from "../../store/lookups.ts";
+import { addRevision, revisionsOf } from "../../store/revisions.ts";
+import type { Store } from "../../store/store.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { homeWarnings } from "../../volumes/warnings.ts";
+import { authorOf } from "../author.ts";
+import { type FilterTable, byLabels, compileFilters, oneOf } from "../../../proto/model/filters.ts";
+import { withFileVersions } from "../secrets/references.ts";
+import { checkHostSysctls } from "../validate/host-sysctls.ts";
+import type { MemberInfo } from "../nodes/members.ts";
+import { paginate } from "../../../proto/rpc/pages.ts";
+import { resolve } from "../resolve.ts";
+import { checkConflicts, networkWarnings, withNetworkIds } from "./networks.ts";
+import { type RollbackDeps, withEffectiveDigest, withSupportedDigest } from "./image.ts";
+import { addServiceCredentials, checkedCredentials } from "./credentials.ts";
+import { serviceWithCounts } from "./counts.ts";
+import { checkImageVolumes, storageWarnings } from "./storage-warnings.ts";
+import { compareText } from "../text.ts";
+import { validateServiceSpec } from "../validate/service.ts";
+import { fieldError } from "../validate/fields.ts";
+
+export interface ServiceDeps extends RollbackDeps {
+  readonly store: Store;
+  readonly random: Random;
+  /** The current Raft members. */
+  readonly members: () => readonly MemberInfo[];
+}
+
+/** Throws InvalidArgument for an invalid spec and AlreadyExists for a duplicate name. */
+export async function createService(
+  deps: ServiceDeps,
+  request: CreateServiceRequest,
+  context: CallContext,
+): Promise<CreateServiceResponse> {
+  const asked = mergeVolumePolicy(checkedSpec(request), undefined);
+  const logins = checkedCredentials(request.login === undefined ? [] : [request.login], deps.random);
+  const id = newId(deps.random);
+  const revisionId = newId(deps.random);
+  await deps.store.update((tx) => {
+    const spec = withSupportedDigest(
+      tx,
+      withNetworkIds(tx, withEffectiveDigest(withFileVersions(tx, asked), { before: undefined, isResolved: true })),
+    );
+    if (liveServiceNamed(tx, spec.name) !== undefined)
+      throw new SwarmError(
+        "AlreadyExists",
+        `name conflicts with an existing object: service ${spec.name} already exists`,
+      );
+    checkConflicts(tx, id, spec);
+    checkHostSysctls(tx, spec);
+    const author = authorOf(tx, context, deps.members());
+    const service = normalizeService(Service.create({ id, spec, specVersion: 1 }));
+    tx.services.create(addRevision(tx, service, { id: revisionId, author, action: "create" }));
+    addServiceCredentials(tx, service, logins);
+  });
+  const service = findService(deps.store.view(), id);
+  return { service, warnings: warningsOf(deps.store.view(), service.spec, request.imageVolumes) };
+}
+
+export function* listServices(view: ReadTx, { filters }: ListRequest): Generator<ListServicesResponse> {
+  const services = live(view).filter(compileFilters(filters, FILTERS));
+  services.sort((a, b) => compareText(a.spec.name, b.spec.name));
+  const counted = Iterator.from(services).map((service) => serviceWithCounts(view, service));
+  for (const page of paginate(counted, ServiceWithCounts)) yield { services: [...page] };
+}
+
+/** Lists the newest revision first. */
+export function* listRevisions(view: ReadTx, { ref }: RefRequest): Generator<ListRevisionsResponse> {
+  for (const page of paginate(revisionsOf(view, findService(view, ref).id), Revision)) yield { revisions: [...page] };
+}
+
+/** Finds a service by ID, ID prefix or name, ignoring services that are being removed. */
+export function findService(view: ReadTx, ref: string): NormalizedService {
+  return resolve(ref, {
+    noun: "service",
+    byId: (id) => liveService(view, id),
+    byName: (name) => [liveServiceNamed(view, name) ?? []].flat(),
+    all: () => live(view),
+  });
+}
+
+/** Marks the service for removal. The object is deleted after its tasks have shut down. */
+export async function removeService({ store }: ServiceDeps, { ref }: RefRequest): Promise<RemoveResponse> {
+  const { id } = findService(store.view(), ref);
+  await store.update((tx) => {
+    tx.services.update({ ...findService(tx, id), pendingDelete: true });
+  });
+  return { id };
+}
+
+/** Throws InvalidArgument for an invalid spec. */
+export function checkedSpec(request: CreateServiceRequest | UpdateServiceRequest): NormalizedServiceSpec {
+  if (request.spec === undefined) throw fieldError("spec", "a service needs a spec");
+  const spec = normalizeServiceSpec(request.spec);
+  validateServiceSpec(spec);
+  checkImageVolumes(request.imageVolumes);
+  return spec;
+}
+
+/** Returns warnings about settings that are valid but may be unexpected. */
+export function warningsOf(view: ReadTx, spec: NormalizedServiceSpec, imageVolumes?: ImageVolumes): string[] {
+  return [
+    ...hostPortWarnings(spec),
+    ...networkWarnings(view, spec),
+    ...logWarnings(view, spec),
+    ...storageWarnings(view, spec, imageVolumes),
+    ...homeWarnings(view, spec),
+  ];
+}
+
+function logWarnings(view: ReadTx, spec: NormalizedServiceSpec): string[] {
+  if (spec.task.container.logDriver !== REDIS_DRIVER || view.redisSettings.count() > 0) return [];
+  return ["the cluster has no Redis: logs stay on the nodes until 'tsswarm swarm update --redis-url-stdin' sets one"];
+}
+
+function hostPortWarnings(spec: NormalizedServiceSpec): string[] {
+  const fixed = spec.endpoint.ports.filter((port) => port.publishedPort !== 0 && !isIngressPort(port));
+  const replicas = replicasOf(spec) ?? 0;
+  if (fixed.length === 0 || replicas < 2) return [];
+  const ports = fixed.map((port) => port.publishedPort).join(", ");
+  return [`published port ${ports} in mode host: a node runs at most one of the ${replicas} replicas`];
+}
+
+function live(view: ReadTx): NormalizedService[] {
+  return view.services.all().filter(({ pendingDelete }) => !pendingDelete);
+}
+
+const FILTERS: FilterTable<NormalizedService> = {
+  id: (value) => (service) => service.id.startsWith(value),
+  label: byLabels(({ spec }) => spec.labels),
+  mode: oneOf("mode", SERVICE_MODES, (service) => modeOf(service.spec)),
+  name: (value) => (service) => service.spec.name.startsWith(value),
+};

@@ -1,0 +1,69 @@
+// Manual control of a rolling update: pause, resume and promote.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { type SteerUpdateRequest, SteerUpdateRequest_Action } from "../../../proto/gen/control.ts";
+import { type UpdateStatus, UpdateStatus_State } from "../../../proto/gen/objects.ts";
+import type { NormalizedService } from "../../../proto/model/objects.ts";
+import { isPaused, isRollback, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
+import { type ServiceDeps, findService } from "./services.ts";
+import { invalidField } from "../validate/fields.ts";
+
+/** Throws FailedPrecondition if the action does not apply to the update's state. */
+export async function steerUpdate({ store }: ServiceDeps, request: SteerUpdateRequest): Promise<NormalizedService> {
+  const { id } = findService(store.view(), request.ref);
+  await store.update((tx) => {
+    const service = findService(tx, id);
+    tx.services.update({ ...service, updateStatus: steered(service, request.action) });
+  });
+  return findService(store.view(), id);
+}
+
+/** Returns the status of a resumed update. Slots that already failed are neither counted again nor retried. */
+export function resumed(status: UpdateStatus): UpdateStatus {
+  const back = isRollback(status);
+  return {
+    ...status,
+    state: back ? UpdateStatus_State.ROLLBACK_STARTED : UpdateStatus_State.UPDATING,
+    message: back ? "rollback in progress" : "update in progress",
+    failedSlots: [],
+    reason: "",
+    forgivenSlots: [...status.forgivenSlots, ...status.failedSlots],
+  };
+}
+
+function steered(service: NormalizedService, action: SteerUpdateRequest_Action): UpdateStatus {
+  const { updateStatus: status } = service;
+  const { name } = service.spec;
+  const no = (sentence: string): SwarmError => new SwarmError("FailedPrecondition", sentence);
+  switch (action) {
+    case SteerUpdateRequest_Action.PAUSE:
+      if (isPaused(status)) throw no(`the update of service ${name} is already paused`);
+      if (!isUpdateInProgress(status)) throw no(`service ${name} is not being updated: there is nothing to pause`);
+      return paused(status);
+    case SteerUpdateRequest_Action.RESUME:
+      if (!isPaused(status)) throw no(`the update of service ${name} is not paused: there is nothing to resume`);
+      if (status.canary > 0)
+        throw no(
+          `the update of service ${name} is held by its canary: continue with "service promote ${name}", or revert with "service rollback ${name}"`,
+        );
+      return resumed(status);
+    case SteerUpdateRequest_Action.PROMOTE:
+      if (status === undefined || status.canary === 0) throw no(`service ${name} has no canary to promote`);
+      return { ...(isPaused(status) ? resumed(status) : status), canary: 0 };
+    default:
+      throw unknown(action);
+  }
+}
+
+function paused(status: UpdateStatus): UpdateStatus {
+  const back = isRollback(status);
+  return {
+    ...status,
+    state: back ? UpdateStatus_State.ROLLBACK_PAUSED : UpdateStatus_State.PAUSED,
+    message: `${back ? "rollback" : "update"} paused by hand`,
+  };
+}
+
+function unknown(action: never): SwarmError {
+  return invalidField({ path: "action", value: action }, "it must be pause, resume or promote");
+}

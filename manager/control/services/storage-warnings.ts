@@ -1,0 +1,87 @@
+// Warns about valid mounts that can still lose data: two writers, storage that other nodes may lack, and anonymous
+// volumes. These follow from the spec alone. Warnings about actual volume locations come from manager/volumes.
+
+import { shortList } from "../../../proto/base/short-list.ts";
+import { type ImageVolumes, type Mount, Mount_Type, UpdateConfig_Order } from "../../../proto/gen/specs.ts";
+import { type Constraint, meetsConstraints, parseConstraint } from "../../../proto/model/service/constraint.ts";
+import { IMAGE_VOLUMES_MAX, IMAGE_VOLUME_LENGTH_MAX, anonymousPaths } from "../../../proto/model/image/volumes.ts";
+import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { shortImageName } from "../../../proto/model/image/service-image.ts";
+import { isGlobal, isJob } from "../../../proto/model/service/mode.ts";
+import { exclusiveMounts, isOnFileServer, storageKindOf } from "../../../proto/model/volume/storage.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { checkList, checkText } from "../validate/fields.ts";
+
+/** Maximum mounts or paths listed in a warning. The rest are counted. */
+const NAMED_MAX = 3;
+
+/** `imageVolumes` is undefined when the client could not look them up. */
+export function storageWarnings(
+  view: ReadTx,
+  spec: NormalizedServiceSpec,
+  imageVolumes: ImageVolumes | undefined,
+): string[] {
+  return [...twoWriterWarnings(spec), ...sharedStorageWarnings(view, spec), ...anonymousWarnings(spec, imageVolumes)];
+}
+
+/** Throws InvalidArgument if the list or a path is too long. */
+export function checkImageVolumes(volumes: ImageVolumes | undefined): void {
+  checkList({ path: "image_volumes.paths", value: volumes?.paths ?? [] }, IMAGE_VOLUMES_MAX, (path) =>
+    checkText(path, IMAGE_VOLUME_LENGTH_MAX),
+  );
+}
+
+function twoWriterWarnings(spec: NormalizedServiceSpec): string[] {
+  const mounts = exclusiveMounts(spec);
+  const orders = (["update", "rollback"] as const).filter((key) => spec[key].order === UpdateConfig_Order.START_FIRST);
+  if (mounts.length === 0 || orders.length === 0) return [];
+  return [
+    `${orders.join(" and ")} order start-first lets two tasks write to ${listed(mounts.map(mountTitle))} at the same time, ` +
+      `which can corrupt the data: use ${orders.map((key) => `--${key}-order stop-first`).join(" ")} unless the application supports it`,
+  ];
+}
+
+function sharedStorageWarnings(view: ReadTx, spec: NormalizedServiceSpec): string[] {
+  const mounts = spec.task.container.mounts.filter(
+    (mount) => !mount.readOnly && storageKindOf(mount) === "shared" && !isOnFileServer(mount),
+  );
+  if (mounts.length === 0 || isGlobal(spec) || isPinned(view, spec)) return [];
+  return [
+    `tasks that use ${listed(mounts.map(mountTitle))} can move to any node, and the data does not move with them: ` +
+      "unless every node has the same storage there, use a named volume without a device, or pin the service with --constraint node.hostname==NODE",
+  ];
+}
+
+/** The constraints name one node, or only one node meets them. */
+function isPinned(view: ReadTx, { task }: NormalizedServiceSpec): boolean {
+  const constraints = task.placement.constraints.map(parseConstraint);
+  if (constraints.length === 0) return false;
+  return (
+    constraints.some(namesNode) || view.nodes.all().filter((node) => meetsConstraints(node, constraints)).length === 1
+  );
+}
+
+function namesNode({ equal, subject }: Constraint): boolean {
+  return equal && subject.kind === "attribute" && (subject.name === "node.id" || subject.name === "node.hostname");
+}
+
+/** Jobs often run the client tools of a database image, and are not expected to keep anything. */
+function anonymousWarnings(spec: NormalizedServiceSpec, volumes: ImageVolumes | undefined): string[] {
+  const { container } = spec.task;
+  const paths = isJob(spec) ? [] : anonymousPaths(container.mounts, volumes?.paths ?? []);
+  const [first] = paths;
+  if (first === undefined) return [];
+  return [
+    `image ${shortImageName(container)} stores data in ${listed(paths)} (VOLUME), where no named volume is mounted: ` +
+      `that data is lost whenever a task is replaced; to keep it, mount a volume there (type=volume,src=NAME,dst=${first})`,
+  ];
+}
+
+function mountTitle({ source, target, type }: Mount): string {
+  if (type === Mount_Type.BIND) return `bind mount ${source}`;
+  return source === "" ? `the volume at ${target}` : `volume ${source}`;
+}
+
+function listed(names: readonly string[]): string {
+  return shortList(names, NAMED_MAX);
+}

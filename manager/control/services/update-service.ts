@@ -1,0 +1,229 @@
+// Updates a service to a new spec or rolls it back. The same transaction decides the effect on an update in progress,
+// and the orchestrator's passes then replace the tasks.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import type { UpdateServiceRequest, UpdateServiceResponse } from "../../../proto/gen/control.ts";
+import { UpdateStatus, UpdateStatus_State } from "../../../proto/gen/objects.ts";
+import { newId } from "../../../proto/model/ids.ts";
+import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { isJob, modeOf } from "../../../proto/model/service/mode.ts";
+import { isPaused, isRollback, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
+import { mergeVolumePolicy } from "../../../proto/model/volume/policy.ts";
+import type { CallContext } from "../../../proto/rpc/caller.ts";
+import { addRevision, revisionsOf } from "../../store/revisions.ts";
+import type { ReadTx, WriteTx } from "../../store/tx.ts";
+import { authorOf } from "../author.ts";
+import { equalValues } from "../equal.ts";
+import { withExistingFiles } from "../secrets/references.ts";
+import { checkHostSysctls } from "../validate/host-sysctls.ts";
+import { lastWorkingSpec } from "./last-working.ts";
+import { checkCanaryBase, checkedRollback } from "./rollback-checks.ts";
+import { type ServiceDeps, checkedSpec, findService, warningsOf } from "./services.ts";
+import { withEffectiveDigest, withSupportedDigest } from "./image.ts";
+import { checkConflicts } from "./networks.ts";
+import { resolveReferences } from "./references.ts";
+import { addServiceCredentials, checkedCredentials } from "./credentials.ts";
+import { resumed } from "./steer-update.ts";
+import { checkImageVolumes } from "./storage-warnings.ts";
+import { checkNumber, fieldError } from "../validate/fields.ts";
+import { checkVersion } from "../versions.ts";
+
+const CANARY_MAX = 100_000;
+
+type TimedTx = ReadTx & Pick<WriteTx, "atMs">;
+
+/** The new spec, and the action recorded in the revision. */
+interface Change {
+  readonly spec: NormalizedServiceSpec;
+  readonly action: string;
+  readonly isRollback: boolean;
+}
+
+/**
+ * Throws OutOfSequence for a stale version. The name and mode cannot change. The previous spec is retained, and every
+ * change creates a revision. An identical spec only resumes a paused update, as in Docker.
+ */
+export async function updateService(
+  deps: ServiceDeps,
+  request: UpdateServiceRequest,
+  context: CallContext,
+): Promise<UpdateServiceResponse> {
+  const asked = request.rollbackTo === undefined ? checkedSpec(request) : undefined;
+  checkCanary(request);
+  if (asked === undefined) checkImageVolumes(request.imageVolumes);
+  const logins = checkedCredentials(request.login === undefined ? [] : [request.login], deps.random);
+  const { id } = findService(deps.store.view(), request.id);
+  const revisionId = newId(deps.random);
+  await deps.store.update((tx) => {
+    const service = findService(tx, id);
+    checkVersion({ found: service.meta.version, asked: request.version });
+    const change =
+      asked === undefined
+        ? rollbackChange(tx, service, request)
+        : forward(
+            withEffectiveDigest(mergeVolumePolicy(asked, service.spec), {
+              before: service.spec,
+              isResolved: request.imageResolved === true,
+            }),
+          );
+    checkImmutable(service, change.spec, request);
+    const spec = withSupportedDigest(
+      tx,
+      change.isRollback
+        ? checkedRollback(deps, tx, { service, to: change.spec })
+        : checkedUpdate(
+            tx,
+            service,
+            request.knowsFiles === true ? change.spec : withExistingFiles(change.spec, service.spec),
+          ),
+    );
+    const changed = changedService(tx, service, { ...change, spec, canary: request.canary ?? 0 });
+    if (request.canary !== undefined) checkCanaryBase(tx, changed);
+    addServiceCredentials(tx, changed, logins);
+    if (changed === service) return;
+    if (equalValues(changed.spec, service.spec)) tx.services.update(changed);
+    else {
+      const author = authorOf(tx, context, deps.members());
+      tx.services.update(addRevision(tx, changed, { id: revisionId, author, action: change.action }));
+    }
+  });
+  const service = findService(deps.store.view(), id);
+  return { service, warnings: warningsOf(deps.store.view(), service.spec, request.imageVolumes) };
+}
+
+/** Returns the service as it would be after an update to this spec. */
+export function withSpec(tx: TimedTx, service: NormalizedService, spec: NormalizedServiceSpec): NormalizedService {
+  checkImmutable(service, spec, {});
+  return changedService(tx, service, { ...forward(spec), canary: 0 });
+}
+
+/** Returns the service as it would be after a rollback to this spec, which must be the last one that ran. */
+export function withEarlierSpec(
+  tx: TimedTx,
+  service: NormalizedService,
+  spec: NormalizedServiceSpec,
+): NormalizedService {
+  const changed = changedService(tx, service, { spec, action: "rollback", isRollback: true, canary: 0 });
+  return { ...changed, workingSpec: isJob(spec) ? undefined : spec };
+}
+
+function checkedUpdate(tx: ReadTx, service: NormalizedService, asked: NormalizedServiceSpec): NormalizedServiceSpec {
+  const spec = resolveReferences(tx, asked, service.spec);
+  checkConflicts(tx, service.id, spec);
+  checkHostSysctls(tx, spec, service.spec);
+  return spec;
+}
+
+function checkCanary({ canary, rollbackTo }: UpdateServiceRequest): void {
+  if (canary === undefined) return;
+  checkNumber({ path: "canary", value: canary }, { min: 1, max: CANARY_MAX });
+  if (rollbackTo !== undefined)
+    throw fieldError("canary", "a rollback applies to all tasks: --canary cannot be combined with --rollback");
+}
+
+function checkImmutable(
+  service: NormalizedService,
+  spec: NormalizedServiceSpec,
+  { canary }: Pick<UpdateServiceRequest, "canary">,
+): void {
+  const { name } = service.spec;
+  if (spec.name !== name)
+    throw fieldError("name", `renaming services is not supported: service ${name} keeps its name`);
+  if (modeOf(spec) !== modeOf(service.spec))
+    throw fieldError("mode", `service mode change is not allowed: service ${name} stays ${modeOf(service.spec)}`);
+  if (canary !== undefined && isJob(spec))
+    throw fieldError("canary", `service ${name} is a job and cannot have a canary: its next run uses the new spec`);
+}
+
+function forward(spec: NormalizedServiceSpec): Change {
+  return { spec, action: "update", isRollback: false };
+}
+
+/** Throws FailedPrecondition if there is no spec to roll back to. */
+function rollbackChange(tx: ReadTx, service: NormalizedService, { rollbackTo = 0 }: UpdateServiceRequest): Change {
+  const { name } = service.spec;
+  if (rollbackTo === 0) {
+    if (service.previousSpec === undefined)
+      throw new SwarmError("FailedPrecondition", `service ${name} does not have a previous spec`);
+    return { spec: service.previousSpec, action: "rollback", isRollback: true };
+  }
+  const kept = revisionsOf(tx, service.id);
+  const revision = kept.find(({ number }) => number === rollbackTo);
+  if (revision === undefined)
+    throw new SwarmError(
+      "FailedPrecondition",
+      `service ${name} has no revision ${rollbackTo} (available: ${kept.map(({ number }) => number).join(", ") || "none"})`,
+    );
+  if (rollbackTo === service.revision)
+    throw new SwarmError("FailedPrecondition", `service ${name} is already at revision ${rollbackTo}`);
+  return { spec: revision.spec, action: `rollback to ${rollbackTo}`, isRollback: true };
+}
+
+/** Returns the same object if nothing changes. */
+function changedService(
+  tx: TimedTx,
+  service: NormalizedService,
+  { spec, isRollback, canary }: Change & { readonly canary: number },
+): NormalizedService {
+  const { task } = service.spec;
+  const { updateStatus: status } = service;
+  if (!isRollback && equalValues(spec, service.spec))
+    return isPaused(status) ? { ...service, updateStatus: resumed(status) } : service;
+  const sameTasks = makesSameTasks(service.spec, spec);
+  const isMidUpdate = sameTasks && !isRollback && (isUpdateInProgress(status) || isPaused(status));
+  const previousSpec = isMidUpdate ? (withTasksOf(spec, service.previousSpec) ?? service.spec) : service.spec;
+  const ran = isMidUpdate ? service.workingSpec : lastWorkingSpec(tx, service, tx.atMs);
+  const working = sameTasks && !isRollback ? withTasksOf(spec, ran) : ran;
+  return {
+    ...service,
+    // Reusing the unchanged task spec object lets existing tasks be compared by identity.
+    spec: sameTasks ? { ...spec, task } : spec,
+    previousSpec,
+    workingSpec: working === undefined || makesSameTasks(working, previousSpec) ? undefined : working,
+    specVersion: sameTasks ? service.specVersion : service.specVersion + 1,
+    updateStatus: isRollback
+      ? rollbackStatus(spec, tx.atMs)
+      : sameTasks
+        ? statusWithoutRestart(service, spec)
+        : canaryStatus(canary),
+  };
+}
+
+/**
+ * The update status after a change that restarts no tasks. Changing the update config resumes a paused update, unless a
+ * canary holds it.
+ */
+function statusWithoutRestart(
+  { spec: before, updateStatus: status }: NormalizedService,
+  spec: NormalizedServiceSpec,
+): UpdateStatus | undefined {
+  if (!isPaused(status) || status.canary > 0) return status;
+  const rules = isRollback(status) ? "rollback" : "update";
+  return equalValues(before[rules], spec[rules]) ? status : resumed(status);
+}
+
+function makesSameTasks(a: NormalizedServiceSpec, b: NormalizedServiceSpec): boolean {
+  return equalValues(a.task, b.task) && equalValues(a.endpoint.ports, b.endpoint.ports);
+}
+
+/**
+ * The rollback target after a mid-update change that restarts no tasks: the earlier task spec with the other current
+ * settings. Rolling back a bad image should not undo scaling that happened during the update.
+ */
+function withTasksOf(
+  spec: NormalizedServiceSpec,
+  earlier: NormalizedServiceSpec | undefined,
+): NormalizedServiceSpec | undefined {
+  return earlier === undefined ? undefined : { ...spec, task: earlier.task, endpoint: earlier.endpoint };
+}
+
+/** Jobs have no rollback status, because their next run simply uses the other spec. */
+function rollbackStatus(spec: NormalizedServiceSpec, atMs: number): UpdateStatus | undefined {
+  if (isJob(spec)) return undefined;
+  const state = UpdateStatus_State.ROLLBACK_STARTED;
+  return UpdateStatus.create({ state, startedAtMs: atMs, message: "manually requested rollback" });
+}
+
+function canaryStatus(canary: number): UpdateStatus | undefined {
+  return canary === 0 ? undefined : UpdateStatus.create({ canary });
+}

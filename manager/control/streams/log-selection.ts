@@ -1,0 +1,77 @@
+// Selects the tasks of a logs request, from the store and, for tasks that were removed, from Redis.
+
+import { isSwarmError } from "../../../proto/base/errors.ts";
+import type { LogsRequest } from "../../../proto/gen/control.ts";
+import { REDIS_DRIVER } from "../../../proto/model/task/log-driver.ts";
+import type { NormalizedTask } from "../../../proto/model/objects.ts";
+import { TaskState } from "../../../proto/model/task/state.ts";
+import type { Store } from "../../store/store.ts";
+import type { RedisLogs, ListedTask } from "../redis/logs.ts";
+import { findService } from "../services/services.ts";
+import { findTask } from "../tasks.ts";
+import { checkList, fieldError } from "../validate/fields.ts";
+
+const TASK_REFS_MAX = 1_000;
+
+export interface LogSelection {
+  readonly now: () => readonly NormalizedTask[];
+  /** Whether the request covers this task. */
+  readonly includes: (task: NormalizedTask) => boolean;
+  /** True once no more tasks can be added. */
+  readonly isOver: () => boolean;
+  /** The service name, if the service logs to Redis. */
+  readonly archivedAs?: string | undefined;
+  /** The tasks that Redis lists, which may be in the store too. */
+  readonly listed?: readonly ListedTask[];
+}
+
+export async function selectLogTasks(store: Store, request: LogsRequest, archived: RedisLogs): Promise<LogSelection> {
+  let wanted: LogSelection;
+  try {
+    wanted = inStore(store, request);
+  } catch (error) {
+    if (!isSwarmError(error, "NotFound") || request.serviceRef === "") throw error;
+    const listed = await archived.tasksCalled(request.serviceRef);
+    if (listed[0] === undefined) throw error;
+    await archived.tellLosses(listed[0].serviceName);
+    return { now: () => [], includes: () => false, isOver: () => true, listed };
+  }
+  // The tail applies per task, so the tails of a week's old tasks would bury the recent lines.
+  if (wanted.archivedAs === undefined || (request.tail !== undefined && request.sinceMs === 0)) return wanted;
+  await archived.tellLosses(wanted.archivedAs);
+  return { ...wanted, listed: await archived.tasksOf(wanted.archivedAs) };
+}
+
+function inStore(store: Store, request: LogsRequest): LogSelection {
+  if (!request.stdout && !request.stderr) throw fieldError("stdout", "logs need stdout, stderr or both");
+  if ((request.serviceRef === "") === (request.taskRefs.length === 0))
+    throw fieldError("service_ref", "specify either a service or a list of tasks");
+  const view = store.view();
+  if (request.serviceRef !== "") {
+    const { id, spec } = findService(view, request.serviceRef);
+    return {
+      archivedAs: [{ spec: spec.task }, ...view.tasks.byService(id)].some(logsToRedis) ? spec.name : undefined,
+      now: () => [...store.view().tasks.byService(id)].filter(hasLogs),
+      includes: (task) => task.serviceId === id,
+      isOver: () => store.view().services.get(id) === undefined,
+    };
+  }
+  checkList({ path: "task_refs", value: request.taskRefs }, TASK_REFS_MAX, () => undefined);
+  const ids = new Set(request.taskRefs.map((ref) => findTask(view, ref).id));
+  const found = (): NormalizedTask[] => [...ids].flatMap((id) => store.view().tasks.get(id) ?? []);
+  return {
+    now: () => found().filter(hasLogs),
+    includes: (task) => ids.has(task.id),
+    isOver: () => found().every((task) => hasLogs(task)),
+  };
+}
+
+/** Whether the task was started, so that its node has its output. */
+export function hasLogs(task: NormalizedTask): boolean {
+  const { state } = task.status;
+  return task.nodeId !== "" && state >= TaskState.STARTING && state !== TaskState.REJECTED;
+}
+
+export function logsToRedis({ spec }: Pick<NormalizedTask, "spec">): boolean {
+  return spec.container.logDriver === REDIS_DRIVER;
+}

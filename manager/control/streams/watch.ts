@@ -1,0 +1,68 @@
+// Watches the cluster: optionally the existing objects, then every committed change of the requested kinds.
+
+import { StoreChange, type WatchMessage, type WatchRequest } from "../../../proto/gen/control.ts";
+import type { CallContext, Caller } from "../../../proto/rpc/caller.ts";
+import { batchesOf } from "../../../proto/rpc/pages.ts";
+import { type StoreEvent, changeOf, createdEvent } from "../../store/events.ts";
+import { KINDS, KIND_NAMES, type Kind, type Objects } from "../../store/kinds.ts";
+import type { Store } from "../../store/store.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { committedChanges } from "./changes.ts";
+import { isHidden, redactFor } from "../redact.ts";
+import { invalidField, fieldError } from "../validate/fields.ts";
+
+/**
+ * With `include_present`, existing objects are sent first as created, followed by an empty message. Throws
+ * ResourceExhausted if the reader falls too far behind, and it must then list and watch again.
+ */
+export async function* watch(
+  store: Store,
+  request: WatchRequest,
+  { signal, caller }: CallContext,
+): AsyncGenerator<WatchMessage, void, undefined> {
+  const wants = selection(request);
+  const pages = (events: readonly StoreEvent[]): Iterable<readonly StoreChange[]> =>
+    batchesOf(
+      events
+        .values()
+        .filter(wants)
+        .map((event) => changeFor(caller, event)),
+      StoreChange,
+    );
+  const later = committedChanges(store, signal);
+  const view = store.view();
+  const present = request.includePresent ? presentOf(view) : [];
+  const { version } = view;
+  for (const changes of pages(present)) yield { changes, version };
+  if (request.includePresent) yield { changes: [], version };
+  for await (const commit of later) {
+    for (const changes of pages(commit.events)) yield { changes, version: commit.version };
+  }
+}
+
+function selection({ kinds, serviceId }: WatchRequest): (event: StoreEvent) => boolean {
+  if (kinds.length > KIND_NAMES.length)
+    throw fieldError("kinds", `too many kinds (${kinds.length}): the maximum is ${KIND_NAMES.length}`);
+  kinds.forEach((kind, index) => {
+    if (!KIND_NAMES.some((known) => known === kind))
+      throw invalidField({ path: `kinds[${index}]`, value: kind }, `it must be one of ${KIND_NAMES.join(", ")}`);
+  });
+  return ({ kind, object }) => {
+    if (isHidden({ kind, object })) return false;
+    if (kinds.length > 0 && !kinds.includes(kind)) return false;
+    return serviceId === "" || serviceOf(kind, object) === serviceId;
+  };
+}
+
+function serviceOf<K extends Kind>(kind: K, object: Objects[K]): string | undefined {
+  return KINDS[kind].serviceId?.(object);
+}
+
+function presentOf(view: ReadTx): readonly StoreEvent[] {
+  return KIND_NAMES.flatMap((kind) => view[`${kind}s` as const].all().map((object) => createdEvent(kind, object)));
+}
+
+function changeFor(caller: Caller, event: StoreEvent): StoreChange {
+  const shown = redactFor(caller, event.kind, event.object);
+  return changeOf(shown === event.object ? event : ({ ...event, object: shown } as StoreEvent));
+}

@@ -1,0 +1,51 @@
+// Validates a service's network attachments, as far as possible without looking up the networks.
+
+import { parseAddress } from "../../../proto/base/ip.ts";
+import type { NetworkAttachmentConfig } from "../../../proto/gen/specs.ts";
+import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { isGlobal, isJob } from "../../../proto/model/service/mode.ts";
+import { type Field, checkList, checkUnique, invalidField, fieldError } from "./fields.ts";
+
+const NETWORKS_MAX = 32;
+const ALIASES_MAX = 32;
+const ADDRESSES_MAX = 1_024;
+const REF_LENGTH_MAX = 256;
+
+/** A DNS name: labels of letters, digits, '-' and '_', separated by dots. */
+const ALIAS = /^(?=.{1,253}$)[a-z0-9_](?:[a-z0-9_-]{0,61}[a-z0-9_])?(?:\.[a-z0-9_](?:[a-z0-9_-]{0,61}[a-z0-9_])?)*$/i;
+
+export function checkAttachments(places: Field<readonly NetworkAttachmentConfig[]>, spec: NormalizedServiceSpec): void {
+  checkList(places, NETWORKS_MAX, ({ path, value: place }) => {
+    if (place.target === "") throw fieldError(`${path}.target`, "a network name, ID or ID prefix is required");
+    if (place.target.length > REF_LENGTH_MAX)
+      throw invalidField(
+        { path: `${path}.target`, value: place.target },
+        `it must be at most ${REF_LENGTH_MAX} characters`,
+      );
+    checkList({ path: `${path}.aliases`, value: place.aliases }, ALIASES_MAX, (alias) => {
+      if (!ALIAS.test(alias.value))
+        throw invalidField(alias, "an alias must be dot-separated labels of up to 63 letters, digits, '-' and '_'");
+    });
+    if (Object.keys(place.driverOptions).length > 0)
+      throw fieldError(`${path}.driver_options`, "driver options are not supported on a service's network attachment");
+    checkAddresses({ path: `${path}.addresses`, value: place.addresses }, spec);
+  });
+}
+
+function checkAddresses(addresses: Field<readonly string[]>, spec: NormalizedServiceSpec): void {
+  if (addresses.value.length === 0) return;
+  if (isGlobal(spec) || isJob(spec))
+    throw fieldError(
+      addresses.path,
+      "static addresses are assigned to slots, so they can only be used with replicated mode",
+    );
+  checkList(addresses, ADDRESSES_MAX, (address) => {
+    if (parseAddress(address.value) === undefined)
+      throw invalidField(address, "it must be an IP address, such as 10.20.0.9");
+  });
+  checkUnique(
+    addresses,
+    (address) => address,
+    (address) => `address ${address} is assigned to two slots`,
+  );
+}

@@ -1,0 +1,113 @@
+// Validates mounts: options must match the type, paths must be absolute without "..", and targets must be unique.
+
+import { errorText } from "../../../proto/base/errors.ts";
+import { Mount_Type, type Mount } from "../../../proto/gen/specs.ts";
+import { isTemplate } from "../../../proto/model/task/template.ts";
+import { checkVolumeDriver, checkVolumeName, volumeMount } from "../../../proto/model/volume/volume.ts";
+import {
+  type Field,
+  checkEnum,
+  checkList,
+  checkMap,
+  checkNumber,
+  checkText,
+  checkUnique,
+  invalidField,
+  fieldError,
+} from "./fields.ts";
+import { checkTemplateField } from "./template.ts";
+
+const MOUNTS_MAX = 128;
+const PATH_LENGTH_MAX = 4_095;
+const TMPFS_BYTES_MAX = 2 ** 50;
+const PROPAGATIONS: readonly string[] = ["", "private", "rprivate", "shared", "rshared", "slave", "rslave"];
+const LABELS = { max: 64, valueMax: 4_096 };
+
+export function checkMounts(field: Field<readonly Mount[]>): void {
+  checkList(field, MOUNTS_MAX, checkMount);
+  checkUnique(
+    field,
+    (mount) => tidyPath(mount.target),
+    (target) => `Duplicate mount point: ${target}`,
+  );
+}
+
+function checkMount({ path, value: mount }: Field<Mount>): void {
+  checkEnum({ path: `${path}.type`, value: mount.type }, Mount_Type);
+  checkPath({ path: `${path}.target`, value: mount.target });
+  if (tidyPath(mount.target) === "/") throw fieldError(`${path}.target`, "a mount cannot replace the container's root");
+  checkOwnOptions({ path, value: mount });
+  if (mount.type === Mount_Type.BIND) checkBind({ path, value: mount });
+  else if (mount.type === Mount_Type.VOLUME) checkVolume({ path, value: mount });
+  else checkTmpfs({ path, value: mount });
+}
+
+/** Rejects options that belong to another mount type. */
+function checkOwnOptions({ path, value: mount }: Field<Mount>): void {
+  const isSaid = (texts: Readonly<Record<string, string>>): boolean => Object.keys(texts).length > 0;
+  const given: readonly (readonly [Mount_Type, string, boolean])[] = [
+    [Mount_Type.BIND, "bind", mount.bindPropagation !== "" || mount.bindNonRecursive || mount.bindCreateSrc],
+    [Mount_Type.TMPFS, "tmpfs", mount.tmpfsSizeBytes !== 0 || mount.tmpfsMode !== undefined],
+    [
+      Mount_Type.VOLUME,
+      "volume",
+      mount.volumeNoCopy ||
+        isSaid(mount.volumeLabels) ||
+        isSaid(mount.volumeOptions) ||
+        `${mount.volumeDriver}${mount.volumeSubpath}` !== "",
+    ],
+  ];
+  for (const [type, name, isGiven] of given)
+    if (isGiven && mount.type !== type)
+      throw fieldError(path, `mount ${mount.target}: ${name} options are for mounts of type ${name}`);
+}
+
+function checkBind({ path, value: mount }: Field<Mount>): void {
+  checkPath({ path: `${path}.source`, value: mount.source });
+  if (!PROPAGATIONS.includes(mount.bindPropagation))
+    throw invalidField(
+      { path: `${path}.bind_propagation`, value: mount.bindPropagation },
+      `it must be one of ${PROPAGATIONS.slice(1).join(", ")}`,
+    );
+}
+
+function checkTmpfs({ path, value: mount }: Field<Mount>): void {
+  if (mount.source !== "") throw invalidField({ path: `${path}.source`, value: mount.source }, "a tmpfs has no source");
+  checkNumber({ path: `${path}.tmpfs_size_bytes`, value: mount.tmpfsSizeBytes }, { min: 0, max: TMPFS_BYTES_MAX });
+  checkNumber({ path: `${path}.tmpfs_mode`, value: mount.tmpfsMode ?? 0 }, { min: 0, max: 0o7777 });
+}
+
+function checkVolume({ path, value: mount }: Field<Mount>): void {
+  const { source, target, volumeDriver, volumeOptions, volumeSubpath } = mount;
+  const subpath = { path: `${path}.volume_subpath`, value: volumeSubpath };
+  checkText({ path: `${path}.source`, value: source }, PATH_LENGTH_MAX);
+  checkTemplateField({ path: `${path}.source`, value: source });
+  checkMap({ path: `${path}.volume_labels`, value: mount.volumeLabels }, LABELS);
+  checkText(subpath, PATH_LENGTH_MAX);
+  if (volumeSubpath.startsWith("/") || volumeSubpath.split("/").includes(".."))
+    throw invalidField(subpath, 'it must be a path in the volume, without ".."');
+  if (source === "" && mount.readOnly)
+    throw fieldError(path, `mount ${target}: must not set ReadOnly mode when using anonymous volumes`);
+  try {
+    // A templated name is checked on the node, after expansion.
+    if (source !== "" && !isTemplate(source)) checkVolumeName(source);
+    checkVolumeDriver(volumeDriver);
+    volumeMount(volumeOptions);
+  } catch (error) {
+    throw fieldError(path, `mount ${target}: ${errorText(error)}`);
+  }
+}
+
+function checkPath(field: Field<string>): void {
+  checkText(field, PATH_LENGTH_MAX);
+  if (!field.value.startsWith("/")) throw invalidField(field, "it must be an absolute path");
+  checkTemplateField(field);
+  if (field.value.split("/").includes("..")) throw invalidField(field, 'a path must not contain ".."');
+}
+
+function tidyPath(path: string): string {
+  return `/${path
+    .split("/")
+    .filter((part) => part !== "" && part !== ".")
+    .join("/")}`;
+}

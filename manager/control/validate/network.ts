@@ -1,0 +1,114 @@
+// Validates a network spec and throws InvalidArgument naming the field. It does not use the store: conflicts with other
+// networks and nodes are checked when the network is written.
+
+import { type IpamConfig, NetworkSpec } from "../../../proto/gen/specs.ts";
+import { ipamProblem, mtuProblem } from "../../../proto/model/network/ipam.ts";
+import {
+  BRIDGE_DRIVER,
+  DATAPATHS,
+  DATAPATH_OPTION,
+  MACVLAN_DRIVER,
+  MTU_OPTION,
+  OVERLAY_DRIVER,
+  PARENT_OPTION,
+  PREDEFINED_NETWORKS,
+} from "../../../proto/model/network/driver.ts";
+import { type Field, checkList, checkMap, checkUnique, invalidField, fieldError } from "./fields.ts";
+import { checkLabels, checkName } from "./names.ts";
+import { SPEC_BYTES_MAX } from "./service.ts";
+
+const ENCRYPTED_OPTION = "encrypted";
+const DRIVERS: readonly string[] = [OVERLAY_DRIVER, BRIDGE_DRIVER, MACVLAN_DRIVER];
+/** The option that each driver accepts besides the MTU. */
+const MORE_OPTIONS: ReadonlyMap<string, string> = new Map([
+  [OVERLAY_DRIVER, DATAPATH_OPTION],
+  [MACVLAN_DRIVER, PARENT_OPTION],
+]);
+
+/** Throws InvalidArgument for the first invalid field. */
+export function validateNetworkSpec(spec: NetworkSpec): void {
+  checkName({ path: "name", value: spec.name });
+  if (PREDEFINED_NETWORKS.includes(spec.name))
+    throw fieldError("name", `operation is not permitted on predefined ${spec.name} network: choose another name`);
+  checkLabels({ path: "labels", value: spec.labels });
+  checkDriver({ path: "driver", value: spec.driver });
+  checkOptions({ path: "options", value: spec.options }, spec);
+  checkParent(spec);
+  checkList({ path: "ipam", value: spec.ipam }, 2, (config) => checkIpam(config, spec));
+  checkUnique(
+    { path: "ipam", value: spec.ipam },
+    ({ subnet }) => (subnet.includes(":") ? "IPv6" : "IPv4"),
+    (family) => `a network can have only one ${family} subnet: choose one that is large enough`,
+  );
+  const bytes = NetworkSpec.encode(spec).finish().byteLength;
+  if (bytes > SPEC_BYTES_MAX)
+    throw fieldError("", `the network spec is ${bytes} bytes; the maximum is ${SPEC_BYTES_MAX}: shorten its labels`);
+}
+
+/** Returns the MTU set in the options, or 0. */
+export function mtuOf({ options }: NetworkSpec): number {
+  return Number(options[MTU_OPTION] ?? 0);
+}
+
+function checkDriver(driver: Field<string>): void {
+  const { value } = driver;
+  if (DRIVERS.includes(value)) return;
+  if (value === "host" || value === "null" || value === "none")
+    throw invalidField(
+      driver,
+      `only one instance of "${value}" network is allowed: use --network ${value === "host" ? value : "none"}`,
+    );
+  throw invalidField(driver, `the supported drivers are ${DRIVERS.join(", ")}`);
+}
+
+/** A macvlan network needs a parent interface and the subnet of that interface's LAN. */
+function checkParent({ driver, ipam, options }: NetworkSpec): void {
+  if (driver !== MACVLAN_DRIVER) return;
+  const value = options[PARENT_OPTION] ?? "";
+  const field = { path: `options[${PARENT_OPTION}]`, value };
+  if (!/^[^\s/]{1,15}$/.test(value))
+    throw invalidField(field, "a macvlan network needs a parent interface on its nodes, such as --opt parent=eth0");
+  if (!ipam.some(({ subnet }) => !subnet.includes(":")))
+    throw fieldError(
+      "ipam",
+      "a macvlan network uses the addresses of its parent interface's network: specify that --subnet, and an --ip-range that nothing else uses",
+    );
+}
+
+function checkOptions(options: Field<Readonly<Record<string, string>>>, { driver, ipv6 }: NetworkSpec): void {
+  checkMap(options, { max: 16, valueMax: 256 });
+  for (const [key, value] of Object.entries(options.value)) {
+    const field = { path: `${options.path}[${key}]`, value };
+    if (key === ENCRYPTED_OPTION)
+      throw fieldError(
+        field.path,
+        "encrypted networks are not supported: omit --opt encrypted, and use a VPN between the nodes (such as WireGuard) or TLS in the application",
+      );
+    if (key === PARENT_OPTION && driver === MACVLAN_DRIVER) continue;
+    if (key === DATAPATH_OPTION && driver === OVERLAY_DRIVER) {
+      checkDatapath(field, ipv6);
+      continue;
+    }
+    if (key !== MTU_OPTION) {
+      const more = MORE_OPTIONS.get(driver);
+      const known = more === undefined ? `option is ${MTU_OPTION}` : `options are ${MTU_OPTION} and ${more}`;
+      throw fieldError(field.path, `unknown option ${JSON.stringify(key)}: the supported ${known}`);
+    }
+    const fault = mtuProblem(value, { ipv6 });
+    if (fault !== undefined) throw invalidField(field, fault);
+  }
+}
+
+function checkDatapath(field: Field<string>, ipv6: boolean): void {
+  if (!DATAPATHS.some((each) => each === field.value))
+    throw invalidField(field, `the supported datapaths are ${DATAPATHS.join(" and ")}`);
+  if (ipv6 && field.value === "direct")
+    throw fieldError(field.path, "the direct datapath supports only IPv4: omit --ipv6 or --opt tsswarm.datapath");
+}
+
+function checkIpam({ path, value: config }: Field<IpamConfig>, { ipv6 }: NetworkSpec): void {
+  if (config.subnet === "")
+    throw fieldError(`${path}.subnet`, "every ip-range or gateway must have a corresponding subnet");
+  const fault = ipamProblem(config, { ipv6 });
+  if (fault !== undefined) throw invalidField({ path: `${path}.${fault.field}`, value: fault.value }, fault.expected);
+}

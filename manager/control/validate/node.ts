@@ -1,0 +1,63 @@
+// Validates node and cluster specs. The checks for role changes need the store and are made when the node is written.
+
+import { printDuration } from "../../../proto/base/units.ts";
+import {
+  type ClusterSpec,
+  type NodeSpec,
+  NodeRole,
+  NodeSpec_Availability,
+  VolumePolicy,
+} from "../../../proto/gen/specs.ts";
+import { DEFAULTS } from "../../../proto/model/defaults.ts";
+import { checkPools } from "./pools.ts";
+import { checkEnum, checkNumber, fieldError } from "./fields.ts";
+import { checkLabels, checkName } from "./names.ts";
+
+/** Long enough for a node to restart. */
+const PRUNE_AFTER_MIN_MS = 60_000;
+const TEN_YEARS_MS = 10 * 365 * 86_400_000;
+
+/** Throws InvalidArgument for the first invalid field. */
+export function validateNodeSpec(spec: NodeSpec): void {
+  if (spec.name !== "") checkName({ path: "name", value: spec.name });
+  checkLabels({ path: "labels", value: spec.labels });
+  checkEnum({ path: "role", value: spec.role }, NodeRole);
+  checkEnum({ path: "availability", value: spec.availability }, NodeSpec_Availability);
+}
+
+/** Throws InvalidArgument for the first invalid field. Absent fields take their defaults. */
+export function validateClusterSpec(spec: ClusterSpec): void {
+  if (spec.name !== "") checkName({ path: "name", value: spec.name });
+  checkNumber(
+    { path: "task_history_limit", value: spec.taskHistoryLimit ?? DEFAULTS.taskHistoryLimit },
+    { min: 0, max: 1_000 },
+  );
+  checkNumber(
+    { path: "task_history_bytes", value: spec.taskHistoryBytes ?? DEFAULTS.taskHistoryBytes },
+    { min: 0, max: 2 ** 30 },
+  );
+  checkDuration("task_history_age", spec.taskHistoryAgeMs, { min: 0, max: TEN_YEARS_MS });
+  checkDuration("node_prune_after", spec.nodePruneAfterMs, { min: PRUNE_AFTER_MIN_MS, max: TEN_YEARS_MS, never: 0 });
+  checkDuration("dispatcher_heartbeat", spec.heartbeatPeriodMs, { min: 100, max: 3_600_000 });
+  checkDuration("cert_expiry", spec.nodeCertExpiryMs, { min: DEFAULTS.nodeCertExpiryMinMs, max: TEN_YEARS_MS });
+  const { EMPTY, WAIT } = VolumePolicy;
+  checkEnum({ path: "on_volume_unavailable", value: spec.onVolumeUnavailable ?? WAIT }, { WAIT, EMPTY });
+  checkPools({ path: "address_pools", value: spec.addressPools });
+  if (spec.dataPathPort !== 0)
+    checkNumber({ path: "data_path_port", value: spec.dataPathPort }, { min: 1_024, max: 49_151 });
+}
+
+/** Checks a duration and prints it as one in errors. `never` is the value that disables the setting. */
+function checkDuration(
+  path: string,
+  ms: number | undefined,
+  range: { readonly min: number; readonly max: number; readonly never?: number },
+): void {
+  const { max, min, never } = range;
+  if (ms === undefined || ms === never || (Number.isSafeInteger(ms) && ms >= min && ms <= max)) return;
+  const between = `from ${printDuration(min)} to ${printDuration(max)}`;
+  throw fieldError(
+    path,
+    `${path} ${printDuration(ms)} is not valid: it must be ${never === undefined ? "" : `${never} (never) or `}${between}`,
+  );
+}

@@ -1,0 +1,79 @@
+// Validates a service spec and throws InvalidArgument naming the field. It does not use the store: conflicts with other
+// objects are checked when the service is written.
+
+import {
+  EndpointSpec_Mode,
+  type PortConfig,
+  PortConfig_Protocol,
+  PortConfig_PublishMode,
+  ServiceSpec,
+  VolumePolicy,
+} from "../../../proto/gen/specs.ts";
+import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { isIngressPort, printPort } from "../../../proto/model/network/port.ts";
+import { checkMode } from "./mode.ts";
+import { checkLabels, checkName } from "./names.ts";
+import { checkAttachments } from "./attachments.ts";
+import { checkRanges } from "./ranges.ts";
+import { checkTask } from "./task.ts";
+import { checkUpdateConfig } from "./update.ts";
+import { type Field, checkEnum, checkFormat, checkList, checkNumber, checkUnique, fieldError } from "./fields.ts";
+
+/** Maximum encoded size of a spec. Every task stores part of it, and a service stores two specs. */
+export const SPEC_BYTES_MAX = 131_072;
+
+const PORTS_MAX = 256;
+
+/** Throws InvalidArgument for the first invalid field. */
+export function validateServiceSpec(spec: NormalizedServiceSpec): void {
+  checkName({ path: "name", value: spec.name });
+  checkLabels({ path: "labels", value: spec.labels });
+  checkRanges(spec);
+  checkMode(spec);
+  checkTask({ path: "task", value: spec.task });
+  checkPorts({ path: "endpoint.ports", value: spec.endpoint.ports });
+  checkEndpointMode(spec);
+  checkAttachments({ path: "task.networks", value: spec.task.networks }, spec);
+  checkUpdateConfig({ path: "update", value: spec.update }, "update");
+  checkUpdateConfig({ path: "rollback", value: spec.rollback }, "rollback");
+  checkEnum({ path: "on_volume_unavailable", value: spec.onVolumeUnavailable ?? VolumePolicy.DEFAULT }, VolumePolicy);
+  const bytes = ServiceSpec.encode(spec).finish().byteLength;
+  if (bytes > SPEC_BYTES_MAX)
+    throw fieldError("", `the service spec is ${bytes} bytes; the maximum is ${SPEC_BYTES_MAX}: shorten env or labels`);
+}
+
+function checkPorts(ports: Field<readonly PortConfig[]>): void {
+  checkList(ports, PORTS_MAX, checkPort);
+  const published = ports.value.filter((port) => port.publishedPort !== 0);
+  checkUnique(
+    { path: ports.path, value: published },
+    printPort,
+    (key) => `duplicate published port provided: ${key} is published twice`,
+  );
+  checkUnique(
+    { path: ports.path, value: ports.value.filter((port) => port.name !== "") },
+    (port) => port.name,
+    (name) => `port name ${name} is used twice`,
+  );
+}
+
+function checkPort({ path, value: port }: Field<PortConfig>): void {
+  checkFormat(
+    { path: `${path}.name`, value: port.name },
+    { pattern: /^[\w.-]{1,63}$/, expected: "it must be up to 63 letters, digits, '-', '_' and '.'" },
+  );
+  checkEnum({ path: `${path}.protocol`, value: port.protocol }, PortConfig_Protocol);
+  checkEnum({ path: `${path}.publish_mode`, value: port.publishMode }, PortConfig_PublishMode);
+  checkNumber({ path: `${path}.target_port`, value: port.targetPort }, { min: 1, max: 65_535 });
+  checkNumber({ path: `${path}.published_port`, value: port.publishedPort }, { min: 0, max: 65_535 });
+}
+
+function checkEndpointMode({ endpoint }: NormalizedServiceSpec): void {
+  checkEnum({ path: "endpoint.mode", value: endpoint.mode }, EndpointSpec_Mode);
+  const port = endpoint.ports.find(isIngressPort);
+  if (endpoint.mode === EndpointSpec_Mode.DNSRR && port !== undefined)
+    throw fieldError(
+      "endpoint.mode",
+      `port published with ingress mode can't be used with dnsrr mode: publish port ${port.targetPort} with mode=host, or use vip`,
+    );
+}

@@ -1,0 +1,117 @@
+// Tracks the credentials sent to one agent, for the registries of its tasks' images and for Redis, and computes the
+// changes that bring it up to date. Pure.
+
+import { AssignmentChange, AssignmentChange_Action } from "../../proto/gen/dispatcher.ts";
+import { RegistryCredential } from "../../proto/gen/objects.ts";
+import { RedisSetting } from "../../proto/gen/redis.ts";
+import { REDIS, REGISTRY_CREDENTIALS, SERVICE_CREDENTIALS } from "../../proto/model/features.ts";
+import { registryOfImage } from "../../proto/model/image/reference.ts";
+import { levelOfVersion } from "../../proto/model/levels.ts";
+import {
+  credentialsInOrder,
+  fallbackCredentials,
+  isClusterCredential,
+} from "../../proto/model/image/registry-credentials.ts";
+import type { NormalizedRegistryCredential, NormalizedTask } from "../../proto/model/objects.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
+import type { ReadTx } from "../store/tx.ts";
+
+export class CredentialSet {
+  readonly #nodeId: string;
+  /** Credentials as last sent, by id. */
+  readonly #sent = new Map<string, NormalizedRegistryCredential>();
+  #sentRedis: RedisSetting | undefined;
+
+  constructor(nodeId: string) {
+    this.#nodeId = nodeId;
+  }
+
+  /** Returns the changes since the last call. The caller must send them to the agent. */
+  changes(view: ReadTx): readonly AssignmentChange[] {
+    const wanted = this.#wanted(view);
+    const changes: AssignmentChange[] = [];
+    for (const id of this.#sent.keys()) {
+      if (wanted.has(id)) continue;
+      this.#sent.delete(id);
+      const value = RegistryCredential.create({ id });
+      changes.push({ action: AssignmentChange_Action.REMOVE, item: { $case: "registryCredential", value } });
+    }
+    for (const [id, value] of wanted) {
+      if (this.#sent.get(id) === value) continue;
+      this.#sent.set(id, value);
+      changes.push({ action: AssignmentChange_Action.UPDATE, item: { $case: "registryCredential", value } });
+    }
+    const redis = this.#wantedRedis(view);
+    if (redis !== this.#sentRedis) {
+      this.#sentRedis = redis;
+      const action = redis === undefined ? AssignmentChange_Action.REMOVE : AssignmentChange_Action.UPDATE;
+      changes.push({ action, item: { $case: "redisSetting", value: redis ?? RedisSetting.create() } });
+    }
+    return changes;
+  }
+
+  isCurrent(view: ReadTx): boolean {
+    if (this.#wantedRedis(view) !== this.#sentRedis) return false;
+    const wanted = this.#wanted(view);
+    return wanted.size === this.#sent.size && [...wanted].every(([id, value]) => this.#sent.get(id) === value);
+  }
+
+  #level(view: ReadTx): number {
+    return levelOfVersion(view.nodes.get(this.#nodeId)?.description.engineVersion ?? "");
+  }
+
+  #wantedRedis(view: ReadTx): RedisSetting | undefined {
+    return view.redisSettings.count() > 0 && this.#level(view) >= REDIS.level ? view.redisSettings.all()[0] : undefined;
+  }
+
+  #wanted(view: ReadTx): ReadonlyMap<string, NormalizedRegistryCredential> {
+    const wanted = new Map<string, NormalizedRegistryCredential>();
+    // Fast path: this runs on every task change, and most clusters store no credentials.
+    if (view.registryCredentials.count() === 0) return wanted;
+    if (this.#level(view) < REGISTRY_CREDENTIALS.level) return wanted;
+    const knowsServices = this.#level(view) >= SERVICE_CREDENTIALS.level;
+    const byImage = Map.groupBy(view.tasks.byNode(this.#nodeId).filter(mayPull), ({ spec }) => spec.container.image);
+    for (const [registry, images] of Map.groupBy(byImage, ([image]) => registryOfImage(image))) {
+      const pulling = images.flatMap(([, each]) => each);
+      const logins = registry === undefined ? [] : view.registryCredentials.byRegistry(registry);
+      const services = new Set(pulling.map(({ serviceId }) => serviceId));
+      const own = logins.filter(({ serviceId }) => serviceId !== "" && services.has(serviceId));
+      const shared = [...logins.filter(isClusterCredential), ...fallbackCredentials(logins)];
+      const sent = knowsServices
+        ? [...own, ...shared]
+        : [...rotateCredentials([...own, ...shared], pulling), ...shared, ...own].slice(0, 1);
+      for (const login of sent) wanted.set(login.id, login);
+    }
+    return wanted;
+  }
+}
+
+/**
+ * An older node uses one credential per registry. It gets the one for the task that is about to pull and has failed
+ * least, preferring a task with its own credential. Each failure rotates to the next credential: the service's latest,
+ * the cluster's, then the others.
+ */
+function rotateCredentials(
+  logins: readonly NormalizedRegistryCredential[],
+  tasks: readonly NormalizedTask[],
+): NormalizedRegistryCredential[] {
+  const owners = new Set(logins.map(({ serviceId }) => serviceId));
+  const lacksLogin = ({ serviceId }: NormalizedTask): number => Number(!owners.has(serviceId));
+  const [task] = tasks
+    .filter(({ status }) => status.state < TaskState.READY)
+    .sort(
+      (a, b) =>
+        a.quickFailures - b.quickFailures || lacksLogin(a) - lacksLogin(b) || b.meta.createdAtMs - a.meta.createdAtMs,
+    );
+  if (task === undefined) return [];
+  const [first, ...rest] = credentialsInOrder(logins, task.serviceId);
+  if (first === undefined) return [];
+  const cycle = [first, ...rest.filter(isClusterCredential), ...rest.filter((login) => !isClusterCredential(login))];
+  return [cycle[task.quickFailures % cycle.length] ?? first];
+}
+
+function mayPull({ desiredState, kept, status }: NormalizedTask): boolean {
+  // A kept task's image name came from the node itself, so it is not trusted.
+  if (kept !== undefined) return false;
+  return status.state >= TaskState.ASSIGNED && !isTerminal(status.state) && wantsToRun(desiredState);
+}

@@ -1,0 +1,48 @@
+// Probes the hosts of nodes that have not yet registered with a new leader. Most of them are healthy, so only tasks on
+// a host that is really gone, often the previous leader's, lose their connections.
+
+import type { Clock } from "../../../proto/base/clock.ts";
+import { type HostProbe, PROBE_MS } from "./host-watch.ts";
+
+/** Results in 100 probes per second. */
+const PROBES_PER_ROUND = 50;
+/** Longer than an agent's pause between connection attempts. */
+const REGISTER_MS = 10_000;
+
+export interface AbsentHost {
+  readonly nodeId: string;
+  /** IP address without a port. */
+  readonly addr: string;
+  readonly isManager: boolean;
+}
+
+export interface AbsentHostsOptions {
+  readonly clock: Clock;
+  readonly probe: HostProbe;
+  /** Whether the node is neither registered nor down. */
+  readonly isAbsent: (nodeId: string) => boolean;
+  /** Called after each probe. */
+  readonly onVerdict: (nodeId: string, isGone: boolean) => void;
+}
+
+/** Probes hosts round-robin, managers first, until no node is absent. */
+export async function probeAbsentHosts(
+  hosts: readonly AbsentHost[],
+  { clock, probe, isAbsent, onVerdict }: AbsentHostsOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  const dueMs = clock.monotonicMs() + REGISTER_MS;
+  // Nothing listens on a worker's cluster port, so firewalls often drop the probe.
+  let workersAnswer = false;
+  const ask = async ({ nodeId, addr, isManager }: AbsentHost): Promise<void> => {
+    const isSilent = (await probe(addr, { timeoutMs: PROBE_MS, signal })) === "silent";
+    if (!isSilent && !isManager) workersAnswer = true;
+    onVerdict(nodeId, isSilent && (isManager || workersAnswer || clock.monotonicMs() >= dueMs));
+  };
+  let queue = hosts.toSorted((a, b) => Number(b.isManager) - Number(a.isManager));
+  while (queue.length > 0) {
+    const turn = queue.splice(0, PROBES_PER_ROUND);
+    await Promise.all([clock.sleep(PROBE_MS, signal), ...turn.map(ask)]);
+    queue = [...queue, ...turn].filter(({ nodeId }) => isAbsent(nodeId));
+  }
+}

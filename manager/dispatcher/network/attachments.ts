@@ -1,0 +1,121 @@
+// Attaches standalone containers to attachable networks at a node's request. An attachment is stored without addresses,
+// and the call returns once the allocator has committed them.
+
+import { abortable } from "../../../proto/base/abort.ts";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { parseAddress, printAddress } from "../../../proto/base/ip.ts";
+import type { AttachContainerRequest, NetworkEntry } from "../../../proto/gen/networks.ts";
+import { Attachment } from "../../../proto/gen/objects.ts";
+import { ALIASES_MAX, isValidAlias } from "../../../proto/model/network/driver.ts";
+import {
+  type NormalizedAttachment,
+  type NormalizedNetwork,
+  normalizeAttachment,
+} from "../../../proto/model/objects.ts";
+import type { Store } from "../../store/store.ts";
+import type { ReadTx, WriteTx } from "../../store/tx.ts";
+import { networkEntry, pathMtu } from "./entries.ts";
+
+/** Per node. */
+const ATTACHMENTS_MAX = 4_096;
+/** The aliases plus the container's name, id and hostname. */
+const NAMES_MAX = ALIASES_MAX + 3;
+
+type AttachRequest = Omit<AttachContainerRequest, "sessionId"> & { readonly nodeId: string };
+
+export function findAttachable(view: ReadTx, ref: string): NetworkEntry | undefined {
+  const named = view.networks.byName(ref);
+  const [network, ...more] =
+    named.length > 0 ? named : view.networks.all().filter(({ id }) => ref !== "" && id.startsWith(ref));
+  if (more.length > 0)
+    throw new SwarmError("InvalidArgument", `network ${ref} is ambiguous (${more.length + 1} matches found)`);
+  return network && networkEntry(attachable(network), { path: pathMtu(view.nodes.all()) });
+}
+
+/** Returns the allocated addresses. */
+export async function attachContainer(
+  store: Store,
+  asked: AttachRequest,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  check(asked);
+  const decided = Promise.withResolvers<NormalizedAttachment>();
+  const unsubscribe = store.subscribe(({ events }) => {
+    for (const event of events) {
+      if (event.kind !== "attachment" || event.object.id !== asked.id || event.action === "remove") continue;
+      if (event.object.addresses.length > 0 || event.object.error !== "") decided.resolve(event.object);
+    }
+  });
+  try {
+    const written = await store.update((tx) => write(tx, asked));
+    const { addresses, error } = written.addresses.length > 0 ? written : await abortable(decided.promise, signal);
+    if (error !== "") throw new SwarmError("FailedPrecondition", error);
+    return addresses;
+  } finally {
+    unsubscribe();
+  }
+}
+
+export async function detachContainer(store: Store, which: Pick<AttachRequest, "id" | "nodeId">): Promise<void> {
+  await store.update((tx) => {
+    if (ownAttachment(tx, which) !== undefined) tx.attachments.remove(which.id);
+  });
+}
+
+function write(tx: WriteTx, { asked, id, names, networkId, nodeId }: AttachRequest): NormalizedAttachment {
+  const network = tx.networks.get(networkId);
+  if (network === undefined) throw new SwarmError("NotFound", `network ${networkId.slice(0, 80)} not found`);
+  attachable(network);
+  const old = ownAttachment(tx, { id, nodeId });
+  if (old === undefined && tx.attachments.byNode(nodeId).length >= ATTACHMENTS_MAX)
+    throw new SwarmError(
+      "ResourceExhausted",
+      `a node can attach at most ${ATTACHMENTS_MAX} containers to cluster networks`,
+    );
+  const has = old?.networkId === networkId ? old.addresses : [];
+  const wishes = asked.flatMap((address) => parseAddress(address) ?? []).map(printAddress);
+  const addresses = wishes.every((wish) => has.some((each) => each.startsWith(`${wish}/`))) ? has : [];
+  const attachment = normalizeAttachment({
+    ...(old ?? Attachment.create({ id, nodeId })),
+    networkId,
+    names,
+    asked,
+    addresses,
+    error: "",
+  });
+  if (old === undefined) tx.attachments.create(attachment);
+  else tx.attachments.update(attachment);
+  return attachment;
+}
+
+function ownAttachment(
+  view: ReadTx,
+  { id, nodeId }: Pick<AttachRequest, "id" | "nodeId">,
+): NormalizedAttachment | undefined {
+  const attachment = view.attachments.get(id);
+  if (attachment === undefined || attachment.nodeId === nodeId) return attachment;
+  throw new SwarmError(
+    "PermissionDenied",
+    `the container is attached on node ${attachment.nodeId}; remove that node if it is gone`,
+  );
+}
+
+function attachable(network: NormalizedNetwork): NormalizedNetwork {
+  const { name } = network.spec;
+  if (network.spec.attachable) return network;
+  throw new SwarmError(
+    "PermissionDenied",
+    `network ${name} not manually attachable: create it with --attachable, or with --scope local for containers on a single host`,
+  );
+}
+
+function check({ asked, id, names }: AttachRequest): void {
+  if (!/^[0-9a-f]{64}$/.test(id)) throw new SwarmError("InvalidArgument", "an attachment id must be 64 hex digits");
+  if (names.length === 0 || names.length > NAMES_MAX || !names.every(isValidAlias))
+    throw new SwarmError("InvalidArgument", `an attachment must have 1 to ${NAMES_MAX} names of 1 to 255 characters`);
+  if (asked.length > 2 || asked.some((address) => parseAddress(address) === undefined))
+    throw new SwarmError(
+      "InvalidArgument",
+      "an attachment can request at most one address per family, without a prefix length",
+    );
+}

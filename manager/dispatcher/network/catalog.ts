@@ -1,0 +1,337 @@
+// Indexes which nodes need each entry of the network table. The indexes follow the store's commits, so a change costs
+// work only for the nodes that it affects.
+
+import { never } from "../../../proto/base/assert.ts";
+import type { NetworkTableChange } from "../../../proto/gen/networks.ts";
+import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
+import type { StoreEvent } from "../../store/events.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import {
+  attachmentEntry,
+  endpointEntry,
+  isPublished,
+  type PathMtu,
+  type EndpointLocation,
+  endpointLocation,
+  networkEntry,
+  networksOf,
+  nodeEntry,
+  pathMtu,
+  serviceEntry,
+} from "./entries.ts";
+
+export type Entry = NonNullable<NetworkTableChange["item"]>;
+export type EntryKind = Entry["$case"];
+/** Kind and id: "endpoint/<task id>". */
+export type EntryKey = `${EntryKind}/${string}`;
+
+/** The entries that a change affects, and the nodes that may need an update. */
+export interface TableInvalidation {
+  readonly keys: readonly EntryKey[];
+  readonly nodeIds: ReadonlySet<string> | "all";
+}
+
+interface Members {
+  readonly taskIds: Set<string>;
+  readonly serviceIds: Set<string>;
+  /** Task counts by node id. */
+  readonly nodes: Map<string, number>;
+}
+
+export class NetworkCatalog {
+  readonly #view: () => ReadTx;
+  readonly #members = new Map<string, Members>();
+  readonly #ingress = new Set<string>();
+  /** The node and networks under which each endpoint is indexed. */
+  readonly #placed = new Map<string, EndpointLocation>();
+  /** The networks of each service. For a published service this includes the ingress network. */
+  readonly #attached = new Map<string, readonly string[]>();
+  readonly #published = new Set<string>();
+  readonly #withdrawn = new Set<string>();
+  readonly #announced = new Set<string>();
+  /** Node ids. */
+  readonly #goneHosts = new Set<string>();
+  /** Entries are built on demand and cached until they change. */
+  readonly #entries = new Map<EntryKey, Entry | undefined>();
+  #path: PathMtu;
+
+  constructor(view: () => ReadTx) {
+    this.#view = view;
+    const { attachments, networks, nodes, services, tasks } = view();
+    this.#path = pathMtu(nodes.all());
+    for (const network of networks.all()) if (network.spec.ingress) this.#ingress.add(network.id);
+    for (const service of services.all()) this.#placeService(service.id, service);
+    for (const each of [...tasks.all(), ...attachments.all()]) this.#placeTask(each.id, endpointLocation(each));
+  }
+
+  /** Updates the indexes for one change, which the view already reflects. */
+  observe(event: StoreEvent): readonly TableInvalidation[] {
+    const { kind, object } = event;
+    const gone = event.action === "remove";
+    switch (kind) {
+      case "network": {
+        if (object.spec.ingress) this.#ingress.add(object.id);
+        const concerns = this.#touch([`network/${object.id}`], [object.id]);
+        if (gone) this.#ingress.delete(object.id);
+        return concerns;
+      }
+      case "node":
+        return this.#observeNode(object.id);
+      case "service":
+        return this.#observeService(object.id, gone ? undefined : event.object);
+      case "task": {
+        const wasPlaced = this.#placed.has(object.id);
+        const concerns = this.#observeTask(object.id, gone ? undefined : endpointLocation(event.object));
+        if (wasPlaced === this.#placed.has(object.id)) return concerns;
+        return [...concerns, ...this.#observeEarlierTask(event.object)];
+      }
+      case "attachment":
+        return this.#observeTask(object.id, gone ? undefined : endpointLocation(event.object));
+      default:
+        // Other kinds do not appear in network tables.
+        return [];
+    }
+  }
+
+  /** Marks a task that its agent is about to stop. The mark lasts until the task is no longer an endpoint. */
+  withdraw(taskId: string): readonly TableInvalidation[] {
+    const placed = this.#placed.get(taskId);
+    if (placed === undefined || this.#withdrawn.has(taskId)) return [];
+    this.#withdrawn.add(taskId);
+    return this.#touch([`endpoint/${taskId}`], placed.networkIds);
+  }
+
+  /** Treats a task as running before that status is stored, until the task ends. */
+  announce(taskId: string): readonly TableInvalidation[] {
+    const placed = this.#placed.get(taskId);
+    if (placed === undefined || this.#announced.has(taskId)) return [];
+    this.#announced.add(taskId);
+    return this.#touch([`endpoint/${taskId}`], placed.networkIds);
+  }
+
+  /** Records whether the node's host appears to be gone. This matters only while the node's state is unknown. */
+  noteHost(nodeId: string, isGone: boolean): readonly TableInvalidation[] {
+    if (this.#goneHosts.has(nodeId) === isGone) return [];
+    if (isGone) this.#goneHosts.add(nodeId);
+    else this.#goneHosts.delete(nodeId);
+    return this.#touchEndpointsOn(nodeId);
+  }
+
+  /** Returns the keys of all entries that the node needs. */
+  keysFor(nodeId: string): readonly EntryKey[] {
+    const keys = new Set<EntryKey>(
+      this.#view()
+        .nodes.all()
+        .map(({ id }): EntryKey => `node/${id}`),
+    );
+    for (const serviceId of this.#published) keys.add(`service/${serviceId}`);
+    for (const id of this.#ingress) for (const key of this.#keysOf(id)) keys.add(key);
+    for (const [id, { nodes }] of this.#members)
+      if (nodes.has(nodeId)) for (const key of this.#keysOf(id)) keys.add(key);
+    return [...keys];
+  }
+
+  /** Returns the entry, or undefined if the node does not need it. Returns the same object until the entry changes. */
+  entryFor(nodeId: string, key: EntryKey): Entry | undefined {
+    if (!this.#concerns(nodeId, key)) return undefined;
+    if (!this.#entries.has(key)) this.#entries.set(key, this.#make(key));
+    return this.#entries.get(key);
+  }
+
+  #concerns(nodeId: string, key: EntryKey): boolean {
+    const { kind, id } = parseEntryKey(key);
+    const knows = (networkId: string): boolean =>
+      this.#ingress.has(networkId) || this.#members.get(networkId)?.nodes.has(nodeId) === true;
+    switch (kind) {
+      case "node":
+        return true;
+      case "network":
+        return knows(id);
+      case "service":
+        return this.#published.has(id) || (this.#attached.get(id) ?? []).some(knows);
+      case "endpoint":
+        return (this.#placed.get(id)?.networkIds ?? []).some(knows);
+      default:
+        return never(kind);
+    }
+  }
+
+  #make(key: EntryKey): Entry | undefined {
+    const { kind, id } = parseEntryKey(key);
+    const { attachments, clusters, networks, nodes, services, tasks } = this.#view();
+    switch (kind) {
+      case "network": {
+        const network = networks.get(id);
+        return network && { $case: kind, value: networkEntry(network, { path: this.#path }) };
+      }
+      case "node": {
+        const node = nodes.get(id);
+        const port = clusters.all()[0]?.spec.dataPathPort ?? 0;
+        return node && { $case: kind, value: nodeEntry(node, { port }) };
+      }
+      case "service": {
+        const service = services.get(id);
+        return service && { $case: kind, value: serviceEntry(service, tasks.byService(id)) };
+      }
+      case "endpoint": {
+        const attachment = attachments.get(id);
+        if (attachment !== undefined)
+          return { $case: kind, value: attachmentEntry(attachment, nodes.get(attachment.nodeId)) };
+        const task = tasks.get(id);
+        if (task === undefined) return undefined;
+        const [withdrawn, announced] = [this.#withdrawn.has(id), this.#announced.has(id)];
+        const facts = {
+          node: nodes.get(task.nodeId),
+          isHostGone: this.#goneHosts.has(task.nodeId),
+          withdrawn,
+          announced,
+        };
+        return { $case: kind, value: endpointEntry(task, facts) };
+      }
+      default:
+        return never(kind);
+    }
+  }
+
+  #observeService(serviceId: string, service: NormalizedService | undefined): readonly TableInvalidation[] {
+    const before = this.#reach(serviceId);
+    this.#placeService(serviceId, service);
+    return this.#touch([`service/${serviceId}`], [...before, ...this.#reach(serviceId)]);
+  }
+
+  /** A service keeps the networks and aliases of an earlier version while a task of that version is an endpoint. */
+  #observeEarlierTask({ serviceId, specVersion }: NormalizedTask): readonly TableInvalidation[] {
+    const service = this.#view().services.get(serviceId);
+    return service === undefined || service.specVersion === specVersion ? [] : this.#observeService(serviceId, service);
+  }
+
+  #observeNode(nodeId: string): readonly TableInvalidation[] {
+    const { networks, nodes } = this.#view();
+    const concerns = [this.#all([`node/${nodeId}`])];
+    const path = pathMtu(nodes.all());
+    if (path.bare !== this.#path.bare || path.encapsulated !== this.#path.encapsulated) {
+      this.#path = path;
+      concerns.push(this.#all(networks.all().map(({ id }): EntryKey => `network/${id}`)));
+    }
+    return [...concerns, ...this.#touchEndpointsOn(nodeId)];
+  }
+
+  /** A node's state decides whether its tasks are serving. */
+  #touchEndpointsOn(nodeId: string): readonly TableInvalidation[] {
+    const { attachments, tasks } = this.#view();
+    const concerns: TableInvalidation[] = [];
+    for (const { id } of [...tasks.byNode(nodeId), ...attachments.byNode(nodeId)]) {
+      const placed = this.#placed.get(id);
+      if (placed !== undefined) concerns.push(...this.#touch([`endpoint/${id}`], placed.networkIds));
+    }
+    return concerns;
+  }
+
+  #observeTask(taskId: string, place: EndpointLocation | undefined): readonly TableInvalidation[] {
+    const before = this.#placed.get(taskId);
+    if (before === undefined && place === undefined) return [];
+    const changed = this.#placeTask(taskId, place);
+    const after = this.#placed.get(taskId);
+    const networkIds = [...(before?.networkIds ?? []), ...(after?.networkIds ?? [])];
+    const concerns = this.#touch([`endpoint/${taskId}`], networkIds);
+    // A node that joins or leaves a network needs an update for all of its entries. The other nodes already have them.
+    const turned = changed.map(({ nodeId, networkId }) => ({
+      // A task that has left is no longer among the network's keys.
+      keys: [...this.#keysOf(networkId), `endpoint/${taskId}` as const],
+      nodeIds: new Set([nodeId]),
+    }));
+    return [...concerns, ...turned];
+  }
+
+  /** Returns the nodes that joined or left a network. */
+  #placeTask(
+    taskId: string,
+    place: EndpointLocation | undefined,
+  ): { readonly nodeId: string; readonly networkId: string }[] {
+    const turned: { readonly nodeId: string; readonly networkId: string }[] = [];
+    const before = this.#placed.get(taskId);
+    const networkIds = place?.networkIds ?? [];
+    const stays =
+      before !== undefined && before.nodeId === place?.nodeId && networkIds.join() === before.networkIds.join();
+    if (stays) return turned;
+    for (const networkId of before?.networkIds ?? []) {
+      const { nodes, taskIds } = this.#membersOf(networkId);
+      const nodeId = before?.nodeId ?? "";
+      taskIds.delete(taskId);
+      const count = (nodes.get(nodeId) ?? 0) - 1;
+      if (count > 0) nodes.set(nodeId, count);
+      else {
+        nodes.delete(nodeId);
+        turned.push({ nodeId, networkId });
+      }
+    }
+    if (place === undefined) {
+      this.#placed.delete(taskId);
+      this.#withdrawn.delete(taskId);
+      this.#announced.delete(taskId);
+      return turned;
+    }
+    const { nodeId } = place;
+    this.#placed.set(taskId, { nodeId, networkIds });
+    for (const networkId of networkIds) {
+      const { nodes, taskIds } = this.#membersOf(networkId);
+      taskIds.add(taskId);
+      const count = nodes.get(nodeId) ?? 0;
+      nodes.set(nodeId, count + 1);
+      if (count === 0) turned.push({ nodeId, networkId });
+    }
+    return turned;
+  }
+
+  #placeService(serviceId: string, service: NormalizedService | undefined): void {
+    for (const networkId of this.#attached.get(serviceId) ?? [])
+      this.#membersOf(networkId).serviceIds.delete(serviceId);
+    this.#attached.delete(serviceId);
+    this.#published.delete(serviceId);
+    if (service === undefined) return;
+    if (isPublished(service)) this.#published.add(serviceId);
+    const networkIds = networksOf(service, this.#view().tasks.byService(serviceId));
+    this.#attached.set(serviceId, networkIds);
+    for (const networkId of networkIds) this.#membersOf(networkId).serviceIds.add(serviceId);
+  }
+
+  /** Returns the networks whose nodes need the service's entry. */
+  #reach(serviceId: string): readonly string[] {
+    return [...(this.#attached.get(serviceId) ?? []), ...(this.#published.has(serviceId) ? this.#ingress : [])];
+  }
+
+  #membersOf(networkId: string): Members {
+    const known = this.#members.get(networkId);
+    if (known !== undefined) return known;
+    const fresh = { taskIds: new Set<string>(), serviceIds: new Set<string>(), nodes: new Map<string, number>() };
+    this.#members.set(networkId, fresh);
+    return fresh;
+  }
+
+  #keysOf(networkId: string): EntryKey[] {
+    const { serviceIds, taskIds } = this.#membersOf(networkId);
+    return [
+      `network/${networkId}`,
+      ...[...serviceIds].map((id): EntryKey => `service/${id}`),
+      ...[...taskIds].map((id): EntryKey => `endpoint/${id}`),
+    ];
+  }
+
+  #touch(keys: readonly EntryKey[], networkIds: readonly string[]): TableInvalidation[] {
+    if (networkIds.some((id) => this.#ingress.has(id))) return [this.#all(keys)];
+    for (const key of keys) this.#entries.delete(key);
+    const nodeIds = new Set<string>();
+    for (const id of networkIds) for (const nodeId of this.#membersOf(id).nodes.keys()) nodeIds.add(nodeId);
+    return nodeIds.size === 0 ? [] : [{ keys, nodeIds }];
+  }
+
+  #all(keys: readonly EntryKey[]): TableInvalidation {
+    for (const key of keys) this.#entries.delete(key);
+    return { keys, nodeIds: "all" };
+  }
+}
+
+export function parseEntryKey(key: EntryKey): { readonly kind: EntryKind; readonly id: string } {
+  const slash = key.indexOf("/");
+  return { kind: key.slice(0, slash) as EntryKind, id: key.slice(slash + 1) };
+}

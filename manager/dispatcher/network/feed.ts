@@ -1,0 +1,221 @@
+// Streams network table updates to agents within their dispatcher sessions, and withdraws tasks from the tables before
+// they stop.
+
+import { isSwarmError } from "../../../proto/base/errors.ts";
+import { withDeadline } from "../../../proto/base/abort.ts";
+import type { Clock } from "../../../proto/base/clock.ts";
+import type { Logger } from "../../../proto/base/log.ts";
+import { Notifier } from "../../../proto/base/notifier.ts";
+import type { NetworkTableMessage } from "../../../proto/gen/networks.ts";
+import { TaskState, isServing } from "../../../proto/model/task/state.ts";
+import type { Store, StoreCommit } from "../../store/store.ts";
+import { BatchWindow } from "../batch-window.ts";
+import { KeptEntries } from "../restore/kept-entries.ts";
+import { type TableInvalidation, type EntryKey, NetworkCatalog } from "./catalog.ts";
+import { NetworkSubscription } from "./subscription.ts";
+
+/** Interval between messages to one node under load. */
+const WINDOW_MS = 20;
+const BURST = 10;
+/** How long unresponsive nodes can delay a task's start or stop. */
+const CONFIRM_MS_MAX = 3_000;
+/**
+ * The longer limit for a stop while other tasks of the service run. An overloaded node would otherwise drop requests
+ * that those tasks could serve.
+ */
+const HANDOVER_MS_MAX = 20_000;
+
+/** Limit on task ids in one log line. */
+const NAMED_MAX = 5;
+
+export interface NetworkFeedOptions {
+  readonly store: Store;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+interface Subscriber {
+  readonly subscription: NetworkSubscription;
+  /** Notified when there is something to send. */
+  readonly news: Notifier;
+  /** Set when a wait for this node timed out. It is not waited for again until it acknowledges something. */
+  isLate: boolean;
+  /** Set when the node missed a full handover. Stops wait only briefly for it until it acknowledges something. */
+  isStuck: boolean;
+  /** As last reported by the node. */
+  programPorts: readonly string[];
+}
+
+export class NetworkFeed {
+  readonly #options: NetworkFeedOptions;
+  readonly #catalog: NetworkCatalog;
+  readonly #kept: KeptEntries;
+  /** By node id. */
+  readonly #subscribers = new Map<string, Subscriber>();
+  /** Callers waiting for acknowledgements. */
+  readonly #waiting = new Set<Notifier>();
+
+  constructor(options: NetworkFeedOptions) {
+    this.#options = options;
+    this.#catalog = new NetworkCatalog(() => options.store.view());
+    this.#kept = new KeptEntries(this.#catalog, () => options.store.view());
+  }
+
+  observe({ events }: StoreCommit): void {
+    for (const event of events) this.#invalidate(this.#catalog.observe(event));
+    this.#invalidate(this.#kept.observe(events));
+  }
+
+  noteHost(nodeId: string, isGone: boolean): void {
+    this.#invalidate(this.#catalog.noteHost(nodeId, isGone));
+  }
+
+  /** Streams one node's table until the signal aborts. A new stream for the same node replaces the old one. */
+  async *table(nodeId: string, signal: AbortSignal): AsyncGenerator<NetworkTableMessage, void, undefined> {
+    const subscription = new NetworkSubscription(nodeId, this.#kept);
+    const subscriber: Subscriber = {
+      subscription,
+      news: new Notifier(),
+      isLate: false,
+      isStuck: false,
+      programPorts: [],
+    };
+    const window = new BatchWindow({ clock: this.#options.clock, windowMs: WINDOW_MS, burst: BURST });
+    this.#subscribers.set(nodeId, subscriber);
+    try {
+      for (;;) {
+        signal.throwIfAborted();
+        if (!subscriber.subscription.hasNews) {
+          await subscriber.news.wait(signal);
+          continue;
+        }
+        await window.turn(signal);
+        const message = subscriber.subscription.next();
+        if (message !== undefined) yield message;
+        // The marked entries did not change, so the node has nothing to acknowledge.
+        else this.#wake();
+      }
+    } finally {
+      if (this.#subscribers.get(nodeId) === subscriber) this.#subscribers.delete(nodeId);
+      this.#wake();
+    }
+  }
+
+  /** Returns the published ports that other processes occupy, by node id. */
+  programPorts(): ReadonlyMap<string, readonly string[]> {
+    return new Map([...this.#subscribers].map(([nodeId, { programPorts }]) => [nodeId, programPorts]));
+  }
+
+  acknowledge(nodeId: string, sequence: number, programPorts: readonly string[] = []): void {
+    const subscriber = this.#subscribers.get(nodeId);
+    if (subscriber !== undefined) {
+      subscriber.subscription.acknowledge(sequence);
+      subscriber.isLate = false;
+      subscriber.isStuck = false;
+      subscriber.programPorts = programPorts;
+    }
+    this.#wake();
+  }
+
+  /**
+   * Routes names, virtual IPs and ports to tasks that started running. Resolves when all responsive nodes have
+   * acknowledged, or after 3 s.
+   */
+  async announce(taskIds: readonly string[], signal: AbortSignal): Promise<void> {
+    const { tasks } = this.#options.store.view();
+    const begun = taskIds.flatMap((id) => tasks.get(id) ?? []).filter(({ status }) => status.state < TaskState.RUNNING);
+    const concerns = begun.flatMap(({ id }) => this.#catalog.announce(id));
+    if (concerns.length === 0) return;
+    this.#invalidate(concerns);
+    const keys = begun.flatMap(({ id, serviceId }): EntryKey[] => [`endpoint/${id}`, `service/${serviceId}`]);
+    const late = await this.untilKnown(keys, signal);
+    if (late.length === 0) return;
+    this.#options.logger.warn("timed out waiting for nodes to start routing to a task", {
+      tasks: taskIds.slice(0, NAMED_MAX).join(","),
+      nodes: late.join(","),
+    });
+  }
+
+  /**
+   * Waits like `announce` for the current version of these entries. Returns the ids of nodes that have not
+   * acknowledged.
+   */
+  async untilKnown(keys: readonly EntryKey[], signal: AbortSignal): Promise<readonly string[]> {
+    const late = await this.#confirmed(
+      ({ subscription, isLate }) => isLate || keys.every((key) => subscription.hasConfirmed(key)),
+      { ms: CONFIRM_MS_MAX, signal },
+    );
+    for (const nodeId of late) {
+      const subscriber = this.#subscribers.get(nodeId);
+      if (subscriber !== undefined) subscriber.isLate = true;
+    }
+    return late;
+  }
+
+  /**
+   * Withdraws the task from every table and waits until all connected nodes acknowledge or the timeout expires. Returns
+   * the ids of nodes that have not acknowledged.
+   */
+  async withdraw(taskId: string, signal: AbortSignal): Promise<readonly string[]> {
+    this.#invalidate(this.#catalog.withdraw(taskId));
+    const hasConfirmed = ({ subscription }: Subscriber): boolean => !subscription.mayLeadTo(taskId);
+    let late = await this.#confirmed(hasConfirmed, { ms: CONFIRM_MS_MAX, signal });
+    if (late.length > 0 && this.#hasRunningPeer(taskId)) {
+      const bound = { ms: HANDOVER_MS_MAX - CONFIRM_MS_MAX, signal };
+      await this.#confirmed((subscriber) => subscriber.isStuck || hasConfirmed(subscriber), bound);
+      late = this.#unconfirmed(hasConfirmed);
+      for (const subscriber of this.#subscribers.values()) subscriber.isStuck ||= !hasConfirmed(subscriber);
+    }
+    if (late.length > 0)
+      this.#options.logger.warn("timed out waiting for nodes to stop routing to a task", {
+        task: taskId,
+        nodes: late.join(","),
+      });
+    return late;
+  }
+
+  #hasRunningPeer(taskId: string): boolean {
+    const { tasks } = this.#options.store.view();
+    const serviceId = tasks.get(taskId)?.serviceId;
+    return serviceId !== undefined && tasks.byService(serviceId).some((task) => task.id !== taskId && isServing(task));
+  }
+
+  #unconfirmed(hasConfirmed: (subscriber: Subscriber) => boolean): readonly string[] {
+    return [...this.#subscribers].flatMap(([nodeId, subscriber]) => (hasConfirmed(subscriber) ? [] : nodeId));
+  }
+
+  /** Waits up to `ms` for all subscribers to acknowledge. Returns the ids of nodes that have not. */
+  async #confirmed(
+    hasConfirmed: (subscriber: Subscriber) => boolean,
+    { ms, signal }: { readonly ms: number; readonly signal: AbortSignal },
+  ): Promise<readonly string[]> {
+    const notice = new Notifier();
+    this.#waiting.add(notice);
+    try {
+      await withDeadline({ clock: this.#options.clock, ms, what: "confirmation", parent: signal }, async (soon) => {
+        while (this.#unconfirmed(hasConfirmed).length > 0) await notice.wait(soon);
+      });
+    } catch (error) {
+      signal.throwIfAborted();
+      if (!isSwarmError(error)) throw error;
+    } finally {
+      this.#waiting.delete(notice);
+    }
+    return this.#unconfirmed(hasConfirmed);
+  }
+
+  #invalidate(concerns: readonly TableInvalidation[]): void {
+    for (const { keys, nodeIds } of concerns) {
+      const ids = nodeIds === "all" ? this.#subscribers.keys() : nodeIds;
+      for (const nodeId of ids) {
+        const subscriber = this.#subscribers.get(nodeId);
+        subscriber?.subscription.mark(keys);
+        subscriber?.news.raise();
+      }
+    }
+  }
+
+  #wake(): void {
+    for (const notice of this.#waiting) notice.raise();
+  }
+}

@@ -1,0 +1,130 @@
+// After a restore, collects each node's task list and withholds its assignments until the list is stored, because an
+// agent removes every task that is missing from its first assignments.
+//
+// Agents before 0.3.0 cannot be asked for a list. They send each task's status when the session begins, and nothing if
+// they have no tasks. They get a short heartbeat period, and their report is complete once a full interval passes
+// without a status.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { Notifier } from "../../../proto/base/notifier.ts";
+import type { SessionRequest, UpdateTaskStatusRequest } from "../../../proto/gen/dispatcher.ts";
+import type { NodeEntry } from "../../../proto/gen/networks.ts";
+import { Task } from "../../../proto/gen/objects.ts";
+import { restoreHoldOf } from "../../../proto/model/restore.ts";
+import type { Store } from "../../store/store.ts";
+import type { BatchWriter } from "../batch-writer.ts";
+import { restoreReportWrites, nodeReported } from "./report-writes.ts";
+import { keepsItsTable } from "./kept-entries.ts";
+import { checkReportedTask } from "./reported-task.ts";
+import type { Session } from "../session.ts";
+
+const FAST_BEAT_MS = 500;
+/** Limits per report. */
+const TASKS_MAX = 100_000;
+const BYTES_MAX = 268_435_456;
+
+interface Report {
+  /** Whether the agent signals the end of its report. */
+  readonly isExplicit: boolean;
+  readonly tasks: Map<string, Task>;
+  bytes: number;
+  /** Whether no status has arrived since the last heartbeat. */
+  isQuiet: boolean;
+  /** Set when the report is complete. */
+  stored?: Promise<void>;
+}
+
+export class RestoreReports {
+  readonly #store: Store;
+  readonly #writer: BatchWriter;
+  readonly #reports = new WeakMap<Session, Report>();
+  /** Notified on every commit. */
+  readonly #waiting = new Set<Notifier>();
+
+  constructor(options: { readonly store: Store; readonly writer: BatchWriter }) {
+    this.#store = options.store;
+    this.#writer = options.writer;
+  }
+
+  observe(): void {
+    for (const notice of this.#waiting) notice.raise();
+  }
+
+  /** Called when a node registers. Returns whether it must report its tasks. */
+  begin(session: Session, { reportsTasks }: SessionRequest): boolean {
+    this.#reports.delete(session);
+    if (!this.#isUnreported(session.nodeId)) return false;
+    this.#reports.set(session, { isExplicit: reportsTasks === true, tasks: new Map(), bytes: 0, isQuiet: false });
+    return true;
+  }
+
+  /** Returns true if the request became part of the node's report and will be stored with it. */
+  async take(session: Session, { report: page, updates }: UpdateTaskStatusRequest): Promise<boolean> {
+    const report = this.#reports.get(session);
+    if (report === undefined) return false;
+    if (report.stored !== undefined) return report.stored.then(() => false);
+    report.isQuiet = false;
+    for (const { status, taskId } of updates) add(report, { ...Task.create({ id: taskId }), status });
+    for (const task of page?.tasks ?? []) add(report, task);
+    if (page?.more === false) await this.#complete(session, report, page.nodes);
+    return true;
+  }
+
+  /** Returns the next heartbeat period, which is `periodMs` unless an older agent is reporting. */
+  async beat(session: Session, periodMs: number): Promise<number> {
+    const report = this.#reports.get(session);
+    if (report === undefined || report.isExplicit) return periodMs;
+    if (report.isQuiet) {
+      await this.#complete(session, report, []);
+      return periodMs;
+    }
+    report.isQuiet = true;
+    return Math.min(periodMs, FAST_BEAT_MS);
+  }
+
+  /** Records an empty report for a node that has left the cluster. */
+  async left(nodeId: string): Promise<void> {
+    if (this.#isUnreported(nodeId)) await this.#writer.write([nodeReported(nodeId, [])]);
+  }
+
+  untilReported(nodeId: string, signal: AbortSignal): Promise<void> {
+    return this.#until(() => !this.#isUnreported(nodeId), signal);
+  }
+
+  /** Resolves when the node may be sent a network table. Until then it keeps its current one. */
+  untilTable(nodeId: string, signal: AbortSignal): Promise<void> {
+    return this.#until(() => !keepsItsTable(this.#store.view(), nodeId), signal);
+  }
+
+  /** A failure ends the agent's session, and the next session reports again. */
+  #complete(session: Session, report: Report, nodes: readonly NodeEntry[]): Promise<void> {
+    const store = async (): Promise<void> => {
+      const { nodeId } = session;
+      await this.#writer.write(restoreReportWrites(this.#store.view(), nodeId, report.tasks));
+      await this.#writer.write([nodeReported(nodeId, nodes)]);
+      if (this.#reports.get(session) === report) this.#reports.delete(session);
+    };
+    return (report.stored ??= store());
+  }
+
+  #isUnreported(nodeId: string): boolean {
+    return restoreHoldOf(this.#store.view())?.unreportedNodeIds.includes(nodeId) === true;
+  }
+
+  async #until(isMet: () => boolean, signal: AbortSignal): Promise<void> {
+    const notice = new Notifier();
+    this.#waiting.add(notice);
+    try {
+      while (!isMet()) await notice.wait(signal);
+    } finally {
+      this.#waiting.delete(notice);
+    }
+  }
+}
+
+function add(report: Report, task: Task): void {
+  report.bytes += Task.encode(task).finish().byteLength;
+  if (report.tasks.size >= TASKS_MAX || report.bytes > BYTES_MAX)
+    throw new SwarmError("ResourceExhausted", `a node can report at most ${TASKS_MAX} tasks and ${BYTES_MAX} bytes`);
+  report.tasks.set(task.id, checkReportedTask(task));
+}

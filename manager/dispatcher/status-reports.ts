@@ -1,0 +1,78 @@
+// Validates agents' task status reports. Every string and list is bounded, and a task's state only moves forward.
+
+import { SwarmError } from "../../proto/base/errors.ts";
+import { parseIpRange } from "../../proto/base/ip.ts";
+import { sanitizeLine } from "../../proto/base/sanitize.ts";
+import type { TaskStatusUpdate } from "../../proto/gen/dispatcher.ts";
+import { TaskStatus } from "../../proto/gen/objects.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
+import { TaskState } from "../../proto/model/task/state.ts";
+
+const UPDATES_MAX = 10_000;
+const TEXT_LENGTH_MAX = 4_096;
+const PORTS_MAX = 256;
+const PORT_MAX = 65_535;
+const ADDRESSES_MAX = 32;
+
+export interface CheckedUpdate {
+  readonly taskId: string;
+  readonly status: TaskStatus;
+}
+
+/**
+ * Drops updates for unknown tasks. Throws PermissionDenied for another node's task and InvalidArgument for an invalid
+ * status.
+ */
+export function checkUpdates(
+  updates: readonly TaskStatusUpdate[],
+  from: { readonly nodeId: string; readonly find: (id: string) => NormalizedTask | undefined },
+): CheckedUpdate[] {
+  if (updates.length > UPDATES_MAX)
+    throw new SwarmError("InvalidArgument", `a report has ${updates.length} statuses; the limit is ${UPDATES_MAX}`);
+  return updates.flatMap(({ taskId, status }) => {
+    if (status === undefined) throw new SwarmError("InvalidArgument", "a report has no status");
+    const task = from.find(taskId);
+    if (task === undefined) return [];
+    if (task.nodeId !== from.nodeId)
+      throw new SwarmError("PermissionDenied", `task ${taskId} is not assigned to node ${from.nodeId}`);
+    // An agent that first received the task as orphaned reports that state back.
+    if (task.status.state === TaskState.ORPHANED) return [];
+    const checked = checkStatus(status);
+    return supersedes(checked, task.status) ? [{ taskId, status: checked }] : [];
+  });
+}
+
+/** Whether `status` should replace `before`. An earlier state never does. */
+export function supersedes(status: TaskStatus, before: TaskStatus): boolean {
+  if (status.state !== before.state) return status.state > before.state;
+  return Buffer.compare(TaskStatus.encode(status).finish(), TaskStatus.encode(before).finish()) !== 0;
+}
+
+export function checkStatus(status: TaskStatus): TaskStatus {
+  const known = Object.values(TaskState).includes(status.state);
+  if (!known || status.state < TaskState.ASSIGNED || status.state > TaskState.REJECTED)
+    throw new SwarmError("InvalidArgument", `an agent cannot report state ${status.state}`);
+  if (status.ports.length > PORTS_MAX || (status.container?.addresses.length ?? 0) > ADDRESSES_MAX)
+    throw new SwarmError("InvalidArgument", "a status has too many ports or addresses");
+  const texts = [status.container?.containerId ?? "", ...(status.container?.addresses ?? [])];
+  if (texts.some((text) => text.length > 128) || status.ports.some((port) => port.name.length > 64))
+    throw new SwarmError("InvalidArgument", "a status has an id, address or port name that is too long");
+  const bad = status.container?.addresses.find((address) => parseIpRange(address) === undefined);
+  if (bad !== undefined)
+    throw new SwarmError("InvalidArgument", `a status has an invalid address ${JSON.stringify(bad)}`);
+  const port = status.ports.find(({ publishedPort, targetPort }) => publishedPort > PORT_MAX || targetPort > PORT_MAX);
+  if (port !== undefined) throw new SwarmError("InvalidArgument", `a status has a port greater than ${PORT_MAX}`);
+  return {
+    ...status,
+    message: sanitizeLine(status.message.slice(0, TEXT_LENGTH_MAX)),
+    error: sanitizeLine(status.error.slice(0, TEXT_LENGTH_MAX)),
+  };
+}
+
+/** Far more than a cluster publishes. */
+const PROGRAM_PORTS_MAX = 1_000;
+
+/** Keeps only well-formed ports, such as "22/tcp", so that a bad report affects no other node. */
+export function checkProgramPorts(ports: readonly string[]): readonly string[] {
+  return ports.slice(0, PROGRAM_PORTS_MAX).filter((port) => /^\d{1,5}\/(tcp|udp|sctp)$/.test(port));
+}

@@ -1,0 +1,161 @@
+// The event attributes of each kind of stored object. Events leave the cluster, so the only spec values in them are the
+// name, the image and the replica count. Omitting a kind here is a compile error.
+
+import { ContainerStatus_Health, NodeStatus_State, UpdateStatus_State } from "../../proto/gen/objects.ts";
+import { NodeRole, NodeSpec_Availability } from "../../proto/gen/specs.ts";
+import {
+  DeploymentStep_Action,
+  DeploymentStep_Kind,
+  DeploymentStep_State,
+  Deployment_State,
+} from "../../proto/gen/stacks.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
+import type { NormalizedFile } from "../../proto/model/objects.ts";
+import { imageWithDigest } from "../../proto/model/image/service-image.ts";
+import { STACK_LABEL } from "../../proto/model/service/stack.ts";
+import { taskName } from "../../proto/model/task/name.ts";
+import { taskStateName } from "../../proto/model/task/state.ts";
+import type { Kind, Objects } from "../store/kinds.ts";
+
+/** Undefined and empty values are omitted. */
+export type Attributes = Readonly<Record<string, string | number | undefined>>;
+
+export interface Outline {
+  readonly type: string;
+  /** Included in every event of the object. */
+  readonly about: Attributes;
+  /** Included when they change, as in "state.old" and "state.new". */
+  readonly facts?: Attributes;
+  /** Included when the object is created and when its state changes. */
+  readonly details?: Attributes;
+}
+
+/** Also finds objects that the same commit removed. */
+export type Find = <K extends Kind>(kind: K, id: string) => Objects[K] | undefined;
+
+export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) => Outline } = {
+  cluster: ({ spec }) => ({ type: "cluster", about: { name: spec.name } }),
+  node: ({ description, role, spec, status }) => ({
+    type: "node",
+    about: { name: description.hostname },
+    facts: {
+      availability: enumValueName(NodeSpec_Availability, spec.availability),
+      role: enumValueName(NodeRole, role),
+      desiredrole: enumValueName(NodeRole, spec.role),
+      state: enumValueName(NodeStatus_State, status.state),
+      disk: description.diskNearlyFull ? "nearly_full" : "ok",
+    },
+    details: { reason: status.message },
+  }),
+  network: ({ spec }) => ({ type: "network", about: { name: spec.name, stack: spec.labels[STACK_LABEL] } }),
+  secret: (file) => fileOutline("secret", file),
+  config: (file) => fileOutline("config", file),
+  fileVersion: ({ fileId, number }, find) => {
+    const [secret, config] = [find("secret", fileId)?.spec.name, find("config", fileId)?.spec.name];
+    return { type: "version", about: { name: secret ?? config, secret, config, number } };
+  },
+  attachment: ({ addresses, error, names, networkId, nodeId }, find) => ({
+    type: "attachment",
+    about: {
+      name: names[0],
+      network: find("network", networkId)?.spec.name,
+      "network.id": networkId,
+      ...onNode(nodeId, find),
+      reason: error,
+    },
+    facts: { addresses: addresses.join(" ") },
+  }),
+  volume: ({ homeOf, hostname, missing, name, nodeId, stale }) => ({
+    // Docker reserves the type "volume" for the local node's volumes.
+    type: "volume_copy",
+    about: { name, node: hostname, "node.id": nodeId },
+    facts: { home: homeOf.join(" "), state: missing ? "missing" : stale ? "stale" : "ok" },
+    details: { home: homeOf.join(" ") },
+  }),
+  service: ({ spec: { labels, mode, name, task }, updateStatus }) => ({
+    type: "service",
+    about: { name, stack: labels[STACK_LABEL] },
+    facts: {
+      image: imageWithDigest(task.container),
+      replicas: mode.$case === "replicated" ? mode.value.replicas : undefined,
+      updatestate: updateStatus?.state ? enumValueName(UpdateStatus_State, updateStatus.state) : undefined,
+    },
+  }),
+  task: (task, find) => {
+    const { container, error, state } = task.status;
+    return {
+      type: "task",
+      about: {
+        name: taskName(task),
+        service: task.serviceName,
+        "service.id": task.serviceId,
+        stack: task.serviceLabels[STACK_LABEL],
+        ...onNode(task.nodeId, find),
+        reason: error,
+      },
+      facts: {
+        state: taskStateName(state),
+        desiredstate: taskStateName(task.desiredState),
+        health: container?.health ? enumValueName(ContainerStatus_Health, container.health) : undefined,
+      },
+      details: {
+        image: task.spec.container.image,
+        cause: task.cause,
+        restarts: task.restarts || undefined,
+        exitCode: container?.exitCode,
+        signal: container?.signal === 0 ? undefined : container?.signal,
+        oomKilled: container?.oomKilled === true ? "true" : undefined,
+      },
+    };
+  },
+  revision: ({ action, number, serviceId, spec: { name, labels } }) => ({
+    type: "revision",
+    about: { name, service: name, "service.id": serviceId, stack: labels[STACK_LABEL], number },
+    details: { cause: action },
+  }),
+  deployment: ({ isRemoval, number, reason, stack, state }) => ({
+    type: "stack",
+    about: { name: stack, number, operation: isRemoval ? "remove" : "deploy" },
+    facts: { state: enumValueName(Deployment_State, state) },
+    details: { reason },
+  }),
+  deploymentStep: ({ action, deploymentId, kind, message, name, state }, find) => ({
+    type: "step",
+    about: {
+      name,
+      stack: find("deployment", deploymentId)?.stack,
+      kind: enumValueName(DeploymentStep_Kind, kind),
+      operation: enumValueName(DeploymentStep_Action, action),
+      reason: message,
+    },
+    facts: { state: enumValueName(DeploymentStep_State, state) },
+  }),
+  redisSetting: ({ address }) => ({ type: "redis", about: { name: address } }),
+  webhook: ({ delivered, dropped, error, origin }) => ({
+    type: "webhook",
+    about: { name: origin, reason: error },
+    facts: { delivered, dropped },
+  }),
+  alert: ({ announced, event, objectId, objectName, objectType, reason, resolved }) => ({
+    type: "alert",
+    about: { name: event, [objectType]: objectName, [`${objectType}.id`]: objectId, reason },
+    facts: { state: resolved ? "resolved" : announced ? "firing" : "pending" },
+  }),
+  webhookMessage: ({ webhookId }, find) => ({ type: "delivery", about: { name: find("webhook", webhookId)?.origin } }),
+  registryCredential: ({ spec }) => ({ type: "login", about: { name: spec.registry } }),
+};
+
+function fileOutline(type: string, { current, spec }: NormalizedFile): Outline {
+  return { type, about: { name: spec.name, stack: spec.labels[STACK_LABEL] }, facts: { version: current } };
+}
+
+export function onNode(nodeId: string, find: Find): Attributes {
+  const node = find("node", nodeId);
+  return { node: node && nodeName(node), "node.id": nodeId };
+}
+
+export function enumValueName(names: Readonly<Record<string, number>>, value: number): string | undefined {
+  return Object.keys(names)
+    .find((name) => names[name] === value)
+    ?.toLowerCase();
+}

@@ -1,0 +1,110 @@
+// Derives the events of one log entry: one per changed object, plus one for an update's state change, a task moving
+// away from its data, or an election. Pure, so all managers report the same events, live or from history.
+
+import { isHidden } from "../control/redact.ts";
+import type { ClusterEvent } from "../../proto/gen/events.ts";
+import type { HistoricalCommit } from "../history/types.ts";
+import type { StoreEvent } from "../store/events.ts";
+import { changedFields } from "./changed-fields.ts";
+import { type Attributes, type Find, OUTLINES, onNode } from "./attributes.ts";
+import { updateTransition } from "./update-event.ts";
+
+const VALUE_LENGTH_MAX = 1_000;
+
+type ChangeOf<K extends StoreEvent["kind"]> = Extract<StoreEvent, { readonly kind: K }>;
+
+interface Draft extends Pick<ClusterEvent, "type" | "action" | "id"> {
+  readonly attributes: Attributes;
+}
+
+export function commitEvents(commit: HistoricalCommit): ClusterEvent[] {
+  const { atMs, elected, events: changes, version: index, view } = commit;
+  const find: Find = (kind, id) =>
+    (view[`${kind}s`].get(id) ??
+      changes.find((change) => change.kind === kind && change.object.id === id)?.object) as never;
+  const authors = laterAuthors(changes, find);
+  const drafts: Draft[] = [];
+  if (elected !== undefined) {
+    const node = onNode(elected.nodeId, find);
+    drafts.push({
+      type: "leader",
+      action: "elected",
+      id: elected.nodeId,
+      attributes: { name: node["node"], ...node, term: elected.term },
+    });
+  }
+  for (const change of changes) {
+    if (isHidden(change)) continue;
+    drafts.push(draftOf(change, find));
+    if (change.kind === "task" && change.action !== "remove") drafts.push(...volumeWarning(change, find));
+    const turn = change.kind === "service" ? updateTransition(change) : undefined;
+    if (turn !== undefined) drafts.push({ type: "update", id: change.object.id, ...turn });
+  }
+  return drafts.map(({ type, action, id, attributes }, place) => ({
+    type,
+    action,
+    id,
+    attributes: texts({ ...attributes, by: commit.author ?? authors.get(id) }),
+    atUs: Math.round(atMs * 1_000),
+    index,
+    place,
+  }));
+}
+
+function draftOf(change: StoreEvent, find: Find): Draft {
+  const { kind, object, old } = change;
+  const { about, details, facts = {}, type } = OUTLINES[kind](object as never, find);
+  const draft = (action: string, more?: Attributes): Draft => ({
+    type,
+    action,
+    id: object.id,
+    attributes: { ...about, ...more },
+  });
+  // To users, a service is removed as soon as it is marked. The object remains until its tasks have ended.
+  if (kind === "service" && old?.pendingDelete === true)
+    return draft(change.action === "remove" ? "destroy" : "removing");
+  if (kind === "service" && object.pendingDelete) return draft("remove");
+  // Removing a deployment record does not remove the stack.
+  if (change.action === "remove") return draft(kind === "deployment" ? "prune" : "remove");
+  if (old === undefined) return draft(kind === "deployment" ? "started" : "create", details);
+  const before = OUTLINES[kind](old as never, find).facts ?? {};
+  const told: Record<string, Attributes[string]> = {};
+  for (const [key, now] of Object.entries(facts)) {
+    if (now === before[key] || now === undefined) continue;
+    told[`${key}.new`] = now;
+    told[`${key}.old`] = before[key];
+  }
+  const isTold = Object.keys(told).length > 0 || (kind === "service" && old.revision !== object.revision);
+  if (kind !== "task" || !isTold) told["changed"] = changedFields(change, isTold ? "spec" : "all").join(" ");
+  const state = told["state.new"];
+  if (state === undefined) return draft("update", told);
+  // Docker uses the action "update" for all node state changes.
+  return draft(kind === "node" ? "update" : String(state), { ...told, ...details });
+}
+
+function volumeWarning({ object, old }: ChangeOf<"task">, find: Find): readonly Draft[] {
+  const warning = object.volumes?.warning ?? "";
+  if (warning === "" || warning === old?.volumes?.warning) return [];
+  const attributes = { ...OUTLINES.task(object, find).about, reason: warning };
+  return [{ type: "task", action: "volume_warning", id: object.id, attributes }];
+}
+
+/** Maps object ids to the user whose earlier request (a deploy or a new secret version) a pass is now carrying out. */
+function laterAuthors(changes: readonly StoreEvent[], find: Find): ReadonlyMap<string, string | undefined> {
+  const authors = new Map<string, string | undefined>();
+  for (const { action, kind, object } of changes) {
+    if (action === "remove") continue;
+    if (kind === "revision") authors.set(object.serviceId, object.author).set(object.id, object.author);
+    if (kind === "deployment") authors.set(object.id, object.author);
+    if (kind === "deploymentStep") authors.set(object.objectId, find("deployment", object.deploymentId)?.author);
+  }
+  return authors;
+}
+
+/** Docker's events always have a name attribute, even an empty one. */
+function texts(attributes: Attributes): Record<string, string> {
+  const said: Record<string, string> = { name: "" };
+  for (const [key, value] of Object.entries(attributes))
+    if (value !== undefined && value !== "") said[key] = String(value).slice(0, VALUE_LENGTH_MAX).toWellFormed();
+  return said;
+}

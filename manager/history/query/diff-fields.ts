@@ -1,0 +1,85 @@
+// The fields that `diff` compares for each kind of object: user settings, plus a node's state and version.
+
+import { type Meta, NodeStatus_State } from "../../../proto/gen/objects.ts";
+import { NodeRole, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
+import { nodeName } from "../../../proto/model/node-name.ts";
+import type { NormalizedFile, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { fieldDifferences, specDifferences } from "../../../proto/model/service/spec-diff.ts";
+import { equalValues } from "../../control/equal.ts";
+import { isHidden } from "../../control/redact.ts";
+import { enumValueName } from "../../events/attributes.ts";
+import type { Kind, Objects } from "../../store/kinds.ts";
+import type { ReadTx } from "../../store/tx.ts";
+
+export interface DiffSubject {
+  /** The type name used in events. */
+  readonly type: string;
+  readonly name: string;
+  readonly fields: object;
+}
+
+const ROWS: { readonly [K in Kind]?: (object: Objects[K]) => DiffSubject | undefined } = {
+  cluster: ({ spec }) => ({ type: "cluster", name: spec.name, fields: spec }),
+  node: (node) => ({
+    type: "node",
+    name: nodeName(node),
+    fields: {
+      ...node.spec,
+      role: enumValueName(NodeRole, node.spec.role),
+      availability: enumValueName(NodeSpec_Availability, node.spec.availability),
+      // "unknown" counts as up, because every node is briefly unknown after an election.
+      state: node.status.state === NodeStatus_State.DOWN ? "down" : "up",
+      addr: node.status.addr,
+      engineVersion: node.description.engineVersion,
+    },
+  }),
+  network: ({ spec }) => ({ type: "network", name: spec.name, fields: spec }),
+  secret: (file) => ofFile("secret", file),
+  config: (file) => ofFile("config", file),
+  registryCredential: ({ meta, spec }) => ({
+    type: "login",
+    name: spec.registry,
+    fields: { username: spec.username, ...setAt(meta) },
+  }),
+  redisSetting: ({ address, meta, retentionMs }) => ({
+    type: "redis",
+    name: address,
+    fields: { address, retentionMs, ...setAt(meta) },
+  }),
+  webhook: ({ events, origin }) => ({ type: "webhook", name: origin, fields: { events } }),
+  service: ({ pendingDelete, spec }) =>
+    pendingDelete ? undefined : { type: "service", name: spec.name, fields: spec },
+};
+
+/** History does not store passwords, so this timestamp is the only sign of a new one. */
+function setAt({ updatedAtMs }: Meta): object {
+  return { setAt: new Date(updatedAtMs).toISOString() };
+}
+
+function ofFile(type: string, { current, spec }: NormalizedFile): DiffSubject {
+  return { type, name: spec.name, fields: { ...spec, version: current } };
+}
+
+/** In display order. */
+export const COMPARED_KINDS = Object.keys(ROWS) as readonly Kind[];
+
+/** Returns undefined if the object is not visible to users. */
+export function diffSubject<K extends Kind>(kind: K, object: Objects[K] | undefined): DiffSubject | undefined {
+  return object === undefined || isHidden({ kind, object }) ? undefined : ROWS[kind]?.(object);
+}
+
+/** Returns one line per changed field. Network names are looked up in `views`. */
+export function changedLines(
+  { before, after }: { readonly before: DiffSubject | undefined; readonly after: DiffSubject | undefined },
+  views: readonly ReadTx[],
+): readonly string[] {
+  if (after === undefined || equalValues(before?.fields, after.fields)) return [];
+  if (after.type !== "service") return fieldDifferences(before?.fields, after.fields);
+  const nameOf = (id: string): string => views.flatMap((view) => view.networks.get(id) ?? [])[0]?.spec.name ?? id;
+  const named = ({ fields }: DiffSubject): NormalizedServiceSpec => {
+    const spec = fields as NormalizedServiceSpec;
+    const networks = spec.task.networks.map((place) => ({ ...place, target: nameOf(place.target) }));
+    return { ...spec, task: { ...spec.task, networks } };
+  };
+  return specDifferences(before && named(before), named(after));
+}

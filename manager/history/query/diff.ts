@@ -1,0 +1,69 @@
+// Computes the differences between two points in time. Fields are compared between the two states, so a gap in the
+// history hides no difference. Authors and edit times come from the commits.
+
+import type { UnixMs } from "../../../proto/base/clock.ts";
+import type { ObjectDiff, TaskTurnover } from "../../../proto/gen/past.ts";
+import { serviceWithCounts } from "../../control/services/counts.ts";
+import { compareText } from "../../control/text.ts";
+import type { History } from "../types.ts";
+import type { Kind } from "../../store/kinds.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { Activity } from "./activity.ts";
+import { COMPARED_KINDS, changedLines, diffSubject } from "./diff-fields.ts";
+
+interface Period {
+  readonly first: ReadTx;
+  readonly last: ReadTx;
+  readonly activity: Activity;
+}
+
+/** Sorted by kind and name. Throws FailedPrecondition if the history does not cover both times. */
+export async function differences(
+  history: History,
+  { sinceMs, untilMs }: { readonly sinceMs: UnixMs; readonly untilMs: UnixMs },
+  signal: AbortSignal,
+): Promise<readonly ObjectDiff[]> {
+  const first = await history.stateAt(sinceMs, signal, "brief");
+  const last = await history.stateAt(untilMs, signal, "brief");
+  const activity = new Activity();
+  const from = { afterIndex: first.version };
+  for await (const commit of history.commits({ from, until: "now", detail: "brief" }, signal)) {
+    if (commit.version > last.version) break;
+    activity.add(commit);
+  }
+  return COMPARED_KINDS.flatMap((kind) => {
+    const present = [first, last].flatMap((view) => view[`${kind}s`].all().map(({ id }) => id));
+    return [...new Set([...present, ...activity.edited(kind).keys()])]
+      .flatMap((id) => objectDiff({ first, last, activity }, kind, id) ?? [])
+      .sort((a, b) => compareText(a.name, b.name));
+  });
+}
+
+function objectDiff(period: Period, kind: Kind, id: string): ObjectDiff | undefined {
+  const views = [period.first, period.last];
+  const [before, after] = views.map((view) => diffSubject(kind, view[`${kind}s`].get(id)));
+  const edited = period.activity.edited(kind).get(id);
+  const known = after ?? before ?? edited;
+  if (known === undefined) return undefined;
+  const fields = changedLines({ before, after }, views);
+  const tasks = kind === "service" ? turnover(period, id) : undefined;
+  const as = (change: string): ObjectDiff => {
+    const { edits = [], earlierEdits = 0 } = edited ?? {};
+    return { type: known.type, id, name: known.name, change, fields, edits, earlierEdits, tasks };
+  };
+  if (before === undefined) return as(after === undefined ? "added and removed" : "added");
+  if (after === undefined) return as("removed");
+  if (fields.length > 0) return as("changed");
+  if (edited !== undefined) return as("changed and changed back");
+  const isCalm =
+    tasks === undefined || (tasks.created + tasks.failed === 0 && tasks.runningBefore === tasks.runningAfter);
+  return isCalm ? undefined : as("unchanged");
+}
+
+function turnover({ activity, first, last }: Period, serviceId: string): TaskTurnover {
+  const running = (view: ReadTx): number => {
+    const service = view.services.get(serviceId);
+    return service === undefined ? 0 : serviceWithCounts(view, service).runningTasks;
+  };
+  return { runningBefore: running(first), runningAfter: running(last), ...activity.tasksOf(serviceId) };
+}

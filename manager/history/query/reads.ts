@@ -1,0 +1,67 @@
+// Runs the control API's read functions against a historical state, with no access to the current one.
+
+import type { Clock } from "../../../proto/base/clock.ts";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { ControlService } from "../../../proto/gen/control.ts";
+import { Cluster, NodeStatus_State } from "../../../proto/gen/objects.ts";
+import type { ReadPastRequest, ReadPastResponse } from "../../../proto/gen/past.ts";
+import type { CallContext } from "../../../proto/rpc/caller.ts";
+import { yieldBetweenPages } from "../../../proto/rpc/pages.ts";
+import type { ClusterControl } from "../../control/cluster-control.ts";
+import { listFiles } from "../../control/secrets/read.ts";
+import type { MemberInfo } from "../../control/nodes/members.ts";
+import { listNetworks } from "../../control/networks/networks.ts";
+import { getNode, listNodes } from "../../control/nodes/nodes.ts";
+import { findService, listServices } from "../../control/services/services.ts";
+import { listTasks } from "../../control/tasks.ts";
+import { why } from "../../control/why/why.ts";
+import type { HistoricalView } from "../types.ts";
+
+type Messages = Iterable<unknown> | Promise<Iterable<unknown>>;
+type Reads = { readonly [K in keyof ClusterControl]?: (request: Parameters<ClusterControl[K]>[0]) => Messages };
+
+/** Throws InvalidArgument if history does not support the method. */
+export async function* readAt(
+  { clock, view }: { readonly clock: Clock; readonly view: HistoricalView },
+  { atMs, method, request }: ReadPastRequest,
+  context: CallContext,
+): AsyncGenerator<ReadPastResponse> {
+  const then = {
+    store: { view: () => view, needsLevel: view.clusters.all()[0]?.needsLevel ?? 0 },
+    members: () => membersOf(view),
+    clock: { now: () => atMs, sleep: clock.sleep.bind(clock) },
+  };
+  const reads = {
+    getCluster: () => [{ ...Cluster.create(), spec: view.clusters.all()[0]?.spec }],
+    listNodes: (asked) => listNodes(then, asked, []),
+    getNode: ({ ref }) => [getNode(then, ref)],
+    listNetworks: (asked) => listNetworks(view, asked),
+    listServices: (asked) => listServices(view, asked),
+    getService: ({ ref }) => [findService(view, ref)],
+    listTasks: (asked) => listTasks(view, asked),
+    listFiles: (asked) => listFiles(view, asked),
+    why: async (asked) => [await why(then, asked, context)],
+  } satisfies Reads;
+  if (!Object.hasOwn(reads, method))
+    throw new SwarmError("InvalidArgument", `history queries do not support "${method}"`);
+  const name = method as keyof typeof reads;
+  const { requestDeserialize, responseSerialize } = ControlService[name];
+  const messages = await reads[name](requestDeserialize(Buffer.from(request)) as never);
+  for await (const message of yieldBetweenPages<unknown>(messages, { clock, signal: context.signal }))
+    yield { response: responseSerialize(message as never) };
+}
+
+/** The log does not record Raft reachability, so a manager counts as reachable if its node was ready. */
+function membersOf(view: HistoricalView): readonly MemberInfo[] {
+  return view.nodes.all().flatMap(({ id, managerStatus, status }) =>
+    managerStatus === undefined
+      ? []
+      : {
+          nodeId: id,
+          addr: managerStatus.addr,
+          isLeader: id === view.leaderId,
+          isReachable: status.state === NodeStatus_State.READY,
+          isLearner: false,
+        },
+  );
+}

@@ -1,0 +1,209 @@
+// Simulates a service change or a drain by running the leader's passes on a throwaway copy of the state, with agents
+// that comply instantly. It proposes nothing and yields to the event loop between batches.
+
+import type { Clock, UnixMs } from "../../proto/base/clock.ts";
+import type { Logger } from "../../proto/base/log.ts";
+import type { Random } from "../../proto/base/random.ts";
+import { UpdateConfig_FailureAction, type UpdateConfig } from "../../proto/gen/specs.ts";
+import { newId } from "../../proto/model/ids.ts";
+import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
+import { withStatus } from "../../proto/model/task/times.ts";
+import { isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
+import { leaderPasses } from "./reconcile-loop.ts";
+import { PassRunner } from "./pass-runner.ts";
+import type { StoreEvent } from "../store/events.ts";
+import { Tables } from "../store/tables.ts";
+import { Transactions } from "../store/transaction.ts";
+import type { ReadTx, WriteTx } from "../store/tx.ts";
+
+export interface DryRunOptions {
+  readonly view: ReadTx;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+/** Number of objects to copy or feed to the passes before yielding to the event loop. */
+const BATCH_SIZE = 2_000;
+/** Limit on simulation rounds. A service that has not converged by then is reported as it is. */
+const ROUNDS_MAX = 2_000;
+
+/** Returns the desired tasks after `service` replaces the stored one, with all updates done at once. */
+export async function simulateService(
+  options: DryRunOptions,
+  service: NormalizedService,
+  signal: AbortSignal,
+): Promise<readonly NormalizedTask[]> {
+  const simulation = new Simulation(options, new Set([service.id]));
+  await simulation.fill(signal);
+  simulation.putService(service);
+  return simulation.play(signal);
+}
+
+/** Returns the desired tasks of the services that have tasks on `nodes`, after `nodes` replace the stored ones. */
+export async function simulateDrain(
+  options: DryRunOptions,
+  nodes: readonly NormalizedNode[],
+  signal: AbortSignal,
+): Promise<readonly NormalizedTask[]> {
+  const tasks = nodes
+    .flatMap(({ id }) => options.view.tasks.byNode(id))
+    .filter(({ status }) => !isTerminal(status.state));
+  const simulation = new Simulation(options, new Set(tasks.map(({ serviceId }) => serviceId)));
+  await simulation.fill(signal);
+  for (const node of nodes) simulation.putNode(node);
+  return simulation.play(signal);
+}
+
+class Simulation {
+  readonly #options: DryRunOptions;
+  readonly #tables = new Tables();
+  readonly #transactions = new Transactions(this.#tables);
+  readonly #passes: ReturnType<typeof leaderPasses>;
+  readonly #runner: PassRunner;
+  /** The services whose agents are simulated. */
+  readonly #serviceIds: ReadonlySet<string>;
+  #now: UnixMs;
+
+  constructor(options: DryRunOptions, serviceIds: ReadonlySet<string>) {
+    const { clock, random, logger } = options;
+    this.#options = options;
+    this.#serviceIds = serviceIds;
+    this.#now = clock.now();
+    this.#passes = leaderPasses(() => newId(random));
+    this.#runner = new PassRunner({ passes: this.#passes, logger, strict: true });
+  }
+
+  #desiredTasks(): readonly NormalizedTask[] {
+    return this.#simulatedTasks()
+      .filter(({ desiredState }) => wantsToRun(desiredState))
+      .sort((a, b) => a.generation - b.generation);
+  }
+
+  /** Copies everything that affects placement. Finished tasks of other services are omitted. */
+  async fill(signal: AbortSignal): Promise<void> {
+    const { view } = this.#options;
+    const { rows } = this.#tables;
+    for (const cluster of view.clusters.all()) rows.cluster.put(cluster.id, cluster);
+    for (const network of view.networks.all()) rows.network.put(network.id, network);
+    for (const other of view.services.all()) rows.service.put(other.id, other);
+    await this.#inBatches(view.volumes.all(), signal, (copy) => rows.volume.put(copy.id, copy));
+    const tasks = view.tasks.all();
+    const nodes = view.nodes.all();
+    await this.#inBatches(tasks, signal, (task) => {
+      if (!isTerminal(task.status.state) || this.#serviceIds.has(task.serviceId)) rows.task.put(task.id, task);
+    });
+    await this.#inBatches(nodes, signal, (node) => {
+      rows.node.put(node.id, node);
+      // Only the scheduler observes all nodes, because their existing tasks must not be reconciled here.
+      const event: StoreEvent = { kind: "node", action: "create", object: node, old: undefined };
+      for (const pass of this.#passes) if (pass.name === "schedule") pass.observe(event);
+    });
+    // Other services' agents are not simulated, so the tasks of services that are being removed count as gone.
+    for (const { id } of view.services.byState("removing"))
+      for (const task of this.#tasksOf(id)) rows.task.put(task.id, undefined);
+    this.#runner.observe(
+      this.#simulatedTasks().map((object): StoreEvent => ({ kind: "task", action: "create", object, old: undefined })),
+    );
+  }
+
+  putNode(node: NormalizedNode): void {
+    const { rows } = this.#tables;
+    const old = rows.node.get(node.id);
+    rows.node.put(node.id, node);
+    this.#runner.observe([{ kind: "node", action: "update", object: node, old }]);
+  }
+
+  putService(service: NormalizedService): void {
+    const { rows } = this.#tables;
+    const before = rows.service.get(service.id);
+    const prepared = withInstantUpdates(service);
+    rows.service.put(service.id, prepared);
+    this.#runner.observe([
+      before === undefined
+        ? { kind: "service", action: "create", object: prepared, old: undefined }
+        : { kind: "service", action: "update", object: prepared, old: before },
+    ]);
+  }
+
+  /** Runs the simulation and returns the desired tasks of the simulated services. */
+  async play(signal: AbortSignal): Promise<readonly NormalizedTask[]> {
+    for (let round = 0; round < ROUNDS_MAX; round += 1) {
+      const { changed, next } = this.#transact((tx) => this.#runner.run(tx, this.#now));
+      const stepped = this.#transact((tx) => this.#step(tx));
+      if (!changed && !stepped && (next === null || next > this.#now)) {
+        if (next === null || !this.#isUnderWay()) break;
+        this.#now = next;
+      }
+      await this.#options.clock.sleep(0, signal);
+    }
+    return this.#desiredTasks();
+  }
+
+  /** Whether an update or a task is waiting for a timer. */
+  #isUnderWay(): boolean {
+    if (this.#serviceIds.values().some((id) => isUpdateInProgress(this.#tables.rows.service.get(id)?.updateStatus)))
+      return true;
+    return this.#desiredTasks().some(({ desiredState }) => desiredState === TaskState.READY);
+  }
+
+  /** Moves each task to its desired state, as its agent would. Returns true if any task moved. */
+  #step(tx: WriteTx): boolean {
+    let moved = false;
+    for (const task of this.#simulatedTasks()) {
+      const state = reached(task);
+      if (state === undefined || !tx.fits(BATCH_SIZE, [task])) continue;
+      const status = { ...task.status, state, atMs: this.#now, message: "", error: "" };
+      tx.tasks.update(withStatus(task, status, this.#now));
+      moved = true;
+    }
+    return moved;
+  }
+
+  #simulatedTasks(): NormalizedTask[] {
+    return [...this.#serviceIds].flatMap((id) => this.#tasksOf(id));
+  }
+
+  #tasksOf(serviceId: string): NormalizedTask[] {
+    return [...this.#tables.reads.tasks.byService(serviceId)];
+  }
+
+  #transact<T>(action: (tx: WriteTx) => T): T {
+    const answer = action(this.#transactions.begin({ version: 0, atMs: this.#now }));
+    this.#runner.observe(this.#transactions.close());
+    return answer;
+  }
+
+  async #inBatches<T>(items: readonly T[], signal: AbortSignal, each: (item: T) => void): Promise<void> {
+    for (const [index, item] of items.entries()) {
+      if (index > 0 && index % BATCH_SIZE === 0) await this.#options.clock.sleep(0, signal);
+      each(item);
+    }
+  }
+}
+
+function reached(task: NormalizedTask): TaskState | undefined {
+  const { state } = task.status;
+  if (isTerminal(state) || state < TaskState.ASSIGNED) return undefined;
+  if (!wantsToRun(task.desiredState)) return TaskState.SHUTDOWN;
+  const wanted = task.desiredState === TaskState.READY ? TaskState.READY : TaskState.RUNNING;
+  return state < wanted ? wanted : undefined;
+}
+
+/** Removes all delays from the service's updates, because only the final placement matters. */
+function withInstantUpdates(service: NormalizedService): NormalizedService {
+  const { update, rollback } = service.spec;
+  return { ...service, spec: { ...service.spec, update: withoutDelays(update), rollback: withoutDelays(rollback) } };
+}
+
+function withoutDelays(config: UpdateConfig): UpdateConfig {
+  return {
+    ...config,
+    parallelism: 0,
+    delayMs: 0,
+    monitorMs: 0,
+    progressDeadlineMs: 0,
+    failureAction: UpdateConfig_FailureAction.CONTINUE,
+  };
+}

@@ -1,0 +1,34 @@
+// Checks whether a host is up by opening a TCP connection. Both an accepted and a refused connection count, so the
+// state of its daemon does not matter. No data is sent.
+
+import { type Socket, connect } from "node:net";
+import type { Clock } from "../../proto/base/clock.ts";
+import { DEFAULTS } from "../../proto/model/defaults.ts";
+import type { HostAnswer, HostProbe } from "../dispatcher/liveness/host-watch.ts";
+
+/** Errors that only the host itself or its firewall can cause. */
+const ANSWERS: readonly string[] = ["ECONNREFUSED", "ECONNRESET"];
+
+export function tcpHostProbe(clock: Clock): HostProbe {
+  return (host, { timeoutMs, signal }) =>
+    new Promise<HostAnswer>((resolve, reject) => {
+      if (signal.aborted) {
+        reject(signal.reason as Error);
+        return;
+      }
+      const socket: Socket = connect({ host, port: DEFAULTS.clusterPort });
+      const end = (settle: () => void): void => {
+        signal.removeEventListener("abort", abort);
+        cancel();
+        socket.destroy();
+        settle();
+      };
+      const abort = (): void => end(() => reject(signal.reason as Error));
+      const cancel = clock.after(timeoutMs, () => end(() => resolve("silent")));
+      signal.addEventListener("abort", abort, { once: true });
+      socket.once("connect", () => end(() => resolve("answered")));
+      socket.once("error", ({ code = "" }: NodeJS.ErrnoException) =>
+        end(() => resolve(ANSWERS.includes(code) ? "answered" : "silent")),
+      );
+    });
+}

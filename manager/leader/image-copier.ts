@@ -1,0 +1,191 @@
+// Maintains a second copy of every pinned image that is not in a registry, so that its service survives the loss of one
+// node. Nothing is stored: each leader derives the missing copies from the services and the nodes' reports.
+
+import { withDeadline } from "../../proto/base/abort.ts";
+import { Backoff } from "../../proto/base/backoff.ts";
+import type { Clock } from "../../proto/base/clock.ts";
+import { errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { Group } from "../../proto/base/task-group.ts";
+import type { Logger } from "../../proto/base/log.ts";
+import { Notifier } from "../../proto/base/notifier.ts";
+import type { Random } from "../../proto/base/random.ts";
+import { NodeStatus_State } from "../../proto/gen/objects.ts";
+import { NodeRole, NodeSpec_Availability } from "../../proto/gen/specs.ts";
+import { repositoryOfImage } from "../../proto/model/image/reference.ts";
+import { levelOfVersion } from "../../proto/model/levels.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
+import type { NormalizedNode } from "../../proto/model/objects.ts";
+import { imageDigestOf } from "../../proto/model/image/service-image.ts";
+import { type SendImageDeps, sendImageToNode } from "../control/images/send-image.ts";
+import type { ImageSources } from "../dispatcher/images/sources.ts";
+import { imageNeeds } from "../store/image-needs.ts";
+
+export interface ImageCopierOptions extends Pick<SendImageDeps, "store" | "streams"> {
+  readonly sources: ImageSources;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+/** An image that only one running node can serve. */
+interface SingleCopy {
+  readonly digest: string;
+  readonly repository: string;
+  readonly holder: NormalizedNode;
+}
+
+interface Attempts {
+  readonly backoff: Backoff;
+  /** By node id. */
+  readonly counts: Map<string, number>;
+  /** Monotonic time. */
+  notBeforeMs: number;
+}
+
+/** Debounce delay. The service's own tasks often create the second copy. */
+const COLLECT_MS = 500;
+/** How long a new leader waits for all nodes to report, because one of them may have the second copy. */
+const REPORTS_MS = 15_000;
+const COPIES_AT_ONCE = 2;
+const COPY_MS_MAX = 30 * 60_000;
+const RETRY_FIRST_MS = 2_000;
+const RETRY_MAX_MS = 5 * 60_000;
+/** Nodes from this level on keep needed images when they prune. */
+const KEEPING_LEVEL = 3;
+const WATCHED_KINDS: ReadonlySet<string> = new Set(["service", "node", "deployment"]);
+
+export class ImageCopier {
+  readonly #options: ImageCopierOptions;
+  readonly #changed = new Notifier();
+  /** By digest. Kept until the image has a second copy or is no longer needed. */
+  readonly #attempts = new Map<string, Attempts>();
+  readonly #copying = new Set<string>();
+
+  constructor(options: ImageCopierOptions) {
+    this.#options = options;
+  }
+
+  /** Schedules a recheck. */
+  wake(): void {
+    if (!this.#options.sources.locations.isEmpty) this.#changed.raise();
+  }
+
+  /** Runs until the signal aborts. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock, store } = this.#options;
+    const reportsDueMs = clock.monotonicMs() + REPORTS_MS;
+    const unsubscribe = store.subscribe(({ events }) => {
+      if (events.some(({ kind }) => WATCHED_KINDS.has(kind))) this.wake();
+    });
+    const group = new Group(signal);
+    group.spawn(async (stop) => {
+      let cancelTimer: (() => void) | undefined;
+      for (;;) {
+        await this.#changed.wait(stop).finally(cancelTimer);
+        await clock.sleep(COLLECT_MS, stop);
+        const isEarly = clock.monotonicMs() < reportsDueMs && !this.#haveAllReported();
+        const dueMs = isEarly ? reportsDueMs : this.#startCopies(group);
+        cancelTimer =
+          dueMs === Infinity ? undefined : clock.after(Math.max(0, dueMs - clock.monotonicMs()), () => this.wake());
+      }
+    });
+    await group.join().finally(unsubscribe);
+  }
+
+  #haveAllReported(): boolean {
+    const { sources, store } = this.#options;
+    return [...store.view().nodes.all()].every(
+      ({ id, status }) => status.state === NodeStatus_State.DOWN || sources.takesPart(id),
+    );
+  }
+
+  /** Returns the time of the next retry. */
+  #startCopies(group: Group): number {
+    const { clock, random, sources } = this.#options;
+    const singles = this.#singleCopies();
+    for (const digest of this.#attempts.keys()) if (!singles.has(digest)) this.#attempts.delete(digest);
+    let dueMs = Infinity;
+    for (const [digest, single] of singles) {
+      if (this.#copying.size >= COPIES_AT_ONCE) break;
+      if (this.#copying.has(digest) || sources.locations.readyNodesWith(digest, "fetching").length > 0) continue;
+      const attempts = this.#attempts.get(digest) ?? {
+        backoff: new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: RETRY_MAX_MS, random }),
+        counts: new Map<string, number>(),
+        notBeforeMs: -Infinity,
+      };
+      if (clock.monotonicMs() < attempts.notBeforeMs) {
+        dueMs = Math.min(dueMs, attempts.notBeforeMs);
+        continue;
+      }
+      const node = this.#target(single, attempts);
+      if (node === undefined) continue;
+      this.#attempts.set(digest, attempts);
+      attempts.counts.set(node.id, (attempts.counts.get(node.id) ?? 0) + 1);
+      this.#copying.add(digest);
+      group.spawn(async (stop) => {
+        await this.#copy(single, node, stop);
+        // Back off after a success too, because the copy counts only once the node has reported it.
+        attempts.notBeforeMs = clock.monotonicMs() + attempts.backoff.nextMs();
+        this.#copying.delete(digest);
+        this.wake();
+      });
+    }
+    return dueMs;
+  }
+
+  #singleCopies(): ReadonlyMap<string, SingleCopy> {
+    const { sources, store } = this.#options;
+    const singles = new Map<string, SingleCopy>();
+    for (const { container } of imageNeeds(store.view())) {
+      const digest = imageDigestOf(container);
+      if (digest === undefined || singles.has(digest) || !sources.locations.isUnpublished(container)) continue;
+      const [holder, second] = sources.locations
+        .readyNodesWith(digest, "whole")
+        .filter((node) => sources.addressOf(node) !== undefined);
+      if (holder === undefined || second !== undefined) continue;
+      const repository = repositoryOfImage(container.image);
+      if (repository !== undefined) singles.set(digest, { digest, repository, holder });
+    }
+    return singles;
+  }
+
+  /** Picks the best of the least-tried nodes. Managers are preferred, because they are already fully trusted. */
+  #target({ holder }: SingleCopy, { counts }: Attempts): NormalizedNode | undefined {
+    const { sources, store } = this.#options;
+    const drawbacks = ({ description, id, role, spec }: NormalizedNode): readonly number[] =>
+      [
+        counts.get(id) ?? 0,
+        description.diskNearlyFull,
+        description.platform?.architecture !== holder.description.platform?.architecture,
+        levelOfVersion(description.engineVersion) < KEEPING_LEVEL,
+        spec.availability === NodeSpec_Availability.DRAIN,
+        role !== NodeRole.MANAGER,
+      ].map(Number);
+    return [...store.view().nodes.all()]
+      .filter(({ id, status }) => id !== holder.id && status.state === NodeStatus_State.READY)
+      .filter((node) => sources.addressOf(node) !== undefined)
+      .map((node) => ({ node, rank: drawbacks(node) }))
+      .sort((a, b) => a.rank.map((value, at) => value - (b.rank[at] ?? 0)).find((step) => step !== 0) ?? 0)[0]?.node;
+  }
+
+  async #copy({ digest, repository }: SingleCopy, node: NormalizedNode, signal: AbortSignal): Promise<void> {
+    const { clock, logger, sources, store, streams } = this.#options;
+    // A reference by digest does not move any tag on the node.
+    const image = { digest, name: `${repository}@${digest}`, isReplica: true };
+    let error = "";
+    try {
+      await withDeadline({ clock, ms: COPY_MS_MAX, what: "copying the image", parent: signal }, async (until) => {
+        for await (const message of sendImageToNode({ store, streams, imageRights: sources }, { image, node }, until))
+          error = message.error;
+      });
+    } catch (failure) {
+      signal.throwIfAborted();
+      if (!isSwarmError(failure)) throw failure;
+      error = errorText(failure);
+    }
+    const fields = { image: image.name, node: nodeName(node) };
+    if (error === "") logger.info("copied an image that is not in a registry to a second node", fields);
+    else
+      logger.warn("failed to copy an image that is not in a registry to a second node; retrying", { ...fields, error });
+  }
+}

@@ -1,0 +1,191 @@
+// The leader's reconciliation loop. It runs the passes, one store transaction per run, until nothing is left to do. It
+// does not depend on earlier events, because every pass first observes every existing object.
+
+import type { Clock, UnixMs } from "../../proto/base/clock.ts";
+import { Backoff } from "../../proto/base/backoff.ts";
+import { errorText, isSwarmError } from "../../proto/base/errors.ts";
+import type { Logger } from "../../proto/base/log.ts";
+import { Notifier } from "../../proto/base/notifier.ts";
+import type { Random } from "../../proto/base/random.ts";
+import { newId } from "../../proto/model/ids.ts";
+import { DurationHistogram, type MetricFamily, counter } from "../../proto/model/monitoring/metrics.ts";
+import { AnnouncePass } from "../alerts/announce.ts";
+import { AlertPass } from "../alerts/alert-pass.ts";
+import { AllocatePass } from "../allocator/allocate.ts";
+import { whyNoRollback } from "../control/services/rollback-checks.ts";
+import type { RollbackDeps } from "../control/services/image.ts";
+import { FileRollPass } from "../secrets/roll.ts";
+import { FileSweepPass } from "../secrets/sweep.ts";
+import { DrainPass } from "../orchestrator/drain.ts";
+import { EnforcePass } from "../orchestrator/enforce.ts";
+import { GlobalPass } from "../orchestrator/global.ts";
+import { HandoverPass } from "../orchestrator/handover.ts";
+import { hidingKeptTasks } from "../orchestrator/restore/hide-kept.ts";
+import { JobPass } from "../orchestrator/jobs/jobs.ts";
+import { PrunePass } from "../orchestrator/prune-nodes.ts";
+import { ReapPass } from "../orchestrator/reap.ts";
+import { RebalancePass } from "../orchestrator/rebalance.ts";
+import { ReplicatedPass } from "../orchestrator/replicated.ts";
+import { RestartPass } from "../orchestrator/restart.ts";
+import { RestorePass } from "../orchestrator/restore/restore.ts";
+import { SucceedPass } from "../orchestrator/succeed.ts";
+import { UpdatePass } from "../orchestrator/update/update.ts";
+import { PassRunner } from "./pass-runner.ts";
+import type { NewId, Pass } from "../pass.ts";
+import { SchedulePass } from "../scheduler/schedule.ts";
+import { DeployPass } from "../stacks/deploy-pass.ts";
+import { CredentialsPass } from "../stacks/credentials-pass.ts";
+import type { Store } from "../store/store.ts";
+import { HomePass } from "../volumes/home-pass.ts";
+
+/**
+ * Returns all passes in the order in which they run. `draw` supplies jitter in [0, 1), and the default is no jitter.
+ */
+export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0, deps: RollbackDeps = {}): readonly Pass[] {
+  const passes = [
+    // First, because one of its steps may need an entire transaction.
+    new DeployPass(newTaskId),
+    // Before tasks are created, because they need the credentials.
+    new CredentialsPass(newTaskId),
+    new RestorePass(),
+    new FileRollPass(newTaskId),
+    new JobPass(newTaskId),
+    new GlobalPass(newTaskId),
+    new ReplicatedPass(newTaskId),
+    new HomePass(),
+    new UpdatePass(newTaskId, (tx, rollback) => whyNoRollback(deps, tx, rollback)),
+    new RestartPass(newTaskId, draw),
+    new SucceedPass(),
+    new EnforcePass(newTaskId),
+    new DrainPass(newTaskId),
+    new HandoverPass(newTaskId),
+    new RebalancePass(newTaskId),
+    new AllocatePass(newTaskId),
+    new SchedulePass(),
+    new PrunePass(),
+    new ReapPass(),
+    new FileSweepPass(),
+    new AlertPass(newTaskId),
+    new AnnouncePass(newTaskId),
+  ];
+  return passes.map(hidingKeptTasks);
+}
+
+export interface ReconcileLoopOptions extends RollbackDeps {
+  readonly store: Store;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  /** For tests and the simulator: an exception in a pass stops the leader instead of discarding that pass's changes. */
+  readonly strict: boolean;
+}
+
+/** Backoff after a run that failed to commit. */
+const RETRY_FIRST_MS = 50;
+const RETRY_MAX_MS = 5_000;
+/** Pause that yields the event loop after an unfinished run that changed nothing. */
+const PAUSE_MS = 1;
+/** Limit on an idle wait, because timers overflow after 24 days. */
+const IDLE_MAX_MS = 86_400_000;
+
+export class ReconcileLoop {
+  readonly #options: ReconcileLoopOptions;
+  readonly #wake: Notifier = new Notifier();
+  readonly #runTimes: DurationHistogram = new DurationHistogram();
+  #failures = 0;
+
+  constructor(options: ReconcileLoopOptions) {
+    this.#options = options;
+  }
+
+  metrics(): readonly MetricFamily[] {
+    return [
+      this.#runTimes.histogram(
+        "tsswarm_passes_duration_seconds",
+        "Duration of one run of all passes, excluding its commit.",
+      ),
+      counter("tsswarm_passes_failures_total", "Passes that failed and will be retried.", this.#failures),
+    ];
+  }
+
+  /**
+   * Runs until the signal aborts. Rejects if an assertion fails outside the passes, or in strict mode if any pass
+   * fails.
+   */
+  async run(signal: AbortSignal): Promise<void> {
+    const { store, clock, logger, random, strict } = this.#options;
+    const backoff = new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: RETRY_MAX_MS, random });
+    while (!signal.aborted) {
+      // Create new passes, because the old ones may have observed changes that were never committed.
+      const passes = leaderPasses(
+        () => newId(random),
+        () => random.float(),
+        this.#options,
+      );
+      const runner = new PassRunner({ passes, logger, strict });
+      runner.showAll(store.view());
+      const unsubscribe = store.subscribe((commit) => {
+        runner.observe(commit.events);
+        this.#wake.raise();
+      });
+      try {
+        await this.#lead(runner, { signal, onCommit: () => backoff.reset() });
+      } catch (error) {
+        if (!isSwarmError(error, "Unavailable", "Internal", "ResourceExhausted")) throw error;
+        logger.warn("failed to commit a run of the passes; retrying", { error: errorText(error) });
+      } finally {
+        unsubscribe();
+      }
+      await this.#wait(clock.now() + backoff.nextMs(), signal);
+    }
+  }
+
+  /** Runs the passes until the signal aborts. Throws if a commit fails. */
+  async #lead(
+    runner: PassRunner,
+    options: { readonly signal: AbortSignal; readonly onCommit: () => void },
+  ): Promise<void> {
+    const { store, clock } = this.#options;
+    const { signal } = options;
+    while (!signal.aborted) {
+      const now = clock.now();
+      const { changed, next } = await store.update((tx) => {
+        const before = { ms: clock.monotonicMs(), failures: runner.failures };
+        const result = runner.run(tx, now);
+        this.#runTimes.add(clock.monotonicMs() - before.ms);
+        this.#failures += runner.failures - before.failures;
+        return result;
+      });
+      if (changed) options.onCommit();
+      else if (next !== null && next <= now) await this.#wait(now + PAUSE_MS, signal);
+      else {
+        await this.#idle(next, signal);
+        // Yield, so that responses to the calls that woke the passes go out first and simultaneous changes are batched.
+        await this.#wait(clock.now(), signal);
+      }
+    }
+  }
+
+  /** Resolves at the next commit, at `next`, or when the signal aborts. */
+  async #idle(next: UnixMs | null, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#options;
+    const waitMs = next === null ? IDLE_MAX_MS : Math.min(IDLE_MAX_MS, Math.max(0, next - clock.now()));
+    const cancel = next === null ? undefined : clock.after(waitMs, () => this.#wake.raise());
+    try {
+      await this.#wake.wait(signal);
+    } catch (error) {
+      if (!signal.aborted) throw error;
+    } finally {
+      cancel?.();
+    }
+  }
+
+  async #wait(until: UnixMs, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#options;
+    try {
+      await clock.sleep(Math.max(0, until - clock.now()), signal);
+    } catch (error) {
+      if (!signal.aborted) throw error;
+    }
+  }
+}

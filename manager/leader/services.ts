@@ -1,0 +1,160 @@
+// Everything that runs only on the leader: the passes, the dispatcher, role changes and the leader-only services. A new
+// instance is created for each term, so no state carries over.
+
+import type { Clock } from "../../proto/base/clock.ts";
+import { SwarmError } from "../../proto/base/errors.ts";
+import { Group } from "../../proto/base/task-group.ts";
+import type { Logger } from "../../proto/base/log.ts";
+import type { Random } from "../../proto/base/random.ts";
+import type { NodeCaService } from "../../proto/gen/ca.ts";
+import type { RaftMembershipService } from "../../proto/gen/raft.ts";
+import type { RecordSink } from "../../proto/model/redis/sink.ts";
+import type { MetricFamily } from "../../proto/model/monitoring/metrics.ts";
+import type { Handlers } from "../../proto/rpc/methods.ts";
+import type { Alerts } from "../alerts/alerts.ts";
+import { nodeCaHandlers } from "../ca/handlers.ts";
+import { rotateTokens } from "../ca/tokens.ts";
+import type { ClusterControl } from "../control/cluster-control.ts";
+import { createControl } from "../control/create-control.ts";
+import type { RollbackDeps } from "../control/services/image.ts";
+import { Dispatcher } from "../dispatcher/dispatcher.ts";
+import type { HostProbe } from "../dispatcher/liveness/host-watch.ts";
+import { ImageSources } from "../dispatcher/images/sources.ts";
+import { StreamBroker } from "../dispatcher/stream-broker.ts";
+import { authoredStore, withAuthors } from "../events/authors.ts";
+import { recordElection } from "../events/election.ts";
+import { shipEvents } from "../events/ship.ts";
+import type { GroupLog } from "../membership/group-log.ts";
+import type { History } from "../history/types.ts";
+import { ImageCopier } from "./image-copier.ts";
+import { ReconcileLoop } from "./reconcile-loop.ts";
+import { linearizableControl, linearizableWrites } from "../rpc/linearizable.ts";
+import { managerMembers } from "../membership/member-info.ts";
+import { type Probe, membershipHandlers } from "../membership/handlers.ts";
+import { simulateService, simulateDrain } from "./dry-run.ts";
+import { RoleManager } from "../membership/role-manager.ts";
+import type { Store } from "../store/store.ts";
+
+export interface LeaderServicesOptions {
+  readonly term: number;
+  readonly store: Store;
+  readonly log: GroupLog;
+  readonly history: History;
+  /** This node's connection to the cluster's Redis. */
+  readonly archive?: RecordSink | undefined;
+  readonly alerts?: Alerts | undefined;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  /** If true, a pass that throws stops the manager. */
+  readonly strict: boolean;
+  readonly probe: Probe;
+  /** If unset, only heartbeats detect dead nodes. */
+  readonly probeHost?: HostProbe;
+  /** host:port where other nodes reach this manager. Defaults to the address in the log. */
+  readonly advertiseAddr?: string;
+}
+
+export class LeaderServices {
+  readonly control: ClusterControl;
+  readonly dispatcher: Dispatcher;
+  readonly imageSources: ImageSources;
+  readonly nodeCa: Handlers<NodeCaService>;
+  readonly membership: Handlers<RaftMembershipService>;
+  readonly #options: LeaderServicesOptions;
+  readonly #leader: ReconcileLoop;
+  readonly #imageCopier: ImageCopier;
+  readonly #over: AbortController = new AbortController();
+  /** Nodes with a join in progress. */
+  readonly #joining = new Set<string>();
+
+  constructor(options: LeaderServicesOptions) {
+    const { clock, log, logger, probe, probeHost, random, store } = options;
+    const { advertiseAddr: ownAddr = log.self.addr } = options;
+    const streams = new StreamBroker({ clock, random });
+    this.#options = options;
+    const whyImageIsLost: RollbackDeps["whyImageIsLost"] = (container) =>
+      this.imageSources.locations.whyLost(container);
+    this.#leader = new ReconcileLoop({
+      store,
+      clock,
+      random,
+      whyImageIsLost,
+      strict: options.strict,
+      logger: logger.child("leader"),
+    });
+    const signing = authoredStore(store, log.self.nodeId);
+    const nodeCa = nodeCaHandlers({ store: signing, clock, random, logger: logger.child("ca") });
+    this.nodeCa = linearizableWrites(withAuthors(nodeCa), { log, store });
+    this.dispatcher = new Dispatcher({
+      ...{ store, clock, random, streams, ownAddr, logger: logger.child("dispatcher") },
+      ...(probeHost === undefined ? {} : { hosts: { probe: probeHost, ownNodeId: log.self.nodeId } }),
+    });
+    this.imageSources = new ImageSources({ store, onNews: () => this.#imageCopier.wake() });
+    this.#imageCopier = new ImageCopier({
+      ...{ store, streams, clock, random, logger: logger.child("images") },
+      sources: this.imageSources,
+    });
+    const control = createControl({
+      store: signing,
+      clock,
+      random,
+      streams,
+      archive: options.archive,
+      alerts: options.alerts,
+      playOut: (service, signal) =>
+        simulateService({ view: store.view(), clock, random, logger: logger.child("rehearsal") }, service, signal),
+      playOutDrain: (nodes, signal) =>
+        simulateDrain({ view: store.view(), clock, random, logger: logger.child("rehearsal") }, nodes, signal),
+      members: () => managerMembers(log.members()),
+      programPorts: () => this.dispatcher.programPorts(),
+      imageGates: this.imageSources,
+      imageRights: this.imageSources,
+      whyImageIsLost,
+      rotateTokens: (rootCa, roles) => rotateTokens(rootCa, roles, random),
+    });
+    this.control = linearizableControl(withAuthors(control), { log, store });
+    const members = { store: signing, log, clock, probe, joining: this.#joining, logger: logger.child("members") };
+    this.membership = linearizableWrites(withAuthors(membershipHandlers(members)), { log, store });
+  }
+
+  get term(): number {
+    return this.#options.term;
+  }
+
+  /** Aborts when this manager loses leadership or stops. */
+  get signal(): AbortSignal {
+    return this.#over.signal;
+  }
+
+  metrics(): readonly MetricFamily[] {
+    return this.#leader.metrics();
+  }
+
+  /** Stops `run` and ends the streams that this leader serves. */
+  end(reason: SwarmError): void {
+    this.#over.abort(reason);
+  }
+
+  /** Resolves after `end`. Rejects if an assertion fails, or in strict mode if a pass fails. */
+  async run(): Promise<void> {
+    const { clock, log, logger, random, store } = this.#options;
+    const group = new Group(this.signal);
+    const joining = this.#joining;
+    const roles = new RoleManager({ store, log, clock, random, joining, logger: logger.child("roles") });
+    group.spawn((stop) => recordElection({ clock, store }, { nodeId: log.self.nodeId, term: this.term }, stop));
+    group.spawn((stop) => this.#leader.run(stop));
+    group.spawn((stop) => this.dispatcher.run(stop));
+    group.spawn((stop) => roles.run(stop));
+    group.spawn((stop) => this.#imageCopier.run(stop));
+    const { archive, history } = this.#options;
+    if (archive !== undefined)
+      group.spawn((stop) => shipEvents({ archive, history, store, clock, random, logger }, stop));
+    group.spawn(async (stop) => this.#options.alerts?.lead(stop));
+    try {
+      await group.join();
+    } finally {
+      this.end(new SwarmError("Unavailable", "the manager is stopping"));
+    }
+  }
+}

@@ -1,0 +1,80 @@
+// Starts the leader's services for each term in which this manager is the leader, and stops them when the term ends.
+
+import { SwarmError } from "../../proto/base/errors.ts";
+import { Notifier } from "../../proto/base/notifier.ts";
+import type { LeaderLocator } from "./locator.ts";
+import { LeaderServices, type LeaderServicesOptions } from "./services.ts";
+import type { ManagerNetwork } from "../rpc/network.ts";
+import type { ReplicatedLog } from "../replication/replicated-log.ts";
+
+/** Timeout for connecting to a joining manager. */
+const PROBE_MS = 3_000;
+
+interface TermLoopOptions extends Omit<LeaderServicesOptions, "term" | "probe" | "probeHost"> {
+  readonly log: ReplicatedLog;
+  readonly leadership: LeaderLocator;
+  readonly network: ManagerNetwork;
+}
+
+/** Runs the leader's services whenever this manager is elected, until the signal aborts. */
+export async function runLeaderTerms(options: TermLoopOptions, signal: AbortSignal): Promise<void> {
+  const { leadership, log } = options;
+  const changed = new Notifier();
+  const unsubscribe = log.subscribe(() => {
+    const { leading } = leadership;
+    if (leading !== undefined && leading.term !== leaderTerm(log)) stopLeading(leadership, leading);
+    changed.raise();
+  });
+  try {
+    while (!signal.aborted) {
+      const term = leaderTerm(log);
+      if (term === undefined) await changed.wait(signal);
+      else await runTerm(options, term, signal);
+    }
+  } catch (error) {
+    if (!signal.aborted) throw error;
+  } finally {
+    unsubscribe();
+  }
+}
+
+async function runTerm(options: TermLoopOptions, term: number, signal: AbortSignal): Promise<void> {
+  const { leadership, logger, network } = options;
+  const probe = async (addr: string, parent: AbortSignal): Promise<void> => {
+    const link = network.connect(addr);
+    try {
+      await link.ready({ timeoutMs: PROBE_MS, signal: parent });
+    } finally {
+      link.close();
+    }
+  };
+  const { probeHost } = network;
+  const leading = new LeaderServices({
+    ...options,
+    term,
+    probe,
+    ...(probeHost === undefined ? {} : { probeHost }),
+  });
+  logger.info("this manager is now the leader", { term });
+  const stop = (): void => stopLeading(leadership, leading);
+  signal.addEventListener("abort", stop, { once: true });
+  leadership.leading = leading;
+  try {
+    await leading.run();
+  } finally {
+    signal.removeEventListener("abort", stop);
+    stopLeading(leadership, leading);
+    logger.info("this manager is no longer the leader", { term });
+  }
+}
+
+function stopLeading(leadership: LeaderLocator, leading: LeaderServices): void {
+  if (leadership.leading === leading) leadership.leading = undefined;
+  leading.end(new SwarmError("Unavailable", "this manager is no longer the leader; try again"));
+}
+
+/** Returns the current term if this manager is the leader. */
+function leaderTerm(log: ReplicatedLog): number | undefined {
+  const { role, term } = log.status();
+  return role === "leader" ? term : undefined;
+}

@@ -1,0 +1,91 @@
+// Creates a cluster: the cluster object, with a new CA and join tokens, and its first manager node. One transaction
+// writes both, so creation is atomic.
+
+import type { Clock } from "../../proto/base/clock.ts";
+import { SwarmError } from "../../proto/base/errors.ts";
+import type { Random } from "../../proto/base/random.ts";
+import { Cluster, ManagerStatus_Reachability, Node } from "../../proto/gen/objects.ts";
+import { ClusterSpec, NodeRole, NodeSpec, type NodeSpec_Availability, VolumePolicy } from "../../proto/gen/specs.ts";
+import { DEFAULTS } from "../../proto/model/defaults.ts";
+import { VOLUME_POLICY } from "../../proto/model/features.ts";
+import { newId } from "../../proto/model/ids.ts";
+import { normalizeCluster, normalizeNode } from "../../proto/model/objects.ts";
+import { Authority, createRoot } from "../ca/authority.ts";
+import { rootCaObject } from "../ca/tokens.ts";
+import { validateClusterSpec, validateNodeSpec } from "../control/validate/node.ts";
+import type { Store } from "../store/store.ts";
+
+export interface BootstrapRequest {
+  /** A new id for the first node (proto/model/ids.ts). */
+  readonly nodeId: string;
+  /** If undefined, the defaults apply. */
+  readonly spec: ClusterSpec | undefined;
+  /** host:port where other nodes reach this manager. */
+  readonly advertiseAddr: string;
+  readonly availability: NodeSpec_Availability;
+  /** Signing request for the first node's key. */
+  readonly csrPem: string;
+}
+
+export interface BootstrapResult {
+  readonly nodeId: string;
+  readonly clusterId: string;
+  readonly certificatePem: string;
+  readonly caCertificatePem: string;
+  readonly certExpiresAtMs: number;
+  readonly joinTokenWorker: string;
+}
+
+const CLUSTER_NAME = "default";
+
+export async function bootstrap(
+  parts: { readonly store: Store; readonly clock: Clock; readonly random: Random },
+  request: BootstrapRequest,
+): Promise<BootstrapResult> {
+  const { store, clock, random } = parts;
+  const spec = { ...(request.spec ?? ClusterSpec.create()) };
+  const nodeSpec = { ...NodeSpec.create(), role: NodeRole.MANAGER, availability: request.availability };
+  validateClusterSpec(spec);
+  validateNodeSpec(nodeSpec);
+  const clusterId = newId(random);
+  const root = await createRoot({ clock, random });
+  const authority = await Authority.open({ clock, random }, root);
+  const issued = await authority.issue(request.csrPem, {
+    nodeId: request.nodeId,
+    role: "manager",
+    clusterId,
+    expiryMs: spec.nodeCertExpiryMs ?? DEFAULTS.nodeCertExpiryMs,
+  });
+  const rootCa = rootCaObject(root, random);
+  const managerStatus = {
+    addr: request.advertiseAddr,
+    leader: true,
+    reachability: ManagerStatus_Reachability.REACHABLE,
+  };
+  await store.update((tx) => {
+    if (tx.clusters.all().length > 0)
+      throw new SwarmError("FailedPrecondition", "this node's state already holds a cluster; leave it first");
+    // The default is stored explicitly, because a missing policy marks a cluster created before 0.3.0.
+    const onVolumeUnavailable = spec.onVolumeUnavailable || (tx.allows(VOLUME_POLICY) ? VolumePolicy.WAIT : undefined);
+    const stored = { ...spec, name: spec.name || CLUSTER_NAME, onVolumeUnavailable };
+    tx.clusters.create(normalizeCluster({ ...Cluster.create(), id: clusterId, spec: stored, rootCa }));
+    tx.nodes.create(
+      normalizeNode({
+        ...Node.create(),
+        id: request.nodeId,
+        spec: nodeSpec,
+        role: NodeRole.MANAGER,
+        managerStatus,
+        certExpiresAtMs: issued.notAfterMs,
+      }),
+    );
+  });
+  return {
+    nodeId: request.nodeId,
+    clusterId,
+    certificatePem: issued.certPem,
+    caCertificatePem: root.certPem,
+    certExpiresAtMs: issued.notAfterMs,
+    joinTokenWorker: rootCa.joinTokenWorker,
+  };
+}

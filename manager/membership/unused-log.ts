@@ -1,0 +1,12 @@
+// Deletes an empty log, which is left by a node that stopped while joining.
+
+import type { Disk } from "../../proto/base/disk.ts";
+
+/** `dir` is the manager's state directory. */
+export async function discardLog(disk: Disk, dir: string): Promise<void> {
+  for (const folder of [`${dir}/wal`, `${dir}/snap`]) {
+    await disk.makeDir(folder);
+    for (const name of await disk.list(folder)) await disk.remove(`${folder}/${name}`);
+    await disk.syncDir(folder);
+  }
+}

@@ -1,0 +1,77 @@
+// Detects update failures: a task that the update created exited too soon or did not start in time. Failures are
+// derived from those tasks alone, so later restarts by the restart policy do not count.
+
+import type { UnixMs } from "../../../proto/base/clock.ts";
+import { printDuration } from "../../../proto/base/units.ts";
+import { isContainerLost } from "../../../proto/model/task/lost-container.ts";
+import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
+import { isPullProgressing } from "../../../proto/model/task/pulling.ts";
+import { taskName } from "../../../proto/model/task/name.ts";
+import { TaskState, taskStateName, wantsToRun } from "../../../proto/model/task/state.ts";
+import { UPDATE_CAUSE, type UpdatePlan, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
+import type { Slot } from "../slots.ts";
+
+export interface Failure {
+  readonly slot: Slot;
+  readonly atMs: UnixMs;
+  /** Appended to "update paused" or "update rolled back". */
+  readonly reason: string;
+}
+
+/** States of a task that exited on its own, rather than being stopped or lost with its node. */
+const EXITED_STATES: readonly TaskState[] = [TaskState.COMPLETE, TaskState.FAILED, TaskState.REJECTED];
+
+/** Whether the update to the service's latest spec created the task. */
+export function isCreatedByUpdate(task: NormalizedTask, service: NormalizedService): boolean {
+  return task.cause === UPDATE_CAUSE && task.specVersion === service.specVersion;
+}
+
+/** Whether the current update created the task and its container was lost. Its replacement continues the update. */
+export function isInterrupted(task: NormalizedTask, service: NormalizedService): boolean {
+  return isUpdateInProgress(service.updateStatus) && isCreatedByUpdate(task, service) && isContainerLost(task.status);
+}
+
+/** Returns the slot's first failure in this update. */
+export function failureOf(
+  slot: Slot,
+  facts: { readonly service: NormalizedService; readonly plan: UpdatePlan; readonly now: UnixMs },
+): Failure | undefined {
+  const { service, plan, now } = facts;
+  // A power failure is not the new version's fault. Only one loss is excused, because a version can crash its node.
+  const lost = slot.tasks.find((task) => isInterrupted(task, service));
+  const isReplaced = lost !== undefined && (wantsToRun(lost.desiredState) || lost !== slot.tasks.at(-1));
+  for (const task of slot.tasks) {
+    if (!isCreatedByUpdate(task, service) || (task === lost && isReplaced)) continue;
+    if (endedTooSoon(task, plan.monitorMs)) return { slot, atMs: task.endedAtMs, reason: endedReason(task) };
+    const deadline = progressAt(task) + plan.progressDeadlineMs;
+    if (isStuck(task) && now >= deadline) return { slot, atMs: deadline, reason: stuckReason(task, plan) };
+  }
+  return undefined;
+}
+
+function endedTooSoon(task: NormalizedTask, monitorMs: number): boolean {
+  if (!EXITED_STATES.includes(task.status.state)) return false;
+  return task.runningAtMs === 0 || task.endedAtMs - task.runningAtMs <= monitorMs;
+}
+
+/** Docker's message, followed by the task's error. */
+function endedReason({ id, status }: NormalizedTask): string {
+  return `due to failure or early termination of task ${id}${status.error === "" ? "" : `: ${status.error}`}`;
+}
+
+function isStuck(task: NormalizedTask): boolean {
+  return wantsToRun(task.desiredState) && task.status.state < TaskState.RUNNING;
+}
+
+/** Returns when the task was created or, during a pull, when it last made progress. */
+export function progressAt({ meta, status }: NormalizedTask): UnixMs {
+  return isPullProgressing(status) ? meta.updatedAtMs : meta.createdAtMs;
+}
+
+function stuckReason(task: NormalizedTask, { progressDeadlineMs }: UpdatePlan): string {
+  const { error, message, state } = task.status;
+  const time = printDuration(progressDeadlineMs);
+  const title = `because task ${taskName(task)} (${task.id}) is not running`;
+  if (isPullProgressing(task.status)) return `${title} and has made no progress for ${time}: it is ${message}`;
+  return `${title} ${time} after it was created: ${error === "" ? `it is still ${taskStateName(state)}` : error}`;
+}

@@ -1,0 +1,149 @@
+// Update status transitions, with Docker's messages. When too many slots fail, the update continues, pauses or rolls
+// back to the last version that ran. A rollback is never rolled back.
+
+import type { UnixMs } from "../../../proto/base/clock.ts";
+import { never } from "../../../proto/base/assert.ts";
+import { UpdateStatus, UpdateStatus_State } from "../../../proto/gen/objects.ts";
+import { UpdateConfig_FailureAction } from "../../../proto/gen/specs.ts";
+import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { AFTER_CANARY, EXCEPT_FOR, isRollback, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
+import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
+import { shortList } from "../../../proto/base/short-list.ts";
+import { isServing } from "../../../proto/model/task/state.ts";
+import { type UpdateView, slotLabel } from "./view.ts";
+
+export type Verdict =
+  | { readonly kind: "goOn" | "stop"; readonly service: NormalizedService }
+  /** `service` already has the spec of the last version that ran. */
+  | { readonly kind: "rollBack"; readonly service: NormalizedService };
+
+interface RollbackFacts {
+  readonly now: UnixMs;
+  readonly whyNoRollback: (to: NormalizedServiceSpec) => string | undefined;
+}
+
+const NAMES_MAX = 5;
+
+/** Earlier failures are neither counted nor retried. The canary count was set together with the spec. */
+export function withUpdateStarted(service: NormalizedService, now: UnixMs): NormalizedService {
+  const { canary, failedSlots, forgivenSlots } = service.updateStatus ?? UpdateStatus.create();
+  return withStatus(service, {
+    ...UpdateStatus.create(),
+    state: UpdateStatus_State.UPDATING,
+    startedAtMs: now,
+    message: "update in progress",
+    forgivenSlots: [...forgivenSlots, ...failedSlots],
+    canary,
+  });
+}
+
+/** Records new failures and applies the failure action. */
+export function afterFailures(before: NormalizedService, view: UpdateView, facts: RollbackFacts): Verdict {
+  const service = withExcused(before, view);
+  const { updateStatus: status } = service;
+  const [first] = view.failures;
+  if (status === undefined || first === undefined) return { kind: "goOn", service };
+  const failedSlots = [...status.failedSlots, ...view.failures.map(({ slot }) => slotLabel(slot.current))];
+  const counted = withStatus(service, { ...status, failedSlots });
+  const { failureAction, maxFailureRatio } = view.plan;
+  // Failed slots that were later scaled away count in both the numerator and the denominator.
+  if (failedSlots.length / Math.max(view.slotCount, failedSlots.length) <= maxFailureRatio)
+    return { kind: "goOn", service: counted };
+  switch (failureAction) {
+    case UpdateConfig_FailureAction.CONTINUE:
+      return { kind: "goOn", service: counted };
+    case UpdateConfig_FailureAction.PAUSE:
+      return { kind: "stop", service: paused(counted, first.reason) };
+    case UpdateConfig_FailureAction.ROLLBACK:
+      if (isRollback(status)) return { kind: "stop", service: paused(counted, first.reason) };
+      return rolledBack(counted, first.reason, facts);
+    default:
+      return never(failureAction);
+  }
+}
+
+/** Records excused slots, so that time spent blocked does not count against them once they can run. */
+function withExcused(service: NormalizedService, { excused }: UpdateView): NormalizedService {
+  const { updateStatus: status } = service;
+  if (status === undefined || excused.length === 0) return service;
+  return withStatus(service, { ...status, forgivenSlots: [...status.forgivenSlots, ...excused] });
+}
+
+/** Pauses the update after its canary, until the user promotes it or rolls back. */
+export function withCanaryHeld(service: NormalizedService): NormalizedService {
+  const { canary = 0 } = service.updateStatus ?? {};
+  const { name } = service.spec;
+  const reason = `${AFTER_CANARY} of ${canary} task${canary === 1 ? "" : "s"}: continue with "service promote ${name}", or revert with "service rollback ${name}"`;
+  return paused(service, reason);
+}
+
+export function withUpdateCompleted(
+  service: NormalizedService,
+  { fresh, waiting }: UpdateView,
+  now: UnixMs,
+): NormalizedService {
+  const { updateStatus: status } = service;
+  if (!isUpdateInProgress(status)) return service;
+  const back = isRollback(status);
+  const except =
+    waiting.length === 0 ? "" : ` ${EXCEPT_FOR} ${shortList(waiting, NAMES_MAX)}, which cannot be updated now`;
+  const updateStatus = {
+    ...status,
+    state: back ? UpdateStatus_State.ROLLBACK_COMPLETED : UpdateStatus_State.COMPLETED,
+    completedAtMs: now,
+    message: `${back ? "rollback" : "update"} completed${except}`,
+    canary: 0,
+  };
+  const failed = new Set([...status.failedSlots, ...status.forgivenSlots]);
+  const hasRun = fresh.some(({ current }) => isServing(current) && !failed.has(slotLabel(current)));
+  return {
+    ...service,
+    updateStatus,
+    workingSpec: hasRun ? undefined : (service.workingSpec ?? (back ? undefined : service.previousSpec)),
+  };
+}
+
+/** Adds a new task's problem to the status message. A rollback keeps the message that gives its cause. */
+export function withUpdateProgress(service: NormalizedService, trouble: string): NormalizedService {
+  const { updateStatus: status } = service;
+  if (!isUpdateInProgress(status) || isRollback(status)) return service;
+  const message = trouble === "" ? "update in progress" : `update in progress: ${trouble}`;
+  return message === status.message ? service : withStatus(service, { ...status, message });
+}
+
+function paused(service: NormalizedService, reason: string): NormalizedService {
+  const status = service.updateStatus ?? UpdateStatus.create();
+  const back = isRollback(status);
+  const message = `${back ? "rollback" : "update"} paused ${reason}`;
+  const state = back ? UpdateStatus_State.ROLLBACK_PAUSED : UpdateStatus_State.PAUSED;
+  return withStatus(service, { ...status, state, message, reason: message });
+}
+
+/**
+ * Pauses instead if a rollback is impossible. Afterwards there is no previous spec, so another rollback must name a
+ * revision.
+ */
+function rolledBack(service: NormalizedService, reason: string, { now, whyNoRollback }: RollbackFacts): Verdict {
+  const spec = workingSpecOf(service);
+  const stop = (why: string): Verdict => ({ kind: "stop", service: paused(service, `${reason}; ${why}`) });
+  if (spec === undefined) return stop("there is no previous spec to roll back to");
+  const refusal = whyNoRollback(spec);
+  if (refusal !== undefined) return stop(`it cannot be rolled back: ${refusal}`);
+  const message = `update rolled back ${reason}`;
+  const state = UpdateStatus_State.ROLLBACK_STARTED;
+  return {
+    kind: "rollBack",
+    service: {
+      ...service,
+      spec,
+      previousSpec: undefined,
+      workingSpec: undefined,
+      specVersion: service.specVersion + 1,
+      updateStatus: UpdateStatus.create({ state, startedAtMs: now, message, reason: message }),
+    },
+  };
+}
+
+function withStatus(service: NormalizedService, updateStatus: UpdateStatus): NormalizedService {
+  return { ...service, updateStatus };
+}

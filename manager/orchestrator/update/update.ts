@@ -1,0 +1,214 @@
+// Rolling updates: replaces a service's tasks in batches as its update config specifies, and rolls back on failure. All
+// progress is read from the store: tasks show each slot's state, and the update status records failures. Jobs are not
+// updated, because their next run uses the new spec.
+
+import type { UnixMs } from "../../../proto/base/clock.ts";
+import { STANDBYS } from "../../../proto/model/features.ts";
+import type { NormalizedService, NormalizedServiceSpec, NormalizedTask } from "../../../proto/model/objects.ts";
+import { isGlobal, isJob } from "../../../proto/model/service/mode.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
+import { UPDATE_CAUSE, isPaused, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
+import { type NewId, type Pass, type StepResult, earlier, visit } from "../../pass.ts";
+import { isAvailable } from "../../placement/filters.ts";
+import { addRevision } from "../../store/revisions.ts";
+import type { StoreEvent } from "../../store/events.ts";
+import type { ReadTx, WriteTx } from "../../store/tx.ts";
+import { isHeldByVolume } from "../../volumes/obstacle.ts";
+import { NO_RESTARTS, replaceTask, stopTask } from "../new-task.ts";
+import { isExcluded, isOutdated } from "../outdated.ts";
+import { type Slot, isFilled, slotsOf } from "../slots.ts";
+import { afterFailures, withUpdateCompleted, withCanaryHeld, withUpdateProgress, withUpdateStarted } from "./status.ts";
+import { type UpdateView, updateViewOf } from "./view.ts";
+
+interface Run {
+  readonly now: UnixMs;
+  readonly limit: number;
+}
+
+/** Returns why the service cannot return to this spec, or undefined if it can. */
+export type RollbackCheck = (
+  tx: ReadTx,
+  rollback: { readonly service: NormalizedService; readonly to: NormalizedServiceSpec },
+) => string | undefined;
+
+export class UpdatePass implements Pass {
+  readonly name = "update";
+  readonly #newId: NewId;
+  readonly #whyNoRollback: RollbackCheck;
+  /** IDs of services to check in full. */
+  readonly #dirty = new Set<string>();
+  /** IDs of changed tasks, which may require checking their service. */
+  readonly #dirtyTasks = new Set<string>();
+  /** IDs of services that had a task deleted. Deleting one that never ran may be the update's last event. */
+  readonly #lostTask = new Set<string>();
+  readonly #dirtyNodes = new Set<string>();
+  /** When to recheck each waiting service, keyed by service ID. */
+  readonly #wakes = new Map<string, UnixMs>();
+
+  constructor(newId: NewId, whyNoRollback: RollbackCheck) {
+    this.#newId = newId;
+    this.#whyNoRollback = whyNoRollback;
+  }
+
+  observe(event: StoreEvent): void {
+    // A withdrawn successor leaves the slot to its predecessor, which may be outdated.
+    if (event.kind === "task" && event.object.replaces !== "") this.#dirtyTasks.add(event.object.replaces);
+    if (event.kind === "service") this.#dirty.add(event.object.id);
+    else if (event.kind === "task" && event.action === "remove") this.#lostTask.add(event.object.serviceId);
+    else if (event.kind === "task") this.#dirtyTasks.add(event.object.id);
+    else if (event.kind === "node" && event.action !== "create") this.#dirtyNodes.add(event.object.id);
+    else if (event.kind === "volume" && event.action === "update") this.#dirtyNodes.add(event.object.nodeId);
+  }
+
+  run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
+    const nodesSeen = visit(tx, this.#dirtyNodes, (id) => {
+      const tasks = tx.tasks.byNode(id);
+      for (const task of tasks) this.#dirtyTasks.add(task.id);
+      return tasks.length;
+    });
+    const tasksSeen = visit(tx, this.#dirtyTasks, (id) => {
+      const task = tx.tasks.get(id);
+      if (task !== undefined && concerns(tx, task)) this.#dirty.add(task.serviceId);
+      return 1;
+    });
+    const lostTaskSeen = visit(tx, this.#lostTask, (id) => {
+      if (isUpdateInProgress(tx.services.get(id)?.updateStatus)) this.#dirty.add(id);
+      return 1;
+    });
+    for (const [id, at] of this.#wakes) if (at <= now) this.#dirty.add(id);
+    const servicesSeen = visit(tx, this.#dirty, (id) => this.#service(tx, id, { now, limit }));
+    return nodesSeen && tasksSeen && lostTaskSeen && servicesSeen ? earlier([...this.#wakes.values()]) : now;
+  }
+
+  #service(tx: WriteTx, id: string, run: Run): StepResult {
+    this.#wakes.delete(id);
+    const service = tx.services.get(id);
+    if (service === undefined || service.pendingDelete || isJob(service.spec)) return 0;
+    const slots = currentSlots(tx, service, run.limit);
+    if (slots === undefined) return "full";
+    if (isPaused(service.updateStatus)) return slots.length;
+    const begun = isUpdateInProgress(service.updateStatus) ? service : withUpdateStarted(service, run.now);
+    const view = updateViewOf(tx, { service: begun, slots, hasStandbys: tx.allows(STANDBYS) }, run.now);
+    const isIdle = begun !== service && view.outdated.length === 0 && view.returning.length === 0;
+    return isIdle || this.#advance(tx, { service: begun, view }, run) ? slots.length : "full";
+  }
+
+  /** Performs one step of an update in progress. Returns false if the transaction fills up first. */
+  #advance(tx: WriteTx, found: { readonly service: NormalizedService; readonly view: UpdateView }, run: Run): boolean {
+    const { view } = found;
+    const verdict = afterFailures(found.service, view, {
+      now: run.now,
+      whyNoRollback: (to) => this.#whyNoRollback(tx, { service: found.service, to }),
+    });
+    const { service } = verdict;
+    if (verdict.kind === "rollBack") return this.#rollBack(tx, service, run);
+    if (!put(tx, service, run.limit)) return false;
+    if (verdict.kind === "stop") return true;
+    // Tasks whose successors are withdrawn get the latest version number in the next run.
+    if (!view.returning.every(({ current }) => stopTask(tx, current, run.limit))) return false;
+    if (!this.#replace(tx, { service, view }, run)) return false;
+    if (!put(tx, nextStatus(service, view, run.now), run.limit)) return false;
+    if (view.wake !== null) this.#wakes.set(service.id, view.wake);
+    return true;
+  }
+
+  /** Replaces as many more tasks as parallelism and the canary allow. */
+  #replace(tx: WriteTx, found: { readonly service: NormalizedService; readonly view: UpdateView }, run: Run): boolean {
+    const { service, view } = found;
+    const { canary = 0 } = service.updateStatus ?? {};
+    const left = canary === 0 ? Infinity : canary - view.fresh.length;
+    const room = Math.max(0, Math.min(view.plan.parallelism - view.busy, left));
+    for (const { current: old } of view.outdated.slice(0, room)) {
+      // A global task on a newly excluded node gets no successor.
+      if (isGlobal(service.spec) && isExcluded(tx, old, service)) {
+        if (!stopTask(tx, old, run.limit)) return false;
+        continue;
+      }
+      const startFirst = view.plan.startFirst || cannotBeFollowed(tx, service, old);
+      const options = { ...run, id: this.#newId(), delayMs: 0, restarts: NO_RESTARTS, startFirst, cause: UPDATE_CAUSE };
+      if (!replaceTask(tx, { old, service }, options)) return false;
+    }
+    return true;
+  }
+
+  #rollBack(tx: WriteTx, service: NormalizedService, run: Run): boolean {
+    const facts = { id: this.#newId(), author: "tsswarm", action: "automatic rollback" };
+    // The new revision, and the oldest one, which is removed.
+    const revisions = [
+      { ...facts, spec: service.spec },
+      { ...facts, id: `${facts.id}-oldest` },
+    ];
+    if (!tx.fits(run.limit, [service, ...revisions])) return false;
+    tx.services.update(addRevision(tx, service, facts));
+    return true;
+  }
+}
+
+/**
+ * Whether a successor could not start on the task's node. It then gets a standby even while a manager is older than
+ * 0.3.0.
+ */
+function cannotBeFollowed(tx: ReadTx, service: NormalizedService, task: NormalizedTask): boolean {
+  const node = tx.nodes.get(task.nodeId);
+  return (node !== undefined && !isAvailable(node)) || isHeldByVolume(tx, service, task);
+}
+
+/** Whether a change to the task can affect an update. Outside an update, only outdated tasks matter. */
+function concerns(tx: WriteTx, task: NormalizedTask): boolean {
+  const service = tx.services.get(task.serviceId);
+  if (service === undefined) return false;
+  if (isUpdateInProgress(service.updateStatus)) return true;
+  if (isPaused(service.updateStatus) || !wantsToRun(task.desiredState)) return false;
+  return task.specVersion !== service.specVersion || isOutdated(tx, task, service);
+}
+
+/** Completes or holds the update if nothing is left to replace. Otherwise reports its progress. */
+function nextStatus(service: NormalizedService, view: UpdateView, now: UnixMs): NormalizedService {
+  const { canary = 0 } = service.updateStatus ?? {};
+  const isOut = view.outdated.length === 0;
+  const isHeldBack = canary > 0 && view.fresh.length >= canary;
+  if (view.returning.length > 0 || !view.isSettled || !(isOut || isHeldBack))
+    return withUpdateProgress(service, view.trouble);
+  return isOut ? withUpdateCompleted(service, view, now) : withCanaryHeld(service);
+}
+
+/**
+ * Returns the slots after giving each matching task the latest version number, or undefined if the transaction is full.
+ */
+function currentSlots(tx: WriteTx, service: NormalizedService, limit: number): readonly Slot[] | undefined {
+  const slotsNow = (): readonly Slot[] => slotsOf(tx, service.id).filter((slot) => isFilled(slot, service));
+  const slots = slotsNow();
+  const stale = slots.filter(({ current }) => isStale(current, service) && !isOutdated(tx, current, service));
+  if (!stale.every(({ current }) => refresh(tx, { task: current, service }, limit))) return undefined;
+  return stale.length === 0 ? slots : slotsNow();
+}
+
+function isStale(task: NormalizedTask, service: NormalizedService): boolean {
+  return task.specVersion !== service.specVersion && !isTerminal(task.status.state);
+}
+
+/**
+ * Gives a matching task the latest version number, so that lookups by version find it. A running task no longer belongs
+ * to the update that created it.
+ */
+function refresh(
+  tx: WriteTx,
+  pair: { readonly task: NormalizedTask; readonly service: NormalizedService },
+  limit: number,
+): boolean {
+  const { task, service } = pair;
+  const cause = task.cause === UPDATE_CAUSE && task.status.state === TaskState.RUNNING ? "" : task.cause;
+  const renewed = { ...task, spec: service.spec.task, specVersion: service.specVersion, cause };
+  if (!tx.fits(limit, [renewed])) return false;
+  tx.tasks.update(renewed);
+  return true;
+}
+
+/** Writes the service if its update status changed. Returns false if the transaction is full. */
+function put(tx: WriteTx, service: NormalizedService, limit: number): boolean {
+  const before = tx.services.get(service.id);
+  if (before === undefined || before.updateStatus === service.updateStatus) return true;
+  if (!tx.fits(limit, [service])) return false;
+  tx.services.update(service);
+  return true;
+}

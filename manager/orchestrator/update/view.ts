@@ -1,0 +1,134 @@
+// Classifies the slots of an update as outdated, in progress or failed, and finds when that will next change. It only
+// reads the store, so a new leader reaches the same result.
+
+import type { UnixMs } from "../../../proto/base/clock.ts";
+import { UpdateStatus } from "../../../proto/gen/objects.ts";
+import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
+import { taskName } from "../../../proto/model/task/name.ts";
+import { isGlobal } from "../../../proto/model/service/mode.ts";
+import { TaskState, isServing } from "../../../proto/model/task/state.ts";
+import { type UpdatePlan, currentPlan } from "../../../proto/model/service/update-plan.ts";
+import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
+import { earlier } from "../../pass.ts";
+import { sameButPlacement } from "../../placement/task-version.ts";
+import { isOnDownNode } from "../../store/lookups.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { blockedSlots, isOnUnavailableNode, isOnFullDisk } from "./blocked-slots.ts";
+import { isReverting } from "../new-task.ts";
+import { isOutdated } from "../outdated.ts";
+import { type Slot, wasAssigned } from "../slots.ts";
+import { type Failure, failureOf } from "./failure.ts";
+import { leavingUntil, stageOf } from "./timing.ts";
+
+export interface UpdateView {
+  readonly plan: UpdatePlan;
+  /** All slots of the service, whatever their state. */
+  readonly slotCount: number;
+  /** Slots still to be replaced, in replacement order. */
+  readonly outdated: readonly Slot[];
+  /** Slots whose current task has the new spec, running or not. */
+  readonly fresh: readonly Slot[];
+  /** Slots whose successor is outdated while its running predecessor matches the spec. */
+  readonly returning: readonly Slot[];
+  /** Names of the tasks in slots that the update would skip, because they are blocked or have failed. */
+  readonly waiting: readonly string[];
+  /** Labels of slots that would count as failures but only had to wait. Not yet recorded in the status. */
+  readonly excused: readonly string[];
+  /** Failures not yet recorded in the status. */
+  readonly failures: readonly Failure[];
+  /** Slots that count towards parallelism. */
+  readonly busy: number;
+  /** Every new task has run for the monitor period or has failed. */
+  readonly isSettled: boolean;
+  /** When this view changes by the passage of time alone, or null if never. */
+  readonly wake: UnixMs | null;
+  /** Why a new task is not running yet, or empty. */
+  readonly trouble: string;
+}
+
+/** The slot's label in `failed_slots`. */
+export function slotLabel({ slot, nodeId }: NormalizedTask): string {
+  return slot === 0 ? nodeId : String(slot);
+}
+
+export function updateViewOf(
+  tx: ReadTx,
+  found: { readonly service: NormalizedService; readonly slots: readonly Slot[]; readonly hasStandbys: boolean },
+  now: UnixMs,
+): UpdateView {
+  const { service, slots, hasStandbys } = found;
+  const plan = currentPlan(service);
+  const { canary, failedSlots, forgivenSlots } = service.updateStatus ?? UpdateStatus.create();
+  const known = new Set([...failedSlots, ...forgivenSlots]);
+  const view = {
+    outdated: [] as Slot[],
+    fresh: [] as Slot[],
+    returning: [] as Slot[],
+    waiting: [] as string[],
+    excused: [] as string[],
+    failures: [] as Failure[],
+  };
+  const leaving = leavingUntil(tx, service, { now, delayMs: plan.delayMs });
+  const waits: (UnixMs | null)[] = [...leaving];
+  let busy = leaving.length;
+  let isSettled = leaving.length === 0;
+  let trouble = "";
+  const blocked = blockedSlots(tx, canary > 0 ? [] : slots, hasStandbys);
+  for (const slot of slots) {
+    // A global task starts when its node returns, and the other nodes do not wait for that.
+    const isAway =
+      isGlobal(service.spec) && slot.current.status.state < TaskState.RUNNING && isOnDownNode(tx, slot.current);
+    const failure = isAway ? undefined : failureOf(slot, { service, plan, now });
+    const isKnown = known.has(slotLabel(slot.current));
+    if (failure !== undefined && !isKnown) {
+      if (blocked.has(slot) || awaitsHandover(slot)) view.excused.push(slotLabel(slot.current));
+      else view.failures.push(failure);
+    }
+    if (isOutdated(tx, slot.current, service)) {
+      if (isReverting(tx, slot, service)) view.returning.push(slot);
+      else if (isKnown ? isDueAgain(slot, service) : failure === undefined) {
+        // Another pass replaces a task on a down node, or waits for the node.
+        if (!isOnDownNode(tx, slot.current)) view.outdated.push(slot);
+      } else view.waiting.push(taskName(slot.current));
+      continue;
+    }
+    view.fresh.push(slot);
+    if (blocked.has(slot) || (slot.outgoing !== undefined && !isServing(slot.current)))
+      view.waiting.push(taskName(slot.current));
+    if (isAway) continue;
+    const stage = stageOf(slot, { service, plan, now, failure });
+    waits.push(stage.until);
+    if (blocked.has(slot)) continue;
+    if (stage.isBusy) busy += 1;
+    if (stage.isWatched) isSettled = false;
+    if (stage.isBusy && trouble === "") trouble = troubleOf(slot.current);
+  }
+  view.outdated.sort((a, b) => updatePriority(tx, a, service) - updatePriority(tx, b, service));
+  return { ...view, plan, slotCount: slots.length, busy, isSettled, trouble, wake: earlier(waits) };
+}
+
+/** A prepared standby is waiting for the update, for example while it is paused, so it has not failed. */
+function awaitsHandover({ current, outgoing }: Slot): boolean {
+  return outgoing !== undefined && current.status.state === TaskState.READY && current.desiredState === TaskState.READY;
+}
+
+/** Whether the slot failed, returned to its earlier version while the update was paused, and has not been retried. */
+function isDueAgain({ current, tasks }: Slot, { updateStatus: status }: NormalizedService): boolean {
+  if (status === undefined || !status.forgivenSlots.includes(slotLabel(current))) return false;
+  return current === tasks.at(-1) && current.meta.createdAtMs > status.startedAtMs;
+}
+
+/**
+ * Slots that are not serving are replaced first. A canary goes to a slot that can run it, preferably an earlier
+ * canary's.
+ */
+function updatePriority(tx: ReadTx, { current }: Slot, service: NormalizedService): number {
+  const turn = isServing(current) ? 1 : 0;
+  if ((service.updateStatus?.canary ?? 0) === 0) return turn;
+  if (!sameButPlacement(current.spec, workingSpecOf(service)?.task ?? current.spec)) return -1;
+  return !wasAssigned(current) || isOnUnavailableNode(tx, current) || isOnFullDisk(tx, current) ? 2 : turn;
+}
+
+function troubleOf(task: NormalizedTask): string {
+  return task.status.error === "" ? "" : `${taskName(task)} is not running yet: ${task.status.error}`;
+}

@@ -1,0 +1,128 @@
+// The access table: which kinds of caller may call each method of a manager's services. A method that is missing here
+// does not compile, is not served, and fails a test. Handlers check what a node may do with its own objects.
+
+import type { ImageSourcesService } from "../../proto/gen/blobs.ts";
+import type { NodeCaService } from "../../proto/gen/ca.ts";
+import type { ControlService } from "../../proto/gen/control.ts";
+import type { DispatcherService } from "../../proto/gen/dispatcher.ts";
+import type { HistorySegmentsService } from "../../proto/gen/history-segments.ts";
+import type { NetworksService } from "../../proto/gen/networks.ts";
+import type { RaftMembershipService, RaftService } from "../../proto/gen/raft.ts";
+import type { CallerKind } from "../../proto/rpc/caller.ts";
+import type { Access } from "../../proto/rpc/server.ts";
+
+const OPERATORS: readonly CallerKind[] = ["local", "manager"];
+const NODES: readonly CallerKind[] = ["worker", "manager"];
+const MANAGERS: readonly CallerKind[] = ["manager"];
+const ANYONE: readonly CallerKind[] = ["anonymous", "worker", "manager"];
+
+interface AccessTable {
+  readonly control: Access<ControlService>;
+  readonly dispatcher: Access<DispatcherService>;
+  readonly networks: Access<NetworksService>;
+  readonly imageSources: Access<ImageSourcesService>;
+  readonly nodeCa: Access<NodeCaService>;
+  readonly raftMembership: Access<RaftMembershipService>;
+  readonly historySegments: Access<HistorySegmentsService>;
+  readonly raft: Access<RaftService>;
+}
+
+export const ACCESS: AccessTable = {
+  control: {
+    getCluster: OPERATORS,
+    updateCluster: OPERATORS,
+    getRestore: OPERATORS,
+    applyRestore: OPERATORS,
+    setWebhook: OPERATORS,
+    listWebhooks: OPERATORS,
+    testWebhook: OPERATORS,
+    removeWebhook: OPERATORS,
+    listNodes: OPERATORS,
+    getNode: OPERATORS,
+    updateNode: OPERATORS,
+    removeNode: OPERATORS,
+    listClusterVolumes: OPERATORS,
+    useVolume: OPERATORS,
+    forgetVolume: OPERATORS,
+    createNetwork: OPERATORS,
+    listNetworks: OPERATORS,
+    getNetwork: OPERATORS,
+    removeNetwork: OPERATORS,
+    pruneNetworks: OPERATORS,
+    networkDoctor: OPERATORS,
+    createService: OPERATORS,
+    listServices: OPERATORS,
+    getService: OPERATORS,
+    updateService: OPERATORS,
+    removeService: OPERATORS,
+    steerUpdate: OPERATORS,
+    listRevisions: OPERATORS,
+    deployStack: OPERATORS,
+    removeStack: OPERATORS,
+    cancelDeployment: OPERATORS,
+    watchDeployment: OPERATORS,
+    listTasks: OPERATORS,
+    getTask: OPERATORS,
+    why: OPERATORS,
+    capsules: OPERATORS,
+    setRedis: OPERATORS,
+    stats: OPERATORS,
+    setRegistryLogin: OPERATORS,
+    listRegistryLogins: OPERATORS,
+    removeRegistryLogin: OPERATORS,
+    createFile: OPERATORS,
+    listFiles: OPERATORS,
+    getFile: OPERATORS,
+    updateFile: OPERATORS,
+    setFile: OPERATORS,
+    removeFile: OPERATORS,
+    rebalance: OPERATORS,
+    sendImage: OPERATORS,
+    planService: OPERATORS,
+    planDrain: OPERATORS,
+    watch: OPERATORS,
+    logs: OPERATORS,
+    exec: OPERATORS,
+  },
+  dispatcher: {
+    session: NODES,
+    heartbeat: NODES,
+    updateTaskStatus: NODES,
+    assignments: NODES,
+    stream: NODES,
+    taskFiles: NODES,
+    reportVolumes: NODES,
+    neededVolumes: NODES,
+    leave: NODES,
+  },
+  networks: {
+    table: NODES,
+    acknowledge: NODES,
+    withdraw: NODES,
+    findAttachable: NODES,
+    attachContainer: NODES,
+    detachContainer: NODES,
+  },
+  imageSources: {
+    tell: NODES,
+    find: NODES,
+    mayRead: NODES,
+    needed: NODES,
+    findTag: NODES,
+  },
+  nodeCa: {
+    getRootCaCertificate: ANYONE,
+    issueNodeCertificate: [...ANYONE, "expired"],
+  },
+  raftMembership: {
+    join: MANAGERS,
+    leave: MANAGERS,
+  },
+  historySegments: {
+    fetch: MANAGERS,
+  },
+  raft: {
+    messages: MANAGERS,
+    snapshot: MANAGERS,
+  },
+};

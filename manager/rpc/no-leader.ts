@@ -1,0 +1,41 @@
+// Builds the error for a cluster without a leader: which managers are reachable and how to recover.
+
+import { SwarmError } from "../../proto/base/errors.ts";
+import type { MemberView } from "../membership/group-log.ts";
+
+/** `nameOf` returns a node's display name. */
+export function noLeaderError(members: readonly MemberView[], nameOf: (nodeId: string) => string): SwarmError {
+  const voters = members.filter((member) => !member.isLearner);
+  if (voters.length === 0)
+    return new SwarmError(
+      "Unavailable",
+      "this manager is still joining and has no cluster state yet; try again shortly, or check that the other managers can reach its --advertise-addr",
+    );
+  const reachable = voters.filter((member) => member.reachable || member.isSelf);
+  const silent = voters.filter((member) => !reachable.includes(member));
+  const names = (list: readonly MemberView[]): string => joinNames(list.map(({ nodeId }) => nameOf(nodeId)));
+  const count = `${reachable.length} of ${voters.length} managers ${reachable.length === 1 ? "is" : "are"} reachable`;
+  if (reachable.length > voters.length / 2) {
+    const who = silent.length === 0 ? names(reachable) : `${names(reachable)}; ${names(silent)} ${areNot(silent)}`;
+    return new SwarmError(
+      "Unavailable",
+      `the cluster has no leader yet: ${count} (${who}), and one of them is about to be elected; try again shortly`,
+    );
+  }
+  const who = `${reachable.length === 0 ? "" : `${names(reachable)}; `}${names(silent)} ${areNot(silent)}`;
+  const self = members.find((member) => member.isSelf);
+  return new SwarmError(
+    "Unavailable",
+    `the cluster has no leader: ${count} (${who}); start or reconnect them, or run \`tsswarm swarm init --force-new-cluster\` on ${self === undefined ? "this manager" : nameOf(self.nodeId)} if they are permanently lost`,
+  );
+}
+
+function areNot(members: readonly MemberView[]): string {
+  return members.length === 1 ? "is not" : "are not";
+}
+
+/** "a", "a and b", "a, b and c" */
+function joinNames(names: readonly string[]): string {
+  const last = names.at(-1) ?? "";
+  return names.length <= 1 ? last : `${names.slice(0, -1).join(", ")} and ${last}`;
+}

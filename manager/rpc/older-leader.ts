@@ -1,0 +1,51 @@
+// Checks calls that are forwarded to a leader of an older release, which would silently drop fields that it does not
+// know.
+
+import { SwarmError } from "../../proto/base/errors.ts";
+import type { ControlService } from "../../proto/gen/control.ts";
+import type { DeployStackRequest } from "../../proto/gen/stacks.ts";
+import { type FeatureFinder, features } from "../../proto/model/features.ts";
+import { type ReleaseInfo, firstReleaseOfLevel } from "../../proto/model/levels.ts";
+import { mergeVolumePolicy } from "../../proto/model/volume/policy.ts";
+
+/** A unary call, or one message of a request stream. */
+interface Call {
+  readonly name: string;
+  readonly request: unknown;
+}
+
+/** Maps calls that carry a spec to the spec's object kind. */
+const KINDS: Readonly<Partial<Record<keyof ControlService, string>>> = {
+  createService: "service",
+  updateService: "service",
+  planService: "service",
+  deployStack: "service",
+  createNetwork: "network",
+  updateNode: "node",
+  updateCluster: "cluster",
+};
+
+function specsOf({ name, request }: Call): readonly (object | undefined)[] {
+  if (name !== "deployStack") return [(request as { readonly spec?: object }).spec];
+  return (request as DeployStackRequest).part?.services.map(({ spec }) => spec) ?? [];
+}
+
+/** Throws FailedPrecondition if the leader would drop part of the request. */
+export function checkLeaderSupports(
+  call: Call,
+  leader: ReleaseInfo & { readonly addr: string },
+  finder: FeatureFinder = features,
+): void {
+  const kind = KINDS[call.name as keyof ControlService];
+  if (kind === undefined) return;
+  const unknown = specsOf(call)
+    // An older leader has no volume policy to reset, so a request for the default loses nothing.
+    .flatMap((spec) => finder.in(kind, { spec: spec && mergeVolumePolicy(spec, undefined) }))
+    .find(({ level, otherwise }) => level > leader.level && otherwise === "refuse");
+  if (unknown === undefined) return;
+  throw new SwarmError(
+    "FailedPrecondition",
+    `${unknown.what} needs every manager at tsswarm ${firstReleaseOfLevel(unknown.level)} or later; the leader at ${leader.addr} runs ` +
+      `${leader.version}: upgrade it first`,
+  );
+}

@@ -1,0 +1,73 @@
+// Writes a new version of a secret or config into the specs of the services that `set` recorded. Their tasks are then
+// replaced as after any update.
+
+import type { UnixMs } from "../../proto/base/clock.ts";
+import { UpdateStatus } from "../../proto/gen/objects.ts";
+import type { NormalizedFile, NormalizedService } from "../../proto/model/objects.ts";
+import { mapReferences } from "../control/secrets/references.ts";
+import { versionsIn } from "../control/secrets/usage.ts";
+import { withSpec } from "../control/services/update-service.ts";
+import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
+import type { StoreEvent } from "../store/events.ts";
+import { addRevision } from "../store/revisions.ts";
+import type { WriteTx } from "../store/tx.ts";
+
+export class FileRollPass implements Pass {
+  readonly name = "roll files";
+  readonly #dirty = new Set<string>();
+  readonly #newId: NewId;
+
+  constructor(newId: NewId) {
+    this.#newId = newId;
+  }
+
+  observe({ kind, object }: StoreEvent): void {
+    if ((kind === "secret" || kind === "config") && object.toUpdate.length > 0) this.#dirty.add(object.id);
+  }
+
+  run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
+    return visit(tx, this.#dirty, (id) => this.#roll(tx, id, limit)) ? null : now;
+  }
+
+  #roll(tx: WriteTx, fileId: string, limit: number): StepResult {
+    const noun = tx.secrets.get(fileId) === undefined ? "config" : "secret";
+    const file = tx[`${noun}s`].get(fileId);
+    if (file === undefined) return 0;
+    if (!tx.fits(limit, [file])) return "full";
+    const facts = { author: file.author, action: `${noun} set ${file.spec.name}` };
+    let done = 0;
+    for (const serviceId of file.toUpdate) {
+      const changed = withCurrent(tx, tx.services.get(serviceId), file);
+      if (changed !== undefined) {
+        const revision = { ...facts, id: this.#newId(), spec: changed.spec };
+        // Leave room for removing the oldest revision.
+        if (!tx.fits(limit - 1, [file, changed, revision])) break;
+        tx.services.update(addRevision(tx, changed, revision));
+      }
+      done += 1;
+    }
+    if (done > 0) tx[`${noun}s`].update({ ...file, toUpdate: file.toUpdate.slice(done) });
+    return done < file.toUpdate.length ? "full" : done;
+  }
+}
+
+/** Returns undefined if the service needs no change. */
+function withCurrent(
+  tx: WriteTx,
+  service: NormalizedService | undefined,
+  { id, current }: NormalizedFile,
+): NormalizedService | undefined {
+  if (service === undefined || service.pendingDelete) return undefined;
+  if (versionsIn(service.spec.task, id).every((version) => version === current)) return undefined;
+  const changed = withSpec(
+    tx,
+    service,
+    mapReferences(service.spec, (reference) => (reference.id === id ? { ...reference, version: current } : reference)),
+  );
+  const { jobStatus, specVersion, updateStatus } = service;
+  // A changed password must not rerun a migration or promote a canary.
+  if (jobStatus?.specVersion === specVersion)
+    return { ...changed, jobStatus: { ...jobStatus, specVersion: changed.specVersion } };
+  const canary = updateStatus?.canary ?? 0;
+  return canary === 0 ? changed : { ...changed, updateStatus: UpdateStatus.create({ canary }) };
+}

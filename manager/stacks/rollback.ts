@@ -1,0 +1,100 @@
+// Rolls back a failed deployment. Services are restored in deploy order, so that each finds the old versions of its
+// dependencies. Created objects are removed once nothing uses them.
+
+import { isJob } from "../../proto/model/service/mode.ts";
+import { normalizeServiceSpec } from "../../proto/model/objects.ts";
+import { Action, DeploymentState, type NormalizedStep, StepKind, StepState } from "../../proto/model/service/stack.ts";
+import { wantsToRun } from "../../proto/model/task/state.ts";
+import { undoFile } from "../control/stack/secrets.ts";
+import { restoreService } from "../control/stack/write-service.ts";
+import { stopTask } from "../orchestrator/new-task.ts";
+import { liveService } from "../store/lookups.ts";
+import { finish, hasStopped, release, removeService } from "./remove.ts";
+import { countText, serviceProgressOf } from "./service-progress.ts";
+import { TransactionFull, type Turn, attempt, currentStep, updateStep, resume } from "./turn.ts";
+
+export function advanceRollback(turn: Turn): void {
+  for (const step of turn.steps()) undoAtOnce(turn, step);
+  const services = turn.steps().filter(({ kind }) => kind === StepKind.SERVICE);
+  const created = services.filter(({ action }) => action === Action.CREATE);
+  const haveStopped = (steps: readonly NormalizedStep[]): boolean =>
+    turn.isOverdue || steps.every((step) => hasStopped(turn.tx, currentStep(turn, step)));
+  const removeCreated = (): void => {
+    for (const step of created) if (!isSettled(turn, step)) removeService(turn, step, StepState.UNDONE);
+  };
+  if (services.some((step) => step.action === Action.REMOVE_FIRST && step.specBefore !== undefined)) {
+    removeCreated();
+    if (!haveStopped(created)) return;
+  }
+  if (!restoreInOrder(turn, services)) return;
+  removeCreated();
+  if (!haveStopped(services.filter(({ state }) => state !== StepState.SKIPPED))) return;
+  for (const step of turn.steps()) if (!isSettled(turn, step)) release(turn, step);
+  finish(turn, DeploymentState.ROLLED_BACK);
+}
+
+function isSettled(turn: Turn, step: NormalizedStep): boolean {
+  return currentStep(turn, step).state >= StepState.UNDONE;
+}
+
+/** Undoes what needs no waiting: steps that never started, new services that never ran, secret contents and jobs. */
+function undoAtOnce(turn: Turn, step: NormalizedStep): void {
+  const { action, kind, specBefore, state } = step;
+  if (isSettled(turn, step)) return;
+  if (specBefore !== undefined) {
+    if (action === Action.UPDATE && isJob(normalizeServiceSpec(specBefore))) restore(turn, step);
+  } else if (state === StepState.WAITING || action === Action.KEEP)
+    updateStep(turn, step, { state: StepState.SKIPPED });
+  else if (kind === StepKind.SERVICE) {
+    if (state === StepState.STARTED) removeService(turn, step, StepState.UNDONE);
+  } else if (action === Action.UPDATE)
+    orFail(turn, step, () => {
+      undoFile(turn.tx, step);
+      updateStep(turn, step, { state: StepState.UNDONE });
+    });
+}
+
+function orFail(turn: Turn, step: NormalizedStep, action: () => void): void {
+  const message = attempt(turn, action);
+  if (message !== undefined) updateStep(turn, step, { state: StepState.FAILED, message });
+}
+
+/** Returns true when every service is restored or has failed to be. */
+function restoreInOrder(turn: Turn, services: readonly NormalizedStep[]): boolean {
+  const back = new Set<number>();
+  for (const step of services) {
+    if (!step.after.every((position) => back.has(position))) continue;
+    if (step.specBefore !== undefined && !isSettled(turn, step)) restore(turn, step);
+    if (step.specBefore === undefined || isSettled(turn, step)) back.add(step.position);
+  }
+  return back.size === services.length;
+}
+
+function restore(turn: Turn, step: NormalizedStep): void {
+  if (step.state !== StepState.UNDOING)
+    orFail(turn, step, () =>
+      updateStep(turn, step, { objectId: restoreService(turn, step), state: StepState.UNDOING }),
+    );
+  if (!isSettled(turn, step)) updateStep(turn, step, watch(turn, currentStep(turn, step)));
+}
+
+function watch(turn: Turn, step: NormalizedStep): Partial<NormalizedStep> {
+  const { tx } = turn;
+  const service = liveService(tx, step.objectId);
+  if (service === undefined) return { state: StepState.FAILED, message: "it was removed during the rollback" };
+  if (service.jobStatus?.halted === true) {
+    const wanted = tx.tasks.byService(service.id).filter((task) => wantsToRun(task.desiredState));
+    if (!wanted.every((task) => stopTask(tx, task, turn.limit))) throw new TransactionFull();
+    return { state: StepState.UNDONE, message: "not run again" };
+  }
+  const standing = serviceProgressOf(tx, service);
+  const { ready, wanted, failure, trouble } = standing;
+  const count = countText(standing, service);
+  tx.looked(wanted);
+  // A task failed during the rollback but its replacement is running, so the old spec is not at fault.
+  if (ready === standing.fresh) resume(turn, service);
+  if (ready >= Math.min(wanted, step.runningBefore ?? wanted)) return { state: StepState.UNDONE, message: count };
+  if (failure === undefined && !turn.isOverdue) return { message: trouble?.reason ?? "" };
+  const why = (failure ?? trouble)?.reason ?? "timed out";
+  return { state: StepState.FAILED, message: `its previous spec was restored, with ${count}; ${why}` };
+}

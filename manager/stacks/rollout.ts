@@ -1,0 +1,121 @@
+// Advances a deployment: starts each step whose dependencies are ready, monitors started steps, and detects success or
+// failure. A service is monitored until the deployment ends, even after its dependents have started.
+
+import { printDuration } from "../../proto/base/units.ts";
+import type { NormalizedService } from "../../proto/model/objects.ts";
+import {
+  Action,
+  DeploymentState,
+  type NormalizedStep,
+  StepKind,
+  StepState,
+  stepTitle,
+} from "../../proto/model/service/stack.ts";
+import { isPaused, isRollback, isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
+import { applyStep } from "../control/stack/apply.ts";
+import { withDeploymentState, failedDeployment } from "../control/stack/deployments.ts";
+import { liveService } from "../store/lookups.ts";
+import { hasStopped } from "./remove.ts";
+import { type Failure, type ServiceProgress, countText, serviceProgressOf } from "./service-progress.ts";
+import { type Turn, attempt, updateDeployment, currentStep, updateStep, resume } from "./turn.ts";
+
+/** `running` means that all tasks are running, but not yet for the monitor period. */
+type Verdict = { readonly kind: "steady" | "running" } | ({ readonly kind: "waiting" | "failed" } & Failure);
+
+/** The newly created services whose steps have started. */
+type Created = Map<NormalizedStep, ServiceProgress>;
+
+export function advanceRollout(turn: Turn): void {
+  const { deployment, now } = turn;
+  const steps = turn.steps().filter(({ action }) => action !== Action.REMOVE);
+  const awaited = new Set(steps.flatMap(({ action, after }) => (action === Action.KEEP ? [] : after)));
+  const passed = new Set<number>();
+  const created: Created = new Map();
+  let isSteady = true;
+  let late: Failure | undefined;
+  for (const step of steps) {
+    if (step.state === StepState.WAITING && !step.after.every((position) => passed.has(position))) continue;
+    // An unchanged service that is down blocks only its dependents.
+    const isPassedOver = step.action === Action.KEEP && !awaited.has(step.position);
+    const verdict: Verdict = isPassedOver ? { kind: "steady" } : advance(turn, currentStep(turn, step), created);
+    isSteady &&= verdict.kind === "steady";
+    if (verdict.kind === "failed") {
+      fail(turn, named(step, verdict));
+      return;
+    }
+    if (verdict.kind === "waiting") late ??= named(step, verdict);
+    else passed.add(step.position);
+  }
+  const failure = failureAmong(created);
+  if (failure !== undefined) fail(turn, failure);
+  else if (isSteady) updateDeployment(turn, withDeploymentState(deployment, DeploymentState.REMOVING, now));
+  else if (turn.isOverdue && late !== undefined)
+    fail(turn, { ...late, reason: `not done after ${printDuration(deployment.timeoutMs)}: ${late.reason}` });
+}
+
+/** Swarm stack files often omit dependencies, so a server is allowed to fail and restart while its database starts. */
+function failureAmong(created: Created): Failure | undefined {
+  for (const [step, { failure, failingSinceMs }] of created) {
+    if (failure === undefined) continue;
+    const isExcused = created.entries().some(([other, { upAtMs }]) => other !== step && upAtMs > failingSinceMs);
+    if (!isExcused) return named(step, failure);
+  }
+  return undefined;
+}
+
+function named(step: NormalizedStep, { reason, taskId }: Failure): Failure {
+  return { reason: `${stepTitle(step)}: ${reason}`, taskId };
+}
+
+function fail(turn: Turn, { reason, taskId = "" }: Failure): void {
+  updateDeployment(turn, { ...failedDeployment(turn.deployment, reason, turn.now), failedTaskId: taskId });
+}
+
+function advance(turn: Turn, step: NormalizedStep, created: Created): Verdict {
+  if (step.state === StepState.WAITING) {
+    // The step would be rolled back at once, which could stop a migration halfway.
+    if (turn.isOverdue && step.action !== Action.KEEP) return { kind: "waiting", reason: "it has not started" };
+    const reason = attempt(turn, () => applyStep(turn, step));
+    if (reason !== undefined) return { kind: "failed", reason };
+  }
+  if (step.kind !== StepKind.SERVICE) return { kind: "steady" };
+  if (step.action !== Action.REMOVE_FIRST) return watch(turn, currentStep(turn, step), created);
+  return hasStopped(turn.tx, step) ? { kind: "steady" } : { kind: "waiting", reason: "its tasks have not stopped" };
+}
+
+function watch(turn: Turn, step: NormalizedStep, created: Created): Verdict {
+  const isKept = step.action === Action.KEEP;
+  if (isKept && step.state === StepState.DONE) return { kind: "steady" };
+  const service = liveService(turn.tx, step.objectId);
+  if (service === undefined) return { kind: "failed", reason: "it was removed during the deploy" };
+  const standing = serviceProgressOf(turn.tx, service);
+  turn.tx.looked(standing.wanted);
+  // The update pass mistakes a process that finished its work for one that exited too early.
+  const isWorkDone = standing.completed > 0 && standing.ready === standing.fresh;
+  const isResumed = isWorkDone && !isRollback(service.updateStatus) && resume(turn, service);
+  const isNew = step.action === Action.CREATE;
+  if (isNew) created.set(step, standing);
+  const failure =
+    (isKept || isResumed ? undefined : updateFailure(step, service)) ?? (isNew ? undefined : standing.failure);
+  if (failure !== undefined) return { kind: "failed", ...failure };
+  const count = countText(standing, service);
+  if (standing.ready < standing.wanted) {
+    const { reason, taskId } = standing.trouble ?? {};
+    updateStep(turn, step, { state: StepState.STARTED, message: reason ?? "" });
+    return { kind: "waiting", reason: reason === undefined ? count : `${count}; ${reason}`, taskId };
+  }
+  const message = standing.warning === undefined ? count : `${count}; WARNING: ${standing.warning}`;
+  updateStep(turn, step, { state: StepState.DONE, message });
+  const isWatched = standing.steadyAtMs > turn.now || isResumed || isUpdateInProgress(service.updateStatus);
+  return { kind: isWatched && !isKept && !turn.isOverdue ? "running" : "steady" };
+}
+
+/** Detects that the service's own update has failed or was stopped by a user. */
+function updateFailure(step: NormalizedStep, service: NormalizedService): Failure | undefined {
+  const { updateStatus: status } = service;
+  if (status === undefined) return undefined;
+  const isBack = service.specVersion !== step.specVersion && isRollback(status);
+  if (!isBack && !isPaused(status)) return undefined;
+  const reason = status.reason || status.message;
+  return { reason, taskId: /termination of task (\w+)/.exec(reason)?.[1] };
+}

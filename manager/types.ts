@@ -1,0 +1,183 @@
+// The daemon's interface to a manager: how to create one, its options and its methods. manager.ts implements it.
+
+import type { Clock } from "../proto/base/clock.ts";
+import type { Disk } from "../proto/base/disk.ts";
+import type { Logger } from "../proto/base/log.ts";
+import type { Random } from "../proto/base/random.ts";
+import type { NodeSpec_Availability } from "../proto/gen/specs.ts";
+import type { RecordSink } from "../proto/model/redis/sink.ts";
+import type { HeldImage, NeededImage } from "../proto/gen/blobs.ts";
+import type { MetricFamily } from "../proto/model/monitoring/metrics.ts";
+import type { EventSource } from "../proto/model/monitoring/events.ts";
+import type { RpcChannel } from "../proto/rpc/channel.ts";
+import type { RpcServer } from "../proto/rpc/server.ts";
+import type { Alerts } from "./alerts/alerts.ts";
+import type { PostWebhook } from "./alerts/sender.ts";
+import type { BootstrapRequest, BootstrapResult } from "./membership/bootstrap.ts";
+import type { History } from "./history/types.ts";
+import type { ManagerNetwork } from "./rpc/network.ts";
+import type { HistoryQueries } from "./history/query/handlers.ts";
+import type { ClusterControl } from "./control/cluster-control.ts";
+import type { ImageLookupState } from "./image-lookup.ts";
+
+export interface GroupManagerOptions {
+  /** The daemon's state directory. The manager uses `manager/` in it. */
+  readonly stateDir: string;
+  /** host:port where other managers reach this one. If it changed since the last run, it is announced to them. */
+  readonly advertiseAddr: string;
+  /** Connects to the manager at host:port, using this node's current certificate. */
+  readonly dial: (addr: string) => RpcChannel;
+  /** Replaces gRPC over `dial`, for tests and the simulator. */
+  readonly network?: ManagerNetwork;
+  /** This node's connection to the cluster's Redis. */
+  readonly archive?: RecordSink | undefined;
+  /** If unset, no alerts are sent. */
+  readonly postWebhook?: PostWebhook | undefined;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  /** Defaults to the real disk. */
+  readonly disk?: Disk;
+  /** Defaults to 10,000. */
+  readonly snapshotEvery?: number;
+  /** Size of a log segment file. Defaults to 16 MiB. */
+  readonly segmentBytes?: number;
+  /** For tests: a pass that throws stops the manager instead of being skipped for that run. */
+  readonly strict?: boolean;
+}
+
+/**
+ * Joins a node with a new manager certificate to the Raft group. It must already be listening, because the leader
+ * probes it.
+ */
+export interface JoinGroupRequest {
+  readonly nodeId: string;
+  readonly clusterId: string;
+  /** host:port of known managers, tried in order. */
+  readonly managers: readonly string[];
+}
+
+/** Creates a single-manager cluster from a backup. The backup's other managers become workers. */
+export interface RestoreGroupRequest {
+  readonly backup: AsyncIterable<Uint8Array>;
+  /** Skips the restore hold: tasks that differ from the backup are removed as soon as their nodes connect. */
+  readonly apply?: boolean;
+  /** This host's name. A node in the backup with this name and this node's address is taken to be this host. */
+  readonly hostname?: string;
+  /** Required for an encrypted backup. */
+  readonly passphrase?: string;
+  /** This node's id: either a node in the backup or a new one. */
+  readonly nodeId: string;
+  readonly availability: NodeSpec_Availability;
+  /** Signing request for this node's key, which gets a manager certificate of the restored cluster. */
+  readonly csrPem: string;
+}
+
+export interface ManagerMember {
+  readonly nodeId: string;
+  /** host:port */
+  readonly addr: string;
+  readonly isSelf: boolean;
+  readonly isLeader: boolean;
+  readonly isReachable: boolean;
+  /** A learner does not count toward the quorum yet. */
+  readonly isLearner: boolean;
+  /** The tsswarm version that it last reported, or empty if unknown. */
+  readonly version: string;
+}
+
+export interface ManagerState {
+  readonly role: "leader" | "follower" | "candidate";
+  readonly leader: { readonly nodeId: string; readonly addr: string } | undefined;
+  readonly members: readonly ManagerMember[];
+}
+
+export interface GroupManager extends EventSource {
+  readonly nodeId: string;
+  readonly clusterId: string;
+  /** The control API for the local socket. Calls are forwarded to the leader if this manager is not the leader. */
+  readonly control: ClusterControl;
+  readonly alerts: Pick<Alerts, "metrics"> | undefined;
+  /** This manager's own history. Needs no leader. */
+  readonly history: History;
+  readonly past: HistoryQueries;
+  /**
+   * Aborts when this member is removed from the Raft group (demoted or replaced). The caller must then close the
+   * manager.
+   */
+  readonly removed: AbortSignal;
+  status(): ManagerState;
+  /** Does not contact other managers. */
+  metrics(signal: AbortSignal): Promise<readonly MetricFamily[]>;
+  /** Reads this manager's copy of the state. Needs no leader. */
+  lookupFacts(): ImageLookupState;
+  /**
+   * Returns the images that services need, without a leader. Undefined unless this is the only manager and it has
+   * applied its log.
+   */
+  neededImages(images: readonly HeldImage[]): readonly NeededImage[] | undefined;
+  /** Calls the listener when `status` may have changed. Returns a function that unsubscribes. */
+  subscribe(listener: () => void): () => void;
+  /** Registers all manager services. The server may already be listening. */
+  register(server: Pick<RpcServer, "add">): void;
+  /** Runs until the signal aborts. Rejects if the log can no longer be written or an assertion fails. */
+  run(signal: AbortSignal): Promise<void>;
+  /**
+   * Prepares to leave the cluster: transfers leadership, removes this member from the Raft group and demotes the node.
+   * Throws FailedPrecondition if this is the last manager or the rest would lose quorum, and Unavailable without a
+   * leader.
+   */
+  leave(signal: AbortSignal): Promise<void>;
+  /** Whether a leader exists, or is elected within seconds, and a majority responds to it. */
+  hasMajority(signal: AbortSignal): Promise<boolean>;
+  /**
+   * Transfers leadership before the daemon stops, if this manager leads and another one can take over. Never rejects.
+   */
+  handOver(signal: AbortSignal): Promise<void>;
+  /**
+   * Streams the state, including the CA key and join tokens. Secret contents are included only if a passphrase encrypts
+   * the backup. Throws Unavailable without a quorum.
+   */
+  backup(signal: AbortSignal, passphrase?: string): AsyncIterable<Uint8Array>;
+  /**
+   * Signs a certificate for this node with the CA key that every manager holds, for when all certificates have expired
+   * and no manager can be called. Throws PermissionDenied if the local state does not list this node as a manager.
+   */
+  certifySelf(csrPem: string): Promise<{ readonly certPem: string; readonly caPem: string }>;
+  /** Reconnects to the other managers after this node's certificate was renewed. */
+  identityChanged(): void;
+  /** Finishes pending writes and closes the files. Stop `run` first. */
+  close(): Promise<void>;
+}
+
+export interface GroupManagers {
+  /**
+   * Opens the log in the state directory without starting anything. Returns undefined if there is no log, and throws
+   * FailedPrecondition if it is corrupt.
+   */
+  open(options: GroupManagerOptions, signal: AbortSignal): Promise<GroupManager | undefined>;
+  /** `swarm init`: atomically creates a single-manager cluster, its first node and that node's certificate. */
+  create(
+    options: GroupManagerOptions,
+    request: BootstrapRequest,
+    signal: AbortSignal,
+  ): Promise<{ readonly manager: GroupManager; readonly made: BootstrapResult }>;
+  /**
+   * Joins the Raft group. Safe to repeat after a crash. Throws Unavailable after a minute, or fails at once if
+   * rejected.
+   */
+  join(options: GroupManagerOptions, request: JoinGroupRequest, signal: AbortSignal): Promise<GroupManager>;
+  /**
+   * Makes the member in the state directory the only one, keeping its entire log. Throws FailedPrecondition if there is
+   * no log.
+   */
+  forceNewCluster(options: GroupManagerOptions, signal: AbortSignal): Promise<GroupManager>;
+  /**
+   * Throws InvalidArgument for an invalid or incomplete backup, and AlreadyExists if the state directory holds a log.
+   */
+  restore(
+    options: GroupManagerOptions,
+    request: RestoreGroupRequest,
+    signal: AbortSignal,
+  ): Promise<{ readonly manager: GroupManager; readonly made: BootstrapResult }>;
+}

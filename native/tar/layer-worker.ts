@@ -1,0 +1,132 @@
+// The Worker that unpacks layers, which keeps decompression, hashing and file system calls off the thread that runs
+// Raft and heartbeats. It serves requests from native/tar/layer-unpacker.ts one at a time until it is told to stop.
+
+import { createHash } from "node:crypto";
+import { closeSync, openSync, writeSync } from "node:fs";
+import { open } from "node:fs/promises";
+import { parentPort } from "node:worker_threads";
+import { defined } from "../../proto/base/assert.ts";
+import { errorText, isSwarmError, SwarmError } from "../../proto/base/errors.ts";
+import { decompress, CHUNK_BYTES } from "./compression.ts";
+import { collectChunks } from "./chunk-gc.ts";
+import { LayerApplier } from "./layer-applier.ts";
+import { syncFileSystem } from "./layer-syscalls.ts";
+import { packLayer } from "./layer-packer.ts";
+import type { LayerReply, LayerMessage, LayerRequest, LayerResult, LayerTask } from "./layer-unpacker.ts";
+import { TarReader } from "./tar-reader.ts";
+
+const port = defined(parentPort, "the port of a Worker");
+const cancelled = new Set<number>();
+
+port.on("message", (message: LayerMessage) => {
+  switch (message.kind) {
+    case "do":
+      void answer(message.id, message.task);
+      return;
+    case "cancel":
+      cancelled.add(message.id);
+      return;
+    case "stop":
+      port.close();
+  }
+});
+
+async function answer(id: number, task: LayerTask): Promise<void> {
+  let reply: LayerReply;
+  try {
+    reply = { kind: "done", id, result: await run(id, task) };
+  } catch (error) {
+    const known = toLayerError(error);
+    reply = { kind: "failed", id, code: known.code, message: known.message, details: known.details };
+  }
+  cancelled.delete(id);
+  port.postMessage(reply);
+}
+
+async function run(id: number, task: LayerTask): Promise<LayerResult | undefined> {
+  switch (task.kind) {
+    case "unpack":
+      return unpack(id, task.request);
+    case "pack":
+      return pack(task);
+    case "sync":
+      syncFileSystem(task.folder);
+      return undefined;
+  }
+}
+
+async function unpack(id: number, request: LayerRequest): Promise<LayerResult> {
+  const hash = createHash("sha256");
+  const applier = LayerApplier.into(request.folder, request.below);
+  try {
+    const reader = new TarReader(applier);
+    let plainBytes = 0;
+    for await (const chunk of layerBytes(request)) {
+      if (cancelled.has(id)) throw new SwarmError("Cancelled", "layer unpacking was cancelled");
+      plainBytes += chunk.length;
+      if (plainBytes > request.plainBytesMax) {
+        throw new SwarmError(
+          "InvalidArgument",
+          `layer of ${request.length} bytes expands to more than ${request.plainBytesMax} bytes: possible decompression bomb`,
+        );
+      }
+      hash.update(chunk);
+      reader.push(chunk);
+      collectChunks(chunk.length);
+    }
+    reader.finish();
+    applier.finish();
+    const diffId = `sha256:${hash.digest("hex")}`;
+    if (request.diffId !== undefined && diffId !== request.diffId) {
+      throw new SwarmError(
+        "InvalidArgument",
+        `digest mismatch for layer ${request.diffId} (got ${diffId}): the archive is corrupt`,
+      );
+    }
+    return { diffId, fileBytes: applier.fileBytes, entries: reader.entries };
+  } finally {
+    applier.close();
+  }
+}
+
+function pack({ folder, file }: { readonly folder: string; readonly file: string }): LayerResult {
+  const hash = createHash("sha256");
+  const fd = openSync(file, "wx", 0o600);
+  try {
+    const { entries, fileBytes } = packLayer(folder, (bytes) => {
+      hash.update(bytes);
+      for (let done = 0; done < bytes.length;) done += writeSync(fd, bytes, done);
+    });
+    return { diffId: `sha256:${hash.digest("hex")}`, fileBytes, entries };
+  } finally {
+    closeSync(fd);
+  }
+}
+
+/** The layer's tar, decompressed. */
+async function* layerBytes(request: LayerRequest): AsyncGenerator<Uint8Array> {
+  if (request.length === 0) return;
+  const file = await open(request.file, "r");
+  try {
+    const stored = file.createReadStream({
+      start: request.offset,
+      end: request.offset + request.length - 1,
+      highWaterMark: CHUNK_BYTES,
+      autoClose: false,
+    });
+    yield* decompress(stored as AsyncIterable<Buffer>);
+  } finally {
+    await file.close();
+  }
+}
+
+/** Converts node:fs errors, such as a full disk, to a SwarmError. */
+function toLayerError(error: unknown): SwarmError {
+  if (isSwarmError(error)) return error;
+  const errno = (error as NodeJS.ErrnoException).code ?? "";
+  const full = errno === "ENOSPC" || errno === "EDQUOT";
+  return new SwarmError(full ? "ResourceExhausted" : "Internal", `failed to unpack layer: ${errorText(error)}`, {
+    cause: error,
+    details: { errno },
+  });
+}

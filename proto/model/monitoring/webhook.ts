@@ -1,0 +1,46 @@
+// Validates webhooks, for the CLI and managers. Errors never include a URL or a secret.
+
+import { SwarmError } from "../../base/errors.ts";
+import type { Alert, SetWebhookRequest, Webhook, WebhookMessage } from "../../gen/alerts.ts";
+import type { Meta } from "../../gen/objects.ts";
+
+export type NormalizedWebhook = Webhook & { readonly meta: Meta };
+export type NormalizedAlert = Alert & { readonly meta: Meta };
+export type NormalizedWebhookMessage = WebhookMessage & { readonly meta: Meta };
+
+export const ALERT_EVENTS = ["crash-loop", "node-down", "disk", "update-failed", "no-quorum"] as const;
+export type AlertEvent = (typeof ALERT_EVENTS)[number];
+
+export const SECRET_PREFIX = "whsec_";
+export const CA_BYTES_MAX = 16_384;
+export const URL_LOST = "its URL was not in the backup: add it again";
+const URL_LENGTH_MAX = 4_096;
+
+export function subscribesTo({ events, url }: Webhook, event: string): boolean {
+  return url !== "" && (events.length === 0 || events.includes(event));
+}
+
+export function signingKey(secret: string): Buffer {
+  return Buffer.from(secret.slice(SECRET_PREFIX.length), "base64");
+}
+
+/** Returns the parsed URL. Throws InvalidArgument. */
+export function checkWebhook({ caPem, events, secret, url }: SetWebhookRequest): URL {
+  const parsed = /^https?:\/\/[^\s/]\S*$/i.test(url) ? URL.parse(url) : null;
+  if (parsed === null) throw invalid("URL", "it must be http://HOST/PATH or https://HOST/PATH, without spaces");
+  if (url.length > URL_LENGTH_MAX) throw invalid("URL", `it is longer than ${URL_LENGTH_MAX} characters`);
+  const unknown = events.find((event) => !["all", ...ALERT_EVENTS].includes(event));
+  if (unknown !== undefined)
+    throw invalid(`event ${JSON.stringify(unknown.slice(0, 40))}`, `choose from all, ${ALERT_EVENTS.join(", ")}`);
+  const key = signingKey(secret);
+  if (secret !== SECRET_PREFIX + key.toString("base64") || key.length < 24 || key.length > 64)
+    throw invalid("secret", 'it must be 24 to 64 bytes, in the format of: echo "whsec_$(openssl rand -base64 32)"');
+  if (caPem.length > CA_BYTES_MAX) throw invalid("CA", `it is larger than ${CA_BYTES_MAX / 1_024} KiB`);
+  if (caPem.includes("PRIVATE KEY")) throw invalid("CA", "it contains a private key; provide only the certificate");
+  if (caPem !== "" && parsed.protocol !== "https:") throw invalid("CA", "it requires an https:// URL");
+  return parsed;
+}
+
+function invalid(what: string, advice: string): SwarmError {
+  return new SwarmError("InvalidArgument", `invalid webhook ${what}: ${advice}`);
+}

@@ -1,0 +1,40 @@
+// Helpers for published ports and their protocols.
+
+import type { Service } from "../../gen/objects.ts";
+import { type PortConfig, PortConfig_Protocol, PortConfig_PublishMode } from "../../gen/specs.ts";
+
+/** IP protocol numbers. */
+export const PROTOCOL_NUMBER = { tcp: 6, udp: 17, sctp: 132 } as const;
+
+export type ProtocolName = keyof typeof PROTOCOL_NUMBER;
+
+const PROTOCOLS: Readonly<Record<PortConfig_Protocol, ProtocolName>> = {
+  [PortConfig_Protocol.TCP]: "tcp",
+  [PortConfig_Protocol.UDP]: "udp",
+  [PortConfig_Protocol.SCTP]: "sctp",
+};
+
+export function protocolName(protocol: PortConfig_Protocol): ProtocolName {
+  return PROTOCOLS[protocol];
+}
+
+/** The service's allocated ports, or the requested ones until a manager has allocated them. */
+export function effectivePorts({ endpoint, spec }: Service): readonly PortConfig[] {
+  const inForce = endpoint?.ports ?? [];
+  return inForce.length > 0 ? inForce : (spec?.endpoint?.ports ?? []);
+}
+
+/** Formats as "8080/tcp", which also serves as the key for port conflicts. */
+export function printPort({ protocol, publishedPort }: Pick<PortConfig, "protocol" | "publishedPort">): string {
+  return `${publishedPort}/${protocolName(protocol)}`;
+}
+
+/** Whether the port is published on every node. */
+export function isIngressPort({ publishMode }: Pick<PortConfig, "publishMode">): boolean {
+  return publishMode === PortConfig_PublishMode.INGRESS;
+}
+
+/** Whether it is a fixed host port, which only one task per node can use. */
+export function isFixedPort(port: PortConfig): boolean {
+  return port.publishMode === PortConfig_PublishMode.HOST && port.publishedPort !== 0;
+}

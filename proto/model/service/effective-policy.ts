@@ -1,0 +1,33 @@
+// The effective policies for replacing a service's tasks, which the spec alone does not show. `inspect` prints them.
+
+import type { ClusterSpec, UpdateConfig } from "../../gen/specs.ts";
+import { drainsStopFirst } from "./move-plan.ts";
+import type { NormalizedServiceSpec } from "../objects.ts";
+import { isJob, replicasOf } from "./mode.ts";
+import { type VolumePolicyName, volumePolicyOf } from "../volume/storage.ts";
+import { orderWord, updatePlanOf } from "./update-plan.ts";
+import { setsVolumePolicy } from "../volume/policy.ts";
+
+/** Orders are "start-first" or "stop-first". Jobs have none, and only replicated services have a drain order. */
+export interface EffectivePolicy {
+  readonly updateOrder: string | undefined;
+  readonly rollbackOrder: string | undefined;
+  readonly drainOrder: string | undefined;
+  /** Undefined if the cluster's policy applies and is unknown. */
+  readonly volumePolicy: VolumePolicyName | undefined;
+}
+
+export function effectivePolicy(spec: NormalizedServiceSpec, cluster: ClusterSpec | undefined): EffectivePolicy {
+  const replicas = replicasOf(spec);
+  // Fixed addresses force stop-first, because two tasks cannot share an address.
+  const hasAddresses = spec.task.networks.some(({ addresses }) => addresses.length >= Math.max(1, replicas ?? 0));
+  const orderOf = (config: UpdateConfig): string | undefined =>
+    isJob(spec) ? undefined : orderWord({ startFirst: updatePlanOf(config).startFirst && !hasAddresses });
+  return {
+    updateOrder: orderOf(spec.update),
+    rollbackOrder: orderOf(spec.rollback),
+    drainOrder: replicas === undefined ? undefined : orderWord({ startFirst: !drainsStopFirst(spec) && !hasAddresses }),
+    volumePolicy:
+      cluster === undefined && !setsVolumePolicy(spec) ? undefined : volumePolicyOf(cluster && { spec: cluster }, spec),
+  };
+}

@@ -1,0 +1,41 @@
+// Rules for moving tasks between nodes in a drain or rebalance: whether the replacement starts first, and how many
+// tasks must keep running. The orchestrator applies them and the CLI displays them. Pure.
+
+import { UpdateConfig_Order } from "../../gen/specs.ts";
+import type { NormalizedServiceSpec } from "../objects.ts";
+import { replicasOf } from "./mode.ts";
+import { hasExclusiveData } from "../volume/storage.ts";
+import { updatePlanOf } from "./update-plan.ts";
+
+/** Task.cause values of replacements created by a drain and by a rebalance. */
+export const DRAIN_CAUSE = "drain";
+export const REBALANCE_CAUSE = "rebalance";
+
+/** Task.cause of a standby for a task whose data ties it to a node that is down or no longer suitable. */
+export const VOLUME_CAUSE = "volume";
+
+/**
+ * A drain is start-first, unless the service specifies stop-first, or has single-writer data and does not specify
+ * start-first.
+ */
+export function drainsStopFirst(spec: NormalizedServiceSpec): boolean {
+  return movesStopFirst(spec) || usesStandby(spec);
+}
+
+/**
+ * Whether a moved task stops only after its replacement is prepared, and the replacement starts only after that stop.
+ */
+export function usesStandby(spec: NormalizedServiceSpec): boolean {
+  return hasExclusiveData(spec) && !updatePlanOf(spec.update).startFirst;
+}
+
+/** Whether the service forbids two tasks of a slot from running at once. */
+export function movesStopFirst(spec: NormalizedServiceSpec): boolean {
+  return spec.update.order === UpdateConfig_Order.STOP_FIRST;
+}
+
+/** The number of tasks that must keep running during stop-first moves. */
+export function leastAvailable(spec: NormalizedServiceSpec): number {
+  const replicas = replicasOf(spec) ?? 0;
+  return spec.minAvailable ?? Math.max(0, replicas - updatePlanOf(spec.update).parallelism);
+}

@@ -1,0 +1,47 @@
+// Stack definitions shared by managers and the CLI: the namespace label, and helpers for deployments and their steps.
+
+import { Meta } from "../../gen/objects.ts";
+import {
+  type Deployment,
+  type DeploymentStep,
+  DeploymentStep_Action as Action,
+  DeploymentStep_Kind as StepKind,
+  DeploymentStep_State as StepState,
+  Deployment_State as DeploymentState,
+} from "../../gen/stacks.ts";
+
+export { Action, DeploymentState, StepKind, StepState };
+
+export const STACK_LABEL = "com.docker.stack.namespace";
+
+export type NormalizedDeployment = Deployment & { readonly meta: Meta };
+export type NormalizedStep = DeploymentStep & { readonly meta: Meta };
+
+export function withMeta<T extends { readonly meta?: Meta | undefined }>(object: T): T & { readonly meta: Meta } {
+  return { ...object, meta: object.meta ?? Meta.create() };
+}
+
+export function hasEnded({ state }: Deployment): boolean {
+  return state >= DeploymentState.COMPLETE;
+}
+
+const NOUNS: Readonly<Record<StepKind, string>> = {
+  [StepKind.NETWORK]: "network",
+  [StepKind.SECRET]: "secret",
+  [StepKind.CONFIG]: "config",
+  [StepKind.SERVICE]: "service",
+};
+
+/** "service shop_web" */
+export function stepTitle({ kind, name }: Pick<DeploymentStep, "kind" | "name">): string {
+  return `${NOUNS[kind]} ${name}`;
+}
+
+export function isRemoval({ action }: Pick<DeploymentStep, "action">): boolean {
+  return action === Action.REMOVE || action === Action.REMOVE_FIRST;
+}
+
+/** The step without the object that it writes. */
+export function withoutPayload(step: NormalizedStep): NormalizedStep {
+  return { ...step, network: undefined, file: undefined, service: undefined };
+}

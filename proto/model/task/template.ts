@@ -1,0 +1,66 @@
+// Templates in a service's environment, hostname and mounts, with Docker's field names. Managers validate them and
+// nodes render them.
+
+import { SwarmError } from "../../base/errors.ts";
+import { type Template, compileTemplate } from "../../base/template.ts";
+
+/** The data available to a template. */
+export interface TemplateContext {
+  readonly Service: {
+    readonly ID: string;
+    readonly Name: string;
+    readonly Labels: Readonly<Record<string, string>>;
+  };
+  readonly Node: {
+    readonly ID: string;
+    readonly Hostname: string;
+    readonly Platform: { readonly OS: string; readonly Architecture: string };
+  };
+  readonly Task: {
+    readonly ID: string;
+    /** "web.1.<id>" */
+    readonly Name: string;
+    /** The slot number, or the node ID in global modes. */
+    readonly Slot: string;
+  };
+}
+
+const STEPS_MAX = 10_000;
+const TEXT_BYTES_MAX = 65_536;
+const FIELDS: readonly string[] = [
+  ...["Service.ID", "Service.Name", "Service.Labels"],
+  ...["Node.ID", "Node.Hostname", "Node.Platform.OS", "Node.Platform.Architecture"],
+  ...["Task.ID", "Task.Name", "Task.Slot"],
+];
+/** Any label may follow this prefix. */
+const LABELS = "Service.Labels.";
+
+export function isTemplate(text: string): boolean {
+  return text.includes("{{");
+}
+
+/** Throws InvalidArgument for bad syntax or an unknown field. */
+export function checkTemplate(text: string): void {
+  if (isTemplate(text)) checkTemplateFields(compileTemplate(text));
+}
+
+export function checkTemplateFields({ fields }: Template): void {
+  for (const path of fields) {
+    const name = path.join(".");
+    // An empty name is the bare dot inside a range.
+    if (name === "" || FIELDS.includes(name) || name.startsWith(LABELS)) continue;
+    throw new SwarmError(
+      "InvalidArgument",
+      `template parsing error: unknown field .${name}; valid fields are ${FIELDS.map((field) => `.${field}`).join(", ")}`,
+    );
+  }
+}
+
+/** Throws InvalidArgument if rendering fails or the result is too long. */
+export function renderTemplate(text: string, facts: TemplateContext): string {
+  if (!isTemplate(text)) return text;
+  const filled = compileTemplate(text)(facts, STEPS_MAX);
+  if (Buffer.byteLength(filled) > TEXT_BYTES_MAX)
+    throw new SwarmError("InvalidArgument", `a template expands to more than ${TEXT_BYTES_MAX} bytes`);
+  return filled;
+}

@@ -1,0 +1,125 @@
+// Classifies a service's mounts by the kind of data they hold. Managers use this to place tasks, order updates and
+// warn. It reads only specs: the nodes' actual volumes are in the managers' store.
+
+import { isSwarmError } from "../../base/errors.ts";
+import { type Mount, Mount_Type, VolumePolicy } from "../../gen/specs.ts";
+import type { NormalizedCluster, NormalizedServiceSpec } from "../objects.ts";
+import { isGlobal, replicasOf } from "../service/mode.ts";
+import { type TemplateContext, renderTemplate, isTemplate } from "../task/template.ts";
+
+/**
+ * - local: a named volume in a directory of the node.
+ * - shared: a volume with a `device`, or a bind mount, which other nodes may also reach.
+ * - none: nothing that outlives the task.
+ */
+export type StorageKind = "local" | "shared" | "none";
+
+/** Managers cannot inspect a node's files, so sockets are recognized by name. */
+const NOT_DATA = /(^|[/._-])sock(et)?$|^\/(dev\/log|etc\/localtime|etc\/timezone)$/;
+const FILE_SERVER_TYPES = /^(nfs4?|cifs|smb3)$/;
+const PER_TASK = /\{\{[^}]*\.Task\.(ID|Name)\b/;
+const PER_SLOT = /\{\{[^}]*\.Task\.Slot\b/;
+const PER_NODE = /\{\{[^}]*\.Node\./;
+
+export function storageKindOf({ source, type, volumeOptions }: Mount): StorageKind {
+  if (type === Mount_Type.TMPFS) return "none";
+  if (type === Mount_Type.BIND) return NOT_DATA.test(source) || PER_TASK.test(source) ? "none" : "shared";
+  if (volumeOptions["device"] !== undefined) return volumeOptions["type"] === "tmpfs" ? "none" : "shared";
+  return source === "" || PER_TASK.test(source) ? "none" : "local";
+}
+
+/** The writable mounts that hold data. */
+export function dataMountsOf(mounts: readonly Mount[]): readonly Mount[] {
+  return mounts.filter((mount) => !mount.readOnly && storageKindOf(mount) !== "none");
+}
+
+/** NFS or CIFS: every node sees the same files. */
+export function isOnFileServer({ type, volumeOptions }: Mount): boolean {
+  return type === Mount_Type.VOLUME && FILE_SERVER_TYPES.test(volumeOptions["type"] ?? "");
+}
+
+export function isPerSlot({ source }: Mount): boolean {
+  return PER_SLOT.test(source);
+}
+
+/** Whether the source name differs per node. */
+export function isPerNode({ source }: Mount): boolean {
+  return PER_NODE.test(source);
+}
+
+/** Includes a service scaled to 0, which is usually scaled back to 1. */
+export function isSingleReplica(spec: NormalizedServiceSpec): boolean {
+  return (replicasOf(spec) ?? Infinity) <= 1;
+}
+
+/**
+ * The writable mounts that only one task at a time may use: all of them for a single-replica or global service, the
+ * per-slot ones for other replicated services, and none for jobs. `mounts` may be a task's, which can be older than the
+ * service's.
+ */
+export function exclusiveMounts(
+  spec: NormalizedServiceSpec,
+  mounts: readonly Mount[] = spec.task.container.mounts,
+): readonly Mount[] {
+  if (mounts.length === 0 || (spec.mode.$case !== "replicated" && spec.mode.$case !== "global")) return [];
+  const isAlone = isSingleReplica(spec) || isGlobal(spec);
+  return dataMountsOf(mounts).filter((mount) => isAlone || isPerSlot(mount));
+}
+
+export function hasExclusiveData(spec: NormalizedServiceSpec): boolean {
+  return exclusiveMounts(spec).length > 0;
+}
+
+/**
+ * Whether rebalancing skips the service, because a move would interrupt its only writer or separate a reader from a
+ * local volume.
+ */
+export function staysWithData(spec: NormalizedServiceSpec): boolean {
+  const isBound = (mount: Mount): boolean =>
+    storageKindOf(mount) === "local" && (isSingleReplica(spec) || isPerSlot(mount));
+  return hasExclusiveData(spec) || spec.task.container.mounts.some(isBound);
+}
+
+export interface SlotOfService {
+  readonly serviceId: string;
+  readonly serviceName: string;
+  readonly serviceLabels: Readonly<Record<string, string>>;
+  readonly slot: number;
+}
+
+/**
+ * Renders the mount's source for a service and slot. It stays a template if it depends on the node or task, or fails to
+ * render.
+ */
+export function mountSourceForSlot(
+  mount: Mount,
+  { serviceId, serviceLabels, serviceName, slot }: SlotOfService,
+): string {
+  const { source } = mount;
+  if (!isTemplate(source) || isPerNode(mount) || PER_TASK.test(source)) return source;
+  const facts: TemplateContext = {
+    Service: { ID: serviceId, Name: serviceName, Labels: serviceLabels },
+    Node: { ID: "", Hostname: "", Platform: { OS: "", Architecture: "" } },
+    Task: { ID: "", Name: "", Slot: String(slot) },
+  };
+  try {
+    return renderTemplate(source, facts);
+  } catch (error) {
+    // The node rejects such a task and reports the reason.
+    if (isSwarmError(error, "InvalidArgument")) return source;
+    throw error;
+  }
+}
+
+/** The values of `--on-volume-unavailable`. */
+export type VolumePolicyName = "wait" | "empty";
+
+/** The service's setting if it has one, otherwise the cluster's. */
+export function volumePolicyOf(
+  cluster: Pick<NormalizedCluster, "spec"> | undefined,
+  spec?: Pick<NormalizedServiceSpec, "onVolumeUnavailable">,
+): VolumePolicyName {
+  const own = spec?.onVolumeUnavailable ?? VolumePolicy.DEFAULT;
+  const policy = own === VolumePolicy.DEFAULT ? cluster?.spec.onVolumeUnavailable : own;
+  return policy === VolumePolicy.WAIT ? "wait" : "empty";
+}

@@ -1,0 +1,263 @@
+// A gRPC server on a Unix socket or TLS. An access table is checked before any handler runs, and a method without a row
+// in it cannot be registered.
+
+import type { EventEmitter } from "node:events";
+import { existsSync } from "node:fs";
+import {
+  type Server as GrpcServer,
+  Server,
+  ServerCredentials,
+  type Metadata,
+  type ServerDuplexStream,
+  ServerInterceptingCall,
+  type ServerUnaryCall,
+  type ServerWritableStream,
+  type UntypedHandleCall,
+  type UntypedServiceImplementation,
+  type sendUnaryData,
+} from "@grpc/grpc-js";
+import { assert, defined } from "../base/assert.ts";
+import { systemClock } from "../base/clock.ts";
+import { SwarmError, errorText, isSwarmError } from "../base/errors.ts";
+import type { Logger } from "../base/log.ts";
+import { type CallContext, type Caller, type CallerKind, callerKind } from "./caller.ts";
+import { MESSAGE_BYTES_MAX } from "./channel.ts";
+import { originalCaller } from "./forwarded.ts";
+import { clientDisconnected, untilEndMarker, withEndMarkers } from "./request-stream.ts";
+import { Listener } from "./listener.ts";
+import type { Handlers, Method, Service } from "./methods.ts";
+import { toWire } from "./status.ts";
+
+/** The kinds of callers allowed for each method of a service. */
+export type Access<S> = { readonly [K in keyof S]: readonly CallerKind[] };
+
+type AnyCall =
+  | ServerUnaryCall<unknown, unknown>
+  | ServerWritableStream<unknown, unknown>
+  | ServerDuplexStream<unknown, unknown>;
+
+export interface RpcServerOptions {
+  readonly logger: Logger;
+  /** Throws SwarmError if the caller presents a bad certificate. */
+  readonly callerOf: (call: { readonly call: unknown; getPeer(): string }) => Caller;
+}
+
+/** Every call on the Unix socket is from root. */
+export const localCaller: RpcServerOptions["callerOf"] = () => ({ kind: "local" });
+
+/** Detects nodes that have lost power. */
+const KEEPALIVE = { "grpc.keepalive_time_ms": 10_000, "grpc.keepalive_timeout_ms": 5_000 } as const;
+
+export class RpcServer {
+  readonly #server: GrpcServer;
+  readonly #options: RpcServerOptions;
+  /** By method path. */
+  readonly #access = new Map<string, readonly CallerKind[]>();
+  readonly #listeners: Listener[] = [];
+  /** Keyed by each call's headers. */
+  readonly #admitted = new WeakMap<Metadata, Admitted>();
+  readonly #live = new Set<AbortController>();
+  /** Set once the server is stopping: the error that ends every call. */
+  #stopping: SwarmError | undefined;
+
+  constructor(options: RpcServerOptions) {
+    this.#options = options;
+    this.#server = new Server({
+      "grpc.max_receive_message_length": MESSAGE_BYTES_MAX,
+      "grpc.max_send_message_length": MESSAGE_BYTES_MAX,
+      "grpc.max_concurrent_streams": 1_000,
+      "grpc.enable_channelz": 0,
+      // No keepalive on the Unix socket: a CLI with a blocked terminal cannot answer pings, and the kernel reports its
+      // exit.
+      ...(options.callerOf !== localCaller && KEEPALIVE),
+      interceptors: [(method, call) => this.#atHeaders(method.path, call)],
+    });
+  }
+
+  /** The access table must have a row for every method. */
+  add<S extends Service>(service: S, handlers: Handlers<S>, access: Access<S>): void {
+    const implementation: Record<string, UntypedHandleCall> = {};
+    for (const [name, method] of Object.entries(service)) {
+      const allowed: readonly CallerKind[] | undefined = access[name];
+      const handler = (handlers as Readonly<Record<string, unknown>>)[name];
+      assert(
+        allowed !== undefined && typeof handler === "function",
+        `${method.path} has a handler and a row in the access table`,
+      );
+      this.#access.set(method.path, allowed);
+      implementation[name] = this.#wrap(method, handler as AnyHandler);
+    }
+    this.#server.addService(withEndMarkers(service) as never, implementation as UntypedServiceImplementation);
+  }
+
+  /** The path must not exist. */
+  async listenUnix(path: string): Promise<void> {
+    if (existsSync(path))
+      throw new SwarmError("FailedPrecondition", `socket ${path} exists; another daemon may be using it`);
+    await this.#bind({ path }, { name: path, credentials: ServerCredentials.createInsecure() });
+  }
+
+  /** Listens on host:port and returns the bound port, which matters for port 0. */
+  listenTls(addr: string, credentials: ServerCredentials): Promise<number> {
+    const [, host = "", port = ""] = /^(?:\[(?=.*\]))?(.*?)\]?:(\d+)$/.exec(addr) ?? [];
+    return this.#bind({ host, port: Number(port) }, { name: addr, credentials });
+  }
+
+  /** Aborts every call's signal, then destroys the connections that remain after `graceMs`. */
+  async close(graceMs: number): Promise<void> {
+    this.#stopping = new SwarmError("Unavailable", "the daemon is stopping");
+    for (const controller of this.#live) controller.abort(this.#stopping);
+    for (const listener of this.#listeners) listener.stop();
+    const over = new AbortController();
+    const graceful = new Promise<void>((resolve) => {
+      this.#server.tryShutdown(() => resolve());
+    });
+    const grace = systemClock.sleep(graceMs, over.signal).catch(() => undefined);
+    await Promise.race([graceful, grace]);
+    over.abort();
+    for (const listener of this.#listeners) listener.cut();
+  }
+
+  async #bind(
+    at: { readonly path: string } | { readonly host: string; readonly port: number },
+    of: { readonly name: string; readonly credentials: ServerCredentials },
+  ): Promise<number> {
+    const injector = this.#server.createConnectionInjector(of.credentials);
+    const listener = new Listener((socket) => injector.injectConnection(socket));
+    try {
+      const port = await listener.listen(at);
+      this.#listeners.push(listener);
+      return port;
+    } catch (error) {
+      throw new SwarmError("FailedPrecondition", `cannot listen on ${of.name}: ${errorText(error)}`, { cause: error });
+    }
+  }
+
+  /** Rejects unauthorized callers before any of the request is read. */
+  #atHeaders(path: string, call: ConstructorParameters<typeof ServerInterceptingCall>[0]): ServerInterceptingCall {
+    return new ServerInterceptingCall(call, {
+      start: (next) =>
+        next({
+          onReceiveMetadata: (metadata, go) => {
+            try {
+              this.#admitted.set(metadata, this.#admit(path, { call, getPeer: () => call.getPeer() }, metadata));
+            } catch (error) {
+              call.sendStatus(toWire(error));
+              return;
+            }
+            go(metadata);
+          },
+        }),
+    });
+  }
+
+  /** Identifies the caller and checks the access table. */
+  #admit(path: string, call: Parameters<RpcServerOptions["callerOf"]>[0], headers: Metadata): Admitted {
+    const caller = this.#options.callerOf(call);
+    if (caller.kind === "node") for (const listener of this.#listeners) listener.proven(call.getPeer());
+    const admitted = originalCaller(caller, headers);
+    const isAllowed = this.#access.get(path)?.includes(callerKind(admitted.caller)) === true;
+    if (!isAllowed && admitted.caller.kind === "expired")
+      throw new SwarmError(
+        "Unauthenticated",
+        "the node's certificate has expired; the node must renew it or join again",
+      );
+    if (!isAllowed) throw new SwarmError("PermissionDenied", deniedMessage(path, admitted.caller));
+    return admitted;
+  }
+
+  #wrap(method: Method, handler: AnyHandler): UntypedHandleCall {
+    const contextOf = (call: AnyCall, live: LiveCall): CallContext => ({
+      ...defined(this.#admitted.get(call.metadata), "the caller's identity"),
+      signal: live.controller.signal,
+    });
+    const report = (error: unknown): ReturnType<typeof toWire> => {
+      if (!isSwarmError(error)) {
+        this.#options.logger.error(`${method.path} failed`, {
+          error: errorText(error),
+          stack: (error as Error).stack ?? "",
+        });
+      }
+      return toWire(error);
+    };
+    if (!method.requestStream && !method.responseStream) {
+      return (call: ServerUnaryCall<unknown, unknown>, callback: sendUnaryData<unknown>) => {
+        const live = this.#begin(call);
+        void Promise.try(() => handler(call.request, contextOf(call, live)))
+          .finally(live.release)
+          .then(
+            (response) => callback(null, response),
+            (error: unknown) => callback(report(error)),
+          );
+      };
+    }
+    return (call: ServerWritableStream<unknown, unknown> | ServerDuplexStream<unknown, unknown>) => {
+      call.on("error", () => undefined);
+      const live = this.#begin(call);
+      void (async () => {
+        const context = contextOf(call, live);
+        const input =
+          "read" in call ? untilEndMarker(call.iterator({ destroyOnReturn: false }), live.controller) : call.request;
+        const output = handler(input, context) as AsyncIterable<unknown>;
+        for await (const message of output) {
+          if (call.cancelled) return;
+          if (!call.write(message)) await drainedOrAborted(call, context.signal);
+        }
+        call.end();
+      })()
+        .finally(live.release)
+        .catch((error: unknown) => call.emit("error", report(error)));
+    };
+  }
+
+  /** Tracks a call until it is released, and aborts it if the caller disconnects or the server closes. */
+  #begin(call: AnyCall): LiveCall {
+    const controller = new AbortController();
+    const emitter: EventEmitter = call;
+    const cancel = (): void => controller.abort(clientDisconnected());
+    emitter.on("cancelled", cancel);
+    this.#live.add(controller);
+    if (this.#stopping !== undefined) controller.abort(this.#stopping);
+    const release = (): void => {
+      // grpc-js emits "cancelled" for every call once it has ended.
+      emitter.removeListener("cancelled", cancel);
+      this.#live.delete(controller);
+    };
+    return { controller, release };
+  }
+}
+
+type Admitted = ReturnType<typeof originalCaller>;
+
+interface LiveCall {
+  readonly controller: AbortController;
+  readonly release: () => void;
+}
+
+type AnyHandler = (input: unknown, context: CallContext) => unknown;
+
+function drainedOrAborted(
+  call: ServerWritableStream<unknown, unknown> | ServerDuplexStream<unknown, unknown>,
+  signal: AbortSignal,
+): Promise<void> {
+  return new Promise((resolve) => {
+    const settle = (): void => {
+      call.removeListener("drain", settle);
+      signal.removeEventListener("abort", settle);
+      resolve();
+    };
+    call.on("drain", settle);
+    signal.addEventListener("abort", settle, { once: true });
+    if (signal.aborted) settle();
+  });
+}
+
+function deniedMessage(path: string, caller: Caller): string {
+  const who =
+    caller.kind === "node"
+      ? `node ${caller.nodeId} (a ${caller.role})`
+      : caller.kind === "local"
+        ? "this socket"
+        : "a caller without a certificate";
+  return `${who} may not call ${path}`;
+}

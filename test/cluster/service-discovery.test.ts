@@ -1,0 +1,40 @@
+// Services on one network are found by name and reached by their virtual addresses and published ports, from every node, while their tasks
+// come and go.
+
+import { test } from "node:test";
+import { eventually } from "./support/timeouts.ts";
+import { DEMO, Eyes } from "./support/network-probes.ts";
+import { openTestLab } from "./support/test-lab.ts";
+
+const lab = await openTestLab({ name: "led", managers: 1, workers: 1 });
+const eyes = await Eyes.open(lab, "app");
+const FLAGS = ["--network", "app", "--stop-grace-period", "500ms"];
+
+async function untilRight(): Promise<void> {
+  let last: readonly string[] = [];
+  await eventually(
+    async () => {
+      last = await eyes.differences([{ service: "web", port: 8080 }, { service: "db" }]);
+      return last.length === 0 ? true : undefined;
+    },
+    () => last.join("\n"),
+  );
+}
+
+test("names, virtual addresses and ports lead to the tasks that serve, from every node, through scaling, updates and a daemon's death", async () => {
+  await lab.create("web", "--replicas", "3", "--publish", "8080:80", ...FLAGS, DEMO);
+  await lab.create("db", "--endpoint-mode", "dnsrr", "--replicas", "2", ...FLAGS, DEMO);
+  await lab.untilRunning("web", 3);
+  await lab.untilRunning("db", 2);
+  await untilRight();
+  await lab.run("service", "scale", "-d", "web=1", "db=3");
+  await lab.untilRunning("web", 1);
+  await lab.untilRunning("db", 3);
+  await untilRight();
+  await lab.run("service", "update", "-d", "--image", "tsswarm/demo:2", "--replicas", "2", "web");
+  await lab.untilRunning("web", 2);
+  await untilRight();
+  await lab.kill("w1");
+  await lab.start("w1");
+  await untilRight();
+});

@@ -1,0 +1,27 @@
+// A lab of one machine that is in no cluster, with the demo's images and a client of its Docker API.
+
+import { DEMO_IMAGE } from "../../../deploy/packaging/demo-image/path.ts";
+import { loadImage } from "../../../deploy/lab/cluster.ts";
+import { nodeOf, labNodePaths } from "../../../deploy/lab/lab.ts";
+import { startNodes } from "../../../deploy/lab/up-down.ts";
+import { ApiClient } from "../../support/api-client.ts";
+import { bound } from "./timeouts.ts";
+import { type TestLab, openTestLab } from "./test-lab.ts";
+
+export interface LoneMachine {
+  /** Its node is "m1". */
+  readonly lab: TestLab;
+  readonly api: ApiClient;
+}
+
+export async function openLoneMachine(name: string): Promise<LoneMachine> {
+  const lab = await openTestLab({
+    name,
+    workers: 0,
+    up: async (plan) => {
+      await startNodes(plan, bound());
+      await loadImage(plan, nodeOf(plan, "m1"), DEMO_IMAGE, bound());
+    },
+  });
+  return { lab, api: new ApiClient(labNodePaths(lab.lab.name, "m1").socket) };
+}

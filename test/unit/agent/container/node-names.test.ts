@@ -1,0 +1,44 @@
+// Whose socket a bind of Docker's gets, and what host-gateway becomes.
+// The machine's own sockets are not looked at.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { withNodeNames } from "../../../../agent/container/node-names.ts";
+import { requestOf } from "../../../../agent/task/request.ts";
+import { Task } from "../../../../proto/gen/objects.ts";
+import { ContainerSpec, Mount } from "../../../../proto/gen/specs.ts";
+import { levelForTask } from "../../../../proto/model/features.ts";
+import { normalizeTask } from "../../../../proto/model/objects.ts";
+import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
+
+const NAMES = { dockerSocket: "/run/ours.sock", hostGateway: () => Promise.resolve("192.0.2.1") };
+const NODE = { hostname: "n1", platform: { architecture: "amd64", os: "linux" } };
+
+function resolved(container: ContainerSpec, { hasDocker }: { readonly hasDocker: boolean }): Promise<ContainerSpec> {
+  const request = requestOf(normalizeTask(Task.create({ id: "t1", spec: { container } })), NODE);
+  return withNodeNames(request, NAMES, () => Promise.resolve(hasDocker));
+}
+
+test("a stack gets this daemon's socket, and a single service that of a Docker on the machine where there is one", async () => {
+  const sources = ["/var/run/docker.sock", "//run/docker.sock", "/srv/docker.sock"];
+  const single = {
+    ...ContainerSpec.create(),
+    mounts: sources.map((source) => Mount.create({ source, target: source })),
+  };
+  const bound = async (spec: ContainerSpec, hasDocker: boolean): Promise<readonly string[]> =>
+    (await resolved(spec, { hasDocker })).mounts.map(({ source }) => source);
+  const ours = ["/run/ours.sock", "/run/ours.sock", "/srv/docker.sock"];
+  assert.deepEqual(await bound({ ...single, labels: { [STACK_LABEL]: "shop" } }, true), ours);
+  assert.deepEqual(await bound(single, false), ours);
+  assert.deepEqual(await bound(single, true), sources);
+});
+
+test("host-gateway is an address of the node, and keeps a task from nodes that do not know the word", async () => {
+  const hosts: readonly string[] = ["host-gateway outside", "10.0.0.1 host-gateway"];
+  const spec = await resolved(ContainerSpec.create({ hosts }), { hasDocker: false });
+  assert.deepEqual(spec.hosts, ["192.0.2.1 outside", "10.0.0.1 host-gateway"]);
+  assert.deepEqual(
+    hosts.map((line) => levelForTask({ container: { hosts: [line] } })),
+    [2, 1],
+  );
+});

@@ -1,0 +1,73 @@
+// What a volume's options ask the kernel for, and which volumes an image brings along.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { imageVolumes } from "../../../../agent/container/volumes.ts";
+import { VolumeContent } from "../../../../agent/volume/content.ts";
+import type { FileSystemMount } from "../../../../native/index.ts";
+import { systemClock } from "../../../../proto/base/clock.ts";
+import { Mount, Mount_Type } from "../../../../proto/gen/specs.ts";
+import { volumeMount } from "../../../../proto/model/volume/volume.ts";
+
+const [RDONLY, NOEXEC, BIND] = [1, 8, 4096];
+
+test("options of docker's local driver become flags of the mount and words for the file system", () => {
+  assert.equal(volumeMount({}), undefined);
+  assert.deepEqual(volumeMount({ type: "tmpfs", device: "tmpfs", o: "size=1m,noexec,uid=1000,ro" }), {
+    type: "tmpfs",
+    device: "tmpfs",
+    flags: RDONLY | NOEXEC,
+    data: "size=1m,uid=1000",
+  });
+  assert.equal(volumeMount({ type: "none", device: "/srv", o: "bind" })?.flags, BIND);
+  const nfs = { type: "nfs", device: ":/export", o: "addr=10.0.0.1,rw,nfsvers=4" };
+  assert.deepEqual(volumeMount(nfs), { type: "nfs", device: ":/export", flags: 0, data: "addr=10.0.0.1,nfsvers=4" });
+  const refused: readonly (readonly [Readonly<Record<string, string>>, RegExp])[] = [
+    [{ o: "bind", device: "/srv" }, /missing required option: "type"/],
+    [{ type: "none", device: "srv", o: "bind" }, /must be an absolute path/],
+    [{ type: "../x", device: "x" }, /not a valid file system type/],
+    [{ type: "tmpfs", device: "x", colour: "red" }, /invalid option: "colour"/],
+    [{ type: "tmpfs", device: "x", o: "x".repeat(5_000) }, /longer than/],
+  ];
+  for (const [options, message] of refused)
+    assert.throws(() => volumeMount(options), { code: "InvalidArgument", message });
+});
+
+test("an image's volume is left out where a volume of the service holds that path already", () => {
+  const mount = (type: Mount_Type, target: string, readOnly = false): Mount => ({
+    ...Mount.create(),
+    type,
+    target,
+    readOnly,
+  });
+  const targets = (asked: readonly Mount[], ...paths: readonly string[]): readonly string[] =>
+    imageVolumes(asked, paths).map(({ target }) => target);
+  assert.deepEqual(targets([], "/data", "/data/", "cache"), ["/data", "/cache"]);
+  assert.deepEqual(targets([mount(Mount_Type.BIND, "/data/")], "/data", "/database"), ["/database"]);
+  assert.deepEqual(targets([mount(Mount_Type.VOLUME, "/var/lib")], "/var/lib/db", "/var/library"), ["/var/library"]);
+  // A folder of the host does not have what the image keeps there, and one that is read-only could not be written.
+  assert.deepEqual(targets([mount(Mount_Type.BIND, "/app")], "/app/modules"), ["/app/modules"]);
+  assert.deepEqual(targets([mount(Mount_Type.VOLUME, "/app", true)], "/app/tmp"), ["/app/tmp"]);
+  assert.throws(
+    () =>
+      imageVolumes(
+        [],
+        Array.from({ length: 129 }, (_, index) => `/v${index}`),
+      ),
+    /129 volumes; the limit is 128/,
+  );
+});
+
+test("a file server is looked up by the name in its option addr, and no other option changes", async () => {
+  const mounted: FileSystemMount[] = [];
+  const tool = {
+    mount: (what: FileSystemMount) => Promise.resolve(void mounted.push(what)),
+    unmount: () => Promise.resolve(),
+    fill: () => Promise.resolve(),
+  };
+  const content = new VolumeContent({ tool, clock: systemClock });
+  const options = { type: "nfs", device: ":/export", o: "mountaddr=localhost,addr=localhost,nfsvers=3" };
+  const record = { name: "data", labels: {}, options, createdAtMs: 0, containerId: "" };
+  await content.mount(record, "/volumes/data", AbortSignal.timeout(10_000));
+  assert.match(mounted[0]?.data ?? "", /^mountaddr=localhost,addr=[0-9.:]+,nfsvers=3$/);
+});

@@ -1,0 +1,358 @@
+// Which image a name means for a service, by what this node has, what the cluster runs and what the registry says.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Registries } from "../../../../agent/image/content.ts";
+import { sha256 } from "../../../../agent/image/image-config.ts";
+import { ImageLookup, type ImageLookupOptions, type LookupResult } from "../../../../agent/image/lookup/lookup.ts";
+import type { FoundImage } from "../../../../agent/image/store/api.ts";
+import { SwarmError } from "../../../../proto/base/errors.ts";
+import type { TagOnNode } from "../../../../proto/gen/blobs.ts";
+import type { PinnedImage } from "../../../../proto/gen/local.ts";
+import { RegistryLogin } from "../../../../proto/gen/specs.ts";
+import { parseImageReference } from "../../../../proto/model/image/reference.ts";
+import { SILENT, registryOf, storeOf } from "../../../support/fake-images.ts";
+import { ManualClock, settled } from "../../../support/manual-clock.ts";
+
+const { signal } = new AbortController();
+const WEB = { reference: "web:1", login: undefined };
+
+/** On node m1, which has `held` as web:1. */
+function lookup(registries: Registries, held?: FoundImage, more: Partial<ImageLookupOptions> = {}): ImageLookup {
+  const images = storeOf(held === undefined ? {} : { "web:1": held });
+  const alone = {
+    hostname: "m1",
+    findTag: () => Promise.resolve([]),
+    pinnedAs: () => [],
+    loginsFor: () => Promise.resolve([]),
+  };
+  return new ImageLookup({ ...alone, images, registries, clock: new ManualClock(), ...more });
+}
+
+const AMD64 = { architecture: "amd64", os: "linux" };
+const LOCAL = sha256("local");
+const LOGIN = RegistryLogin.create({ registry: "example.com", username: "me", password: "secret" });
+
+test("a name that was given here is not asked of a registry", async () => {
+  const found = await lookup(SILENT, { id: "", digest: LOCAL, from: "here" }).resolve(WEB, signal);
+  assert.deepEqual(found, { digest: LOCAL, platforms: [AMD64], warning: "", local: { node: "m1", createdAtMs: 0 } });
+});
+
+test("a digest in a name stays that digest, whatever else the image is called by", async () => {
+  const name = `web:1@${sha256("older")}`;
+  const refusing = { ...SILENT, resolve: () => Promise.reject(new SwarmError("Unavailable", "docker.io is down")) };
+  for (const from of ["here", "registry"] as const) {
+    const images = storeOf({ [name]: { id: "", digest: LOCAL, from } });
+    const own = lookup(refusing, undefined, { images });
+    assert.equal((await own.resolve({ reference: name, login: undefined }, signal)).digest, sha256("older"), from);
+  }
+});
+
+test("who makes a service of an image without a digest is told that other nodes go by its name", async () => {
+  const found = await lookup(SILENT, { id: "", digest: "", from: "here" }).resolve(WEB, signal);
+  assert.equal(found.digest, "");
+  assert.match(found.warning, /^web:1 was loaded on this node by an older tsswarm, .* Load it again/s);
+});
+
+test("an image that was loaded for several platforms is for those that came", async () => {
+  const arm = { of: "arm64" };
+  const entry = (architecture: string, digest: string): object => ({ digest, platform: { os: "linux", architecture } });
+  const index = { manifests: [entry("arm64", sha256(JSON.stringify(arm))), entry("s390x", sha256("elsewhere"))] };
+  const digest = sha256(JSON.stringify(index));
+  const images = storeOf({ "web:1": { id: "", digest, from: "here" } }, [arm, index]);
+  const own = lookup(SILENT, undefined, { images });
+  const { platforms } = await own.resolve(WEB, signal);
+  assert.deepEqual(platforms, [{ architecture: "arm64", os: "linux" }]);
+});
+
+test("an index says the platforms, a manifest alone leads to them", async () => {
+  const index = {
+    manifests: [
+      { digest: sha256("1"), platform: { os: "linux", architecture: "amd64" } },
+      { digest: sha256("2"), platform: { os: "linux", architecture: "arm", variant: "v6" } },
+      { digest: sha256("3"), platform: { os: "linux", architecture: "arm", variant: "v7" } },
+      { digest: sha256("4"), platform: { os: "unknown", architecture: "unknown" } },
+    ],
+  };
+  const found = await lookup(registryOf(index)).resolve(WEB, signal);
+  assert.deepEqual(found, {
+    root: await registryOf(index).resolve(parseImageReference("web:1"), undefined, signal),
+    digest: sha256(JSON.stringify(index)),
+    platforms: [AMD64, { architecture: "arm", os: "linux" }],
+    warning: "",
+  });
+  const vague = { manifests: [...index.manifests, { digest: sha256("5") }] };
+  assert.deepEqual((await lookup(registryOf(vague)).resolve(WEB, signal)).platforms, []);
+  const config = { os: "linux", architecture: "amd64" };
+  const digest = sha256(JSON.stringify(config));
+  const manifest = { config: { digest, mediaType: "application/vnd.oci.image.config.v1+json", size: 40 } };
+  const single = await lookup(registryOf(config, manifest)).resolve(WEB, signal);
+  assert.deepEqual(single.platforms, [AMD64]);
+});
+
+test("a registry that says nothing costs 20 seconds and a warning", async () => {
+  const clock = new ManualClock();
+  const wait = lookup(SILENT, undefined, { clock }).resolve(WEB, signal);
+  await settled();
+  await clock.advance(20_000);
+  const { digest, warning } = await wait;
+  assert.equal(digest, "");
+  assert.match(warning, /^the request to docker\.io took longer than 20 s\nimage web:1 could not be accessed on/);
+});
+
+test("what was pulled before stands in for a registry that refuses", async () => {
+  const refusing = { ...SILENT, resolve: () => Promise.reject(new SwarmError("Unavailable", "docker.io is down")) };
+  const found = await lookup(refusing, { id: "", digest: LOCAL, from: "registry" }).resolve(WEB, signal);
+  assert.equal(found.digest, LOCAL);
+  assert.match(
+    found.warning,
+    /^docker\.io is down\nimage web:1 could not be looked up: using the copy that this node pulled earlier/,
+  );
+});
+
+test("who wants the demo's image before it is here is told how to get it", async () => {
+  const refusing = { ...SILENT, resolve: () => Promise.reject(new SwarmError("NotFound", "docker.io has none")) };
+  const { warning } = await lookup(refusing).resolve({ reference: "tsswarm/demo:1", login: undefined }, signal);
+  assert.match(
+    warning,
+    /^docker\.io has none\n.* run `tsswarm image load --demo` on each node\nimage tsswarm\/demo:1 could/,
+  );
+});
+
+test("a login for one registry is not shown to another", async () => {
+  const { warning } = await lookup(registryOf({ manifests: [] })).resolve({ reference: "web:1", login: LOGIN }, signal);
+  assert.match(warning, /the credentials are for example\.com, but the image is on docker\.io/);
+  assert.doesNotMatch(warning, /secret/);
+});
+
+test("the volumes of an image in a registry come from its configuration, and a missing one costs only them", async () => {
+  const digestOf = (document: object): string => sha256(JSON.stringify(document));
+  const config = { ...AMD64, config: { Volumes: { "/var/lib/db": {} } } };
+  const manifest = { config: { digest: digestOf(config), mediaType: "application/json", size: 1 } };
+  const attestation = { digest: sha256("a"), platform: { os: "unknown", architecture: "unknown" } };
+  const index = { manifests: [attestation, { digest: digestOf(manifest), platform: AMD64 }] };
+  const resolve = (...documents: readonly object[]): Promise<LookupResult> =>
+    lookup(registryOf(...documents)).resolve({ ...WEB, withVolumes: true }, signal);
+  assert.deepEqual((await resolve(config, manifest)).volumes, { paths: ["/var/lib/db"] });
+  assert.deepEqual((await resolve(config, manifest, index)).volumes, { paths: ["/var/lib/db"] });
+  const { digest, platforms, volumes, warning } = await resolve(index);
+  assert.deepEqual([digest, platforms, volumes, warning], [digestOf(index), [AMD64], undefined, ""]);
+});
+
+const INDEX = { manifests: [] };
+const PUBLISHED = sha256(JSON.stringify(INDEX));
+const RUNNING = sha256("running");
+const STALE: FoundImage = { id: "stale", digest: LOCAL, from: "registry" };
+const DOWN = failing(new SwarmError("Unavailable", "docker.io is down"));
+
+function failing(error: SwarmError): Registries {
+  const fail = (): Promise<never> => Promise.reject(error);
+  const origin = { name: "docker.io", repository: "", manifest: fail, blob: () => assert.fail("no blob is read") };
+  return { ...SILENT, resolve: fail, origin: () => origin };
+}
+
+function running(more: Partial<PinnedImage> = {}): PinnedImage {
+  return { image: "web:1", digest: RUNNING, platforms: [AMD64], serviceId: "s1", ...more };
+}
+
+test("a registry that answers after 19 seconds is heard", async () => {
+  const clock = new ManualClock();
+  const quick = registryOf(INDEX);
+  const resolve: Registries["resolve"] = (...call) => clock.sleep(19_000, call[2]).then(() => quick.resolve(...call));
+  const wait = lookup({ ...quick, resolve }, STALE, { clock }).resolve({ ...WEB, current: running() }, signal);
+  await settled();
+  await clock.advance(19_000);
+  assert.partialDeepStrictEqual(await wait, { digest: PUBLISHED, warning: "" });
+});
+
+test("the caller's login is tried first, then the cluster's, each once", async () => {
+  const as = (username: string): RegistryLogin => RegistryLogin.create({ registry: "docker.io", username });
+  const open = registryOf(INDEX);
+  const tried: (string | undefined)[] = [];
+  const resolve: Registries["resolve"] = (...call) => {
+    tried.push(call[1]?.username);
+    const refusal = new SwarmError("PermissionDenied", "denied");
+    return call[1]?.username === "cluster" ? open.resolve(...call) : Promise.reject(refusal);
+  };
+  const loginsFor = (): Promise<RegistryLogin[]> => Promise.resolve([as("expired"), as("cluster")]);
+  const found = await lookup({ ...open, resolve }, undefined, { loginsFor }).resolve(
+    { ...WEB, login: as("expired") },
+    signal,
+  );
+  assert.deepEqual([found.digest, tried], [PUBLISHED, ["expired", "cluster"]]);
+});
+
+test("after a failed lookup a service keeps its digest, or its lack of one, whatever this node pulled earlier", async () => {
+  const found = await lookup(DOWN, STALE).resolve(
+    { ...WEB, current: running({ image: "docker.io/library/web:1" }) },
+    signal,
+  );
+  assert.partialDeepStrictEqual(found, {
+    digest: RUNNING,
+    platforms: [AMD64],
+    kept: true,
+    failure: "docker.io is down",
+  });
+  const byName = await lookup(DOWN, STALE).resolve({ ...WEB, current: running({ digest: "" }) }, signal);
+  assert.deepEqual([byName.digest, byName.kept, byName.failure], ["", undefined, "docker.io is down"]);
+  const unsaid = await lookup(DOWN, STALE, { pinnedAs: () => [running()] }).resolve(WEB, signal);
+  assert.equal(unsaid.digest, RUNNING, "an older command does not say what the service runs");
+});
+
+test("after a failed lookup a service moves to another name's copy only if that is newer", async () => {
+  const move = (createdAtMs: number): Promise<LookupResult> => {
+    const before = { id: "before", digest: RUNNING, from: "registry", createdAtMs: 5 } as const;
+    const images = storeOf({ "web:0": before, "web:1": { ...STALE, createdAtMs } });
+    return lookup(DOWN, undefined, { images }).resolve({ ...WEB, current: running({ image: "web:0" }) }, signal);
+  };
+  assert.equal((await move(6)).digest, LOCAL);
+  for (const createdAtMs of [4, 5])
+    await assert.rejects(move(createdAtMs), new RegExp(`may be older .* specify web:1@${LOCAL}`));
+});
+
+test("an offline request repeats a failure for a minute, until a lookup succeeds", async () => {
+  const clock = new ManualClock();
+  const registries = { ...DOWN };
+  const own = lookup(registries, undefined, { clock });
+  const offline = async (): Promise<string> =>
+    (await own.resolve({ ...WEB, current: running(), isOffline: true }, signal)).digest;
+  assert.equal(await offline(), "");
+  await own.resolve(WEB, signal);
+  assert.equal(await offline(), RUNNING);
+  await clock.advance(60_000);
+  assert.equal(await offline(), "");
+  await own.resolve(WEB, signal);
+  Object.assign(registries, registryOf(INDEX));
+  await own.resolve(WEB, signal);
+  assert.equal(await offline(), "");
+});
+
+test("a name that another node built means that image until it is pushed, or pulled here", async () => {
+  const built = running({ local: { node: "m2", createdAtMs: 5 } });
+  const stranger = {
+    ...failing(new SwarmError("NotFound", "no such digest")),
+    resolve: (...call: Parameters<Registries["resolve"]>) => registryOf(INDEX).resolve(...call),
+  };
+  for (const [request, pinnedAs] of [
+    [{ ...WEB, current: built }, () => []],
+    [WEB, () => [built]],
+  ] as const) {
+    const found = await lookup(stranger, undefined, { pinnedAs }).resolve(request, signal);
+    assert.deepEqual([found.digest, found.local, found.failure], [RUNNING, built.local, undefined]);
+    assert.match(found.warning, /built, loaded or tagged on m2: using that image .*tsswarm pull web:1/s);
+  }
+  const offline = await lookup(DOWN).resolve({ ...WEB, current: built }, signal);
+  assert.deepEqual([offline.digest, offline.kept], [RUNNING, undefined]);
+  const pulled = await lookup(stranger, STALE).resolve({ ...WEB, current: built }, signal);
+  assert.deepEqual([pulled.digest, pulled.local], [PUBLISHED, undefined]);
+  assert.match(pulled.warning, /now comes from its registry: the service moves from the local image of m2/);
+  const current = { ...built, digest: sha256('{"built":true}') };
+  const pushed = await lookup(registryOf({ built: true }, INDEX)).resolve({ ...WEB, current }, signal);
+  assert.deepEqual([pushed.digest, pushed.local], [PUBLISHED, undefined]);
+  assert.match(pushed.warning, /now comes from its registry: the service moves from the local image of m2/);
+  const same = await lookup(registryOf(INDEX)).resolve({ ...WEB, current: { ...built, digest: PUBLISHED } }, signal);
+  assert.deepEqual([same.digest, same.local, same.warning], [PUBLISHED, undefined, ""]);
+  const unrelated = await lookup(stranger, undefined, { pinnedAs: () => [built] }).resolve(
+    { ...WEB, current: running() },
+    signal,
+  );
+  assert.equal(unrelated.digest, PUBLISHED, "a service that has the name from the registry keeps to the registry");
+});
+
+test("other managers' tags say whether a name is local, rebuilt or pushed", async () => {
+  const stranger = { ...registryOf(INDEX), origin: failing(new SwarmError("NotFound", "none")).origin.bind(undefined) };
+  const on = (hostname: string, isLocal: boolean, createdAtMs = 0): TagOnNode => ({
+    hostname,
+    tag: { ...AMD64, tag: "web:1", digest: sha256(hostname), isLocal, createdAtMs },
+  });
+  const means = async (current: PinnedImage | undefined, ...found: readonly TagOnNode[]): Promise<string> =>
+    (await lookup(stranger, undefined, { findTag: () => Promise.resolve(found) }).resolve({ ...WEB, current }, signal))
+      .digest;
+  const built = running({ local: { node: "m2", createdAtMs: 5 } });
+  assert.equal(await means(undefined, on("m2", true), on("m3", true, 1)), sha256("m3"), "the newest build");
+  assert.equal(await means(undefined, on("m2", false), on("m3", true)), PUBLISHED);
+  assert.equal(await means(built, on("m2", true), on("m3", true, 1)), sha256("m2"), "rebuilt where it came from");
+  assert.equal(await means(built, on("m2", false), on("m3", true)), PUBLISHED, "pushed from where it was built");
+  assert.equal(await means(built, on("m3", false)), RUNNING, "another manager's pull does not count");
+  assert.equal(await means(running(), on("m2", true)), PUBLISHED);
+});
+
+test("after a failed lookup the most recently pinned digest counts, also when it is this node's copy", async () => {
+  const pinnedAs = (): PinnedImage[] => [running({ digest: LOCAL, serviceId: "s2" }), running()];
+  const found = await lookup(DOWN, STALE, { pinnedAs }).resolve(WEB, signal);
+  assert.equal(found.digest, LOCAL);
+});
+
+/** Manager m2 reports that it gave the name to a local image with this digest. */
+function localOnM2(digest: string): Pick<ImageLookupOptions, "findTag"> {
+  const tag = { ...AMD64, tag: "web:1", digest, isLocal: true, createdAtMs: 5 };
+  return { findTag: () => Promise.resolve([{ hostname: "m2", tag }]) };
+}
+
+test("a service that an older release pinned to a manager's local image stays on that image", async () => {
+  const stranger = { ...registryOf(INDEX), origin: failing(new SwarmError("NotFound", "none")).origin.bind(undefined) };
+  const own = lookup(stranger, undefined, { ...localOnM2(RUNNING), pinnedAs: () => [running()] });
+  const local = { node: "m2", createdAtMs: 5 };
+  for (const request of [{ ...WEB, current: running() }, WEB])
+    assert.partialDeepStrictEqual(await own.resolve(request, signal), { digest: RUNNING, local });
+  assert.deepEqual(await own.localImageOf("web:1", RUNNING, signal), local);
+});
+
+test("a pulled image that a manager tagged stays local, although the repository has its digest", async () => {
+  const digest = sha256('{"pulled":true}');
+  const local = { node: "m2", createdAtMs: 5 };
+  const own = lookup(registryOf({ pulled: true }, INDEX), undefined, localOnM2(digest));
+  for (const current of [running({ digest, local }), undefined])
+    assert.partialDeepStrictEqual(await own.resolve({ ...WEB, current }, signal), { digest, local });
+});
+
+test("a local image that no manager reports is not up to date unless the registry says that it lacks it", async () => {
+  const resolve = (image: string, registries: Registries, more = {}): Promise<LookupResult> => {
+    const current = running({ image, local: { node: "m2", createdAtMs: 5 } });
+    return lookup(registries, undefined, more).resolve({ ...WEB, reference: image, current }, signal);
+  };
+  const outcome = ({ digest, failure, kept }: LookupResult): unknown[] => [digest, failure, kept];
+  const hosted = "example.com/web:1";
+  for (const code of ["Unauthenticated", "PermissionDenied", "Unavailable"] as const) {
+    const registries = failing(new SwarmError(code, "no answer"));
+    const found = await resolve(hosted, registries);
+    assert.deepEqual(outcome(found), [RUNNING, "no answer", true], code);
+    assert.match(found.warning, /^no answer\nimage example\.com\/web:1 was not updated/);
+    assert.deepEqual(outcome(await resolve("web:1", registries)), [RUNNING, "no answer", undefined], code);
+    assert.deepEqual(outcome(await resolve(hosted, registries, localOnM2(RUNNING))), [RUNNING, undefined, undefined]);
+  }
+  const absent = await resolve(hosted, failing(new SwarmError("NotFound", "none")));
+  assert.deepEqual(outcome(absent), [RUNNING, undefined, undefined]);
+  const pinnedAs = (): PinnedImage[] => [running({ image: hosted, local: { node: "m2", createdAtMs: 5 } })];
+  const created = await lookup(DOWN, undefined, { pinnedAs }).resolve({ ...WEB, reference: hosted }, signal);
+  assert.deepEqual(outcome(created), [RUNNING, "docker.io is down", undefined], "a new service keeps nothing");
+});
+
+test("naming an image on a manager that has an earlier build of it comes with a warning", async () => {
+  const current = running({ local: { node: "m2", createdAtMs: 5 } });
+  const found = await lookup(SILENT, { ...STALE, from: "here" }).resolve({ ...WEB, current }, signal);
+  assert.equal(found.digest, LOCAL);
+  assert.match(found.warning, /switches from the image web:1 on m2 to this node's .* not newer/);
+});
+
+test("--force follows a rebuild, but not a registry's tag or another manager's earlier build", async () => {
+  const force = async (
+    current: PinnedImage,
+    from: FoundImage["from"],
+    before: FoundImage["from"] = "registry",
+  ): Promise<string> => {
+    const images = storeOf({
+      "web:1": { id: "new", digest: LOCAL, from, createdAtMs: 5 },
+      old: { id: "old", digest: RUNNING, from: before },
+    });
+    return (await lookup(SILENT, undefined, { images }).resolve({ ...WEB, current, onlyIfRebuilt: true }, signal))
+      .digest;
+  };
+  const builtOn = (node: string, createdAtMs: number): PinnedImage => running({ local: { node, createdAtMs } });
+  assert.equal(await force(builtOn("m1", 9), "here"), LOCAL);
+  assert.equal(await force(builtOn("m2", 4), "here"), LOCAL);
+  assert.equal(await force(running(), "here", "here"), LOCAL, "pinned by an older release");
+  assert.equal(await force(builtOn("m2", 9), "here"), "");
+  assert.equal(await force(builtOn("m1", 4), "registry"), "");
+  assert.equal(await force(running(), "here"), "");
+});

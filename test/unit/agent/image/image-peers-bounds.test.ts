@@ -1,0 +1,355 @@
+// What nodes put up with from each other when images go between them: silence, wrong bytes, crowds, rights that end. By a clock that the test
+// moves.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { BlobServer, type ContentSource, NODES_MAX } from "../../../../agent/image/peers/blob-server.ts";
+import { TrackerClient } from "../../../../agent/image/peers/tracker-client.ts";
+import { PeerOrigin } from "../../../../agent/image/peers/peer-origin.ts";
+import { FIRST_MESSAGE_TIMEOUT_MS, IDLE_TIMEOUT_MS, STALL_MS } from "../../../../agent/image/peers/read-blob.ts";
+import { FRESH_MS, ReadAuthorizer, STALE_MS } from "../../../../agent/image/peers/read-authorizer.ts";
+import { abortable } from "../../../../proto/base/abort.ts";
+import { SwarmError } from "../../../../proto/base/errors.ts";
+import { silentLogger } from "../../../../proto/base/log.ts";
+import { BlobChunk, type ImageSource, type ReadBlobRequest, TellImagesRequest } from "../../../../proto/gen/blobs.ts";
+import type { CallContext } from "../../../../proto/rpc/caller.ts";
+import { Shelf, digestOf, testImage } from "../../../support/image-nodes.ts";
+import { ManualClock, settled } from "../../../support/manual-clock.ts";
+
+const never = new AbortController().signal;
+const IMAGE = testImage("app", [300, 200]);
+const [LAYER] = IMAGE.layers;
+assert.ok(LAYER !== undefined);
+const { bytes: LAYER_BYTES, descriptor: BLOB } = LAYER;
+
+type Answer = (request: ReadBlobRequest, signal: AbortSignal) => AsyncIterable<BlobChunk>;
+
+function source(nodeId: string): ImageSource {
+  return { nodeId, nodeName: nodeId, addr: `${nodeId}:7946` };
+}
+
+function data(bytes: Uint8Array): BlobChunk {
+  return BlobChunk.create({ data: bytes });
+}
+
+/** Nodes that answer as the test says, in this order. */
+function originOf(
+  clock: ManualClock,
+  nodes: Readonly<Record<string, Answer>>,
+  reached: readonly string[] = Object.keys(nodes),
+): { readonly origin: PeerOrigin; readonly asked: string[] } {
+  const asked: string[] = [];
+  const origin = new PeerOrigin({
+    image: IMAGE.digest,
+    sources: Object.keys(nodes).map(source),
+    find: () => Promise.resolve([]),
+    knock: (addr) => Promise.resolve(reached.some((id) => addr === source(id).addr)),
+    onSilence: () => asked.push("nobody answers"),
+    clock,
+    dial: ({ nodeId }) => ({
+      client: {
+        read: (request, { signal }) => {
+          asked.push(`${nodeId} from ${request.offset}`);
+          return nodes[nodeId]?.(request, signal) ?? assert.fail();
+        },
+      },
+      close: () => undefined,
+    }),
+  });
+  return { origin, asked };
+}
+
+const gives: Answer = async function* ({ offset }) {
+  await Promise.resolve();
+  yield data(LAYER_BYTES.subarray(offset));
+};
+
+async function lengthOf(bytes: AsyncIterable<Uint8Array>): Promise<number> {
+  let length = 0;
+  for await (const piece of bytes) length += piece.length;
+  return length;
+}
+
+test("a node that does not answer soon is passed over, and so is one that falls silent on the way", async () => {
+  const clock = new ManualClock();
+  const hangs: Answer = async function* (_request, signal) {
+    await abortable(new Promise<never>(() => undefined), signal);
+    yield* [];
+  };
+  const stops: Answer = async function* (request, signal) {
+    yield data(LAYER_BYTES.subarray(0, 100));
+    yield* hangs(request, signal);
+  };
+  const { asked, origin } = originOf(clock, { n1: hangs, n2: stops, n3: gives }, ["n2", "n3"]);
+  const got = lengthOf(origin.blob(BLOB, { from: 0 }, never));
+  await clock.advance(FIRST_MESSAGE_TIMEOUT_MS);
+  assert.deepEqual(asked, ["n1 from 0", "n2 from 0"]);
+  await clock.advance(IDLE_TIMEOUT_MS);
+  assert.equal(await got, 300);
+  assert.deepEqual(asked, ["n1 from 0", "n2 from 0", "n3 from 100"]);
+  assert.equal(clock.pending, 0);
+});
+
+test("behind firewalls one silence is enough to find all others out, and the registry's turn comes soon", async () => {
+  const clock = new ManualClock();
+  const hangs: Answer = async function* (_request, signal) {
+    await abortable(new Promise<never>(() => undefined), signal);
+    yield* [];
+  };
+  const some = originOf(clock, { n1: hangs, n2: hangs, n3: hangs, n4: gives }, ["n4"]);
+  const got = lengthOf(some.origin.blob(BLOB, { from: 0 }, never));
+  await clock.advance(FIRST_MESSAGE_TIMEOUT_MS);
+  assert.equal(await got, 300);
+  assert.deepEqual(some.asked, ["n1 from 0", "n4 from 0"]);
+  const none = originOf(clock, { n1: hangs, n2: hangs, n3: hangs }, []);
+  const refused = assert.rejects(lengthOf(none.origin.blob(BLOB, { from: 0 }, never)), { code: "Unavailable" });
+  await clock.advance(FIRST_MESSAGE_TIMEOUT_MS);
+  await refused;
+  assert.deepEqual(none.asked, ["n1 from 0", "nobody answers"]);
+});
+
+test("a node whose machine answers is busy, and is given more time", async () => {
+  const clock = new ManualClock();
+  const slow: Answer = async function* (request, signal) {
+    await clock.sleep(5_000, signal);
+    yield* gives(request, signal);
+  };
+  const { asked, origin } = originOf(clock, { n1: slow });
+  const got = lengthOf(origin.blob(BLOB, { from: 0 }, never));
+  await clock.advance(FIRST_MESSAGE_TIMEOUT_MS + 5_000);
+  assert.equal(await got, 300);
+  assert.deepEqual(asked, ["n1 from 0", "n1 from 0"]);
+});
+
+test("a node that is there and gets nothing itself is waited for, but not for ever", async () => {
+  const clock = new ManualClock();
+  const waits: Answer = async function* (_request, signal) {
+    for (;;) {
+      yield BlobChunk.create();
+      await clock.sleep(2_000, signal);
+    }
+  };
+  const { asked, origin } = originOf(clock, { n1: waits, n2: gives });
+  const got = lengthOf(origin.blob(BLOB, { from: 0 }, never));
+  await clock.advance(STALL_MS - 1_000);
+  assert.equal(asked.length, 1);
+  await clock.advance(4_000);
+  assert.equal(await got, 300);
+});
+
+test("nodes that have their hands full are asked again, until the registry is the better choice", async () => {
+  const clock = new ManualClock();
+  let isFull = true;
+  const full: Answer = async function* (request, signal) {
+    if (isFull) throw new SwarmError("ResourceExhausted", "full");
+    yield* gives(request, signal);
+  };
+  const { asked, origin } = originOf(clock, { n1: full });
+  const got = lengthOf(origin.blob(BLOB, { from: 0 }, never));
+  await clock.advance(1_100);
+  assert.equal(asked.length, 3);
+  isFull = false;
+  await clock.advance(500);
+  assert.equal(await got, 300);
+  isFull = true;
+  const refused = assert.rejects(lengthOf(origin.blob({ ...BLOB, digest: "other" }, { from: 0 }, never)), {
+    code: "Unavailable",
+  });
+  await clock.advance(60_000);
+  await refused;
+});
+
+test("who gave wrong bytes is not asked for them again", async () => {
+  const clock = new ManualClock();
+  const wrong: Answer = async function* () {
+    await Promise.resolve();
+    yield data(Buffer.alloc(300));
+  };
+  const { asked, origin } = originOf(clock, { n1: wrong, n2: gives });
+  await lengthOf(origin.blob(BLOB, { from: 0 }, never));
+  await lengthOf(origin.blob(BLOB, { from: 0 }, never));
+  assert.deepEqual(asked, ["n1 from 0", "n2 from 0"]);
+  const manifests = originOf(clock, {
+    n1: wrong,
+    n2: async function* () {
+      await Promise.resolve();
+      yield { data: IMAGE.manifest, mediaType: "m" };
+    },
+  });
+  const { bytes } = await manifests.origin.manifest(IMAGE.digest, never);
+  assert.equal(digestOf(bytes), IMAGE.digest);
+});
+
+test("a right is asked for again after a while, and outlives the leader by a minute", async () => {
+  const clock = new ManualClock();
+  let answer: boolean | SwarmError = true;
+  let asked = 0;
+  const ask = (): Promise<boolean> => {
+    asked += 1;
+    return typeof answer === "boolean" ? Promise.resolve(answer) : Promise.reject(answer);
+  };
+  const rights = new ReadAuthorizer({ ask, clock });
+  const check = (): Promise<void> => rights.check("n1", IMAGE.digest, never);
+  await check();
+  await check();
+  assert.equal(asked, 1);
+  answer = new SwarmError("Unavailable", "no leader");
+  await clock.advance(FRESH_MS);
+  await check();
+  assert.equal(asked, 2);
+  await clock.advance(STALE_MS);
+  await assert.rejects(check(), { message: "no leader" });
+  answer = false;
+  await assert.rejects(check(), { code: "PermissionDenied" });
+});
+
+function as(nodeId: string, signal: AbortSignal = never): CallContext {
+  return { caller: { kind: "node", role: "worker", clusterId: "c1", addr: "10.0.0.9:5000", nodeId }, signal };
+}
+
+interface Door {
+  readonly clock: ManualClock;
+  readonly door: BlobServer;
+  readonly shelf: Shelf;
+  fetch: object | undefined;
+  refusal: SwarmError | undefined;
+}
+
+function doorOf(held?: ContentSource): Door {
+  const clock = new ManualClock();
+  const shelf = new Shelf();
+  const state: { fetch: object | undefined; refusal: SwarmError | undefined } = { fetch: {}, refusal: undefined };
+  const check = (): Promise<void> => (state.refusal === undefined ? Promise.resolve() : Promise.reject(state.refusal));
+  const door = new BlobServer({ held: held ?? shelf, rights: { check }, fetchOf: () => state.fetch, clock });
+  return Object.assign(state, { clock, door, shelf });
+}
+
+test("a part that is still to come is waited for with signs of life, and no longer than its fetch", async () => {
+  const state = doorOf();
+  const { clock, door, shelf } = state;
+  const request = { image: IMAGE.digest, digest: BLOB.digest, offset: 100 };
+  let signs = 0;
+  let length = 0;
+  const reading = (async () => {
+    for await (const { data: piece } of door.handlers.read(request, as("n2"))) {
+      if (piece.length === 0) signs += 1;
+      length += piece.length;
+    }
+  })();
+  await clock.advance(5_000);
+  assert.equal(signs, 3, "one at once, one every two seconds");
+  shelf.put(IMAGE.digest, IMAGE.manifest);
+  shelf.put(BLOB.digest, LAYER_BYTES);
+  await clock.advance(200);
+  await reading;
+  assert.equal(length, 200);
+  const failing = assert.rejects(lengthOf(pieces(door, { ...request, digest: digestOf(Buffer.from("?")) })), {
+    code: "NotFound",
+  });
+  await clock.advance(1_000);
+  // The next fetch of the same image is another one: it may be sent to who waits here.
+  state.fetch = {};
+  await clock.advance(200);
+  await failing;
+});
+
+async function* pieces(door: BlobServer, request: ReadBlobRequest): AsyncGenerator<Uint8Array> {
+  for await (const { data: piece } of door.handlers.read(request, as("n2"))) yield piece;
+}
+
+test("a right that ends cuts off what is on its way", async () => {
+  const slow: ContentSource = {
+    manifest: (digest) =>
+      digest === IMAGE.digest
+        ? Promise.resolve({ mediaType: "m", bytes: IMAGE.manifest })
+        : Promise.reject(new SwarmError("NotFound", "no")),
+    blob: async function* () {
+      for (;;) {
+        await Promise.resolve();
+        yield Buffer.alloc(10);
+      }
+    },
+  };
+  const state = doorOf(slow);
+  let got = 0;
+  const reading = async (): Promise<void> => {
+    for await (const piece of pieces(state.door, { image: IMAGE.digest, digest: BLOB.digest, offset: 0 })) {
+      got += piece.length;
+      if (got > 50) state.refusal = new SwarmError("PermissionDenied", "the task is gone");
+    }
+  };
+  await assert.rejects(reading(), { message: "the task is gone" });
+  assert.equal(got, 60);
+});
+
+test("a node gives to a few at a time, and the next one hears so at once", async () => {
+  const { clock, door } = doorOf();
+  const over = new AbortController();
+  const request = { image: IMAGE.digest, digest: BLOB.digest, offset: 0 };
+  const readers = Promise.allSettled(
+    Array.from({ length: NODES_MAX }, async (_, at) => {
+      for await (const chunk of door.handlers.read(request, as(`n${at}`, over.signal)))
+        assert.equal(chunk.data.length, 0);
+    }),
+  );
+  await settled();
+  const late = door.handlers.read(request, as("late"))[Symbol.asyncIterator]();
+  await assert.rejects(late.next(), { code: "ResourceExhausted" });
+  over.abort(new SwarmError("Cancelled", "gone"));
+  await clock.advance(200);
+  await readers;
+  assert.equal((await door.handlers.read(request, as("late"))[Symbol.asyncIterator]().next()).done, false);
+});
+
+test("a leader hears all that is here at first, then what changed, and of a fetch also its end", async () => {
+  const clock = new ManualClock();
+  const here = [IMAGE.digest];
+  const told: TellImagesRequest[] = [];
+  const over = new AbortController();
+  const news = new TrackerClient({ images: () => here, clock, logger: silentLogger });
+  news.gate = { port: 7_946, problem: "" };
+  let failure: SwarmError | undefined;
+  const client = {
+    tell: (request: Partial<TellImagesRequest>) => {
+      if (failure !== undefined) return Promise.reject(failure);
+      told.push({ ...TellImagesRequest.create(), ...request });
+      return Promise.resolve({});
+    },
+    find: () => Promise.resolve({ sources: [source("n2")], unavailable: "" }),
+    findTag: () => Promise.resolve({ found: [] }),
+    needed: () => Promise.resolve({ needs: [] }),
+    mayRead: () => Promise.resolve({ allowed: true }),
+  };
+  await assert.rejects(news.find("sha256:1", [], never), { code: "Unavailable" });
+  const running = news.run(client, over.signal).catch(() => undefined);
+  await settled();
+  const blank = TellImagesRequest.create({ port: 7_946 });
+  assert.deepEqual(told.splice(0), [{ ...blank, complete: true, has: here.slice() }]);
+  const end = news.begin("sha256:1");
+  await news.find("sha256:1", [], never);
+  await settled();
+  end();
+  here.push("sha256:2");
+  news.changed();
+  await settled();
+  assert.deepEqual(told.splice(0), [
+    { ...blank, fetching: ["sha256:1"] },
+    { ...blank, has: ["sha256:2"], gone: ["sha256:1"] },
+  ]);
+  failure = new SwarmError("Unavailable", "busy");
+  here.pop();
+  news.changed();
+  await settled();
+  failure = undefined;
+  await clock.advance(5_000);
+  assert.deepEqual(told.splice(0), [{ ...blank, complete: true, has: here.slice() }]);
+  over.abort(new Error("the session is over"));
+  await running;
+  failure = new SwarmError("FailedPrecondition", "does not know this call");
+  const again = new AbortController();
+  const older = news.run(client, again.signal).catch(() => undefined);
+  await settled();
+  await assert.rejects(news.find("sha256:1", [], never), { code: "Unavailable" });
+  again.abort(new Error("the session is over"));
+  await older;
+});

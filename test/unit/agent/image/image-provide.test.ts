@@ -1,0 +1,301 @@
+// Where the image of a task comes from: what is here, other nodes, a registry; and that one fetch does for all who wait.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Descriptor, ManifestBytes, Origin } from "../../../../agent/image/content.ts";
+import { ImageProvider, type ImageProviderOptions } from "../../../../agent/image/provide.ts";
+import type { FoundImage, PullRequest } from "../../../../agent/image/store/api.ts";
+import { abortable } from "../../../../proto/base/abort.ts";
+import { SwarmError } from "../../../../proto/base/errors.ts";
+import { silentLogger } from "../../../../proto/base/log.ts";
+import { ImageProgress } from "../../../../proto/gen/local.ts";
+import { RegistryLogin } from "../../../../proto/gen/specs.ts";
+import { familiarReference } from "../../../../proto/model/image/reference.ts";
+import { ManualClock, settled } from "../../../support/manual-clock.ts";
+
+const live = new AbortController().signal;
+const [ONE = "", TWO = ""] = ["ab", "cd"].map((hex) => `sha256:${hex.repeat(32)}`);
+const ID = `sha256:${"01".repeat(32)}`;
+const nothing = (): void => undefined;
+
+/** A node whose store is a list, beside one registry that has web:1 as ONE. */
+class Ground {
+  /** By what `find` is asked for. */
+  readonly here = new Map<string, FoundImage>();
+  readonly pulls: PullRequest[] = [];
+  readonly ended: string[] = [];
+  /** Usernames that asked the registry; "": nobody. */
+  readonly callers: string[] = [];
+  near: readonly Origin[] = [];
+  noSource = "";
+  logins: readonly RegistryLogin[] = [];
+  refused: readonly string[] = [];
+  /** A pull waits for it. */
+  gate: Promise<void> = Promise.resolve();
+  /** What the registry says that the tag means. */
+  tagged = ONE;
+  delayMs = 0;
+  /** The registry never answers. */
+  isSilent = false;
+  readonly clock = new ManualClock();
+  readonly provider: ImageProvider;
+
+  constructor() {
+    this.provider = new ImageProvider({
+      images: {
+        find: (ref) => Promise.resolve(this.here.get(ref)),
+        resolve: (id) => Promise.resolve({ id, config: {}, layers: [] } as never),
+        pull: (request, signal) => this.#pull(request, signal),
+      },
+      registries: { resolve: (_, login, signal) => this.#root(login, signal), origin: () => this.#origin() },
+      peers: {
+        begin: (digest) => () => void this.ended.push(digest),
+        origins: () => Promise.resolve(this.near),
+        whyNoSource: () => this.noSource,
+      },
+      loginsFor: () => Promise.resolve(this.logins),
+      clock: this.clock,
+      logger: silentLogger,
+    } satisfies ImageProviderOptions);
+  }
+
+  provide(
+    image: string,
+    imageDigest?: string,
+    say = nothing as (text: string) => void,
+    signal = live,
+  ): Promise<string> {
+    return this.provider.provide({ image, imageDigest }, say, signal).then(({ id }) => id);
+  }
+
+  async #root(login: RegistryLogin | undefined, signal: AbortSignal): Promise<Descriptor> {
+    const caller = login?.username ?? "";
+    this.callers.push(caller);
+    if (this.delayMs > 0) await this.clock.sleep(this.delayMs, signal);
+    if (this.isSilent) await abortable(new Promise(nothing), signal);
+    if (this.refused.includes(caller)) throw new SwarmError("Unauthenticated", `no such user ${caller}`);
+    return { digest: this.tagged, mediaType: "index", sizeBytes: 7 };
+  }
+
+  #origin(): Origin {
+    const never = (): never => assert.fail("the store is a list");
+    return { name: "docker.io", repository: "docker.io/library/web", manifest: never, blob: never };
+  }
+
+  async *#pull(request: PullRequest, signal: AbortSignal): AsyncGenerator<ImageProgress> {
+    this.pulls.push(request);
+    const bytes = { layer: "aaaa", doneBytes: 12_300_000, totalBytes: 60_000_000 };
+    yield ImageProgress.create({ ...bytes, status: "Downloading" });
+    yield ImageProgress.create({ layer: "bbbb", doneBytes: 0, totalBytes: 1_000_000, status: "Downloading" });
+    yield ImageProgress.create({ ...bytes, doneBytes: 1, totalBytes: 99, status: "Extracting" });
+    await abortable(this.gate, signal);
+    const found: FoundImage = { id: ID, digest: request.root.digest, from: "registry" };
+    this.here.set(request.root.digest, found);
+    if (request.reference.digest === undefined) this.here.set(familiarReference(request.reference), found);
+  }
+}
+
+test("what is here is taken by its digest, and by its name only where nothing better is known", async () => {
+  const ground = new Ground();
+  ground.here.set("web:1", { id: "old", digest: "", from: "here" });
+  assert.equal(await ground.provide("web:1"), "old");
+  assert.equal(await ground.provide("web:1", ONE), "old", "it was loaded before digests were kept");
+  ground.here.set("web:1", { id: "old", digest: TWO, from: "registry" });
+  ground.here.set(TWO, { id: "old", digest: TWO, from: "registry" });
+  ground.tagged = TWO;
+  assert.equal(await ground.provide("web:1"), "old");
+  assert.equal(await ground.provide("web:1", TWO), "old");
+  assert.equal(ground.pulls.length, 0);
+  ground.tagged = ONE;
+  assert.equal(await ground.provide("web:1", ONE), ID, "the name stands for something else here");
+  const [pull] = ground.pulls;
+  assert.deepEqual([pull?.reference.tag, pull?.reference.digest], ["1", ONE], "and goes on doing so");
+  await assert.rejects(ground.provide(ID), { code: "NotFound", message: `No such image: ${ID}` });
+});
+
+test("an image of another platform, which somebody pulled, is not run in place of this machine's", async () => {
+  const ground = new Ground();
+  ground.here.set(ONE, { id: "arm", digest: ONE, from: "registry", isForeign: true });
+  assert.equal(await ground.provide("web:1", ONE), ID);
+  ground.here.set(ONE, { id: "arm", digest: ONE, from: "registry", isForeign: true });
+  assert.equal(await ground.provide(`web:1@${ONE}`), ID);
+});
+
+test("a task whose image is on a node that is down says so before what the registry said", async () => {
+  const ground = new Ground();
+  ground.refused = [""];
+  await assert.rejects(ground.provide("web:1", ONE), { code: "Unauthenticated", message: /^no such user/ });
+  ground.noSource = "only m1 has it, and m1 is down";
+  await assert.rejects(ground.provide("web:1", ONE), {
+    code: "Unauthenticated",
+    message: /^image web is unavailable: only m1 has it, and m1 is down\. .*pulling it failed: no such user/,
+  });
+});
+
+test("tasks of one image wait for one pull, and it ends with the last of them", async () => {
+  const ground = new Ground();
+  const { promise, resolve } = Promise.withResolvers<undefined>();
+  ground.gate = promise.then(nothing);
+  const messages: string[] = [];
+  const leaving = new AbortController();
+  const first = ground.provide("web:1", ONE, nothing, leaving.signal);
+  await settled();
+  const second = ground.provide("other:2", ONE, (text) => messages.push(text));
+  await settled();
+  leaving.abort(new SwarmError("Cancelled", "the task is to stop"));
+  await assert.rejects(first, /the task is to stop/);
+  resolve(undefined);
+  assert.equal(await second, ID);
+  assert.equal(ground.pulls.length, 1);
+  assert.deepEqual(messages, ["pulling the image", "pulling the image: 60MB of 61MB"]);
+  assert.deepEqual(ground.ended, [ONE]);
+  const last = new AbortController();
+  ground.gate = new Promise(nothing);
+  ground.here.clear();
+  const third = ground.provide("web:1", ONE, nothing, last.signal);
+  await settled();
+  last.abort(new SwarmError("Cancelled", "the task is to stop"));
+  await assert.rejects(third, /the task is to stop/);
+  await settled();
+  assert.deepEqual(ground.ended, [ONE, ONE], "nobody waits, so nothing is fetched");
+});
+
+test("other nodes are asked before the registry, which is not needed while they answer", async () => {
+  const ground = new Ground();
+  const manifest = (): Promise<never> => Promise.reject(new SwarmError("NotFound", "it is gone"));
+  const gone: Origin = { name: "node w1", repository: undefined, manifest, blob: () => assert.fail("it is gone") };
+  const there = { ...gone, manifest: () => Promise.resolve({ mediaType: "index", bytes: new Uint8Array(7) }) };
+  ground.near = [gone, there];
+  assert.equal(await ground.provide("web:1", ONE), ID);
+  assert.deepEqual(ground.callers, []);
+  assert.deepEqual(
+    ground.pulls[0]?.origins.map(({ name }) => name),
+    ["node w1", "node w1", "docker.io"],
+  );
+  assert.equal(ground.pulls[0].root.sizeBytes, 7);
+});
+
+test("a login that is refused gives way to the next, and the last refusal is the reason", async () => {
+  const ground = new Ground();
+  ground.logins = ["cluster", "machine"].map((username) => RegistryLogin.create({ username }));
+  ground.refused = ["cluster"];
+  assert.equal(await ground.provide("web:1"), ID);
+  assert.deepEqual(ground.callers, ["cluster", "machine"]);
+  ground.here.clear();
+  ground.refused = ["cluster", "machine", ""];
+  await assert.rejects(ground.provide("web:1"), { code: "Unauthenticated", message: "no such user machine" });
+});
+
+test("who is refused an image while the node has another one of that name is told so", async () => {
+  const ground = new Ground();
+  ground.refused = [""];
+  ground.here.set("web:1", { id: "old", digest: TWO, from: "here" });
+  await assert.rejects(ground.provide("web:1", ONE), {
+    code: "Unauthenticated",
+    message: `no such user ; this node has a different image with that name (${TWO})`,
+  });
+});
+
+test("a task that wants the demo's image and finds it nowhere says how to get it", async () => {
+  const ground = new Ground();
+  ground.refused = [""];
+  await assert.rejects(ground.provide("tsswarm/demo:1"), {
+    code: "Unauthenticated",
+    message: /^no such user ; .* run `tsswarm image load --demo` on each node$/,
+  });
+});
+
+/** A node that has web:1 as TWO, while the tag in the registry has moved to ONE. */
+function withOldCopy(from: FoundImage["from"] = "registry"): Ground {
+  const ground = new Ground();
+  for (const ref of ["web:1", TWO]) ground.here.set(ref, { id: "old", digest: TWO, from });
+  return ground;
+}
+
+test("a registry's tag is looked up for each task, once for tasks that start together, and pulled when it has moved", async () => {
+  const ground = withOldCopy();
+  assert.deepEqual(await Promise.all([ground.provide("web:1"), ground.provide("web:1")]), [ID, ID]);
+  assert.deepEqual([ground.callers.length, ground.pulls.length], [1, 1]);
+  assert.equal(await ground.provide("web:1"), ID);
+  assert.deepEqual([ground.callers.length, ground.pulls.length], [2, 1]);
+  assert.equal(ground.clock.pending, 0);
+});
+
+test("local names, digests and ids are never looked up", async () => {
+  const local = withOldCopy("here");
+  assert.equal(await local.provide("web:1"), "old");
+  const pinned = withOldCopy();
+  assert.equal(await pinned.provide("web:1", TWO), "old");
+  assert.equal(await pinned.provide(`web:1@${TWO}`), "old");
+  assert.equal(await pinned.provide(TWO), "old");
+  assert.deepEqual([...local.callers, ...pinned.callers], []);
+});
+
+test("a silent registry delays one task, and later ones use the local copy at once for a growing time", async () => {
+  const ground = withOldCopy();
+  ground.isSilent = true;
+  for (const [lookups, pauseMs] of [30_000, 60_000].entries()) {
+    const delayed = ground.provide("web:1");
+    await settled();
+    await ground.clock.advance(10_000);
+    assert.equal(await delayed, "old");
+    await ground.clock.advance(pauseMs - 1);
+    assert.equal(await ground.provide("web:1"), "old");
+    assert.equal(ground.callers.length, lookups + 1);
+    await ground.clock.advance(1);
+  }
+  ground.isSilent = false;
+  assert.equal(await ground.provide("web:1"), ID);
+});
+
+test("a refusal or a failed download falls back to the local copy, and a quick failure is not remembered", async () => {
+  const refused = withOldCopy();
+  refused.refused = [""];
+  assert.equal(await refused.provide("web:1"), "old");
+  refused.refused = [];
+  assert.equal(await refused.provide("web:1"), ID);
+  const broken = withOldCopy();
+  broken.gate = Promise.reject(new SwarmError("Unavailable", "connection reset"));
+  assert.equal(await broken.provide("web:1"), "old");
+  broken.gate = Promise.resolve();
+  assert.equal(await broken.provide("web:1"), ID);
+});
+
+test("an outage does not keep a task without a local copy from trying the registry", async () => {
+  const ground = withOldCopy();
+  ground.isSilent = true;
+  const delayed = ground.provide("web:1");
+  await settled();
+  await ground.clock.advance(10_000);
+  assert.equal(await delayed, "old");
+  ground.isSilent = false;
+  assert.equal(await ground.provide("other:1"), ID);
+});
+
+test("a slow registry extends the head start of the node that is fetching from it", async () => {
+  const ground = new Ground();
+  const { clock } = ground;
+  const manifest = (): Promise<ManifestBytes> =>
+    clock.sleep(arrivesMs - clock.now(), live).then(() => ({ mediaType: "index", bytes: new Uint8Array(7) }));
+  const arrivesMs = clock.now() + 7_500;
+  ground.near = [{ name: "node w1", repository: undefined, manifest, blob: () => assert.fail("the store is a list") }];
+  ground.delayMs = 2_500;
+  const provided = ground.provide("web:1", ONE);
+  await settled();
+  await clock.advance(7_500);
+  assert.equal(await provided, ID);
+  assert.equal(ground.pulls[0]?.origins[0]?.name, "node w1");
+});
+
+test("a slow node does not send the name of a locally built image to a registry", async () => {
+  const ground = new Ground();
+  const manifest = (): Promise<ManifestBytes> =>
+    ground.clock.sleep(20_000, live).then(() => ({ mediaType: "index", bytes: new Uint8Array(7) }));
+  ground.near = [{ name: "node m1", repository: undefined, manifest, blob: () => assert.fail("the store is a list") }];
+  const wanted = { image: "web:1", imageDigest: ONE, localImage: { node: "m1", createdAtMs: 0 } };
+  const provided = ground.provider.provide(wanted, nothing, live);
+  await settled();
+  await ground.clock.advance(20_000);
+  assert.equal((await provided).id, ID);
+  assert.deepEqual(ground.callers, []);
+});

@@ -1,0 +1,96 @@
+// Pulls and pushes between a store and registries that are both made up: what is asked of whom, and Docker's lines.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { BlobProgress, Registries } from "../../../../agent/image/content.ts";
+import { sha256 } from "../../../../agent/image/image-config.ts";
+import type { FoundImage } from "../../../../agent/image/store/api.ts";
+import { Transfers } from "../../../../agent/image/transfer/transfers.ts";
+import { SwarmError } from "../../../../proto/base/errors.ts";
+import { type ImageProgress } from "../../../../proto/gen/local.ts";
+import { SILENT, registryOf, storeOf } from "../../../support/fake-images.ts";
+
+const { signal } = new AbortController();
+function transfers(registries: Registries, held?: FoundImage): Transfers {
+  return new Transfers({ images: storeOf(held === undefined ? {} : { "web:1": held }), registries });
+}
+
+async function lines(steps: AsyncIterable<ImageProgress>): Promise<readonly string[]> {
+  const found: string[] = [];
+  for await (const { doneBytes, layer, status } of steps)
+    found.push(layer === "" ? status : `${layer}: ${status} ${doneBytes}`);
+  return found;
+}
+
+const LOCAL = sha256("local");
+
+test("a pull says whether the image is newer", async () => {
+  const registry = registryOf({ manifests: [] });
+  const root = sha256('{"manifests":[]}');
+  const both = transfers(registry);
+  const request = { reference: "web:1", login: undefined, allTags: false, platform: "" };
+  const begin = ["1: Pulling from library/web", `Digest: ${root}`];
+  assert.deepEqual(await lines(both.pull(request, signal)), [...begin, "Status: Downloaded newer image for web:1"]);
+  assert.deepEqual(await lines(both.pull(request, signal)), [...begin, "Status: Image is up to date for web:1"]);
+  const [, , warning] = await lines(both.pull({ ...request, platform: "linux/arm64" }, signal));
+  assert.match(warning ?? "", /^WARNING: image .* web:1 .* wanted linux\/arm64, actual: linux\/amd64$/);
+  const tags = { ...registry, tags: () => Promise.resolve(["1", "2"]) };
+  assert.deepEqual(await lines(transfers(tags).pull({ ...request, reference: "web", allTags: true }, signal)), [
+    ...begin,
+    "2: Pulling from library/web",
+    `Digest: ${root}`,
+    "Status: Downloaded newer image for web",
+  ]);
+});
+
+test("a push tells of its layers, the newest step of each, and ends with the digest", async () => {
+  const push: Registries["push"] = ({ login }, image, report) => {
+    assert.equal(login, undefined);
+    for (const { descriptor } of image.blobs) {
+      const step = (status: string, doneBytes: number): BlobProgress => ({
+        digest: descriptor.digest,
+        status,
+        doneBytes,
+        totalBytes: 9,
+      });
+      [step("Pushing", 3), step("Pushing", 6), step("Pushed", 9)].forEach(report);
+    }
+    return Promise.resolve(image.root);
+  };
+  const layer = sha256("layer").slice(7, 19);
+  const own = transfers({ ...SILENT, push }, { id: "", digest: LOCAL, from: "here" });
+  const request = { reference: "web:1", login: undefined, allTags: false };
+  const expected = [
+    "The push refers to repository [docker.io/library/web]",
+    "Its layers are packed anew.",
+    `${layer}: Pushing 6`,
+    `${layer}: Pushed 0`,
+    `1: digest: ${LOCAL} size: 500`,
+  ];
+  assert.deepEqual(await lines(own.push(request, signal)), expected);
+  assert.deepEqual(await lines(own.push({ ...request, reference: "web", allTags: true }, signal)), expected);
+  await assert.rejects(
+    lines(own.push({ ...request, reference: "other" }, signal)),
+    /not exist locally with the tag: other/,
+  );
+});
+
+test("a push that fails is told, and one that nobody waits for ends", async () => {
+  const failing = { ...SILENT, push: () => Promise.reject(new SwarmError("PermissionDenied", "denied")) };
+  const request = { reference: "web:1", login: undefined, allTags: false };
+  const image: FoundImage = { id: "", digest: LOCAL, from: "here" };
+  await assert.rejects(lines(transfers(failing, image).push(request, signal)), /denied/);
+  let isEnded = false;
+  const endless: Registries["push"] = (_target, { blobs }, report, until) => {
+    report({ digest: blobs[1]?.descriptor.digest ?? "", status: "Pushing", doneBytes: 1, totalBytes: 2 });
+    return new Promise((_resolve, reject) =>
+      until.addEventListener("abort", () => {
+        isEnded = true;
+        reject(until.reason as Error);
+      }),
+    );
+  };
+  for await (const { layer } of transfers({ ...SILENT, push: endless }, image).push(request, signal))
+    if (layer !== "") break;
+  assert.ok(isEnded);
+});

@@ -1,0 +1,207 @@
+// Passwords and tokens: how they are asked for, how long they last, and above all who never sees them.
+
+import assert from "node:assert/strict";
+import { after, test } from "node:test";
+import { checkRealm } from "../../../../agent/image/registry/realm.ts";
+import { chosenChallenge, parseChallenges } from "../../../../agent/image/registry/challenge.ts";
+import { systemClock } from "../../../../proto/base/clock.ts";
+import { type ErrorCode, isSwarmError } from "../../../../proto/base/errors.ts";
+import { RegistryLogin } from "../../../../proto/gen/specs.ts";
+import { parseImageReference } from "../../../../proto/model/image/reference.ts";
+import { bytesOf, loginOf, testClient } from "../../../support/registry/client.ts";
+import type { MockAccess } from "../../../support/registry/mock-handler.ts";
+import { type MockRegistry, refusal, reply, startMockRegistry } from "../../../support/registry/mock-registry.ts";
+import { sampleImage } from "../../../support/registry/sample-image.ts";
+
+const signal = new AbortController().signal;
+const image = sampleImage();
+const registries: MockRegistry[] = [];
+after(() => Promise.all(registries.map((registry) => registry.close())));
+
+const ANNA = { username: "anna", password: "pass:wörd" } as const;
+
+async function guarded(access: Partial<MockAccess> = {}): Promise<{
+  readonly registry: MockRegistry;
+  readonly reference: ReturnType<typeof parseImageReference>;
+  readonly login: RegistryLogin;
+}> {
+  const registry = await startMockRegistry({ access: { kind: "token", ...ANNA, ...access } });
+  registries.push(registry);
+  registry.content.add("team/web", "1", image);
+  const reference = parseImageReference(`${registry.host}/team/web:1`);
+  return { registry, reference, login: loginOf(registry.host, ANNA.username, ANNA.password) };
+}
+
+async function refused(result: Promise<unknown>, code: ErrorCode, words: RegExp): Promise<void> {
+  await assert.rejects(result, (error) => {
+    assert.ok(isSwarmError(error, code), String(error));
+    assert.match(error.message, words);
+    assert.doesNotMatch(error.message, /pass:/);
+    return true;
+  });
+}
+
+test("a password is given with each call where the registry wants it so", async () => {
+  const { registry, reference, login } = await guarded({ kind: "basic" });
+  const { client } = testClient();
+  assert.equal((await client.resolve(reference, login, signal)).digest, image.root.digest);
+  assert.deepEqual(registry.calls(), ["GET /v2/", "HEAD /v2/team/web/manifests/1"]);
+  await refused(
+    client.resolve(reference, undefined, signal),
+    "PermissionDenied",
+    /may require 'tsswarm login 127.*authentication required/,
+  );
+  const wrong = loginOf(registry.host, "anna", "other");
+  await refused(
+    client.resolve(reference, wrong, signal),
+    "PermissionDenied",
+    /rejected the credentials of anna.*Run 'tsswarm login 127/,
+  );
+});
+
+test("one token serves all calls for a repository, and its password is for the token server alone", async () => {
+  const { registry, reference, login } = await guarded({ expiresInS: 300 });
+  const { client } = testClient();
+  const { digest } = await client.resolve(reference, login, signal);
+  const origin = client.origin(reference, login);
+  await origin.manifest(digest, signal);
+  const layers = image.blobs.map(({ digest: blob, mediaType, bytes }) =>
+    bytesOf(origin.blob({ digest: blob, mediaType, sizeBytes: bytes.length }, { from: 0 }, signal)),
+  );
+  await Promise.all(layers);
+  const [asked, ...more] = registry.calls(/token/);
+  assert.equal(asked, "GET /token?service=mock&scope=repository%3Ateam%2Fweb%3Apull&account=anna");
+  assert.deepEqual(more, []);
+  const withPassword = registry.requests.filter(({ headers }) =>
+    /^Basic/.test(headers["authorization"]?.toString() ?? ""),
+  );
+  assert.deepEqual(
+    withPassword.map(({ path }) => path.split("?")[0]),
+    ["/token"],
+  );
+});
+
+test("a token without expires_in is renewed before a minute is over, others before they end", async () => {
+  for (const [expiresInS, keptMs] of [
+    [undefined, 50_000],
+    [300, 260_000],
+  ] as const) {
+    const { registry, reference, login } = await guarded(expiresInS === undefined ? {} : { expiresInS });
+    let nowMs = 0;
+    const clock = { ...systemClock, monotonicMs: () => nowMs };
+    const { client } = testClient({ clock });
+    await client.resolve(reference, login, signal);
+    nowMs = keptMs;
+    await client.resolve(reference, login, signal);
+    assert.equal(registry.calls(/token/).length, 1);
+    nowMs = keptMs + 15_000;
+    await client.resolve(reference, login, signal);
+    assert.equal(registry.calls(/token/).length, 2);
+  }
+});
+
+test("a token that the registry no longer takes is replaced, once", async () => {
+  const { registry, reference, login } = await guarded({ expiresInS: 300 });
+  const { client } = testClient();
+  await client.resolve(reference, login, signal);
+  registry.door.endTokens();
+  assert.equal((await client.resolve(reference, login, signal)).digest, image.root.digest);
+  assert.equal(registry.calls(/token/).length, 2);
+  registry.change(/manifests/, () => refusal(401, "UNAUTHORIZED", "authentication required"), 4);
+  await refused(client.resolve(reference, login, signal), "PermissionDenied", /rejected the credentials/);
+});
+
+test("a refusal without a challenge is met with that of /v2/", async () => {
+  const { registry, reference, login } = await guarded({ expiresInS: 300 });
+  registry.change(/manifests/, () => refusal(401, "UNAUTHORIZED", "who are you"));
+  assert.equal((await testClient().client.resolve(reference, login, signal)).digest, image.root.digest);
+});
+
+test("an identity token goes by POST, and by GET to servers that do not know that", async () => {
+  const { registry, reference, login } = await guarded({ expiresInS: 300 });
+  const { identityToken } = await testClient().client.logIn(login, signal);
+  assert.match(identityToken, /^[0-9a-f-]{36}$/);
+  const later = RegistryLogin.create({ registry: registry.host, identityToken });
+  await testClient().client.resolve(reference, later, signal);
+  const form = new URLSearchParams(String(registry.requests.find(({ method }) => method === "POST")?.body));
+  assert.deepEqual(
+    [form.get("grant_type"), form.get("service"), form.get("scope")],
+    ["refresh_token", "mock", "repository:team/web:pull"],
+  );
+  for (const status of [400, 401, 404, 405]) {
+    registry.change(/^POST \/token/, () => reply(status));
+    const old = RegistryLogin.create({ registry: registry.host, username: "anna", identityToken: ANNA.password });
+    assert.equal((await testClient().client.resolve(reference, old, signal)).digest, image.root.digest);
+  }
+});
+
+test("a login is checked, and its refusal said in the registry's words", async () => {
+  for (const kind of ["basic", "token"] as const) {
+    const { registry, login } = await guarded({ kind });
+    await testClient().client.logIn(login, signal);
+    registry.door.password = "changed";
+    const words = kind === "basic" ? /authentication required/ : /incorrect username or password/;
+    await refused(testClient().client.logIn(login, signal), "Unauthenticated", words);
+  }
+});
+
+test("no password and no token follows a redirect to another host", async () => {
+  const { registry, reference, login } = await guarded({ kind: "basic" });
+  const storage = await startMockRegistry();
+  registries.push(storage);
+  storage.content.add("team/web", "1", image);
+  const [, layer] = image.blobs;
+  assert.ok(layer);
+  registry.change(/blobs/, (_, { path }) => reply(307, { location: `${storage.url}${path}?signature=1` }));
+  const blob = { mediaType: layer.mediaType, digest: layer.digest, sizeBytes: layer.bytes.length };
+  const taken = await bytesOf(testClient().client.origin(reference, login).blob(blob, { from: 5 }, signal));
+  assert.deepEqual(taken, layer.bytes.subarray(5));
+  assert.equal(storage.requests.length, 1);
+  assert.equal(storage.requests[0]?.headers["authorization"], undefined);
+  assert.equal(storage.requests[0]?.headers["range"], "bytes=5-");
+});
+
+test("a token server on another port gets no call at all", async () => {
+  const other = await startMockRegistry();
+  registries.push(other);
+  const { reference, login } = await guarded({ realm: `${other.url}/token` });
+  for (const as of [login, undefined]) {
+    await refused(
+      testClient().client.resolve(reference, as, signal),
+      "FailedPrecondition",
+      /credentials are not sent to it without TLS/,
+    );
+  }
+  assert.deepEqual(other.requests, []);
+});
+
+test("a token server may be the registry itself, or any by https that is not this machine", () => {
+  const registry = new URL("https://registry.example:5000/");
+  for (const realm of ["https://auth.example/token", "https://10.0.0.7/token", "https://registry.example/token"]) {
+    assert.equal(checkRealm(realm, registry).href, realm);
+  }
+  assert.ok(checkRealm("http://10.0.0.7:5000/token", new URL("http://10.0.0.7:5000/")));
+  assert.ok(checkRealm("https://127.0.0.1:5001/token", new URL("https://127.0.0.1:5000/")));
+  for (const realm of [
+    "http://auth.example/token",
+    "https://127.0.0.1/",
+    "https://[::1]/",
+    "https://169.254.1.1/",
+    "/token",
+  ]) {
+    assert.throws(() => checkRealm(realm, registry), /invalid token server .* for /, realm);
+  }
+});
+
+test("of several challenges the one is taken that we can answer", () => {
+  const header =
+    'Negotiate, Basic realm="a, \\"b\\"", Bearer realm="https://a/t",service=s , scope="repository:a:pull,push"';
+  assert.deepEqual(chosenChallenge(parseChallenges(header)), {
+    scheme: "bearer",
+    parameters: { realm: "https://a/t", service: "s", scope: "repository:a:pull,push" },
+  });
+  assert.deepEqual(parseChallenges(header)[1], { scheme: "basic", parameters: { realm: 'a, "b"' } });
+  assert.equal(chosenChallenge(parseChallenges("Negotiate")), undefined);
+  assert.deepEqual(parseChallenges(undefined), []);
+  assert.ok(parseChallenges(`Basic realm="${"\\".repeat(9_000)}`).length <= 1);
+});

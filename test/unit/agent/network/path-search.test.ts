@@ -1,0 +1,58 @@
+// How large packets may be on paths that are played: wide, narrow and silent about it, lossy, broken, and mended in the midst.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { searchPathMtu } from "../../../../agent/network/path/mtu-search.ts";
+
+function path(carries: (bytes: number, tries: number) => boolean): {
+  readonly tried: number[];
+  readonly tryPacket: (bytes: number) => Promise<boolean>;
+} {
+  const tried: number[] = [];
+  return {
+    tried,
+    tryPacket: (bytes) => {
+      tried.push(bytes);
+      return Promise.resolve(carries(bytes, tried.length));
+    },
+  };
+}
+
+test("a path that carries all that the device takes costs two packets", async () => {
+  const { tried, tryPacket } = path(() => true);
+  assert.equal(await searchPathMtu(tryPacket, 1_500), 1_500);
+  assert.deepEqual(tried, [1_280, 1_500]);
+});
+
+test("a narrow path is found to the byte, and in few tries however wide the device is", async () => {
+  for (const [full, width] of [
+    [1_500, 1_404],
+    [1_500, 1_499],
+    [1_500, 1_280],
+    [9_000, 1_500],
+    [65_535, 8_951],
+  ] as const) {
+    const { tried, tryPacket } = path((bytes) => bytes <= width);
+    assert.equal(await searchPathMtu(tryPacket, full), width);
+    assert.ok(tried.length <= 60, `${tried.length} tries from ${full} to ${width}`);
+  }
+});
+
+test("packets that are lost now and then make no path narrow", async () => {
+  const { tryPacket } = path((_bytes, tries) => tries % 3 === 0);
+  assert.equal(await searchPathMtu(tryPacket, 1_500), 1_500);
+});
+
+test("nothing is said of a path on which small packets are lost too, or that changes meanwhile", async () => {
+  assert.equal(await searchPathMtu(path((bytes) => bytes < 1_280).tryPacket, 1_500), undefined);
+  for (const mendedAfter of [5, 8, 14])
+    assert.equal(
+      await searchPathMtu(path((bytes, tries) => tries > mendedAfter || bytes <= 1_300).tryPacket, 1_500),
+      undefined,
+    );
+  assert.equal(await searchPathMtu(path((bytes, tries) => tries < 12 && bytes <= 1_400).tryPacket, 1_500), undefined);
+});
+
+test("a device that is narrower than any path is as it is", async () => {
+  assert.equal(await searchPathMtu(path((bytes) => bytes <= 1_000).tryPacket, 1_000), 1_000);
+});

@@ -1,0 +1,93 @@
+// What one node tries for network doctor: packets that only their own run answers, and the search for the largest that gets through.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { fc } from "../../../support/fast-check.ts";
+import { bytesMin, decodeProbe, encodeProbe, sizesBetween } from "../../../../agent/network/path/probe-packet.ts";
+import { type ProbeSender, largestPacketSize, probePath } from "../../../../agent/network/path/probe-path.ts";
+import { ProbeTarget } from "../../../../proto/gen/streams.ts";
+
+const TOKEN = Uint8Array.from({ length: 16 }, (_, at) => at);
+const OTHER = Uint8Array.from({ length: 16 }, () => 9);
+const WHERE = { address: "10.0.0.2", port: 40_000 };
+const TARGET = ProbeTarget.create({
+  number: 2,
+  addr: "10.0.0.2",
+  port: 40_000,
+  tunnelAddr: "10.255.0.3",
+  tunnelPort: 40_001,
+  bytes: 1_500,
+});
+
+/** A way that packets of up to `mtu` bytes get through; 0: none. */
+function way(mtu: number, asked: number[] = []): ProbeSender {
+  return {
+    ask: ({ bytes }) => {
+      asked.push(bytes);
+      return Promise.resolve(bytes <= mtu ? { kind: "answered", ms: 2 } : { kind: "silent" });
+    },
+  };
+}
+
+test("a packet is as large as asked for, headers and all, and is read by its own run alone", () => {
+  for (const [address, headers] of [
+    ["10.0.0.2", 28],
+    ["fd00::2", 48],
+  ] as const) {
+    const packet = { kind: "question", number: 7, sequence: 70_000 } as const;
+    const content = encodeProbe(packet, { token: TOKEN, address, bytes: 1_500 });
+    assert.equal(content.length, 1_500 - headers);
+    assert.deepEqual(decodeProbe(content, TOKEN), packet);
+    assert.equal(decodeProbe(content, OTHER), undefined);
+    assert.equal(decodeProbe(content.subarray(0, 31), TOKEN), undefined);
+    assert.equal(encodeProbe(packet, { token: TOKEN, address, bytes: 0 }).length + headers, bytesMin(address));
+  }
+  assert.equal(decodeProbe(Buffer.alloc(64), TOKEN), undefined);
+});
+
+test("sizes between two lie between them, rise, and leave nothing out where there is room for all", () => {
+  fc.assert(
+    fc.property(
+      fc.nat(2_000),
+      fc.integer({ min: 1, max: 9_000 }),
+      fc.integer({ min: 1, max: 20 }),
+      (passed, gap, count) => {
+        const failed = passed + gap;
+        const sizes = sizesBetween({ passed, failed }, count);
+        assert.equal(sizes.length, Math.min(count, gap - 1));
+        for (const [at, size] of sizes.entries()) assert.ok(size > (sizes[at - 1] ?? passed) && size < failed);
+      },
+    ),
+  );
+});
+
+test("the largest packet that gets through is found to the byte", async () => {
+  await fc.assert(
+    fc.asyncProperty(fc.integer({ min: bytesMin(WHERE.address), max: 65_535 }), async (mtu) => {
+      assert.equal(await largestPacketSize(way(mtu), WHERE, { rttMs: 1, bytes: 65_535 }), mtu);
+    }),
+  );
+});
+
+test("a way that carries what is asked of it is not searched", async () => {
+  const asked: number[] = [];
+  assert.equal(await largestPacketSize(way(9_000, asked), WHERE, { rttMs: 1, bytes: 1_500 }), 1_500);
+  assert.deepEqual(asked, [1_500]);
+});
+
+test("the bare way and the tunnel are judged apart", async () => {
+  const whole = await probePath(TARGET, { direct: way(1_500), tunnel: way(1_450), tunnelMtu: 1_450 });
+  assert.deepEqual(whole, { number: 2, rttUs: 2_000, tunnelRttUs: 2_000, mtu: 1_500, tunnelFull: true, error: "" });
+  const narrow = await probePath(TARGET, { direct: way(1_400), tunnel: way(1_350), tunnelMtu: 1_450 });
+  assert.deepEqual([narrow.mtu, narrow.tunnelRttUs, narrow.tunnelFull], [1_400, 2_000, false]);
+  const closed = await probePath(TARGET, { direct: way(1_500), tunnel: way(0), tunnelMtu: 1_450 });
+  assert.deepEqual([closed.rttUs, closed.tunnelRttUs, closed.tunnelFull], [2_000, undefined, false]);
+  const bare = await probePath(TARGET, { direct: way(0), tunnel: undefined, tunnelMtu: 0 });
+  assert.deepEqual(bare, { number: 2, rttUs: undefined, tunnelRttUs: undefined, mtu: 0, tunnelFull: false, error: "" });
+});
+
+test("what the kernel refuses to send is said in words", async () => {
+  const direct: ProbeSender = { ask: () => Promise.resolve({ kind: "refused", code: "EPERM" }) };
+  const { error, mtu } = await probePath(TARGET, { direct, tunnel: undefined, tunnelMtu: 0 });
+  assert.deepEqual([error, mtu], ["blocked by the sender's firewall: EPERM", 0]);
+});

@@ -1,0 +1,27 @@
+// The command's end of an attach or an exec, when the daemon closes it over input that nobody has read.
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { connect, createServer, type Socket } from "node:net";
+import { buffer } from "node:stream/consumers";
+import { test } from "node:test";
+import { hijacked } from "../../../../../deploy/cli/client/hijacked.ts";
+import { settled } from "../../../../support/manual-clock.ts";
+import { folderOf } from "../../daemon/http/served.ts";
+
+for (const inputBytes of [10, 5_000_000])
+  for (const outputBytes of [10, 150_000])
+    test(`a late reader gets all ${outputBytes} bytes, though ${inputBytes} of input were not taken`, async (t) => {
+      const path = `${folderOf(t)}/socket`;
+      const server = createServer({ pauseOnConnect: true }).listen(path);
+      t.after(() => server.close());
+      const { input, output } = hijacked(connect(path));
+      const [daemon] = (await once(server, "connection")) as [Socket];
+      input.write(Buffer.alloc(inputBytes));
+      await settled();
+      daemon.write(Buffer.alloc(outputBytes), () => daemon.destroy());
+      await once(daemon, "close");
+      input.write("more");
+      for (let turn = 0; turn < 10; turn++) await settled();
+      assert.equal((await buffer(output)).length, outputBytes);
+    });

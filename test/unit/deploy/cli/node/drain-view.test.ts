@@ -1,0 +1,58 @@
+// What `node drain --wait` says of the tasks that are left.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { drainView } from "../../../../../deploy/cli/node/drain-view.ts";
+import type { NormalizedTask } from "../../../../../proto/model/objects.ts";
+import { TaskState } from "../../../../../proto/model/task/state.ts";
+import { makeTask } from "../../../../support/tasks.ts";
+
+const names = new Map([["n1", "m2"]]);
+
+test("tasks that end count until they have ended, and those of other nodes do not", () => {
+  const running = { ...makeTask("t1", { state: TaskState.RUNNING }), nodeId: "n1" };
+  const stopping = { ...makeTask("t2", { state: TaskState.RUNNING, desired: TaskState.SHUTDOWN }), nodeId: "n1" };
+  const ended = { ...makeTask("t3", { state: TaskState.SHUTDOWN, desired: TaskState.SHUTDOWN }), nodeId: "n1" };
+  const elsewhere = { ...makeTask("t4", { state: TaskState.RUNNING }), nodeId: "n2" };
+  assert.equal(drainView(names, [running, stopping, ended, elsewhere]).left, 2);
+});
+
+test("what keeps a task is its successor's reason, or that others must stay", () => {
+  const web = { ...makeTask("t1", { state: TaskState.RUNNING }), nodeId: "n1", slot: 3 };
+  const pending = makeTask("t2", { state: TaskState.PENDING });
+  const error = "no suitable node (insufficient resources on 1 node)";
+  const follower = { ...pending, replaces: web.id, slot: 3, nodeId: "", status: { ...pending.status, error } };
+  assert.deepEqual(drainView(names, [web, follower]).blocked, [`web.3 on m2: ${error}`]);
+  assert.deepEqual(drainView(names, [web]).blocked, [
+    "web.3 on m2: waiting for other tasks to move, to keep the service available",
+  ]);
+  const coming = { ...follower, status: { ...follower.status, error: "" } };
+  assert.deepEqual(drainView(names, [web, coming]).blocked, []);
+});
+
+test("a stopped task counts until its successor runs, and only a successor without a chance is stuck", () => {
+  const ended = makeTask("t1", { state: TaskState.SHUTDOWN, desired: TaskState.SHUTDOWN });
+  const stopped = { ...ended, nodeId: "n1", runningAtMs: 1 };
+  const successor = (state: TaskState, error = ""): NormalizedTask => {
+    const task = makeTask("t2", { state });
+    return { ...task, generation: 1, cause: "drain", status: { ...task.status, error } };
+  };
+  const shown = (...tasks: readonly NormalizedTask[]): readonly unknown[] => {
+    const view = drainView(names, tasks);
+    return [view.left, view.stopped, view.isStuck];
+  };
+  assert.deepEqual(shown(stopped, successor(TaskState.STARTING)), [0, ["web.1"], false]);
+  assert.deepEqual(shown(stopped, successor(TaskState.RUNNING)), [0, [], false]);
+  const waiting = successor(TaskState.PENDING, "volume data is on m2, which is drained");
+  assert.deepEqual(shown(stopped, waiting), [0, ["web.1"], true]);
+  const moving = {
+    ...makeTask("t3", { state: TaskState.RUNNING, desired: TaskState.SHUTDOWN }),
+    nodeId: "n1",
+    slot: 2,
+  };
+  assert.deepEqual(shown(stopped, waiting, moving), [1, ["web.1"], false]);
+  // An update that failed before the drain does not hold it up.
+  const unplaced = successor(TaskState.PENDING, "no suitable node (scheduling constraints not satisfied on 3 nodes)");
+  assert.deepEqual(shown(stopped, unplaced), [0, ["web.1"], true]);
+  assert.deepEqual(shown(stopped, { ...unplaced, cause: "update" }), [0, [], false]);
+});

@@ -1,0 +1,96 @@
+// What `service create` and `service update` say of an image's digest, as the daemon beside them answers.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Context } from "../../../../../deploy/cli/context.ts";
+import { createService } from "../../../../../deploy/cli/service/create.ts";
+import type { FlagValues } from "../../../../../deploy/cli/service/flags/types.ts";
+import { updateService } from "../../../../../deploy/cli/service/update.ts";
+import { SwarmError } from "../../../../../proto/base/errors.ts";
+import { ResolveImageResponse } from "../../../../../proto/gen/local.ts";
+import { Service } from "../../../../../proto/gen/objects.ts";
+import type { ServiceSpec } from "../../../../../proto/gen/specs.ts";
+import { webSpec } from "../../../../support/cluster-state.ts";
+
+const [OLD = "", NEW = ""] = ["ab", "cd"].map((hex) => `sha256:${hex.repeat(32)}`);
+const ARM = { os: "linux", architecture: "arm64" };
+const AMD = { os: "linux", architecture: "amd64" };
+
+interface Said {
+  readonly spec: ServiceSpec | undefined;
+  readonly warnings: string;
+  readonly asked: readonly string[];
+}
+
+/** Runs a verb beside a daemon that knows web:1 as OLD. */
+async function said(verb: (context: Context) => Promise<void>, answer: () => ResolveImageResponse): Promise<Said> {
+  let spec: ServiceSpec | undefined;
+  let warnings = "";
+  const asked: string[] = [];
+  const before = webSpec({ imageDigest: OLD });
+  const placement = { ...before.task.placement, platforms: [ARM], imagePlatforms: [AMD] };
+  const stored = { ...Service.create({ id: "s1" }), spec: { ...before, task: { ...before.task, placement } } };
+  const take = (request: { readonly spec: ServiceSpec | undefined }): Promise<object> => {
+    ({ spec } = request);
+    return Promise.resolve({ service: stored, warnings: [] });
+  };
+  const context = {
+    local: () =>
+      Promise.resolve({
+        resolveImage: ({ reference }: { readonly reference: string }) => {
+          asked.push(reference);
+          return Promise.try(answer);
+        },
+      }),
+    control: () =>
+      Promise.resolve({ createService: take, updateService: take, getService: () => Promise.resolve(stored) }),
+    env: { DOCKER_CONFIG: "/nowhere" },
+    signal: new AbortController().signal,
+    stdout: { write: () => true },
+    stderr: { write: (text: string) => void (warnings += text) },
+  };
+  await verb(context as unknown as Context);
+  return { spec, warnings, asked };
+}
+
+const found = (): ResolveImageResponse => ({ digest: NEW, platforms: [AMD], warning: "" });
+
+function pinnedBy({ spec }: Said): readonly unknown[] {
+  const { container, placement } = spec?.task ?? {};
+  return [container?.image, container?.imageDigest, placement?.imagePlatforms, placement?.platforms];
+}
+
+test("a new service runs what its image stands for now, and is made though nobody can say", async () => {
+  const create = (given: FlagValues) => (context: Context) =>
+    createService(context, { image: "web:2", args: [], given: { ...given, detach: true } });
+  assert.deepEqual(pinnedBy(await said(create({}), found)), ["web:2", NEW, [AMD], []]);
+  const unknown = await said(create({}), () => ({ digest: "", platforms: [AMD], warning: "no registry answers" }));
+  assert.deepEqual(pinnedBy(unknown), ["web:2", "", [], []]);
+  assert.equal(unknown.warnings, "no registry answers\n");
+  const unasked = await said(create({ resolveImage: false }), found);
+  assert.deepEqual([pinnedBy(unasked)[1], unasked.asked], ["", []]);
+  const older = (): never => {
+    throw new SwarmError("FailedPrecondition", "the daemon does not know this call");
+  };
+  const besideOlder = await said(create({}), older);
+  assert.deepEqual([pinnedBy(besideOlder)[1], besideOlder.warnings], ["", ""]);
+});
+
+test("an update of the image asks anew, and any other leaves the digest and the platforms alone", async () => {
+  const update = (given: FlagValues) => (context: Context) => updateService(context, "web", { ...given, detach: true });
+  assert.deepEqual(pinnedBy(await said(update({ image: "web:1" }), found)), ["web:1", NEW, [AMD], [ARM]]);
+  assert.deepEqual(pinnedBy(await said(update({ image: "web:1", resolveImage: false }), found)), [
+    ...["web:1", "", []],
+    [ARM],
+  ]);
+  const other = await said(update({ env: ["A=1"], resolveImage: false }), found);
+  assert.deepEqual([pinnedBy(other), other.asked], [["web:1", OLD, [AMD], [ARM]], []]);
+});
+
+test("an update that the daemon refuses is not sent without a digest", async () => {
+  const refusing = (): never => {
+    throw new SwarmError("FailedPrecondition", "this node's copy may be older");
+  };
+  const update = (context: Context): Promise<void> => updateService(context, "web", { image: "web:2", detach: true });
+  await assert.rejects(said(update, refusing), /may be older/);
+});

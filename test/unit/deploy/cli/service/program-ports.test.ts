@@ -1,0 +1,37 @@
+// What is said of ports beside what was asked for never spoils that.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Context } from "../../../../../deploy/cli/context.ts";
+import { checkPortConflicts } from "../../../../../deploy/cli/service/port-conflicts.ts";
+import { SwarmError } from "../../../../../proto/base/errors.ts";
+import { ListNodesResponse } from "../../../../../proto/gen/control.ts";
+
+/** What is said of service s1 when the nodes are listed so. */
+async function said(answer: () => Promise<ListNodesResponse>): Promise<string> {
+  let text = "";
+  const listNodes = async function* (): AsyncGenerator<ListNodesResponse> {
+    yield await answer();
+  };
+  const context = {
+    control: () => Promise.resolve({ listNodes }),
+    signal: new AbortController().signal,
+    stderr: { write: (more: string) => void (text += more) },
+  };
+  await checkPortConflicts(context as unknown as Context, new Set(["s1"]));
+  return text;
+}
+
+test("ports that a node's program has are named for the services that were asked for", async () => {
+  const port = { serviceName: "web", port: "22/tcp", nodes: ["w1"] };
+  const programPorts = [
+    { ...port, serviceId: "s1" },
+    { ...port, serviceId: "s2", serviceName: "other" },
+  ];
+  const text = await said(() => Promise.resolve({ ...ListNodesResponse.create(), programPorts }));
+  assert.match(text, /^WARNING: port 22\/tcp is already in use on w1, so service web is not published there\n$/);
+});
+
+test("a service that is up is no failure where the leader goes before its ports are looked at", async () => {
+  assert.equal(await said(() => Promise.reject(new SwarmError("Unavailable", "the cluster has no leader"))), "");
+});

@@ -1,0 +1,48 @@
+// Who waits for a service is told of it to the end, though the manager that told first goes away.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Context } from "../../../../../deploy/cli/context.ts";
+import { reconnectingWatch } from "../../../../../deploy/cli/service/progress/reconnecting-watch.ts";
+import { SwarmError } from "../../../../../proto/base/errors.ts";
+import { Service } from "../../../../../proto/gen/objects.ts";
+
+const LOST = new SwarmError("Unavailable", "the manager that answered is gone or no longer leads; try again");
+
+/** Each watch tells the versions of one list, then breaks; the last one ends. `gone`: there is no such service any more. */
+function watched(watches: readonly (readonly number[])[], { gone = false, stepMs = 0 } = {}): AsyncIterable<unknown> {
+  let begun = 0;
+  let nowMs = 0;
+  const control = {
+    getService: () =>
+      gone ? Promise.reject(new SwarmError("NotFound", "no such service: web")) : Promise.resolve(Service.create()),
+    watch: async function* () {
+      const versions = watches[begun] ?? [];
+      begun += 1;
+      for (const version of versions) yield await Promise.resolve({ changes: [], version });
+      if (begun < watches.length) throw LOST;
+    },
+  };
+  const context = {
+    control: () => Promise.resolve(control),
+    signal: new AbortController().signal,
+    now: () => (nowMs += stepMs),
+  };
+  return reconnectingWatch(context as unknown as Context, "s1");
+}
+
+async function told(messages: AsyncIterable<unknown>): Promise<readonly string[]> {
+  const all: string[] = [];
+  for await (const each of messages as ReturnType<typeof reconnectingWatch>)
+    all.push(`${each.message.version}${each.isSnapshot ? " anew" : ""}`);
+  return all;
+}
+
+test("a watch goes on with another manager, and says that it begins anew", async () => {
+  assert.deepEqual(await told(watched([[1, 2], [], [5, 6]])), ["1 anew", "2", "5 anew", "6"]);
+});
+
+test("it ends with the reason when the service is gone, or nobody answers for long", async () => {
+  await assert.rejects(told(watched([[1], [2]], { gone: true })), { code: "NotFound" });
+  await assert.rejects(told(watched([[1], [], []], { stepMs: 20_000 })), LOST);
+});

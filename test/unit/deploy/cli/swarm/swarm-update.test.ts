@@ -1,0 +1,60 @@
+// What the flags of `swarm update` make of the cluster's settings.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { pretty } from "../../../../../deploy/cli/format/pretty.ts";
+import { settingsJson, settingsSections } from "../../../../../deploy/cli/system/settings.ts";
+import { changedCluster } from "../../../../../deploy/cli/swarm/update.ts";
+import { ClusterSpec } from "../../../../../proto/gen/specs.ts";
+
+const before = ClusterSpec.create({ name: "default", heartbeatPeriodMs: 7_000, taskHistoryLimit: 3 });
+
+test("swarm update changes what its flags name and nothing else", () => {
+  assert.deepEqual(changedCluster(before, {}), before);
+  assert.deepEqual(changedCluster(before, { taskHistoryLimit: "0" }), { ...before, taskHistoryLimit: 0 });
+  const changed = changedCluster(before, { certExpiry: "48h", dispatcherHeartbeat: "10s" });
+  assert.deepEqual(changed, { ...before, nodeCertExpiryMs: 172_800_000, heartbeatPeriodMs: 10_000 });
+});
+
+test("swarm update sets how much of the past is kept, and when lost workers are forgotten", () => {
+  const given = { taskHistoryBytes: "64k", taskHistoryAge: "24h", nodePruneAfter: "72h" };
+  const changed = { taskHistoryBytes: 65_536, taskHistoryAgeMs: 86_400_000, nodePruneAfterMs: 259_200_000 };
+  assert.deepEqual(changedCluster(before, given), { ...before, ...changed });
+  assert.equal(changedCluster(before, { nodePruneAfter: "0" }).nodePruneAfterMs, 0);
+});
+
+test("swarm update refuses a history limit that is no whole number", () => {
+  for (const taskHistoryLimit of ["-1", "many", "1.5", ""])
+    assert.throws(() => changedCluster(before, { taskHistoryLimit }), /--task-history-limit/);
+});
+
+test("what is set, and what is in force where nothing is set, is shown", () => {
+  const shown = (settings: Partial<ClusterSpec>): string =>
+    pretty(settingsSections({ ...ClusterSpec.create(), ...settings })).replaceAll(/: +/g, ": ");
+  assert.equal(
+    shown({}),
+    [
+      "Orchestration:",
+      " Task History Retention Limit: 5",
+      " Task History Bytes: 1MiB",
+      " Task History Age: 168h0m0s",
+      " Node Prune After: never",
+      " On Volume Unavailable: empty",
+      "Dispatcher:",
+      " Heartbeat Period: 5s",
+      "CA Configuration:",
+      " Expiry Duration: 2160h0m0s",
+      "",
+    ].join("\n"),
+  );
+  const text = shown({ nodePruneAfterMs: 3_600_000, taskHistoryLimit: 0, taskHistoryBytes: 65_536 });
+  assert.match(text, /Limit: 0\n Task History Bytes: 64KiB\n Task History Age: 168h0m0s\n Node Prune After: 1h0m0s\n/);
+  const json = settingsJson({ ...ClusterSpec.create(), name: "default", nodePruneAfterMs: 1_000 });
+  assert.deepEqual(json["Orchestration"], {
+    TaskHistoryRetentionLimit: 5,
+    TaskHistoryBytes: 1_048_576,
+    TaskHistoryAge: 604_800_000_000_000,
+    NodePruneAfter: 1_000_000_000,
+    OnVolumeUnavailable: "empty",
+  });
+});

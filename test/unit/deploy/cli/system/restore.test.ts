@@ -1,0 +1,50 @@
+// `tsswarm system restore` after the restore itself: the list of differences, the apply, and flags that do not go together.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { RestoreStatus } from "../../../../../proto/gen/restore.ts";
+import { runCommand } from "../../../../support/run-command.ts";
+
+const HELD: RestoreStatus = {
+  ...RestoreStatus.create({ held: true }),
+  differences: [{ taskId: "t1", name: "db.1", node: "w1", state: "running", reason: "differs in image" }],
+  downNodes: ["m1"],
+  unknownNodes: ["w9"],
+  servicesWithoutSecrets: [{ service: "db", secrets: ["password"] }],
+};
+
+test("--status lists tasks and nodes, warns of lost secrets, and names the command that applies", async () => {
+  const control = { getRestore: () => Promise.resolve(HELD) };
+  const { code, err, out } = await runCommand(["system", "restore", "--status"], { control });
+  assert.equal(code, 0);
+  assert.match(out, /^t1 +db\.1 +w1 +running +differs in image$/m);
+  assert.match(out, /have not reported their tasks: m1 \(down\)/);
+  assert.match(out, /joined after the backup and cannot connect: w9/);
+  assert.match(out, /run 'tsswarm system restore --apply'\.\n$/);
+  assert.match(err, /service db .* will not come back until 'tsswarm secret set' fills password/);
+});
+
+test("--apply returns when the hold has ended, and succeeds when there is none", async () => {
+  const answers = [HELD, { ...HELD, applying: true }];
+  const next = (): Promise<RestoreStatus> => Promise.resolve(answers.shift() ?? RestoreStatus.create());
+  const apply = (): ReturnType<typeof runCommand> =>
+    runCommand(["system", "restore", "--apply"], { control: { applyRestore: next, getRestore: next } });
+  const { err, out } = await apply();
+  assert.match(out, /^The backup is applied: no reported task/);
+  assert.match(err, /tasks may still run on nodes that have not reported: m1, w9\./);
+  assert.deepEqual(await apply(), { out: "No restore is waiting to be applied.\n", err: "", code: 0 });
+});
+
+test("flags that do not go together are refused before anything is asked", async () => {
+  const cases = [
+    [[], /specify the backup file/],
+    [["--status", "--apply"], /--status only lists/],
+    [["--status", "nightly.backup"], /--status only lists/],
+    [["--apply", "--passphrase-file", "phrase"], /need a backup file/],
+  ] as const;
+  for (const [words, message] of cases) {
+    const { code, err } = await runCommand(["system", "restore", ...words]);
+    assert.equal(code, 1);
+    assert.match(err, message);
+  }
+});

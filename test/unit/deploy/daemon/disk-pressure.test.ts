@@ -1,0 +1,55 @@
+// Disks that are nearly full: when a node says so, and how people hear of it.
+
+import assert from "node:assert/strict";
+import { Readable } from "node:stream";
+import { test } from "node:test";
+import { DiskPressure } from "../../../../deploy/daemon/disk-pressure.ts";
+import { ListNodesResponse } from "../../../../proto/gen/control.ts";
+import { InfoResponse } from "../../../../proto/gen/local.ts";
+import { Node } from "../../../../proto/gen/objects.ts";
+import { addCluster, addNode, memoryStore } from "../../../support/cluster-state.ts";
+import { ManualClock } from "../../../support/manual-clock.ts";
+import { runCommand } from "../../../support/run-command.ts";
+
+test("a disk is nearly full from 90 % on, until it is under 85 again", async () => {
+  let usedPercent = 0;
+  const fullness = new DiskPressure(() =>
+    Promise.resolve({ blocks: 105, bfree: 105 - usedPercent, bavail: 100 - usedPercent, files: 0, ffree: 0 }),
+  );
+  const seen: boolean[] = [];
+  for (usedPercent of [50, 89, 90, 86, 84, 89]) seen.push(await fullness.check());
+  assert.deepEqual(seen, [false, false, true, true, false, false]);
+});
+
+test("a disk with free space and few free inodes is nearly full", async () => {
+  const look = (ffree: number): Promise<boolean> =>
+    new DiskPressure(() => Promise.resolve({ blocks: 100, bfree: 90, bavail: 90, files: 1_000, ffree })).check();
+  assert.deepEqual([await look(101), await look(100)], [false, true]);
+});
+
+test("managers store it in a cluster that uses nothing else of its level", async () => {
+  const store = memoryStore(new ManualClock());
+  await addCluster(store);
+  await addNode(store, "n1");
+  await store.update((tx) => {
+    for (const node of tx.nodes.all())
+      tx.nodes.update({ ...node, description: { ...node.description, diskNearlyFull: true } });
+  });
+  assert.equal(store.view().nodes.get("n1")?.description.diskNearlyFull, true);
+});
+
+test("node ls names them", async () => {
+  const nodes = ["a", "b", "c", "d", "e", "f", "g"].map((hostname) =>
+    Node.create({ id: hostname, description: { hostname, diskNearlyFull: hostname !== "a" } }),
+  );
+  const list = (some: readonly Node[]): ReturnType<typeof runCommand> =>
+    runCommand(["node", "ls"], {
+      local: { info: () => Promise.resolve(InfoResponse.create()) },
+      control: { listNodes: () => Readable.from([{ ...ListNodesResponse.create(), nodes: some }]) },
+    });
+  assert.equal((await list(nodes.slice(0, 1))).err, "");
+  assert.match(
+    (await list(nodes)).err,
+    /^WARNING: disk nearly full on b, c, d, e, f and 1 more: run "tsswarm system df"/,
+  );
+});

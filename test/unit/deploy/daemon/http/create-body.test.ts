@@ -1,0 +1,131 @@
+// The body of POST /containers/create: what it becomes, what inspect gives back, and what is refused by name.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { fc } from "../../../../support/fast-check.ts";
+import { requestedConfigOf } from "../../../../../deploy/docker/json/container/requested.ts";
+import { hostConfigJson } from "../../../../../deploy/docker/json/container/host-config.ts";
+import { type CreateRequest, readCreateRequest } from "../../../../../deploy/docker/json/container/read-create.ts";
+import { withLimits } from "../../../../../deploy/docker/json/container/read-limits.ts";
+import { Fields } from "../../../../../deploy/docker/json/fields.ts";
+import { isSwarmError } from "../../../../../proto/base/errors.ts";
+import { ContainerConfig } from "../../../../../proto/gen/containers.ts";
+
+function read(HostConfig: object, more: object = {}): CreateRequest {
+  return readCreateRequest(Fields.of({ Image: "web", HostConfig, ...more }));
+}
+
+const HOST = {
+  Binds: ["/etc/app:/conf/:ro,z,rslave", "data:/data:nocopy"],
+  Mounts: [{ Type: "volume", Source: "logs", Target: "/logs", VolumeOptions: { Subpath: "web" } }],
+  Tmpfs: { "/run": "rw,exec,size=1m,mode=755,uid=7" },
+  PortBindings: {
+    "53/udp": [{ HostIp: "127.0.0.1", HostPort: "5300-5310" }],
+    "80/tcp": [{ HostIp: "", HostPort: "" }],
+  },
+  RestartPolicy: { Name: "on-failure", MaximumRetryCount: 3 },
+  LogConfig: { Type: "local", Config: { "max-size": "1m", labels: "a" } },
+  Devices: [{ PathOnHost: "/dev/null", PathInContainer: "/dev/x", CgroupPermissions: "r" }],
+  Ulimits: [{ Name: "nofile", Soft: 1, Hard: 2 }],
+  ExtraHosts: ["six:::1", "me:host-gateway"],
+  SecurityOpt: ["no-new-privileges:true", "seccomp=unconfined", "label:disable"],
+  CapAdd: ["NET_ADMIN"],
+  Memory: 2 ** 26,
+  MemorySwap: -1,
+  MemorySwappiness: 0,
+  NanoCpus: 500_000_000,
+  CpusetCpus: "0-1",
+  PidsLimit: 9,
+  PidMode: "container:db",
+  ShmSize: 1_024,
+  Init: true,
+};
+
+test("inspect gives back what was asked, and that makes the same container again", () => {
+  const { config } = read(HOST);
+  const shown = hostConfigJson(config, requestedConfigOf(config));
+  assert.deepEqual(shown, { ...shown, ...HOST });
+  const again = read(shown);
+  assert.deepEqual(
+    [again.config.container, again.config.limits, again.warnings],
+    [config.container, config.limits, []],
+  );
+});
+
+test("mounts, names and security options become the engine's", () => {
+  const { container, options } = read(HOST, {
+    Volumes: { "/data/": {}, "/own": {} },
+    Entrypoint: [],
+    Cmd: "run",
+  }).config;
+  assert.equal(container.mounts.length, 5);
+  assert.partialDeepStrictEqual(container, {
+    mounts: [
+      { source: "/etc/app", target: "/conf", readOnly: true, bindPropagation: "rslave", bindCreateSrc: true },
+      { source: "data", target: "/data", volumeNoCopy: true },
+      { source: "logs", volumeSubpath: "web" },
+      { target: "/run", tmpfsSizeBytes: 2 ** 20, tmpfsMode: 0o755 },
+      { source: "", target: "/own" },
+    ],
+    hosts: ["::1 six", "host-gateway me"],
+    command: [""],
+    args: ["run"],
+    noNewPrivileges: true,
+  });
+  assert.deepEqual([options.tmpfsOptions, options.seccomp], [{ "/run": "exec,uid=7" }, "unconfined"]);
+});
+
+test("an update changes what it names", () => {
+  const { config } = read(HOST);
+  const updated = withLimits(config, Fields.of({ Memory: 0, PidsLimit: -1, RestartPolicy: { Name: "" } }));
+  assert.deepEqual(updated, { ...config, limits: { ...config.limits, pids: 0 } });
+});
+
+test("what cannot be honoured is refused or warned of by name", () => {
+  const { warnings } = read({ BlkioWeight: 10, BlkioDeviceReadBps: [{}], LogConfig: { Config: { tag: "a" } } });
+  assert.match(warnings.join(), /BlkioWeight.*BlkioDeviceReadBps.*log option tag/);
+  for (const [host, message] of [
+    [{ DeviceRequests: [{ Count: -1 }] }, /--gpus.*--device/],
+    [{ Runtime: "runsc" }, /Runtime "runsc" is not supported/],
+    [{ SecurityOpt: ["apparmor=strict"] }, /but not AppArmor/],
+    [{ LogConfig: { Type: "gelf" } }, /log driver "gelf"/],
+    [{ Memory: "1g" }, /HostConfig.Memory: it must be an integer, not a string/],
+    [{ Memory: 1_000 }, /Minimum memory/],
+    [{ Binds: ["/a:/b:ro,rw"] }, /invalid mode: ro,rw/],
+    [{ Binds: ["/a:/b"], Tmpfs: { "/c/../b": "" } }, /Duplicate mount point: \/b/],
+    [{ Tmpfs: { "/a": "bind" } }, /tmpfs option "bind"/],
+    [{ PortBindings: { "80": [{ HostPort: "70000" }] } }, /PortBindings.80\[0\].HostPort/],
+    [{ ExtraHosts: ["a\nb:10.0.0.1"] }, /ExtraHosts/],
+  ] as const)
+    assert.throws(() => read(host), { code: "InvalidArgument", message });
+});
+
+test("any value of any field is refused with a sentence, or can be stored and shown", () => {
+  const { config, asked } = read(HOST);
+  const keys = [
+    ...Object.keys(hostConfigJson(config, asked)),
+    "Cmd",
+    "Env",
+    "Labels",
+    "Healthcheck",
+    "StopTimeout",
+    "Volumes",
+  ];
+  const text = fc.string({ unit: fc.constantFrom("/", ":", ",", "=", "-", "a", "1", "ro", "..", "\0", "size") });
+  const values = fc.oneof(
+    fc.jsonValue({ maxDepth: 2 }),
+    fc.maxSafeInteger(),
+    text,
+    fc.array(text),
+    fc.dictionary(text, text),
+  );
+  const property = fc.property(fc.constantFrom(...keys), values, (key, value) => {
+    try {
+      const made = read({ [key]: value }, { [key]: value }).config;
+      hostConfigJson(made, requestedConfigOf(ContainerConfig.decode(ContainerConfig.encode(made).finish())));
+    } catch (error) {
+      if (!isSwarmError(error, "InvalidArgument")) throw error;
+    }
+  });
+  fc.assert(property, { numRuns: 2_000 });
+});

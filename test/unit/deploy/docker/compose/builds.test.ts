@@ -1,0 +1,43 @@
+// The builds of a stack, from the `build` of its services.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { stackOf } from "../../../../../deploy/docker/compose/stack/stack.ts";
+import { type Texts, projectOf, shop, web } from "./support/project.ts";
+
+const built = (texts: Texts): ReturnType<typeof stackOf> =>
+  stackOf(projectOf(texts, { env: { B: "2" } }), "Shop", { build: true });
+
+test("by either rules paths begin at the file, and a build's secret stays out of the cluster", () => {
+  const text = web("build: {context: web, dockerfile: ci/D, args: [A=1, B, C], secrets: [{source: npm, target: rc}]}");
+  for (const head of ["", "name: x\n"]) {
+    const { builds, spec, notes } = built({ "compose.yml": `${head}${text}secrets: {npm: {file: token}}`, token: "t" });
+    const { context, file, args, secrets } = builds[0]?.job ?? assert.fail();
+    assert.deepEqual([context, file, JSON.stringify(args)], ["/app/web", "/app/web/ci/D", '{"A":"1","B":"2"}']);
+    assert.deepEqual([...secrets], [["rc", Buffer.from("t")]]);
+    assert.deepEqual([spec.secrets, notes], [[], []]);
+  }
+});
+
+test("an image without a name is called after stack and service, and is built before what needs it", () => {
+  const text = `${web("build: {additional_contexts: {base: 'service:lib'}}")}  lib: {build: lib}`;
+  const { builds, spec } = built(text);
+  assert.deepEqual(
+    builds.map(({ image }) => image),
+    ["shop-lib:latest", "nginx:latest"],
+  );
+  assert.equal(builds[1]?.job.contexts["base"], "docker-image://shop-lib:latest");
+  assert.equal(spec.services[0]?.spec?.task?.container?.image, "shop-lib:latest");
+  assert.throws(() => shop(text), /deploy with --build/);
+  assert.throws(() => built(text.replace("service:lib", "service:web")), /compose\.yml:4: service:web must be/);
+});
+
+test("one image is built once, and in one way", () => {
+  assert.equal(built(`${web("build: .")}  job: {image: nginx, build: .}`).builds.length, 1);
+  assert.throws(() => built(`${web("build: .")}  job: {image: nginx, build: job}`), /build nginx:latest differently/);
+});
+
+test("an included file builds in its own folder", () => {
+  const { builds } = built({ "compose.yml": "include: [sub/c.yml]", "sub/c.yml": web("build: {target: x}") });
+  assert.equal(builds[0]?.job.context, "/app/sub");
+});

@@ -1,0 +1,73 @@
+// Every public file of the suite that Docker takes, as a plan of the real managers: it comes about, or the reason is named.
+// What a file calls external is made first, and its secrets and configs have made-up contents.
+
+import assert from "node:assert/strict";
+import { loadProject } from "../../../../../deploy/docker/compose/load.ts";
+import { createMessage } from "../../../../../deploy/docker/compose/stack/scope.ts";
+import { stackOf } from "../../../../../deploy/docker/compose/stack/stack.ts";
+import { StackSpec } from "../../../../../proto/gen/stacks.ts";
+import { PREDEFINED_NETWORKS } from "../../../../../proto/model/network/driver.ts";
+import { StackCluster } from "../../../../support/stack-cluster.ts";
+import { type Case, casesOf, testEachCase } from "./support/suite.ts";
+
+const DATA = Buffer.from("made up");
+
+const REFUSED: readonly (readonly [RegExp, readonly number[]])[] = [
+  // What Docker can and we cannot.
+  [/:\d+: network \S+ the option encrypted is not supported/, [4, 158, 285, 286, 292, 295]],
+  [/:\d+: volume \S+ volume driver .* plugins are not supported/, [79, 83, 296, 297]],
+  // What Docker would open to everybody.
+  [/:\d+: port \d+ cannot be published only on 127.0.0.1/, [58, 192, 269]],
+  // What Docker cannot run either: parts of projects, files for building, variables with made-up values.
+  [
+    /:\d+: .*no image specified/,
+    [52, 53, 56, 61, 139, 146, 147, 148, 173, 178, 218, 219, 229, 233, 257, 258, 259, 260, 261, 262, 263, 264],
+  ],
+  [/:\d+: .*invalid reference format/, [64, 106, 232, 234, 298]],
+  [/:\d+: service \S+ undefined (network|volume)/, [35, 71, 72, 85, 86, 136, 196, 197, 225, 246, 282]],
+  [/:\d+: invalid (type|mount)/, [22, 24, 26, 28, 36]],
+  [/name "_default" is not valid/, [230]],
+  [/it must be "IP NAME \[NAME/, [92]],
+  [/invalid characters for a local volume name/, [236]],
+];
+
+function externalsOf(stack: StackSpec): StackSpec {
+  const tasks = stack.services.flatMap(({ spec }) => spec?.task ?? []);
+  const missing = (kind: "networks" | "secrets" | "configs", used: readonly string[]): readonly string[] =>
+    [...new Set(used)].filter((name) => !stack[kind].some((each) => each.name === name));
+  const files = (kind: "secrets" | "configs"): readonly { name: string; data: Buffer }[] =>
+    missing(
+      kind,
+      tasks.flatMap(({ container }) => container?.[kind] ?? []).map(({ name }) => name),
+    ).map((name) => ({ name, data: DATA }));
+  const networks = missing(
+    "networks",
+    tasks.flatMap((task) => task.networks).map(({ target }) => target),
+  );
+  return createMessage(StackSpec, {
+    name: "shop",
+    networks: networks.filter((name) => !PREDEFINED_NETWORKS.includes(name)).map((name) => ({ name })),
+    secrets: files("secrets"),
+    configs: files("configs"),
+    services: [{ spec: { name: "other", task: { container: { image: "good:1" } } } }],
+  });
+}
+
+async function plan({ request }: Case): Promise<void> {
+  const project = loadProject({ ...request, interpolates: true, files: { ...request.files, bytes: () => DATA } });
+  const { spec } = stackOf(project, "app");
+  const cluster = new StackCluster();
+  await cluster.deploy(externalsOf(spec));
+  const { steps } = await cluster.send(spec, { dryRun: true });
+  const planned = new Set(steps.map(({ name }) => name));
+  for (const key of Object.keys(project.model.services ?? {})) assert.ok(planned.has(`app_${key}`), key);
+}
+
+testEachCase(
+  "a plan",
+  casesOf("public").filter(({ isAccepted }) => isAccepted),
+  async (each) => {
+    const [message] = REFUSED.find(([, numbers]) => numbers.includes(each.number)) ?? [];
+    await (message === undefined ? plan(each) : assert.rejects(plan(each), { name: "SwarmError", message }));
+  },
+);

@@ -1,0 +1,78 @@
+// Seeded properties of the reader: users' text stays text, what is printed means the same again, and no input ends in anything but
+// a stack or a sentence with a place.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { fc } from "../../../../support/fast-check.ts";
+import { printProject } from "../../../../../deploy/docker/compose/print.ts";
+import { SERVICE_KEYS } from "../../../../../deploy/docker/compose/schema/service.ts";
+import { printNs } from "../../../../../deploy/docker/compose/text/duration.ts";
+import { isSwarmError } from "../../../../../proto/base/errors.ts";
+import { durationNs } from "../../../../../proto/base/units.ts";
+import { splitWords } from "../../../../../proto/parse/words.ts";
+import { projectOf, shop, specOf, web } from "./support/project.ts";
+import { PLACE } from "./support/suite.ts";
+
+const RUNS = { numRuns: 400 };
+const PIECES = [
+  ...`$ { } [ ] : - ? + # ' " \\ , & * ! | > = / . _ ~ 0 1 8 e x X o b é 😀 yes null << 2020-01-02`.split(" "),
+  " ",
+  "\n",
+  "\t",
+];
+const tricky = fc.string({ unit: fc.constantFrom(...PIECES), maxLength: 6 });
+
+function endsWell(text: string): void {
+  try {
+    printProject(projectOf(text));
+    shop(text);
+  } catch (error) {
+    if (!isSwarmError(error)) throw error;
+    assert.match(error.message, PLACE);
+  }
+}
+
+test("a variable's value reaches the container as it is, also by way of stack config", () => {
+  const property = fc.property(tricky, (value) => {
+    const printed = printProject(projectOf(`name: a\n${web("environment: {A: $V}")}`, { env: { V: value } }));
+    assert.deepEqual(specOf(printed).task.container.env, [`A=${value}`]);
+  });
+  fc.assert(property, { ...RUNS, examples: [["0X1F"], ["0o17"], ["1_0e1"], ["-0o7"], [" \n"]] });
+});
+
+test("quoted words are split into those words", () => {
+  const property = fc.property(fc.array(tricky), fc.constantFrom("stack", "compose"), (words, dialect) => {
+    assert.deepEqual(splitWords(words.map((word) => `'${word.replaceAll("'", `'\\''`)}'`).join(" "), dialect), words);
+  });
+  fc.assert(property, RUNS);
+});
+
+test("a printed duration is the same duration", () => {
+  fc.assert(
+    fc.property(fc.nat({ max: 1e14 }), (ns) => durationNs(printNs(ns), "compose") === ns),
+    RUNS,
+  );
+});
+
+test("any value under any key of a service", () => {
+  const value = fc.oneof(tricky, fc.array(tricky), fc.dictionary(tricky, tricky), fc.jsonValue({ maxDepth: 2 }));
+  const property = fc.property(fc.constantFrom(...SERVICE_KEYS), value, (key, each) =>
+    endsWell(web(`${key}: ${JSON.stringify(each)}`)),
+  );
+  fc.assert(property, RUNS);
+});
+
+test("any slip in a file", () => {
+  const file = web(
+    'command: sh -c "a ${B:-c}"',
+    "ports: ['80-81:80-81/udp']",
+    "volumes:",
+    "  - ./a:/b:ro",
+    "labels: &l {a: b}",
+    "deploy: {labels: {<<: *l}, restart_policy: {delay: 5s}}",
+  );
+  const property = fc.property(fc.nat(file.length), fc.nat(3), tricky, (at, lost, typed) =>
+    endsWell(file.slice(0, at) + typed + file.slice(at + lost)),
+  );
+  fc.assert(property, RUNS);
+});

@@ -1,0 +1,32 @@
+// A sealed backup opens with its passphrase, whole and unchanged, and in no other way.
+
+import assert from "node:assert/strict";
+import { Readable } from "node:stream";
+import { test } from "node:test";
+import { encryptBackup, decryptBackup } from "../../../../manager/backup/encryption.ts";
+import { type Backup, decodeBackup, encodeBackup } from "../../../../manager/backup/format.ts";
+import { seededRandom } from "../../../../proto/base/random.ts";
+
+const state = Buffer.from("hush".repeat(150_000));
+const plain = [...encodeBackup({ clusterId: "c1", index: 7, createdAtMs: 1 }, [state])];
+const sealed: Uint8Array[] = [];
+for await (const chunk of encryptBackup(plain, "s\u00E9same", seededRandom(1))) sealed.push(chunk);
+
+const open = (chunks: readonly Uint8Array[], passphrase = "s\u00E9same"): Promise<Backup> =>
+  decodeBackup(decryptBackup(Readable.from([Buffer.concat(chunks)]), passphrase));
+
+test("it shows nothing, and opens however the accents of its passphrase were saved", async () => {
+  assert.doesNotMatch(Buffer.concat(sealed).toString("latin1"), /hushhush|clusterId/);
+  assert.ok(state.equals((await open(sealed, "se\u0301same")).state));
+});
+
+test("a passphrase that is missing, wrong or needless is named", async () => {
+  await assert.rejects(open(sealed, ""), /it is encrypted; provide its passphrase/);
+  await assert.rejects(open(sealed, "barley"), /the passphrase is wrong/);
+  await assert.rejects(open(plain), /it is not encrypted/);
+});
+
+test("one that lacks a chunk is refused", async () => {
+  await assert.rejects(open(sealed.slice(0, -1)), /is truncated/);
+  await assert.rejects(open(sealed.toSpliced(2, 1)), /used: it is corrupt$/);
+});

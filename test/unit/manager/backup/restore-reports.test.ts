@@ -1,0 +1,112 @@
+// The dispatcher during a held restore: a node is sent nothing before its tasks are known, and then nothing that removes or starts one.
+
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { Dispatcher } from "../../../../manager/dispatcher/dispatcher.ts";
+import { StreamBroker } from "../../../../manager/dispatcher/stream-broker.ts";
+import { taskFiles } from "../../../../manager/dispatcher/task-files.ts";
+import { beginHold } from "../../../../manager/backup/restore-hold.ts";
+import type { Store } from "../../../../manager/store/store.ts";
+import { silentLogger } from "../../../../proto/base/log.ts";
+import { seededRandom } from "../../../../proto/base/random.ts";
+import type { UpdateTaskStatusRequest } from "../../../../proto/gen/dispatcher.ts";
+import { Task, TaskStatus } from "../../../../proto/gen/objects.ts";
+import { PortConfig } from "../../../../proto/gen/specs.ts";
+import { TaskState } from "../../../../proto/model/task/state.ts";
+import type { CallContext } from "../../../../proto/rpc/caller.ts";
+import { addCluster, addNode, addService, addTask, memoryStore } from "../../../support/cluster-state.ts";
+import { ManualClock, settled } from "../../../support/manual-clock.ts";
+
+const RUNS = TaskStatus.create({ state: TaskState.RUNNING });
+
+interface Connected {
+  readonly store: Store;
+  /** Filled by the first assignments: id, desired state and state of each task. */
+  readonly assigned: unknown[];
+  readonly beat: () => Promise<number>;
+  readonly send: (request: Partial<UpdateTaskStatusRequest>) => Promise<unknown>;
+}
+
+/** The backup has task "saved" running on n1, and n1 has just registered. */
+async function connected(t: TestContext, { reportsTasks }: { readonly reportsTasks: boolean }): Promise<Connected> {
+  const [clock, random, stop] = [new ManualClock(), seededRandom(3), new AbortController()];
+  const store = memoryStore(clock);
+  await addCluster(store);
+  await addNode(store, "n1");
+  await addService(store, "s1");
+  await addTask(store, "saved");
+  await beginHold(store, { nodeId: "m1", advertiseAddr: "10.0.0.1:2377", random });
+  const streams = new StreamBroker({ clock, random });
+  const dispatcher = new Dispatcher({ store, clock, random, logger: silentLogger, streams });
+  const work: Promise<unknown>[] = [dispatcher.run(stop.signal)];
+  t.after(async () => {
+    stop.abort();
+    await Promise.allSettled(work);
+  });
+  const caller = { kind: "node", nodeId: "n1", role: "worker", clusterId: "c1", addr: "10.0.0.5:4000" } as const;
+  const context: CallContext = { caller, signal: stop.signal };
+  const { handlers } = dispatcher;
+  const request = { description: store.view().nodes.get("n1")?.description, sessionId: "", reportsTasks };
+  const { sessionId, wantsTasks } = await first(handlers.session(request, context));
+  assert.equal(wantsTasks, true);
+  const assigned: unknown[] = [];
+  work.push(
+    first(handlers.assignments({ sessionId }, context)).then(({ changes }) => {
+      for (const { item } of changes)
+        if (item?.$case === "task") assigned.push([item.value.id, item.value.desiredState, item.value.status?.state]);
+    }),
+  );
+  const answered = async <T>(call: Promise<T>): Promise<T> => (await Promise.all([call, settled(8)]))[0];
+  return {
+    store,
+    assigned,
+    beat: async () => (await answered(handlers.heartbeat({ sessionId }, context))).periodMs,
+    send: (part) => answered(handlers.updateTaskStatus({ sessionId, updates: [], ...part }, context)),
+  };
+}
+
+async function first<T>(stream: AsyncIterable<T>): Promise<T> {
+  const next = await stream[Symbol.asyncIterator]().next();
+  assert.ok(next.done !== true);
+  return next.value;
+}
+
+const GONE = ["saved", TaskState.RUNNING, TaskState.ORPHANED];
+const kept = (id: string): unknown => [id, TaskState.NEW, TaskState.RUNNING];
+
+test("an older agent's report is complete after a heartbeat interval without statuses", async (t) => {
+  const { assigned, beat, send } = await connected(t, { reportsTasks: false });
+  for (const taskId of ["a", "b"]) {
+    assert.equal(await beat(), 500);
+    await send({ updates: [{ taskId, status: RUNS }] });
+  }
+  await beat();
+  assert.deepEqual(assigned, []);
+  assert.ok((await beat()) > 4_000);
+  assert.deepEqual(assigned, [GONE, kept("a"), kept("b")]);
+  // It repeats the state that it was sent, and must not lose its session for that.
+  await send({ updates: [{ taskId: "saved", status: { ...RUNS, state: TaskState.ORPHANED } }] });
+});
+
+test("an older agent without tasks sends no status, and does not start a task of the backup", async (t) => {
+  const { assigned, beat } = await connected(t, { reportsTasks: false });
+  await beat();
+  await beat();
+  assert.deepEqual(assigned, [GONE]);
+});
+
+test("a newer agent's report is complete with its last page, and gives it no secrets", async (t) => {
+  const { assigned, beat, send, store } = await connected(t, { reportsTasks: true });
+  const task = (id: string): Task => Task.create({ id, serviceId: "s1", slot: 1, status: RUNS });
+  await send({ report: { tasks: [task("a")], nodes: [], more: true } });
+  await beat();
+  await beat();
+  assert.deepEqual(assigned, []);
+  const badAddress = { ...task("c"), networks: [{ networkId: "net", addresses: ["nowhere"] }] };
+  const badPort = { ...task("c"), ports: [PortConfig.create({ publishedPort: 80, targetPort: 70_000 })] };
+  for (const bad of [task("../c"), badAddress, badPort])
+    await assert.rejects(send({ report: { tasks: [bad], nodes: [], more: true } }), { code: "InvalidArgument" });
+  await send({ report: { tasks: [task("saved"), task("s1")], nodes: [], more: false } });
+  assert.deepEqual(assigned, [["saved", TaskState.RUNNING, TaskState.RUNNING], kept("a")]);
+  assert.throws(() => taskFiles(store.view(), { nodeId: "n1", taskId: "a" }), { code: "PermissionDenied" });
+});

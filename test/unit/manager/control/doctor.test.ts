@@ -1,0 +1,344 @@
+// Network doctor: what follows from what nodes measured, and how a run of it goes with nodes that answer, lie silent or leave.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { findingsOf } from "../../../../manager/control/doctor/findings.ts";
+import { type MeasuredNode, pathsOf, planPaths } from "../../../../manager/control/doctor/measurements.ts";
+import { NetworkDoctor } from "../../../../manager/control/doctor/doctor.ts";
+import type { TaskStreams } from "../../../../manager/control/streams/exec.ts";
+import { seededRandom } from "../../../../proto/base/random.ts";
+import { DoctorFinding_Severity, type NetworkDoctorResponse } from "../../../../proto/gen/control.ts";
+import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
+import { type HeardNode, PathProbe, ProbeReady, type StreamFrame } from "../../../../proto/gen/streams.ts";
+import { addNode, memoryStore } from "../../../support/cluster-state.ts";
+import { ManualClock, settled } from "../../../support/manual-clock.ts";
+
+const NAMES = ["m1", "w1", "w2"];
+const LEADER = { leaderName: "m1" };
+
+interface Cut {
+  readonly from: string;
+  readonly to: string;
+}
+
+interface Trouble {
+  /** Directions that lose what is named. */
+  readonly direct?: readonly Cut[];
+  readonly tunnel?: readonly Cut[];
+  /** Bytes that get through. */
+  readonly small?: readonly (Cut & { readonly mtu: number; readonly tunnelFull: boolean })[];
+  readonly change?: (node: MeasuredNode) => Partial<MeasuredNode>;
+  readonly names?: readonly string[];
+}
+
+/** Nodes that measured each other, with what was in the way. */
+function measured({ change, direct = [], names = NAMES, small = [], tunnel = [] }: Trouble): readonly MeasuredNode[] {
+  const loses = (cuts: readonly Cut[], way: Cut): boolean =>
+    cuts.some(({ from, to }) => from === way.from && to === way.to);
+  return names.map((name, at): MeasuredNode => {
+    const others = names.map((other, index) => ({ other, number: index + 1 })).filter(({ other }) => other !== name);
+    const probes = others.map(({ other, number }): [number, PathProbe] => {
+      const [way, back] = [
+        { from: name, to: other },
+        { from: other, to: name },
+      ];
+      const passes = (cuts: readonly Cut[]): number | undefined =>
+        loses(cuts, way) || loses(cuts, back) ? undefined : 500;
+      const narrow = small.find(({ from, to }) => from === name && to === other);
+      const rttUs = passes(direct);
+      const tunnelRttUs = passes(tunnel);
+      const mtu = rttUs === undefined ? 0 : (narrow?.mtu ?? 1_500);
+      const tunnelFull = tunnelRttUs !== undefined && (narrow?.tunnelFull ?? true);
+      return [number, PathProbe.create({ number, rttUs, tunnelRttUs, mtu, tunnelFull })];
+    });
+    const heard = others.map(({ other, number }): [number, HeardNode] => {
+      const way = { from: other, to: name };
+      return [number, { number, direct: !loses(direct, way), tunnel: !loses(tunnel, way) }];
+    });
+    const node: MeasuredNode = {
+      id: `id-${name}-${at + 1}`,
+      name,
+      number: at + 1,
+      isDown: false,
+      silence: "",
+      ready: ProbeReady.create({
+        addr: `10.0.0.${at + 1}`,
+        port: 40_000,
+        tunnelAddr: `10.255.0.${at + 1}`,
+        tunnelPort: 40_001,
+        deviceMtu: 1_500,
+        tunnelMtu: 1_450,
+        networkMtu: 1_450,
+        dataPathPort: 4_789,
+      }),
+      clockAheadMs: 1,
+      probes: new Map(probes),
+      heard: new Map(heard),
+      hosts: [{ addr: "10.0.0.1:2377", error: "", answered: true }],
+      host: `10.0.0.${at + 1}:2377`,
+    };
+    return { ...node, ...change?.(node) };
+  });
+}
+
+function told(trouble: Trouble): readonly string[] {
+  return findingsOf(measured(trouble), LEADER).map(
+    ({ kind, severity, text }) => `${severity === DoctorFinding_Severity.PROBLEM ? "" : "note "}${kind}: ${text}`,
+  );
+}
+
+/** The only finding there is. */
+function only(trouble: Trouble): string {
+  const all = told(trouble);
+  assert.equal(all.length, 1, all.join("\n"));
+  return all[0] ?? "";
+}
+
+function both(a: string, b: string): readonly Cut[] {
+  return [
+    { from: a, to: b },
+    { from: b, to: a },
+  ];
+}
+
+test("nodes that reach each other have nothing to be told of", () => {
+  assert.deepEqual(told({}), []);
+  assert.equal(pathsOf(measured({})).length, 6);
+});
+
+test("one direction that loses VXLAN alone is named with both ends, although no answer came either way", () => {
+  const text = only({ tunnel: [{ from: "m1", to: "w1" }] });
+  assert.match(
+    text,
+    /^tunnel: VXLAN \(UDP port 4789\) does not get through from m1 \(10\.0\.0\.1\) to w1 \(10\.0\.0\.2\), though/,
+  );
+});
+
+test("a direction that loses everything is told from one that only loses the tunnel", () => {
+  const cut = [{ from: "w2", to: "w1" }];
+  assert.match(
+    only({ direct: cut, tunnel: cut }),
+    /^data-path: nothing gets through from w2 .* to w1 .*: neither VXLAN/,
+  );
+});
+
+test("two directions between two nodes are one finding, and so are all ways of a node", () => {
+  const pair = both("w1", "w2");
+  assert.match(
+    only({ direct: pair, tunnel: pair }),
+    /between w1 \(10\.0\.0\.2\) and w2 \(10\.0\.0\.3\), in both directions/,
+  );
+  const alone = [...both("w1", "w2"), ...both("w1", "m1")];
+  assert.match(only({ direct: alone, tunnel: alone }), /between w1 \(10\.0\.0\.2\) and any of the 2 other nodes/);
+  const out = alone.filter(({ from }) => from === "w1");
+  assert.match(only({ tunnel: out }), /through from w1 \(10\.0\.0\.2\) to any of the 2 other nodes/);
+  const into = alone.filter(({ to }) => to === "w1");
+  assert.match(only({ tunnel: into }), /through from any of the 2 other nodes to w1 \(10\.0\.0\.2\)/);
+});
+
+test("a firewall that lets only VXLAN through is a note", () => {
+  assert.match(
+    only({ direct: [{ from: "m1", to: "w1" }] }),
+    /^note probe-port: VXLAN \(port 4789\) is the only UDP traffic that gets through/,
+  );
+});
+
+test("large packets that get lost are a problem, those that are fragmented a note", () => {
+  const way = { from: "m1", to: "w1", mtu: 1_400 };
+  assert.match(
+    only({ small: [{ ...way, tunnelFull: false }] }),
+    /^mtu: packets of more than 1400 bytes are dropped from m1 .* up to 1500 bytes \(the network MTU is 1450, and VXLAN adds 50\)/,
+  );
+  assert.match(
+    only({ small: [{ ...way, tunnelFull: true }] }),
+    /^note mtu: packets of more than 1400 bytes are fragmented from m1/,
+  );
+});
+
+test("a silent node is named with the reason and with who hears its host, and the others are judged", () => {
+  const silent = (answered: boolean): string =>
+    only({
+      change: ({ hosts, name }) =>
+        name === "w2"
+          ? { ready: undefined, silence: "no answer", probes: new Map(), heard: undefined, hosts: [] }
+          : { hosts: [...hosts, { addr: "10.0.0.3:2377", error: answered ? "refused" : "silence", answered }] },
+    });
+  assert.match(
+    silent(true),
+    /^unreachable: node w2 did not respond \(no answer\): .* Its host responds to m1 and w1 \(TCP to 10\.0\.0\.3:2377\)/,
+  );
+  assert.match(silent(false), /Its host does not respond to m1 and w1 either/);
+});
+
+test("a manager's port that some cannot reach names them and the manager", () => {
+  const text = only({
+    change: ({ name }) =>
+      name === "m1" ? {} : { hosts: [{ addr: "10.0.0.1:2377", error: "no answer within 3 s", answered: false }] },
+  });
+  assert.match(
+    text,
+    /^manager-port: the manager at 10\.0\.0\.1:2377 \(TCP\) cannot be reached from w1 and w2: no answer within 3 s\./,
+  );
+});
+
+test("of many nodes only the first are named", () => {
+  const names = Array.from({ length: 12 }, (_, at) => `n${at + 1}`);
+  const refused = [{ addr: "10.0.0.99:2377", error: "no answer within 3 s", answered: false }];
+  const text = only({ names, change: () => ({ hosts: refused }) });
+  assert.match(text, /cannot be reached from n1, n2, n3, n4, n5, n6, n7 and 5 others: no answer/);
+});
+
+test("clocks, host names, uplinks and repairs are told where they are off", () => {
+  const one = (name: string, change: (node: MeasuredNode) => Partial<MeasuredNode>): string =>
+    only({ change: (node) => (node.name === name ? change(node) : {}) });
+  assert.match(
+    one("w1", () => ({ clockAheadMs: -2_300 })),
+    /^clock: the clock of node w1 is 2\.3 s behind that of m1, the leader/,
+  );
+  assert.match(only({ names: ["m1", "w1", "w1"] }), /^hostname: 2 nodes are named w1 \(id-w1-2, id-w1-3\)/);
+  const ready = (node: MeasuredNode, change: Partial<ProbeReady>): Partial<MeasuredNode> => ({
+    ready: { ...ProbeReady.create(node.ready), ...change },
+  });
+  assert.match(
+    one("w1", (node) => ready(node, { segmentsTunnels: false })),
+    /^note offload: the uplink of w1 cannot segment/,
+  );
+  assert.match(
+    one("w1", (node) => ready(node, { repairs: 2, lastRepairs: ["the policy routing rule for replies"] })),
+    /^note repairs: node w1 has made 2 repairs .* last: the policy routing rule for replies\./,
+  );
+  assert.match(
+    one("w1", (node) => ready(node, { deviceMtu: 1_400 })),
+    /^note mtu: w1 sends packets of up to 1400 bytes \(the uplink MTU or the measured path MTU\), others up to 1500, so the networks use an MTU of 1350/,
+  );
+});
+
+test("in a wide cluster each node tries some others, each way is tried both ways, and none itself", () => {
+  const many = Array.from({ length: 300 }, (_, at) => `n${at}`);
+  const plan = new Map(planPaths(measured({ names: many })));
+  for (const [from, peers] of plan) {
+    assert.equal(new Set(peers).size, 128);
+    assert.ok(!peers.includes(from));
+    for (const to of peers) assert.ok(plan.get(to)?.includes(from));
+  }
+});
+
+/** Agents that answer as the manager asks; those in `silent` say nothing at all, those in `leaving` go after they got their targets. */
+function agents({
+  silent = [],
+  leaving = [],
+}: {
+  readonly silent?: readonly string[];
+  readonly leaving?: readonly string[];
+}): TaskStreams {
+  return {
+    connect: async function* ({ nodeName }, { input, open }) {
+      const own = open.kind?.$case === "probe" ? open.kind.value.number : 0;
+      if (silent.includes(nodeName)) await new Promise(() => undefined);
+      const frame = (value: StreamFrame["frame"]): StreamFrame => ({ frame: value });
+      const numbers: number[] = [];
+      const { ready } = measured({})[own - 1] ?? {};
+      yield frame({ $case: "probeReady", value: ProbeReady.create(ready) });
+      for await (const asked of input) {
+        if (asked.frame?.$case === "probeClock")
+          yield frame({ $case: "probeClock", value: { nowMs: 1_700_000_002_000 } });
+        if (asked.frame?.$case === "probeTargets") {
+          if (leaving.includes(nodeName)) return;
+          for (const { bytes, number } of asked.frame.value.targets) {
+            numbers.push(number);
+            const value = PathProbe.create({ number, rttUs: 400, tunnelRttUs: 600, mtu: bytes, tunnelFull: true });
+            yield frame({ $case: "probeResult", value: { of: { $case: "path", value } } });
+          }
+          for (const addr of asked.frame.value.hosts)
+            yield frame({
+              $case: "probeResult",
+              value: { of: { $case: "host", value: { addr, error: "", answered: true } } },
+            });
+          yield frame({ $case: "probeDone", value: {} });
+        }
+        if (asked.frame?.$case === "probeFinish") {
+          const nodes = numbers.map((number) => ({ number, direct: true, tunnel: true }));
+          yield frame({ $case: "probeHeard", value: { nodes } });
+          yield frame({ $case: "exit", value: { code: 0 } });
+          return;
+        }
+      }
+    },
+  };
+}
+
+async function examined(
+  streams: TaskStreams,
+  down: readonly string[] = [],
+): Promise<{ readonly found: NetworkDoctorResponse; readonly doctor: NetworkDoctor; readonly clock: ManualClock }> {
+  const clock = new ManualClock();
+  const store = memoryStore(clock);
+  for (const name of ["n1", "n2", "n3"]) {
+    const state = down.includes(name) ? NodeStatus_State.DOWN : NodeStatus_State.READY;
+    await addNode(store, name, { status: { state, message: "", addr: "10.0.0.9" } });
+  }
+  const members = [{ nodeId: "n1", addr: "10.0.0.1:2377", isLeader: true, isReachable: true, isLearner: false }];
+  const doctor = new NetworkDoctor({ store, streams, clock, random: seededRandom(1), members: () => members });
+  const answer = doctor.examine(new AbortController().signal);
+  for (let second = 0; second < 30; second += 1) {
+    await settled();
+    await clock.advance(1_000);
+  }
+  return { found: await answer, doctor, clock };
+}
+
+test("a port for images that is closed is a note with who found it closed, and no manager's", () => {
+  const gates: Trouble["change"] = ({ name, number }) => ({
+    gate: `10.0.0.${number}:7946`,
+    hosts: name === "w1" ? [] : [{ addr: "10.0.0.2:7946", error: "no answer within 2 s", answered: false }],
+  });
+  assert.match(
+    only({ change: gates }),
+    /^note image-port: m1 and 1 more cannot get images from node w1 at 10\.0\.0\.2:7946 \(TCP\): no answer within 2 s\./,
+  );
+});
+
+test("a node whose port for images is taken is a note with the reason", () => {
+  const change: Trouble["change"] = ({ name }) => (name === "w1" ? { gateProblem: "somebody has its port" } : {});
+  assert.equal(
+    only({ change }),
+    "note image-port: node w1 is not serving images to other nodes: somebody has its port.",
+  );
+});
+
+test("a run asks every node, and a healthy cluster leaves nothing to say below its nodes", async () => {
+  const { doctor, found } = await examined(agents({}));
+  assert.equal(found.pathsTried, 6);
+  assert.deepEqual([found.networkMtu, found.pathMtuNeeded, found.dataPathPort], [1_450, 1_500, 4_789]);
+  assert.deepEqual(
+    found.nodes.map(({ name, pathMtu, rttUs, toOpen }) => [name, toOpen, pathMtu, rttUs]),
+    [
+      ["host-n1", 2, 1_500, 400],
+      ["host-n2", 2, 1_500, 400],
+      ["host-n3", 2, 1_500, 400],
+    ],
+  );
+  assert.deepEqual(
+    found.findings.map(({ kind }) => kind),
+    ["clock", "clock", "clock"],
+  );
+  assert.equal(doctor.warnings().length, 1);
+});
+
+test("nodes that are down, silent or leave in the middle are named, and the rest is told", async () => {
+  const { clock, doctor, found } = await examined(agents({ silent: ["host-n2"] }), ["n3"]);
+  const unreachable = found.findings.filter(({ kind }) => kind === "unreachable").map(({ text }) => text);
+  assert.equal(unreachable.length, 2);
+  assert.match(unreachable[0] ?? "", /^node host-n2 did not respond \(the response took longer than 4 s\)/);
+  assert.match(unreachable[1] ?? "", /^node host-n3 is down/);
+  assert.match(doctor.warnings()[0] ?? "", /found 3 problems between the nodes .* ago$/);
+  await clock.advance(3_700_000);
+  assert.deepEqual(doctor.warnings(), []);
+  const left = await examined(agents({ leaving: ["host-n3"] }));
+  assert.match(
+    left.found.findings.find(({ kind }) => kind === "unreachable")?.text ?? "",
+    /^node host-n3 did not respond \(the node closed the probe stream early\): its results are missing/,
+  );
+  // What the others tried and heard of it before it went still counts.
+  assert.equal(left.found.pathsTried, 6);
+});

@@ -1,0 +1,53 @@
+// Streams in order of time become one in order of time, with nothing lost, and no stream is read further ahead than a batch.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { fc } from "../../../support/fast-check.ts";
+import { mergeByTime } from "../../../../manager/control/streams/merge-by-time.ts";
+
+interface Item {
+  readonly at: number;
+  readonly source: number;
+}
+
+test("what comes out is in order, whole, and of equal times in the order of the sources", async () => {
+  const batches = fc.array(fc.array(fc.integer({ min: 0, max: 50 }), { maxLength: 5 }), { maxLength: 6 });
+  const property = fc.asyncProperty(fc.array(batches, { maxLength: 5 }), async (given) => {
+    const sources = given.map((source, index) => {
+      const sorted = source.flat().sort((a, b) => a - b);
+      const items = sorted.map((at): Item => ({ at, source: index }));
+      let from = 0;
+      return source.map(({ length }) => items.slice(from, (from += length)));
+    });
+    const stream = async function* (
+      list: readonly (readonly Item[])[],
+    ): AsyncGenerator<readonly Item[], void, undefined> {
+      for (const batch of list) {
+        await Promise.resolve();
+        yield batch;
+      }
+    };
+    const out: Item[] = [];
+    for await (const together of mergeByTime(sources.map(stream), ({ at }) => at)) out.push(...together);
+    const wanted = sources.flat(2).sort((a, b) => a.at - b.at || a.source - b.source);
+    assert.deepEqual(out, wanted);
+  });
+  await fc.assert(property, { numRuns: 200 });
+});
+
+test("a reader that goes away ends the sources", async () => {
+  let ended = 0;
+  const endless = async function* (): AsyncGenerator<readonly number[], void, undefined> {
+    try {
+      for (let at = 0; ; at += 1) {
+        await Promise.resolve();
+        yield [at];
+      }
+    } finally {
+      ended += 1;
+    }
+  };
+  for await (const _ of mergeByTime([endless(), endless()], (at) => at)) break;
+  await new Promise((resolve) => setImmediate(resolve));
+  assert.equal(ended, 2);
+});

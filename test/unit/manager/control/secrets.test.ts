@@ -1,0 +1,178 @@
+// No secret leaves the managers: every field that a kind of stored object calls secret is marked, and the marks are looked for in all
+// that the cluster's API says, answers and errors alike.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { ClusterControl } from "../../../../manager/control/cluster-control.ts";
+import { createControl } from "../../../../manager/control/create-control.ts";
+import { KINDS, KIND_NAMES, type Kind } from "../../../../manager/store/kinds.ts";
+import type { Writes } from "../../../../manager/store/tx.ts";
+import { seededRandom } from "../../../../proto/base/random.ts";
+import { SteerUpdateRequest_Action } from "../../../../proto/gen/control.ts";
+import { FileKind } from "../../../../proto/gen/files.ts";
+import { ClusterSpec, FileSpec, NetworkSpec, NodeSpec, RegistryLogin } from "../../../../proto/gen/specs.ts";
+import type { Caller } from "../../../../proto/rpc/caller.ts";
+import { memoryStore, webSpec } from "../../../support/cluster-state.ts";
+import { ManualClock } from "../../../support/manual-clock.ts";
+
+const OPERATOR: Caller = { kind: "local" };
+const WORKER: Caller = { kind: "node", nodeId: "n1", role: "worker", clusterId: "c1", addr: "10.0.0.2:1" };
+
+interface Mark {
+  readonly path: string;
+  readonly text: string;
+  readonly toOperators: boolean;
+}
+
+const marks = (kind: Kind): readonly Mark[] =>
+  Object.entries(KINDS[kind].secrets).map(([path, rule]) => ({
+    path,
+    text: `secret-${kind}-${path}`,
+    toOperators: rule === "shown to operators",
+  }));
+
+/** The value with the text at the end of the way, as the field has it: text or bytes. */
+function marked(value: unknown, [step, ...rest]: readonly string[], text: string): unknown {
+  if (step === undefined) return typeof value === "string" ? text : Buffer.from(text);
+  assert.ok(typeof value === "object" && value !== null && step in value, `there is a field ${step}`);
+  return { ...value, [step]: marked((value as Readonly<Record<string, unknown>>)[step], rest, text) };
+}
+
+/** An object of the kind with all its secrets, under the id that is the kind's name. */
+function secretive(kind: Kind): { readonly id: string } {
+  const whole = KINDS[kind].whole(KINDS[kind].message.create({ id: kind }) as never);
+  return marks(kind).reduce<unknown>(
+    (object, { path, text }) => marked(object, path.split("."), text),
+    whole,
+  ) as typeof whole;
+}
+
+const CONTENT = Buffer.from("secret-fileVersion-data");
+
+/** One request for each call, about the object whose id is its kind. */
+const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterControl[Call]>[0] } = {
+  getCluster: {},
+  getRestore: {},
+  applyRestore: {},
+  updateCluster: { version: 1, spec: ClusterSpec.create(), rotateWorkerToken: false, rotateManagerToken: false },
+  setWebhook: {
+    url: "https://h.example/secret-webhook-url",
+    secret: `whsec_${"A".repeat(32)}`,
+    keepSecret: false,
+    events: [],
+    caPem: "",
+  },
+  listWebhooks: {},
+  testWebhook: { ref: "webhook" },
+  removeWebhook: { ref: "https://other.example/secret-webhook-url" },
+  listNodes: { filters: [] },
+  getNode: { ref: "node" },
+  updateNode: { id: "node", version: 1, spec: NodeSpec.create() },
+  removeNode: { ref: "node", force: false },
+  listClusterVolumes: { filters: [], sizes: false },
+  useVolume: { name: "data", nodeRef: "node", serviceRef: "", force: false },
+  forgetVolume: { name: "data", nodeRef: "", dryRun: false },
+  createNetwork: { spec: NetworkSpec.create({ name: "app" }) },
+  listNetworks: { filters: [] },
+  getNetwork: { ref: "network" },
+  removeNetwork: { ref: "network" },
+  pruneNetworks: { filters: [] },
+  networkDoctor: {},
+  createService: { spec: webSpec() },
+  listServices: { filters: [] },
+  getService: { ref: "service" },
+  updateService: { id: "service", version: 1, spec: webSpec() },
+  removeService: { ref: "service" },
+  steerUpdate: { ref: "service", action: SteerUpdateRequest_Action.PAUSE },
+  listRevisions: { ref: "service" },
+  deployStack: (async function* () {})(),
+  removeStack: { stack: "shop", requestId: "" },
+  cancelDeployment: { stack: "shop", requestId: "" },
+  watchDeployment: { stack: "shop", requestId: "" },
+  listTasks: { filters: [] },
+  getTask: { ref: "task" },
+  sendImage: { digest: `sha256:${"0".repeat(64)}`, name: "web:1", nodeRefs: ["node"] },
+  why: { ref: "task" },
+  setRedis: { url: "redis://:secret-redisSetting-url@redis.test", remove: false },
+  setRegistryLogin: { login: RegistryLogin.create({ registry: "docker.io", username: "u", password: "p" }) },
+  listRegistryLogins: { filters: [] },
+  removeRegistryLogin: { ref: "docker.io" },
+  createFile: { kind: FileKind.SECRET, spec: FileSpec.create({ name: "db" }), data: CONTENT },
+  listFiles: { kind: FileKind.SECRET, filters: [], withData: true },
+  getFile: { kind: FileKind.SECRET, ref: "secret" },
+  updateFile: { kind: FileKind.SECRET, ref: "db", version: 1, spec: FileSpec.create(), data: CONTENT },
+  setFile: { kind: FileKind.SECRET, ref: "db", data: CONTENT },
+  removeFile: { kind: FileKind.SECRET, ref: "db" },
+  capsules: { task: "", service: "", nodeRef: "", withLog: false },
+  stats: { range: undefined, withServices: true, serviceRefs: [], nodeRefs: [] },
+  rebalance: { refs: [], maxMoves: 1, dryRun: true },
+  planDrain: { refs: ["n1"], force: false, warningsOnly: false },
+  planService: { id: "", spec: webSpec() },
+  watch: { kinds: [], serviceId: "", includePresent: true },
+  logs: { serviceRef: "", taskRefs: ["task"], follow: false, tail: 1, sinceMs: 0, stdout: true, stderr: true },
+  exec: (async function* () {})(),
+};
+
+/** Everything that the call says: its answer, the messages of its stream until it waits, or its error. */
+async function said(answer: Promise<unknown> | AsyncIterable<unknown>): Promise<string> {
+  const heard: unknown[] = [];
+  const read = async (): Promise<void> => {
+    if (answer instanceof Promise) heard.push(await answer);
+    else for await (const message of answer) heard.push(message);
+  };
+  await read().catch((error: unknown) => heard.push(String(error), error));
+  return JSON.stringify(heard, (_key, value: unknown) =>
+    value instanceof Uint8Array ? Buffer.from(value).toString() : bytesOfJson(value),
+  );
+}
+
+/** Buffers have turned themselves into this before they are asked for. */
+function bytesOfJson(value: unknown): unknown {
+  if (typeof value !== "object" || value === null || !("data" in value) || !Array.isArray(value.data)) return value;
+  return Buffer.from(value.data as number[]).toString();
+}
+
+for (const caller of [OPERATOR, WORKER]) {
+  test(`no call tells ${caller.kind === "local" ? "an operator" : "a worker"} a secret that is not for it`, async () => {
+    const clock = new ManualClock();
+    const store = memoryStore(clock);
+    await store.update((tx) => {
+      for (const kind of KIND_NAMES)
+        (tx[`${kind}s` as const] as Writes<{ readonly id: string }>).create(secretive(kind));
+    });
+    const control = createControl({
+      store,
+      clock,
+      random: seededRandom(3),
+      members: () => [],
+      playOut: () => Promise.resolve([]),
+      rotateTokens: (rootCa) => rootCa,
+      streams: { connect: () => assert.fail("no stream is wanted here") },
+    });
+    const isHidden = ({ toOperators }: Mark): boolean => !(toOperators && caller.kind === "local");
+    const hidden = KIND_NAMES.flatMap(marks).filter(isHidden);
+    assert.ok(hidden.length > 0);
+    const stop = new AbortController();
+    const calls = Object.keys(REQUESTS) as (keyof ClusterControl)[];
+    // Watching first: it is to see all that the others do.
+    const answers = [...new Set(["watch" as const, ...calls])].map(async (name) => {
+      const call = control[name] as (request: unknown, context: unknown) => Promise<unknown> | AsyncIterable<unknown>;
+      return { name, text: await said(call(REQUESTS[name], { caller, signal: stop.signal })) };
+    });
+    await store.update((tx) => {
+      for (const kind of KIND_NAMES) {
+        const writes = tx[`${kind}s` as const] as Writes<{ readonly id: string }>;
+        if (tx[`${kind}s` as const].get(kind) !== undefined) writes.update(secretive(kind));
+      }
+    });
+    for (let turn = 0; turn < 20; turn += 1) await clock.advance(1_000);
+    stop.abort();
+    const texts = await Promise.all(answers);
+    const watched = texts.find(({ name }) => name === "watch")?.text ?? "";
+    for (const kind of KIND_NAMES) assert.ok(watched.includes(`"id":"${kind}"`), `${kind} is watched`);
+    for (const { name, text } of texts)
+      for (const mark of hidden) assert.ok(!text.includes(mark.text), `${name} does not say ${mark.path}`);
+    for (const mark of KIND_NAMES.flatMap(marks))
+      if (!isHidden(mark)) assert.ok(watched.includes(mark.text), `${mark.path} is for operators`);
+  });
+}

@@ -1,0 +1,266 @@
+// Logins that come with a service or a stack: whom they serve, in which order, which nodes get them, and when they go.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { CredentialSet } from "../../../../manager/dispatcher/credential-set.ts";
+import { commitEvents } from "../../../../manager/events/commit-events.ts";
+import { diffSubject } from "../../../../manager/history/query/diff-fields.ts";
+import { UpdateServiceRequest } from "../../../../proto/gen/control.ts";
+import { NodeRole, RegistryLogin, UpdateConfig, UpdateConfig_FailureAction } from "../../../../proto/gen/specs.ts";
+import { StackService, StackSpec } from "../../../../proto/gen/stacks.ts";
+import { credentialsForPull } from "../../../../proto/model/image/registry-credentials.ts";
+import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
+import { DeploymentState } from "../../../../proto/model/service/stack.ts";
+import { TaskState, wantsToRun } from "../../../../proto/model/task/state.ts";
+import { collectPages } from "../../../../proto/rpc/pages.ts";
+import { offerCredentials } from "../../../../proto/rpc/service-credentials.ts";
+import { webSpec } from "../../../support/cluster-state.ts";
+import { LOCAL } from "../../../support/network-control.ts";
+import { StackCluster } from "../../../support/stack-cluster.ts";
+
+const registry = "registry.example";
+const loginOf = (username: string): RegistryLogin => RegistryLogin.create({ registry, username, password: "hush" });
+
+/** One task on `node`. Nodes reject the tag "bad". */
+function specOf(name: string, { node = "n1", tag = "1" } = {}): NormalizedServiceSpec {
+  const spec = webSpec({ image: `${registry}/${name}:${tag}` });
+  return {
+    ...spec,
+    name,
+    mode: { $case: "replicated", value: { replicas: 1 } },
+    update: UpdateConfig.create({ failureAction: UpdateConfig_FailureAction.ROLLBACK }),
+    task: { ...spec.task, placement: { ...spec.task.placement, constraints: [`node.id==${node}`] } },
+  };
+}
+
+class Logins extends StackCluster {
+  constructor() {
+    super();
+    this.fake.fate = ({ desiredState, spec, status }) =>
+      wantsToRun(desiredState) && status.state === TaskState.PREPARING && spec.container.image.endsWith(":bad")
+        ? TaskState.REJECTED
+        : undefined;
+  }
+
+  async create(spec: NormalizedServiceSpec, user?: string): Promise<void> {
+    await this.control.createService({ spec, login: user === undefined ? undefined : loginOf(user) }, LOCAL);
+  }
+
+  async update(spec: NormalizedServiceSpec, user: string): Promise<void> {
+    const { id, meta } = this.service(spec.name);
+    const request = UpdateServiceRequest.create({ id, version: meta.version });
+    await this.control.updateService({ ...request, spec, login: loginOf(user) }, LOCAL);
+  }
+
+  async deployWith(user: string, specs: readonly NormalizedServiceSpec[]): Promise<DeploymentState> {
+    const services = specs.map((spec) => ({ ...StackService.create(), spec }));
+    const stack = { ...StackSpec.create({ name: "shop" }), services };
+    return (await this.deploy(stack, { logins: { logins: [loginOf(user)] } })).state;
+  }
+
+  /** Lets two minutes pass. */
+  wait(): void {
+    const endMs = this.fake.nowMs + 120_000;
+    this.until(() => this.fake.nowMs >= endMs);
+  }
+
+  /** The users that a pull tries, for a service or for any other. */
+  order(name?: string): readonly string[] {
+    const serviceId = name === undefined ? "" : this.service(name).id;
+    return credentialsForPull(this.fake.view.registryCredentials.all(), { registry, serviceId }).map(
+      (one) => one.username,
+    );
+  }
+
+  sentTo(nodeId: string): readonly string[] {
+    const changes = new CredentialSet(nodeId).changes(this.fake.view);
+    return changes.flatMap(({ item }) =>
+      item?.$case === "registryCredential" ? (item.value.spec?.username ?? "") : [],
+    );
+  }
+
+  async listed(): Promise<readonly string[]> {
+    const { credentials } = await collectPages(this.control.listRegistryLogins({ filters: [] }, LOCAL));
+    return credentials.map(({ spec }) => spec?.username ?? "");
+  }
+
+  async logIn(user: string): Promise<void> {
+    await this.control.setRegistryLogin({ login: loginOf(user) }, LOCAL);
+  }
+
+  downgrade(nodeId: string, role: NodeRole): void {
+    this.fake.changeNode(nodeId, (node) => ({
+      ...node,
+      role,
+      description: { ...node.description, engineVersion: "0.2.0" },
+    }));
+  }
+}
+
+test("a service's login serves that service first, and others behind the cluster's once its tasks run", async () => {
+  const cluster = new Logins();
+  await cluster.logIn("admin");
+  await cluster.create(specOf("web"), "job1");
+  assert.deepEqual([cluster.order("web"), cluster.order()], [["job1", "admin"], ["admin"]]);
+  cluster.fake.run();
+  cluster.fake.newLeader();
+  cluster.wait();
+  assert.deepEqual(cluster.order(), ["admin", "job1"]);
+  await cluster.update(specOf("web", { tag: "2" }), "job2");
+  cluster.fake.run();
+  assert.deepEqual(cluster.order("web"), ["job2", "job1", "admin"]);
+  assert.deepEqual(cluster.order(), ["admin", "job1"]);
+  cluster.wait();
+  assert.deepEqual(cluster.order("web"), ["job2", "job1", "admin"]);
+  assert.deepEqual(await cluster.listed(), ["admin"]);
+});
+
+test("a deploy that succeeds with a wrong login leaves the earlier ones behind it, up to a limit", async () => {
+  const cluster = new Logins();
+  await cluster.create(specOf("web"), "good");
+  cluster.wait();
+  const deploy = async (users: readonly string[]): Promise<unknown> => {
+    for (const user of users) {
+      await cluster.update(specOf("web"), user);
+      cluster.wait();
+    }
+    return [cluster.order("web"), cluster.order()];
+  };
+  assert.deepEqual(await deploy(["wrong", "wrong", "wrong", "wrong"]), [
+    ["wrong", "good"],
+    ["wrong", "good"],
+  ]);
+  assert.deepEqual(await deploy(["a", "b", "c"]), [
+    ["c", "b", "a"],
+    ["c", "b"],
+  ]);
+});
+
+test("the login of an unfinished deploy stays behind the next one, and does not become a fallback", async () => {
+  const cluster = new Logins();
+  await cluster.create(specOf("web", { tag: "bad" }), "good");
+  cluster.wait();
+  await cluster.update(specOf("web"), "wrong");
+  cluster.wait();
+  assert.deepEqual([cluster.order("web"), cluster.order()], [["wrong", "good"], ["wrong"]]);
+});
+
+test("a refused or failed change replaces no login, and failed ones do not pile up", async () => {
+  const cluster = new Logins();
+  await cluster.create(specOf("web"), "good");
+  cluster.wait();
+  await assert.rejects(cluster.create(specOf("web"), "twice"), { code: "AlreadyExists" });
+  await assert.rejects(cluster.create(specOf("api"), ""), { code: "InvalidArgument" });
+  await cluster.create(specOf("db", { tag: "bad" }), "never");
+  for (const [user = "", ...earlier] of [["bad1"], ["bad2", "bad1"], ["bad3", "bad2"]]) {
+    await cluster.update(specOf("web", { tag: "bad" }), user);
+    cluster.wait();
+    assert.match(cluster.service("web").spec.task.container.image, /:1$/);
+    assert.deepEqual([cluster.order("web"), cluster.order()], [[user, ...earlier, "good"], ["good"]]);
+  }
+});
+
+test("a stack's login reaches its services before their tasks, and is the fallback only if the whole deploy succeeds", async () => {
+  const cluster = new Logins();
+  cluster.fake.afterRun = (view) => {
+    for (const { serviceId } of view.tasks.all())
+      if (view.services.get(serviceId)?.pendingDelete === false)
+        assert.notEqual(view.registryCredentials.byService(serviceId).length, 0);
+  };
+  const [web, api] = [specOf("shop_web"), specOf("shop_api")];
+  assert.equal(await cluster.deployWith("job1", [web, api]), DeploymentState.COMPLETE);
+  cluster.wait();
+  assert.deepEqual(cluster.order(), ["job1"]);
+  const broken = [specOf("shop_web", { tag: "2" }), api, specOf("shop_db", { tag: "bad" })];
+  assert.equal(await cluster.deployWith("job2", broken), DeploymentState.ROLLED_BACK);
+  cluster.wait();
+  assert.deepEqual([cluster.order("shop_web"), cluster.order()], [["job2", "job1"], ["job1"]]);
+  await cluster.deployWith("job3", [web, api]);
+  cluster.wait();
+  assert.deepEqual(
+    [cluster.order("shop_web"), cluster.order("shop_api")],
+    [
+      ["job3", "job2", "job1"],
+      ["job3", "job2", "job1"],
+    ],
+  );
+  assert.equal(cluster.fake.view.registryCredentials.count(), 6);
+  await cluster.remove();
+  assert.equal(cluster.fake.view.registryCredentials.count(), 0);
+});
+
+test("the fallback is listed, passes on when its service is removed, and ends with a logout", async () => {
+  const cluster = new Logins();
+  for (const name of ["web", "api"]) {
+    await cluster.create(specOf(name), name);
+    cluster.wait();
+  }
+  assert.deepEqual(await cluster.listed(), ["api"]);
+  await cluster.control.removeService({ ref: "api" }, LOCAL);
+  cluster.fake.run();
+  assert.deepEqual(await cluster.listed(), ["web"]);
+  await cluster.control.removeRegistryLogin({ ref: registry }, LOCAL);
+  assert.deepEqual([await cluster.listed(), cluster.order(), cluster.order("web")], [[], [], ["web"]]);
+});
+
+test("a node gets the logins of its own services and the fallbacks, and none without a task of that registry", async () => {
+  const cluster = new Logins();
+  await cluster.create(specOf("db"), "db");
+  cluster.wait();
+  await cluster.create(specOf("web"), "web");
+  cluster.wait();
+  await cluster.create(specOf("api", { node: "n2" }), "api");
+  cluster.wait();
+  assert.deepEqual(
+    ["n1", "n2", "n3"].map((id) => cluster.sentTo(id).toSorted()),
+    [["api", "db", "web"], ["api", "web"], []],
+  );
+});
+
+test("an older node gets one login: the service's and the cluster's in turn while its tasks fail", async () => {
+  const cluster = new Logins();
+  cluster.downgrade("n1", NodeRole.WORKER);
+  await cluster.logIn("admin");
+  await cluster.create(specOf("web", { tag: "bad" }), "job");
+  for (const [failures, user] of ["job", "admin", "job", "admin"].entries()) {
+    cluster.until(() =>
+      cluster.fake.view.tasks
+        .byNode("n1")
+        .some(({ quickFailures, status }) => quickFailures === failures && status.state === TaskState.ASSIGNED),
+    );
+    assert.deepEqual(cluster.sentTo("n1"), [user]);
+  }
+});
+
+test("with an older manager a login is stored only for a registry that has none", async () => {
+  const cluster = new Logins();
+  cluster.downgrade("n1", NodeRole.WORKER);
+  assert.equal((await offerCredentials(cluster.control, [loginOf("job")], LOCAL)).logins.length, 1);
+  cluster.downgrade("n1", NodeRole.MANAGER);
+  assert.deepEqual(await offerCredentials(cluster.control, [loginOf("first")], LOCAL), { logins: [], warnings: [] });
+  const { logins, warnings } = await offerCredentials(cluster.control, [loginOf("second")], LOCAL);
+  assert.deepEqual([logins, await cluster.listed()], [[], ["first"]]);
+  assert.match(warnings.join(), /were not stored.*tsswarm login --cluster registry\.example/);
+});
+
+test("services, events, history and watches show nothing of these logins", async () => {
+  const cluster = new Logins();
+  const said: unknown[] = [];
+  cluster.fake.store.subscribe((commit) => {
+    const events = commitEvents({ ...commit, view: cluster.fake.view });
+    assert.ok(events.every(({ type }) => type !== "login"));
+    said.push(
+      events,
+      commit.events.map(({ kind, object }) => diffSubject(kind, object)),
+    );
+  });
+  await cluster.deployWith("private-user", [specOf("shop_web")]);
+  cluster.wait();
+  for await (const message of cluster.control.watch({ kinds: [], serviceId: "", includePresent: true }, LOCAL)) {
+    if (message.changes.length === 0) break;
+    said.push(message);
+  }
+  assert.deepEqual(cluster.order(), ["private-user"]);
+  assert.match(JSON.stringify(said), /shop_web/);
+  assert.doesNotMatch(JSON.stringify(said), /private-user|hush/);
+});

@@ -1,0 +1,63 @@
+// Which hosts a new leader takes for gone before their nodes have registered.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type AbsentHostsOptions, probeAbsentHosts } from "../../../../manager/dispatcher/liveness/absent-hosts.ts";
+import { ManualClock } from "../../../support/manual-clock.ts";
+
+/** Nodes whose names begin with "m" are managers. */
+class World {
+  readonly clock = new ManualClock();
+  readonly asked: string[] = [];
+  readonly gone = new Set<string>();
+  readonly absent: Set<string>;
+  readonly silent: Set<string>;
+  readonly running: Promise<void>;
+
+  constructor(nodes: readonly string[], silent: readonly string[]) {
+    this.absent = new Set(nodes);
+    this.silent = new Set(silent);
+    const options: AbsentHostsOptions = {
+      clock: this.clock,
+      probe: async (addr, { timeoutMs, signal }) => {
+        this.asked.push(addr);
+        if (!this.silent.has(addr)) return "answered";
+        await this.clock.sleep(timeoutMs, signal);
+        return "silent";
+      },
+      isAbsent: (id) => this.absent.has(id),
+      onVerdict: (id, isGone) => (isGone ? this.gone.add(id) : this.gone.delete(id)),
+    };
+    const hosts = nodes.map((id) => ({ nodeId: id, addr: id, isManager: id.startsWith("m") }));
+    this.running = probeAbsentHosts(hosts, options, new AbortController().signal);
+  }
+
+  async goneAfter(ms: number): Promise<readonly string[]> {
+    await this.clock.advance(ms);
+    return [...this.gone].sort();
+  }
+}
+
+test("silent hosts are gone after half a second, and back when they answer", async () => {
+  const w = new World(["m1", "m2", "w1", "w2"], ["m1", "w1"]);
+  assert.deepEqual(await w.goneAfter(500), ["m1", "w1"]);
+  w.silent.delete("m1");
+  assert.deepEqual(await w.goneAfter(1_000), ["w1"]);
+});
+
+test("where no worker answers, as behind a firewall, workers have ten seconds to register", async () => {
+  const w = new World(["m1", "m2", "w1", "w2"], ["m1", "w1", "w2"]);
+  assert.deepEqual(await w.goneAfter(8_000), ["m1"]);
+  w.absent.delete("w1");
+  assert.deepEqual(await w.goneAfter(2_000), ["m1", "w2"]);
+});
+
+test("many hosts are asked by turns, managers first, until all have registered", async () => {
+  const w = new World([...Array.from({ length: 199 }, (_, index) => `w${index}`), "m1"], []);
+  await w.clock.advance(1_900);
+  assert.deepEqual([w.asked[0], w.asked.length, new Set(w.asked).size], ["m1", 200, 200]);
+  w.absent.clear();
+  await w.clock.advance(100);
+  await w.running;
+  assert.equal(w.clock.pending, 0);
+});

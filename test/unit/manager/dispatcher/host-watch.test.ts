@@ -1,0 +1,244 @@
+// Hosts that are asked whether they are there, on a clock that the test moves: who is given up early, and who is not.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type HostAnswer, HostWatch } from "../../../../manager/dispatcher/liveness/host-watch.ts";
+import { ManualClock, settled } from "../../../support/manual-clock.ts";
+
+interface World {
+  readonly clock: ManualClock;
+  readonly watch: HostWatch;
+  /** Addresses that answer. */
+  readonly alive: Set<string>;
+  readonly dead: string[];
+  readonly asked: string[];
+  readonly atOnceMax: () => number;
+  readonly finish: () => Promise<void>;
+}
+
+function world(hosts: readonly string[]): World {
+  const clock = new ManualClock();
+  const alive = new Set(hosts);
+  const dead: string[] = [];
+  const asked: string[] = [];
+  let atOnce = 0;
+  let atOnceMax = 0;
+  const probe = async (
+    addr: string,
+    { timeoutMs, signal }: { readonly timeoutMs: number; readonly signal: AbortSignal },
+  ): Promise<HostAnswer> => {
+    asked.push(addr);
+    atOnce += 1;
+    atOnceMax = Math.max(atOnceMax, atOnce);
+    try {
+      const answers = alive.has(addr);
+      await clock.sleep(answers ? 1 : timeoutMs, signal);
+      return answers ? "answered" : "silent";
+    } finally {
+      atOnce -= 1;
+    }
+  };
+  const watch = new HostWatch({ clock, probe, onDead: (nodeId) => dead.push(nodeId) });
+  const stop = new AbortController();
+  const running = watch.run(stop.signal);
+  for (const host of hosts) watch.follow(host, host);
+  const finish = async (): Promise<void> => {
+    stop.abort(new Error("the test is over"));
+    await running;
+    assert.equal(clock.pending, 0, "no timer is left");
+  };
+  return { clock, watch, alive, dead, asked, atOnceMax: () => atOnceMax, finish };
+}
+
+/** Moves time on in small steps until the condition holds; answers how long it took (ms). */
+async function until(clock: ManualClock, condition: () => boolean): Promise<number> {
+  let ms = 0;
+  for (; !condition() && ms < 60_000; ms += 50) await clock.advance(50);
+  return ms;
+}
+
+test("a host that falls silent is dead after 4.5 seconds of silence, found within one more", async () => {
+  const w = world(["a", "b", "c"]);
+  await w.clock.advance(3_000);
+  w.alive.delete("b");
+  const ms = await until(w.clock, () => w.dead.length > 0);
+  assert.deepEqual(w.dead, ["b"]);
+  assert.ok(ms >= 4_500 && ms <= 5_600, `${ms} ms`);
+  await w.finish();
+});
+
+test("each host is asked about once a second", async () => {
+  const w = world(["a", "b", "c", "d"]);
+  await w.clock.advance(10_000);
+  for (const host of ["a", "b", "c", "d"]) {
+    const count = w.asked.filter((addr) => addr === host).length;
+    assert.ok(count >= 9 && count <= 11, `${host}: ${count}`);
+  }
+  await w.finish();
+});
+
+test("a host that comes is asked at once: its silence means something from then on", async () => {
+  const w = world(["a", "b"]);
+  await w.clock.advance(5_300);
+  w.alive.add("c");
+  w.watch.follow("c", "c");
+  await w.clock.advance(10);
+  w.alive.delete("c");
+  await until(w.clock, () => w.dead.length > 0);
+  assert.deepEqual(w.dead, ["c"]);
+  await w.finish();
+});
+
+test("five thousand hosts cost no more than a hundred questions a second", async () => {
+  const w = world(Array.from({ length: 5_000 }, (_, index) => `host-${index}`));
+  // One of all that came at once.
+  assert.equal(w.asked.splice(0).length, 1);
+  await w.clock.advance(1_000);
+  assert.ok(w.asked.length >= 95 && w.asked.length <= 100, `${w.asked.length}`);
+  assert.equal(new Set(w.asked).size, w.asked.length);
+  await w.finish();
+});
+
+test("a host that never answered is not given up for its silence", async () => {
+  const w = world(["a", "b"]);
+  w.watch.follow("walled", "walled");
+  await w.clock.advance(60_000);
+  assert.ok(w.asked.includes("walled"));
+  assert.deepEqual(w.dead, []);
+  await w.finish();
+});
+
+test("a silence of three seconds is no death, whenever it begins", async () => {
+  const w = world(["a", "b", "c"]);
+  await w.clock.advance(2_000);
+  for (let begin = 0; begin < 20; begin += 1) {
+    w.alive.delete("b");
+    await w.clock.advance(3_000);
+    w.alive.add("b");
+    await w.clock.advance(2_000 + begin * 53);
+  }
+  assert.deepEqual(w.dead, []);
+  await w.finish();
+});
+
+test("when every host is silent, nobody is given up: it is the asking one that is cut off", async () => {
+  const w = world(["a", "b", "c"]);
+  await w.clock.advance(2_000);
+  w.alive.clear();
+  await w.clock.advance(14_000);
+  assert.deepEqual(w.dead, []);
+  w.alive.add("a").add("c");
+  await until(w.clock, () => w.dead.length > 0);
+  assert.deepEqual(w.dead, ["b"]);
+  await w.finish();
+});
+
+test("a node that beats is there, whatever its host says to questions", async () => {
+  const w = world(["a", "b"]);
+  await w.clock.advance(2_000);
+  w.alive.delete("b");
+  for (let beats = 0; beats < 20; beats += 1) {
+    w.watch.heard("b", 1_000);
+    await w.clock.advance(1_000);
+  }
+  assert.deepEqual(w.dead, []);
+  await until(w.clock, () => w.dead.length > 0);
+  assert.deepEqual(w.dead, ["b"]);
+  await w.finish();
+});
+
+test("a node whose connection ended is asked at once, and one that is overdue soon", async () => {
+  const hosts = Array.from({ length: 1_000 }, (_, index) => `host-${index}`);
+  const w = world(hosts);
+  await w.clock.advance(10_100);
+  w.asked.length = 0;
+  w.watch.suspect("host-900");
+  assert.deepEqual(w.asked, ["host-900"]);
+  await settled();
+  w.watch.heard("host-800", 500);
+  await w.clock.advance(1_700);
+  assert.ok(w.asked.includes("host-800"));
+  await w.finish();
+});
+
+test("a great many silent hosts are asked with a bound, and heartbeats decide on the rest", async () => {
+  const hosts = Array.from({ length: 600 }, (_, index) => `host-${index}`);
+  const w = world(hosts);
+  await w.clock.advance(6_100);
+  for (const host of hosts.slice(0, 400)) {
+    w.alive.delete(host);
+    w.watch.suspect(host);
+  }
+  await w.clock.advance(3_000);
+  assert.equal(w.atOnceMax(), 256);
+  await w.finish();
+});
+
+/** Hosts "a" and "b", of which "b" falls silent when told, asked by a process that stands still when told. */
+function heldUpWorld(): {
+  readonly clock: ManualClock;
+  readonly dead: string[];
+  readonly state: { isSilent: boolean; isHeldUp: boolean };
+  readonly finish: () => Promise<void>;
+} {
+  const clock = new ManualClock();
+  const dead: string[] = [];
+  const state = { isSilent: false, isHeldUp: false };
+  const watch = new HostWatch({
+    clock,
+    // Where the whole process stands still while it waits, every answer comes seconds late.
+    probe: async (addr, { timeoutMs, signal }) => {
+      const isSilent = state.isHeldUp || (state.isSilent && addr === "b");
+      await clock.sleep(state.isHeldUp ? 3_000 : isSilent ? timeoutMs : 1, signal);
+      return isSilent ? "silent" : "answered";
+    },
+    onDead: (nodeId) => dead.push(nodeId),
+  });
+  const stop = new AbortController();
+  const running = watch.run(stop.signal);
+  watch.follow("a", "a");
+  watch.follow("b", "b");
+  const finish = async (): Promise<void> => {
+    stop.abort(new Error("the test is over"));
+    await running;
+  };
+  return { clock, dead, state, finish };
+}
+
+test("an asking manager that was held up draws no conclusion from it", async () => {
+  const { clock, dead, state, finish } = heldUpWorld();
+  await clock.advance(3_000);
+  state.isHeldUp = true;
+  await clock.advance(12_000);
+  assert.deepEqual(dead, []);
+  await finish();
+});
+
+test("a manager that is held up while it asks a silent host goes on with what it had counted", async () => {
+  const { clock, dead, state, finish } = heldUpWorld();
+  await clock.advance(3_000);
+  state.isSilent = true;
+  await clock.advance(3_500);
+  state.isHeldUp = true;
+  await clock.advance(500);
+  state.isHeldUp = false;
+  await clock.advance(3_000);
+  assert.deepEqual(dead, []);
+  const ms = await until(clock, () => dead.length > 0);
+  assert.deepEqual(dead, ["b"]);
+  assert.ok(ms <= 3_000, `${ms} ms`);
+  await finish();
+});
+
+test("a node that is forgotten is asked no more", async () => {
+  const w = world(["a", "b"]);
+  await w.clock.advance(2_000);
+  w.alive.delete("b");
+  await w.clock.advance(2_000);
+  w.watch.forget("b");
+  w.asked.length = 0;
+  await w.clock.advance(10_000);
+  assert.ok(!w.asked.includes("b"));
+  assert.deepEqual(w.dead, []);
+  await w.finish();
+});

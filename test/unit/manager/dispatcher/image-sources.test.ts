@@ -1,0 +1,204 @@
+// Who is sent where for an image: the first to the registry, others to each other in a tree, and nobody to what he may not have.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { fc } from "../../../support/fast-check.ts";
+import { CHILDREN_MAX, IMAGES_PER_NODE_MAX, ImageDirectory } from "../../../../manager/dispatcher/images/directory.ts";
+import { ImageSources } from "../../../../manager/dispatcher/images/sources.ts";
+import type { Store } from "../../../../manager/store/store.ts";
+import { TellImagesRequest } from "../../../../proto/gen/blobs.ts";
+import { NodeDescription, NodeStatus, NodeStatus_State } from "../../../../proto/gen/objects.ts";
+import { TaskState } from "../../../../proto/model/task/state.ts";
+import type { CallContext } from "../../../../proto/rpc/caller.ts";
+import { addNode, addTask, memoryStore, webSpec } from "../../../support/cluster-state.ts";
+import { ManualClock } from "../../../support/manual-clock.ts";
+
+const IMAGE = `sha256:${"a".repeat(64)}`;
+const OTHER = `sha256:${"b".repeat(64)}`;
+
+function as(nodeId: string): CallContext {
+  const caller = { kind: "node", role: "worker", clusterId: "c1", addr: "10.0.0.9:5000", nodeId } as const;
+  return { caller, signal: new AbortController().signal };
+}
+
+async function nodeAt(store: Store, id: string, architecture = "x86_64"): Promise<void> {
+  const description = { ...NodeDescription.create(), hostname: `host-${id}`, platform: { architecture, os: "linux" } };
+  const status = { ...NodeStatus.create(), state: NodeStatus_State.READY, addr: `10.0.0.${id.slice(1)}` };
+  await addNode(store, id, { description, status });
+}
+
+/** Nodes n1 to nN, each with a task that has the image, and each told where it gives images. */
+async function cluster(count: number): Promise<{ readonly store: Store; readonly sources: ImageSources }> {
+  const store = memoryStore(new ManualClock());
+  const sources = new ImageSources({ store });
+  for (let at = 1; at <= count; at += 1) {
+    await nodeAt(store, `n${at}`);
+    await wants(store, `n${at}`);
+    await tell(sources, `n${at}`, { complete: true });
+  }
+  return { store, sources };
+}
+
+async function wants(store: Store, nodeId: string): Promise<void> {
+  const { task } = webSpec({ imageDigest: IMAGE });
+  await addTask(store, `t-${nodeId}`, { nodeId, spec: task, state: TaskState.PREPARING });
+}
+
+async function tell(sources: ImageSources, nodeId: string, told: Partial<TellImagesRequest>): Promise<void> {
+  await sources.handlers.tell({ ...TellImagesRequest.create({ port: 7_946 }), ...told }, as(nodeId));
+}
+
+async function find(sources: ImageSources, nodeId: string, failed: readonly string[] = []): Promise<readonly string[]> {
+  const found = await sources.handlers.find({ digest: IMAGE, failed: [...failed] }, as(nodeId));
+  return found.sources.map((source) => source.nodeId);
+}
+
+test("the first is sent to the registry, the next ones to nodes that came before them, a few to each", async () => {
+  const { sources } = await cluster(10);
+  const first = new Map<string, string | undefined>();
+  for (let at = 1; at <= 10; at += 1) first.set(`n${at}`, (await find(sources, `n${at}`))[0]);
+  assert.deepEqual(
+    [...first.values()],
+    [undefined, "n1", "n1", "n1", "n2", "n2", "n2", "n3", "n3", "n3"],
+    `${CHILDREN_MAX} to each`,
+  );
+});
+
+test("who has the whole image comes before those that are fetching it", async () => {
+  const { sources } = await cluster(4);
+  await find(sources, "n1");
+  await tell(sources, "n2", { has: [IMAGE] });
+  assert.deepEqual(await find(sources, "n3"), ["n2", "n1"]);
+  const { sources: found } = await sources.handlers.find({ digest: IMAGE, failed: [] }, as("n4"));
+  assert.deepEqual(found[0], { nodeId: "n2", nodeName: "host-n2", addr: "10.0.0.2:7946" });
+});
+
+test("when the one at the registry fails, the next one that asks goes there, and the others to that one", async () => {
+  const { sources } = await cluster(4);
+  await find(sources, "n1");
+  await find(sources, "n2");
+  await find(sources, "n3");
+  await tell(sources, "n1", { gone: [IMAGE] });
+  assert.deepEqual(await find(sources, "n3", ["n1"]), ["n2"]);
+  assert.deepEqual(await find(sources, "n2", ["n1"]), []);
+  // It may not even have said that it failed.
+  await find(sources, "n1");
+  assert.deepEqual(await find(sources, "n4", ["n1", "n2"]), ["n3"]);
+});
+
+test("an image that nobody can get makes its askers wait for a few others only", async () => {
+  const { sources } = await cluster(8);
+  for (let at = 1; at <= 8; at += 1) await find(sources, `n${at}`);
+  for (const id of ["n1", "n2"]) await tell(sources, id, { gone: [IMAGE] });
+  assert.deepEqual(await find(sources, "n8", ["n1", "n2"]), ["n3", "n4", "n5", "n6", "n7"]);
+  await tell(sources, "n3", { gone: [IMAGE] });
+  assert.deepEqual(await find(sources, "n8"), []);
+  await tell(sources, "n4", { has: [IMAGE] });
+  assert.deepEqual((await find(sources, "n8"))[0], "n4");
+});
+
+test("nobody gets, or may read, what none of his tasks names, and a removed node nothing at all", async () => {
+  const { sources, store } = await cluster(2);
+  await nodeAt(store, "n3");
+  await tell(sources, "n1", { has: [IMAGE] });
+  await assert.rejects(find(sources, "n3"), { code: "PermissionDenied" });
+  const mayRead = async (nodeId: string): Promise<boolean> =>
+    (await sources.handlers.mayRead({ nodeId, digest: IMAGE }, as("n1"))).allowed;
+  assert.equal(await mayRead("n3"), false);
+  assert.equal(await mayRead("n2"), true);
+  const end = sources.send("n3", IMAGE);
+  assert.deepEqual(await find(sources, "n3"), ["n1"]);
+  assert.equal(await mayRead("n3"), true);
+  end();
+  end();
+  assert.equal(await mayRead("n3"), false);
+  await store.update((tx) => {
+    const task = tx.tasks.get("t-n2");
+    if (task !== undefined) tx.tasks.update({ ...task, status: { ...task.status, state: TaskState.FAILED } });
+  });
+  assert.equal(await mayRead("n2"), false, "its task has ended");
+  await store.update((tx) => tx.nodes.remove("n1"));
+  await assert.rejects(find(sources, "n1"), { code: "PermissionDenied", message: /was removed from the cluster/ });
+});
+
+test("a task that has the digest in the name of its image may have it too", async () => {
+  const { sources, store } = await cluster(1);
+  await tell(sources, "n1", { has: [IMAGE] });
+  await nodeAt(store, "n2");
+  const { task } = webSpec({ image: `web:1@${IMAGE}` });
+  await addTask(store, "t-n2", { nodeId: "n2", spec: task, state: TaskState.PREPARING });
+  assert.deepEqual(await find(sources, "n2"), ["n1"]);
+});
+
+test("nodes that are down, that give nothing, or that have another processor are not asked first", async () => {
+  const { sources, store } = await cluster(5);
+  for (const id of ["n1", "n2", "n3", "n4"]) await tell(sources, id, { has: [IMAGE] });
+  await store.update((tx) => {
+    const down = tx.nodes.get("n1");
+    if (down !== undefined) tx.nodes.update({ ...down, status: { ...down.status, state: NodeStatus_State.DOWN } });
+    const other = tx.nodes.get("n3");
+    const platform = { architecture: "aarch64", os: "linux" };
+    if (other !== undefined) tx.nodes.update({ ...other, description: { ...other.description, platform } });
+  });
+  await tell(sources, "n2", { port: 0, problem: "port 7946 is in use" });
+  assert.deepEqual(await find(sources, "n5"), ["n4", "n3"]);
+  assert.deepEqual([...sources.problems()], [["n2", "port 7946 is in use"]]);
+});
+
+test("what a node says is bounded and checked, and what is complete takes the place of the rest", async () => {
+  const { sources } = await cluster(2);
+  await tell(sources, "n1", { has: [IMAGE] });
+  await tell(sources, "n1", { complete: true, has: [OTHER] });
+  assert.deepEqual(await find(sources, "n2"), []);
+  const many = Array.from({ length: IMAGES_PER_NODE_MAX + 1 }, () => IMAGE);
+  await assert.rejects(tell(sources, "n1", { has: many }), { code: "InvalidArgument" });
+  await assert.rejects(tell(sources, "n1", { has: ["latest"] }), { code: "InvalidArgument" });
+  await assert.rejects(tell(sources, "n1", { port: 70_000 }), { code: "InvalidArgument" });
+});
+
+test("whatever nodes say and ask, no two of them wait for each other", () => {
+  const node: fc.Arbitrary<string> = fc.constantFrom("n1", "n2", "n3", "n4", "n5", "n6");
+  const step = fc.record({
+    node,
+    act: fc.constantFrom("find", "find", "find", "fail", "has", "anew", "begin"),
+    failed: fc.array(node),
+  });
+  fc.assert(
+    fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
+      const directory = new ImageDirectory();
+      /** Where each that is fetching may be: nodes that were fetching too when it was sent to them. */
+      const waitsFor = new Map<string, readonly string[]>();
+      for (const { act, failed, node: id } of steps) {
+        const none = { complete: false, has: [], fetching: [], gone: [] };
+        if (act === "find") {
+          const found = directory.find(id, { digest: IMAGE, failed, reach: () => "near" });
+          assert.ok(!found.includes(id) && !found.some((each) => failed.includes(each)));
+          waitsFor.set(id, found);
+        } else {
+          if (act !== "begin") waitsFor.delete(id);
+          // Who waits for a fetch hears of its end, also when it begins anew (BlobServer).
+          for (const [each, found] of act === "begin" ? [] : waitsFor) {
+            waitsFor.set(
+              each,
+              found.filter((other) => other !== id),
+            );
+          }
+          if (act === "fail") directory.tell(id, { ...none, gone: [IMAGE] });
+          if (act === "has") directory.tell(id, { ...none, has: [IMAGE] });
+          if (act === "begin") directory.tell(id, { ...none, fetching: [IMAGE] });
+          if (act === "anew") directory.tell(id, { ...none, complete: true });
+        }
+        for (const start of waitsFor.keys()) {
+          const seen = new Set<string>();
+          const todo = [...(waitsFor.get(start) ?? [])];
+          for (let next = todo.pop(); next !== undefined; next = todo.pop()) {
+            assert.notEqual(next, start, `${start} waits for itself`);
+            if (seen.has(next)) continue;
+            seen.add(next);
+            todo.push(...(waitsFor.get(next) ?? []));
+          }
+        }
+      }
+    }),
+  );
+});

@@ -1,0 +1,266 @@
+// What each node is told of the network table: whoever follows the messages has what a fresh reader would be given, whatever happened
+// in between, and a task that is taken out of the table is out on every node that said so.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { fc } from "../../../support/fast-check.ts";
+import { NetworkTableCopy } from "../../../../agent/network/table/table.ts";
+import { NetworkCatalog } from "../../../../manager/dispatcher/network/catalog.ts";
+import { NetworkFeed } from "../../../../manager/dispatcher/network/feed.ts";
+import { NetworkSubscription } from "../../../../manager/dispatcher/network/subscription.ts";
+import type { Store } from "../../../../manager/store/store.ts";
+import type { WriteTx } from "../../../../manager/store/tx.ts";
+import { SwarmError } from "../../../../proto/base/errors.ts";
+import { silentLogger } from "../../../../proto/base/log.ts";
+import { NetworkTableMessage } from "../../../../proto/gen/networks.ts";
+import { Network, NodeStatus_State } from "../../../../proto/gen/objects.ts";
+import { NetworkAttachmentConfig, NetworkSpec, PortConfig } from "../../../../proto/gen/specs.ts";
+import { normalizeNetwork } from "../../../../proto/model/objects.ts";
+import { TaskState } from "../../../../proto/model/task/state.ts";
+import { addCluster, addNode, addService, addTask, memoryStore, webSpec } from "../../../support/cluster-state.ts";
+import { ManualClock, settled } from "../../../support/manual-clock.ts";
+
+const NODES = ["n1", "n2", "n3"];
+const NETWORKS = ["ingress", "front", "back"];
+const STATES = [TaskState.ASSIGNED, TaskState.STARTING, TaskState.RUNNING, TaskState.SHUTDOWN];
+
+async function prepared(): Promise<{ readonly store: Store; readonly clock: ManualClock }> {
+  const clock = new ManualClock();
+  const store = memoryStore(clock);
+  await addCluster(store);
+  for (const id of NODES) await addNode(store, id);
+  for (const id of NETWORKS) await addNetwork(store, id);
+  for (const id of ["s1", "s2"]) await addService(store, id);
+  return { store, clock };
+}
+
+async function addNetwork(store: Store, id: string): Promise<void> {
+  const spec = { ...NetworkSpec.create(), name: id, driver: "overlay", ingress: id === "ingress" };
+  await store.update((tx) => tx.networks.create(normalizeNetwork({ ...Network.create(), id, spec })));
+}
+
+/** Takes all that there is to hear. */
+function follow(subscription: NetworkSubscription, table: NetworkTableCopy): void {
+  for (let message = subscription.next(); message !== undefined; message = subscription.next())
+    table.take(NetworkTableMessage.decode(NetworkTableMessage.encode(message).finish()));
+}
+
+function rowsOf(table: NetworkTableCopy): unknown {
+  const sorted = (rows: ReadonlyMap<string, unknown>): unknown => [...rows].sort(([a], [b]) => (a < b ? -1 : 1));
+  return [table.networks, table.nodes, table.services, table.endpoints].map(sorted);
+}
+
+type Step = (tx: WriteTx) => void;
+
+const networkIds = fc.subarray(NETWORKS);
+const nodeId = fc.constantFrom(...NODES);
+const taskId = fc.constantFrom("t1", "t2", "t3", "t4", "t5");
+
+const steps: fc.Arbitrary<Step> = fc.oneof(
+  fc.tuple(taskId, nodeId, networkIds, fc.constantFrom(...STATES)).map(([id, node, networks, state]): Step => (tx) => {
+    const before = tx.tasks.get(id);
+    const attached = networks.map((networkId) => ({ networkId, addresses: [`10.0.0.${id.slice(1)}/24`] }));
+    if (before === undefined) return;
+    if (state > before.status.state)
+      tx.tasks.update({ ...before, networks: attached, nodeId: node, status: { ...before.status, state } });
+    else if (before.status.state === TaskState.SHUTDOWN) tx.tasks.remove(id);
+  }),
+  fc.tuple(nodeId, fc.constantFrom(NodeStatus_State.READY, NodeStatus_State.DOWN)).map(([id, state]): Step => (tx) => {
+    const node = tx.nodes.get(id);
+    if (node !== undefined) tx.nodes.update({ ...node, status: { ...node.status, state } });
+  }),
+  fc.tuple(nodeId, fc.constantFrom(1_500, 1_400)).map(([id, mtu]): Step => (tx) => {
+    const node = tx.nodes.get(id);
+    const dataPath = { addr: "", mtu, subnets: [] };
+    if (node !== undefined) tx.nodes.update({ ...node, description: { ...node.description, dataPath } });
+  }),
+  fc.tuple(fc.constantFrom("s1", "s2"), networkIds, fc.boolean()).map(([id, targets, published]): Step => (tx) => {
+    const service = tx.services.get(id);
+    if (service === undefined) return;
+    const networks = targets.map((target) => ({ ...NetworkAttachmentConfig.create(), target }));
+    const spec = { ...webSpec(), task: { ...webSpec().task, networks } };
+    const ports = published ? [{ ...PortConfig.create(), targetPort: 80, publishedPort: 8_080 }] : [];
+    tx.services.update({ ...service, spec, endpoint: { virtualAddresses: [], ports } });
+  }),
+);
+
+test("a node that followed every change has the table that a newcomer is given", async () => {
+  const property = fc.asyncProperty(fc.array(fc.tuple(steps, nodeId, taskId), { maxLength: 80 }), async (run) => {
+    const { store } = await prepared();
+    for (const id of ["t1", "t2", "t3", "t4", "t5"]) await addTask(store, id, { state: TaskState.NEW, nodeId: "" });
+    const catalog = new NetworkCatalog(() => store.view());
+    const followers = new Map(
+      NODES.map((id) => [id, { subscription: new NetworkSubscription(id, catalog), table: new NetworkTableCopy() }]),
+    );
+    store.subscribe(({ events }) => {
+      for (const event of events)
+        for (const { keys, nodeIds } of catalog.observe(event))
+          for (const [id, { subscription }] of followers)
+            if (nodeIds === "all" || nodeIds.has(id)) subscription.mark(keys);
+    });
+    for (const [step, reader, id] of run) {
+      if (store.view().tasks.get(id) === undefined) await addTask(store, id, { state: TaskState.NEW, nodeId: "" });
+      await store.update(step);
+      const follower = followers.get(reader);
+      if (follower !== undefined) follow(follower.subscription, follower.table);
+    }
+    for (const [id, { subscription, table }] of followers) {
+      follow(subscription, table);
+      const fresh = new NetworkTableCopy();
+      follow(new NetworkSubscription(id, new NetworkCatalog(() => store.view())), fresh);
+      assert.deepEqual(rowsOf(table), rowsOf(fresh), `node ${id}`);
+    }
+  });
+  await fc.assert(property, { numRuns: 150 });
+});
+
+test("a node is told of the networks that its tasks are on, of all nodes, and of the ingress network", async () => {
+  const { store } = await prepared();
+  await addTask(store, "t1", { nodeId: "n1", networks: [{ networkId: "front", addresses: ["10.0.0.2/24"] }] });
+  await addTask(store, "t2", { nodeId: "n2", networks: [{ networkId: "front", addresses: ["10.0.0.3/24"] }] });
+  await addTask(store, "t3", { nodeId: "n3", networks: [{ networkId: "back", addresses: ["10.1.0.2/24"] }] });
+  const table = new NetworkTableCopy();
+  follow(new NetworkSubscription("n1", new NetworkCatalog(() => store.view())), table);
+  assert.deepEqual([...table.networks.keys()].sort(), ["front", "ingress"]);
+  assert.deepEqual([...table.nodes.keys()].sort(), NODES);
+  assert.deepEqual([...table.endpoints.keys()].sort(), ["t1", "t2"]);
+  assert.equal(table.endpoints.get("t2")?.serving, true);
+  assert.equal(table.networks.get("front")?.mtu, 1_450);
+});
+
+test("a table that does not fit one message is taken as one", () => {
+  const table = new NetworkTableCopy();
+  const node = (id: string): NetworkTableMessage["changes"][number] => ({
+    action: 0,
+    item: { $case: "node", value: { id, hostname: id, dataPathAddr: "", ingressAddresses: [], dataPathPort: 4_789 } },
+  });
+  const base = { complete: true, appliesTo: 0, more: false };
+  table.take({ ...base, resultsIn: 1, changes: [node("old")] });
+  assert.equal(table.take({ ...base, resultsIn: 1, changes: [node("a")], more: true }), undefined);
+  assert.deepEqual([...table.nodes.keys()], ["old"]);
+  const changes = table.take({ complete: false, appliesTo: 1, resultsIn: 2, changes: [node("b")], more: false });
+  assert.deepEqual([...(changes?.nodes ?? [])].sort(), ["a", "b", "old"]);
+  assert.deepEqual([...table.nodes.keys()].sort(), ["a", "b"]);
+  assert.throws(() => table.take({ complete: false, appliesTo: 7, resultsIn: 8, changes: [], more: false }), {
+    code: "OutOfSequence",
+  });
+});
+
+test("a task is withdrawn when every node that is here has confirmed, and the one that has not is named", async () => {
+  const { store, clock } = await prepared();
+  const networks = [{ networkId: "front", addresses: ["10.0.0.2/24"] }];
+  await addTask(store, "t1", { nodeId: "n1", networks });
+  await addTask(store, "t2", { nodeId: "n2", networks });
+  const feed = new NetworkFeed({ store, clock, logger: silentLogger });
+  const stop = new AbortController();
+  const heard = new Map<string, NetworkTableMessage[]>();
+  const readers = ["n1", "n2"].map(async (id) => {
+    for await (const message of feed.table(id, stop.signal)) heard.set(id, [...(heard.get(id) ?? []), message]);
+  });
+  await settled(8);
+  const last = (id: string): NetworkTableMessage | undefined => heard.get(id)?.at(-1);
+  for (const id of ["n1", "n2"]) feed.acknowledge(id, last(id)?.resultsIn ?? 0);
+  let answer: readonly string[] | undefined;
+  const withdrawn = feed.withdraw("t1", stop.signal).then((left) => (answer = left));
+  await settled(8);
+  const [change] = last("n2")?.changes ?? [];
+  assert.equal(change?.item?.$case === "endpoint" && change.item.value.serving, false);
+  feed.acknowledge("n1", last("n1")?.resultsIn ?? 0);
+  await settled(8);
+  assert.equal(answer, undefined, "n2 has not confirmed");
+  feed.acknowledge("n2", last("n2")?.resultsIn ?? 0);
+  await withdrawn;
+  assert.deepEqual(answer, []);
+  const second = feed.withdraw("t2", stop.signal).then((left) => (answer = left));
+  await settled(8);
+  feed.acknowledge("n2", last("n2")?.resultsIn ?? 0);
+  await clock.advance(20_100);
+  await second;
+  assert.deepEqual(answer, ["n1"]);
+  stop.abort(new SwarmError("Cancelled", "the test is over"));
+  await Promise.allSettled(readers);
+  assert.equal(clock.pending, 0);
+});
+
+test("a stop waits 20 s for a slow node while other tasks run, but not twice, and not for the last task", async () => {
+  const { store, clock } = await prepared();
+  const networks = [{ networkId: "front", addresses: ["10.0.0.2/24"] }];
+  for (const id of ["t1", "t2", "t3", "t4"]) await addTask(store, id, { nodeId: "n1", networks });
+  await addTask(store, "only", { nodeId: "n1", serviceId: "s2", networks });
+  const feed = new NetworkFeed({ store, clock, logger: silentLogger });
+  const stop = new AbortController();
+  let sequence = 0;
+  const reader = (async () => {
+    for await (const message of feed.table("n1", stop.signal)) sequence = message.resultsIn;
+  })();
+  const secondsToWithdraw = async (taskId: string, confirmsAfter = Infinity): Promise<number> => {
+    const answers: unknown[] = [];
+    void feed.withdraw(taskId, stop.signal).then((late) => answers.push(late));
+    for (let seconds = 0; seconds < 60; seconds++) {
+      if (seconds === confirmsAfter) feed.acknowledge("n1", sequence);
+      await settled(8);
+      if (answers.length > 0) return seconds;
+      await clock.advance(1_000);
+    }
+    return Infinity;
+  };
+  await settled(8);
+  assert.equal(await secondsToWithdraw("only"), 3);
+  assert.equal(await secondsToWithdraw("t1"), 20);
+  assert.equal(await secondsToWithdraw("t2"), 3);
+  feed.acknowledge("n1", sequence);
+  assert.equal(await secondsToWithdraw("t3", 12), 12);
+  stop.abort(new SwarmError("Cancelled", "the test is over"));
+  await Promise.allSettled([reader]);
+});
+
+test("a task counts as running when every node that answers has confirmed that it is led to", async () => {
+  const { store, clock } = await prepared();
+  const networks = [{ networkId: "front", addresses: ["10.0.0.2/24"] }];
+  for (const [index, id] of NODES.entries())
+    await addTask(store, `t${index + 1}`, { nodeId: id, networks, state: TaskState.STARTING });
+  const feed = new NetworkFeed({ store, clock, logger: silentLogger });
+  const stop = new AbortController();
+  const heard = new Map<string, NetworkTableMessage>();
+  const readers = ["n1", "n2"].map(async (id) => {
+    for await (const message of feed.table(id, stop.signal)) heard.set(id, message);
+  });
+  const confirm = (id: string): void => feed.acknowledge(id, heard.get(id)?.resultsIn ?? 0);
+  await settled(8);
+  for (const id of ["n1", "n2"]) confirm(id);
+  let done = 0;
+  const announce = async (...ids: readonly string[]): Promise<void> => {
+    await feed.announce(ids, stop.signal);
+    done += 1;
+  };
+  const first = announce("t1");
+  await settled(8);
+  const [change] = heard.get("n2")?.changes ?? [];
+  assert.equal(change?.item?.$case === "endpoint" && change.item.value.serving, true);
+  confirm("n1");
+  await settled(8);
+  assert.equal(done, 0, "n2 has not confirmed");
+  confirm("n2");
+  await first;
+  // That it runs is written now: there is nothing new to tell, and nothing to wait for.
+  const before = heard.get("n1")?.resultsIn;
+  await store.update((tx) => {
+    const task = tx.tasks.get("t1") ?? assert.fail();
+    tx.tasks.update({ ...task, status: { ...task.status, state: TaskState.RUNNING } });
+  });
+  await announce("t1");
+  assert.equal(heard.get("n1")?.resultsIn, before);
+  const second = announce("t2");
+  await settled(8);
+  confirm("n1");
+  await clock.advance(3_100);
+  await second;
+  const third = announce("t3");
+  await settled(8);
+  confirm("n1");
+  await third;
+  assert.equal(done, 4, "who was waited for in vain is not waited for again");
+  stop.abort(new SwarmError("Cancelled", "the test is over"));
+  await Promise.allSettled(readers);
+  assert.equal(clock.pending, 0);
+});

@@ -1,0 +1,282 @@
+// The leader and images that no registry has: which ones services need, their second copy, and what it says when one is out of reach.
+
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import type { TaskStreams } from "../../../../manager/control/streams/exec.ts";
+import { newStep } from "../../../../manager/control/stack/deployments.ts";
+import { updateService } from "../../../../manager/control/services/update-service.ts";
+import { ImageSources } from "../../../../manager/dispatcher/images/sources.ts";
+import { ImageCopier } from "../../../../manager/leader/image-copier.ts";
+import { neededAmong } from "../../../../manager/store/image-needs.ts";
+import type { Store } from "../../../../manager/store/store.ts";
+import { silentLogger } from "../../../../proto/base/log.ts";
+import { systemRandom } from "../../../../proto/base/random.ts";
+import { type InventoryImage, TellImagesRequest } from "../../../../proto/gen/blobs.ts";
+import { UpdateServiceRequest } from "../../../../proto/gen/control.ts";
+import { NodeStatus, NodeStatus_State } from "../../../../proto/gen/objects.ts";
+import { NodeRole } from "../../../../proto/gen/specs.ts";
+import { Deployment } from "../../../../proto/gen/stacks.ts";
+import { DeploymentState, withMeta } from "../../../../proto/model/service/stack.ts";
+import { TaskState } from "../../../../proto/model/task/state.ts";
+import type { CallContext } from "../../../../proto/rpc/caller.ts";
+import { addCluster, addNode, addService, addTask, memoryStore, webSpec } from "../../../support/cluster-state.ts";
+import { ManualClock } from "../../../support/manual-clock.ts";
+
+const [OLD = "", NEW = ""] = ["a", "b"].map((hex) => `sha256:${hex.repeat(64)}`);
+const signal = new AbortController().signal;
+const built = (digest: string): InventoryImage => ({ digest, publishedIn: [], isLocal: true });
+const received = (digest: string): InventoryImage => ({ digest, publishedIn: [], isLocal: false });
+const pulled = (digest: string, from = "docker.io/library/web"): InventoryImage => ({
+  digest,
+  publishedIn: [from],
+  isLocal: false,
+});
+
+function as(nodeId: string): CallContext {
+  return { caller: { kind: "node", role: "worker", clusterId: "c1", addr: "10.0.0.9:5000", nodeId }, signal };
+}
+
+class Leader {
+  readonly clock = new ManualClock();
+  readonly store: Store = memoryStore(this.clock);
+  readonly sources: ImageSources = new ImageSources({ store: this.store, onNews: () => this.#copier.wake() });
+  /** Nodes that were sent an image, in order. */
+  readonly sent: string[] = [];
+  failing: readonly string[] = [];
+  readonly #copier = new ImageCopier({
+    ...{ store: this.store, sources: this.sources, clock: this.clock, random: systemRandom, logger: silentLogger },
+    streams: { connect: (target, request) => this.#receive(target, request) },
+  });
+
+  constructor(t: TestContext) {
+    const over = new AbortController();
+    const running = this.#copier.run(over.signal);
+    t.after(() => {
+      over.abort();
+      return running;
+    });
+  }
+
+  /** Ids that begin with "m" are managers. */
+  async add(...ids: readonly string[]): Promise<void> {
+    const status = { ...NodeStatus.create(), state: NodeStatus_State.READY, addr: "10.0.0.1" };
+    for (const id of ids)
+      await addNode(this.store, id, { status, role: id.startsWith("m") ? NodeRole.MANAGER : NodeRole.WORKER });
+  }
+
+  async join(...ids: readonly string[]): Promise<void> {
+    await this.add(...ids);
+    for (const id of ids) await this.report(id);
+  }
+
+  async report(nodeId: string, ...images: readonly InventoryImage[]): Promise<void> {
+    const has = images.map(({ digest }) => digest);
+    const request = {
+      ...TellImagesRequest.create({ complete: true, port: 7_946 }),
+      has,
+      inventory: { images, tags: [] },
+    };
+    await this.sources.handlers.tell(request, as(nodeId));
+  }
+
+  async down(id: string): Promise<void> {
+    await this.store.update((tx) => {
+      const node = tx.nodes.get(id) ?? assert.fail(id);
+      tx.nodes.update({ ...node, status: { ...node.status, state: NodeStatus_State.DOWN } });
+    });
+  }
+
+  async sentWithin(seconds: number): Promise<readonly string[]> {
+    for (let second = 0; second < seconds; second++) await this.clock.advance(1_000);
+    return this.sent.splice(0);
+  }
+
+  async *#receive(
+    ...[{ nodeId }, { open }]: [Parameters<TaskStreams["connect"]>[0], Parameters<TaskStreams["connect"]>[1]]
+  ): ReturnType<TaskStreams["connect"]> {
+    assert.ok(open.kind?.$case === "image");
+    const { digest } = open.kind.value;
+    assert.deepEqual(open.kind.value, { digest, name: `docker.io/library/web@${digest}`, isReplica: true });
+    assert.ok((await this.sources.handlers.mayRead({ digest, nodeId }, as(nodeId))).allowed);
+    this.sent.push(nodeId);
+    if (this.failing.includes(nodeId)) {
+      yield { frame: { $case: "error", value: { code: "ResourceExhausted", message: "the disk is full" } } };
+      return;
+    }
+    await this.report(nodeId, received(digest));
+    yield { frame: { $case: "exit", value: { code: 0 } } };
+  }
+}
+
+test("services need their current and previous image until they are removed, a stack its old one until the deploy ends", async () => {
+  const store = memoryStore(new ManualClock());
+  const held = [OLD, NEW].map((digest, at) => ({ id: `image${at}`, digests: [digest], tags: [] }));
+  const needed = (): readonly unknown[] =>
+    neededAmong(store.view(), held).map(({ id, forRollback }) => [id, forRollback]);
+  await addService(store, "s1", {
+    spec: webSpec({ imageDigest: NEW }),
+    previousSpec: webSpec({ image: `web@${OLD}` }),
+  });
+  assert.deepEqual(needed(), [
+    ["image1", false],
+    ["image0", true],
+  ]);
+  await store.update((tx) => tx.services.update({ ...(tx.services.get("s1") ?? assert.fail()), pendingDelete: true }));
+  assert.deepEqual(needed(), []);
+  await store.update((tx) => {
+    tx.deployments.create(withMeta(Deployment.create({ id: "d1", stack: "shop", state: DeploymentState.DEPLOYING })));
+    tx.deploymentSteps.create(newStep("d1", 0, { specBefore: webSpec({ imageDigest: OLD }) }));
+    tx.deploymentSteps.create(newStep("d1", 1, { service: webSpec({ imageDigest: NEW }) }));
+  });
+  assert.deepEqual(needed().toSorted(), [
+    ["image0", true],
+    ["image1", false],
+  ]);
+  await store.update((tx) =>
+    tx.deployments.update({ ...(tx.deployments.get("d1") ?? assert.fail()), state: DeploymentState.COMPLETE }),
+  );
+  assert.deepEqual(needed(), []);
+});
+
+test("a pinned image gets one more copy, on a manager first, and another when a holder goes down", async (t) => {
+  const leader = new Leader(t);
+  await leader.join("m1", "w1", "m2");
+  await leader.report("m1", built(NEW));
+  assert.deepEqual(await leader.sentWithin(2), [], "no service needs it");
+  await addService(leader.store, "s1", { spec: webSpec({ imageDigest: NEW }) });
+  assert.deepEqual(await leader.sentWithin(30), ["m2"]);
+  await leader.down("m1");
+  assert.deepEqual(await leader.sentWithin(30), ["w1"]);
+});
+
+test("the image of a rollback is copied when a second node joins", async (t) => {
+  const leader = new Leader(t);
+  await leader.join("m1");
+  await leader.report("m1", built(OLD));
+  await addService(leader.store, "s1", { previousSpec: webSpec({ imageDigest: OLD }) });
+  assert.deepEqual(await leader.sentWithin(30), []);
+  await leader.join("w1");
+  assert.deepEqual(await leader.sentWithin(2), ["w1"]);
+});
+
+test("an image is not copied if it came from the registry that the service names", async (t) => {
+  const leader = new Leader(t);
+  await leader.join("m1", "w1");
+  await leader.report("m1", pulled(NEW), pulled(OLD, "docker.io/library/nginx"));
+  await addService(leader.store, "s1", { spec: webSpec({ imageDigest: NEW }) });
+  assert.deepEqual(await leader.sentWithin(30), []);
+  await addService(leader.store, "s2", { spec: webSpec({ imageDigest: OLD }) });
+  assert.deepEqual(await leader.sentWithin(30), ["w1"]);
+});
+
+test("a failed copy is tried on other nodes, less and less often", async (t) => {
+  const leader = new Leader(t);
+  await leader.join("m1", "m2", "w1");
+  leader.failing = ["m2", "w1"];
+  await leader.report("m1", built(NEW));
+  await addService(leader.store, "s1", { spec: webSpec({ imageDigest: NEW }) });
+  const tried = await leader.sentWithin(600);
+  assert.deepEqual(tried.slice(0, 4), ["m2", "w1", "m2", "w1"]);
+  assert.ok(tried.length <= 11, `${tried.length} attempts in ten minutes`);
+  leader.failing = ["m2"];
+  assert.equal((await leader.sentWithin(700)).at(-1), "w1");
+  assert.deepEqual(await leader.sentWithin(400), []);
+});
+
+test("a new leader waits for the nodes' reports, but not for a node that is too old to send one", async (t) => {
+  const leader = new Leader(t);
+  await leader.add("old");
+  await leader.join("m1", "w1");
+  await addService(leader.store, "s1", { spec: webSpec({ imageDigest: NEW }) });
+  await leader.report("m1", received(NEW));
+  assert.deepEqual(await leader.sentWithin(10), []);
+  assert.deepEqual(await leader.sentWithin(10), ["w1"]);
+});
+
+test("a node that finds no source hears who has the image, also if that node was down before this leader's time", async (t) => {
+  const leader = new Leader(t);
+  const { task: spec } = webSpec({ imageDigest: NEW });
+  const reason = async (): Promise<string> =>
+    (await leader.sources.handlers.find({ digest: NEW, failed: [] }, as("w1"))).unavailable;
+  await leader.join("w1");
+  await addTask(leader.store, "t2", { nodeId: "w1", spec, state: TaskState.PREPARING });
+  assert.equal(await reason(), "");
+  await leader.add("m1");
+  await addTask(leader.store, "t1", { nodeId: "m1", spec });
+  assert.equal(await reason(), "");
+  await leader.down("m1");
+  assert.equal(await reason(), "only host-m1 has it, and host-m1 is down");
+  await leader.join("m2");
+  await leader.report("m2", built(NEW));
+  await leader.down("m2");
+  assert.equal(await reason(), "only host-m1, host-m2 have it, and they are down");
+  await leader.report("m2", pulled(NEW));
+  assert.equal(await reason(), "", "the registry is to blame");
+});
+
+test("a rollback is refused only when its image is certainly out of reach", async (t) => {
+  const leader = new Leader(t);
+  const { sources, store } = leader;
+  const previousSpec = webSpec({ imageDigest: OLD });
+  const whyLost = (): string | undefined => sources.locations.whyLost(previousSpec.task.container);
+  const rollBack = (): Promise<unknown> =>
+    updateService(
+      {
+        store,
+        random: systemRandom,
+        members: () => [],
+        whyImageIsLost: (container) => sources.locations.whyLost(container),
+      },
+      UpdateServiceRequest.create({
+        id: "s1",
+        rollbackTo: 0,
+        version: store.view().services.get("s1")?.meta.version ?? 0,
+      }),
+      { caller: { kind: "local" }, signal },
+    );
+  await addCluster(store);
+  await addService(store, "s1", { spec: webSpec({ imageDigest: NEW }), previousSpec });
+  await leader.join("m1", "w1");
+  await leader.report("w1", received(OLD));
+  await leader.report("w1");
+  assert.equal(whyLost(), undefined, "a registry may have it");
+  await leader.report("m1", built(OLD));
+  assert.equal(whyLost(), undefined);
+  await leader.down("m1");
+  await assert.rejects(rollBack(), { code: "FailedPrecondition", message: /only host-m1 has it, and host-m1 is down/ });
+  await leader.report("m1");
+  await assert.rejects(rollBack(), {
+    message: /service web cannot roll back to image web:1@sha256:a+: .* no running node has it/,
+  });
+  assert.equal(store.view().services.get("s1")?.spec.task.container.imageDigest, NEW);
+  await leader.add("silent");
+  await rollBack();
+  assert.equal(store.view().services.get("s1")?.spec.task.container.imageDigest, OLD);
+});
+
+test("inventories and questions are bounded", async (t) => {
+  const leader = new Leader(t);
+  await leader.join("w1");
+  const refused = { code: "InvalidArgument" };
+  await assert.rejects(leader.report("w1", pulled(OLD, "x".repeat(256))), refused);
+  const images = Array.from({ length: 1_001 }, () => ({ id: OLD, digests: [], tags: [] }));
+  await assert.rejects(leader.sources.handlers.needed({ images }, as("w1")), refused);
+  await assert.rejects(leader.sources.handlers.needed({ images: [] }, as("stranger")), { code: "PermissionDenied" });
+});
+
+test("managers learn each other's tags, and workers have no part in it", async (t) => {
+  const leader = new Leader(t);
+  await leader.add("m1", "m2", "w1");
+  const { findTag, tell } = leader.sources.handlers;
+  const tag = { tag: "web:1", digest: OLD, isLocal: true, createdAtMs: 0, os: "linux", architecture: "amd64" };
+  const report = (nodeId: string, tags: readonly (typeof tag)[]): Promise<unknown> =>
+    tell({ ...TellImagesRequest.create({ complete: true }), inventory: { images: [], tags } }, as(nodeId));
+  const digests = async (asker: string): Promise<readonly unknown[]> =>
+    (await findTag({ tag: "web:1" }, as(asker))).found.map((each) => each.tag?.digest);
+  await report("m1", [tag]);
+  await report("w1", [{ ...tag, digest: NEW }]);
+  assert.deepEqual([await digests("m2"), await digests("m1"), await digests("w1")], [[OLD], [], []]);
+  await report("m1", []);
+  assert.deepEqual(await digests("m2"), []);
+  await assert.rejects(report("m1", [{ ...tag, tag: "x".repeat(513) }]), { code: "InvalidArgument" });
+});

@@ -1,0 +1,226 @@
+// Managers of two releases in one group: what only the newer ones know is stored once all are of them, and who is older afterwards hears
+// nothing that it would misread.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { silentLogger } from "../../../../proto/base/log.ts";
+import { StoreChanges } from "../../../../proto/gen/control.ts";
+import { Cluster, Node, RegistryCredential, RestoreHold, Service } from "../../../../proto/gen/objects.ts";
+import { type Feature, REGISTRY_CREDENTIALS, RESTORE_HOLD } from "../../../../proto/model/features.ts";
+import { LEVEL, VERSION, releaseInfoOrFirst } from "../../../../proto/model/levels.ts";
+import {
+  normalizeCluster,
+  normalizeNode,
+  normalizeRegistryCredential,
+  normalizeService,
+} from "../../../../proto/model/objects.ts";
+import { decodeStored, encodeStored } from "../../../../proto/model/stored-changes.ts";
+import { membershipHandlers } from "../../../../manager/membership/handlers.ts";
+import type { Store } from "../../../../manager/store/store.ts";
+import { type GroupMember, LogGroup } from "../../../support/log-group.ts";
+
+const EMPTY = RegistryCredential.create();
+/** It says nothing of itself. */
+const OLD = releaseInfoOrFirst(undefined);
+
+/** Stands for a field that came with this level: the first release knows it, which no code here asks. */
+const HOSTNAME: Feature = {
+  ...{ level: 2, what: "service create --hostname", otherwise: "refuse" },
+  fields: ["TaskSpec.container.hostname"],
+};
+const REASON: Feature = { level: 2, what: "a node's reason", otherwise: "leave out", fields: ["Node.status.message"] };
+/** Of every service that is made here. */
+const IMAGE: Feature = {
+  ...{ level: 2, what: "an image", otherwise: "leave out at first" },
+  fields: ["TaskSpec.container.image"],
+};
+
+function service(id: string, hostname: string): ReturnType<typeof normalizeService> {
+  const plain = normalizeService(Service.create({ id }));
+  const { task } = plain.spec;
+  return { ...plain, spec: { ...plain.spec, task: { ...task, container: { ...task.container, hostname } } } };
+}
+
+async function mixedGroup(
+  seed: number,
+  features: readonly Feature[] = [HOSTNAME, REASON],
+): Promise<{ group: LogGroup; lead: GroupMember; old: GroupMember }> {
+  const group = await LogGroup.of(3, { seed, features });
+  const lead = group.lead();
+  await group.settle(lead.store.update((tx) => tx.clusters.create(normalizeCluster(Cluster.create({ id: "c" })))));
+  const [follower] = group.followers;
+  assert.ok(follower !== undefined);
+  return { group, lead, old: await group.restart(group.kill(follower.self.raftId), OLD) };
+}
+
+function add(store: Store, id: string, hostname: string): Promise<void> {
+  return store.update((tx) => tx.services.create(service(id, hostname)));
+}
+
+/** Asks the leader in the words of the first release. */
+async function refusesToJoin(group: LogGroup, { self }: GroupMember): Promise<void> {
+  const { clock } = group;
+  const { log, store } = group.lead();
+  const probe = (): never => assert.fail("it is refused before that");
+  const members = membershipHandlers({ store, log, clock, logger: silentLogger, probe, joining: new Set() });
+  const { addr, nodeId } = self;
+  const caller = { kind: "node", nodeId, role: "manager", clusterId: "c", addr } as const;
+  await assert.rejects(members.join({ addr, raftId: 0, program: undefined }, { caller, signal: group.never }), {
+    code: "FailedPrecondition",
+    message: `this cluster's state requires tsswarm 0.2.0 or later, but this manager runs 0.1.0: install ${VERSION} on it`,
+  });
+}
+
+test("what an older manager does not know is refused by name until it is upgraded, and everything else goes on", async () => {
+  const { group, lead, old } = await mixedGroup(1);
+  const node = normalizeNode(
+    Node.create({ id: old.self.nodeId, description: { hostname: "m2", engineVersion: "0.1.0" } }),
+  );
+  await group.settle(lead.store.update((tx) => tx.nodes.create({ ...node, status: { ...node.status, message: "x" } })));
+  assert.equal(lead.store.view().nodes.get(node.id)?.status.message, "", "an improvement is left out");
+  await group.settle(add(lead.store, "plain", ""));
+  await assert.rejects(group.settle(add(lead.store, "new", "h")), {
+    code: "FailedPrecondition",
+    message: "service create --hostname needs every manager at tsswarm 0.2.0 or later; m2 runs 0.1.0: upgrade it first",
+  });
+  assert.equal(lead.store.needsLevel, 0);
+  await group.until("the older one follows", () => old.store.version === lead.store.version);
+  const upgraded = await group.restart(group.kill(old.self.raftId));
+  await group.settle(add(group.lead().store, "new", "h"));
+  assert.equal(group.lead().store.needsLevel, 2);
+  await group.until("all have it", () => upgraded.store.view().services.get("new") !== undefined);
+  await group.close();
+});
+
+test("what is left out at first is stored, and closes the way back, once every manager knows it", async () => {
+  const { group, lead, old } = await mixedGroup(5, [IMAGE]);
+  const { task } = service("", "").spec;
+  const withImage = (id: string): ReturnType<typeof normalizeService> =>
+    normalizeService(
+      Service.create({ id, spec: { task: { ...task, container: { ...task.container, image: "web" } } } }),
+    );
+  const imageOf = async (store: Store, id: string): Promise<string | undefined> => {
+    await group.settle(store.update((tx) => tx.services.create(withImage(id))));
+    return store.view().services.get(id)?.spec.task.container.image;
+  };
+  assert.equal(await imageOf(lead.store, "before"), "");
+  assert.equal(lead.store.needsLevel, 0);
+  await group.restart(group.kill(old.self.raftId));
+  assert.equal(await imageOf(group.lead().store, "after"), "web");
+  assert.equal(group.lead().store.needsLevel, 2);
+  await group.close();
+});
+
+test("no older manager joins while a restore is held, though the way back stays open", async () => {
+  const { group, lead, old } = await mixedGroup(7, [RESTORE_HOLD]);
+  const { log, store } = lead;
+  const held = store
+    .view()
+    .clusters.all()
+    .map((cluster) => ({ ...cluster, restore: RestoreHold.create() }));
+  await group.settle(
+    store.update((tx) => {
+      for (const cluster of held) tx.clusters.update(cluster);
+    }),
+  );
+  assert.equal(store.needsLevel, 0);
+  const probe = (): never => assert.fail("it is refused before that");
+  const members = membershipHandlers({
+    store,
+    log,
+    clock: group.clock,
+    logger: silentLogger,
+    probe,
+    joining: new Set(),
+  });
+  const { addr, nodeId } = old.self;
+  const caller = { kind: "node", nodeId, role: "manager", clusterId: "c", addr } as const;
+  await assert.rejects(members.join({ addr, raftId: 0, program: undefined }, { caller, signal: group.never }), {
+    message: /^a restore is on hold, which a manager running 0\.1\.0 does not support/,
+  });
+  await group.close();
+});
+
+test("a kind of object that an older manager does not know is refused until that one is upgraded", async () => {
+  const { group, lead, old } = await mixedGroup(6, [REGISTRY_CREDENTIALS]);
+  const keep = (store: Store): Promise<void> =>
+    group.settle(
+      store.update((tx) => tx.registryCredentials.create(normalizeRegistryCredential({ ...EMPTY, id: "r" }))),
+    );
+  await assert.rejects(keep(lead.store), {
+    code: "FailedPrecondition",
+    message: /^storing registry credentials in the cluster needs every manager at tsswarm 0\.2\.0 or later; /,
+  });
+  await group.restart(group.kill(old.self.raftId));
+  await keep(group.lead().store);
+  assert.equal(group.lead().store.needsLevel, 2);
+  await group.close();
+});
+
+test("a new leader takes an absent manager for what the store says of it, and one that nothing is known of for the first release", async () => {
+  const { group, lead, old } = await mixedGroup(2);
+  group.kill(old.self.raftId);
+  await group.settle(lead.log.transferLeadership(undefined, group.never));
+  await group.until("another one leads", () => group.leader !== undefined && group.leader !== lead);
+  const { store } = group.lead();
+  await assert.rejects(group.settle(add(store, "new", "h")), { message: /10\.0\.0\.\d:2377 runs an older version/ });
+  const stored = { id: old.self.nodeId, description: { hostname: "m2", engineVersion: "0.2.1" } };
+  await group.settle(store.update((tx) => tx.nodes.create(normalizeNode(Node.create(stored)))));
+  await group.settle(add(store, "new", "h"));
+  await group.close();
+});
+
+test("a manager that is taken back after something new was stored follows nobody, and takes part again once it is upgraded", async () => {
+  const { group, old } = await mixedGroup(3);
+  const absent = group.kill((await group.restart(group.kill(old.self.raftId))).self.raftId);
+  await group.settle(add(group.lead().store, "new", "h"));
+  // Also by a snapshot: the log behind it is gone.
+  for (let count = 0; count < 120; count += 1) assert.equal(await group.write(group.lead()), "committed");
+  await refusesToJoin(group, absent);
+  const back = await group.restart(absent, OLD);
+  const before = back.store.version;
+  await group.clock.advance(5_000);
+  assert.equal(await group.write(group.lead()), "committed");
+  assert.equal(back.store.version, before);
+  assert.notEqual(back.log.status().role, "leader");
+  const upgraded = await group.restart(group.kill(back.self.raftId));
+  await group.until("it has caught up", () => upgraded.store.version === group.lead().store.version);
+  await group.close();
+});
+
+test("two managers that are taken back while something new is on its way go on without it", async () => {
+  const { group, lead, old } = await mixedGroup(4);
+  await group.restart(group.kill(old.self.raftId));
+  await group.until("all are heard", () => lead.log.members().every((member) => member.reachable));
+  const killed = group.followers.map((member) => group.kill(member.self.raftId));
+  const fate = add(lead.store, "new", "h").then(
+    () => "committed",
+    () => "lost",
+  );
+  await group.clock.advance(20);
+  for (const member of killed) await group.restart(member, OLD);
+  assert.equal(await group.settle(fate), "lost");
+  await group.until("they lead by themselves", () => group.leader !== undefined && group.leader !== lead);
+  assert.equal(await group.write(group.lead()), "committed");
+  await group.until("the third one follows", () => lead.store.version === group.lead().store.version);
+  assert.equal(lead.store.needsLevel, 0);
+  await group.close();
+});
+
+test("what needs no newer program is written as the first release reads it; what does, it takes for no change at all", () => {
+  const changes: StoreChanges = {
+    atMs: 5,
+    needsLevel: 0,
+    author: "root on m1",
+    elected: { nodeId: "m1", term: 2 },
+    changes: [{ action: 0, object: { $case: "service", value: Service.create({ id: "s" }) } }],
+  };
+  assert.deepEqual(encodeStored(changes), StoreChanges.encode(changes).finish());
+  const stamped = encodeStored({ ...changes, needsLevel: LEVEL });
+  assert.throws(() => StoreChanges.decode(stamped), /cant skip wire type 7/);
+  assert.deepEqual(decodeStored(stamped), { ...changes, needsLevel: LEVEL });
+  assert.throws(() => decodeStored(encodeStored({ ...changes, needsLevel: LEVEL + 1 })), {
+    code: "FailedPrecondition",
+    message: `it was written by tsswarm ${VERSION}, but this is ${VERSION}: install ${VERSION} or later on this node`,
+  });
+});

@@ -1,0 +1,339 @@
+// Raft's messages between managers over real TLS connections on loopback.
+
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { test } from "node:test";
+import { type Message, message } from "raft-ts";
+import { abortable } from "../../../../proto/base/abort.ts";
+import { SwarmError } from "../../../../proto/base/errors.ts";
+import { RaftFrame, RaftFrameAck, RaftService } from "../../../../proto/gen/raft.ts";
+import { THIS_RELEASE } from "../../../../proto/model/levels.ts";
+import { createClient } from "../../../../proto/rpc/client.ts";
+import { Outbox } from "../../../../manager/replication/grpc/outbox.ts";
+import { NO_MEMBERSHIP } from "../../../../manager/replication/membership.ts";
+import { spinUntil } from "../../../support/spin-until.ts";
+import { heartbeat, isTaken, turn, untilConnected, withPair } from "../../../support/raft-endpoints.ts";
+
+test("messages arrive in their order, and the receiver knows who and where the sender is", async () => {
+  await withPair(async ({ a, b }) => {
+    a.transport?.setPeers([b.member]);
+    await untilConnected(a, b);
+    const sent = Array.from({ length: 500 }, (_, index) => heartbeat(index + 1));
+    a.transport?.send(sent);
+    await spinUntil(() => b.got.filter((each) => each.commit > 0).length === sent.length);
+    assert.deepEqual(
+      b.got.filter((each) => each.commit > 0),
+      sent,
+    );
+    assert.deepEqual(b.introductions[0], a.member);
+    assert.notEqual(b.transport?.lastHeardMs(1), undefined);
+  });
+});
+
+test("a stream is opened again when the peer is back, and what was lost is told", async () => {
+  await withPair(async ({ a, b }) => {
+    a.transport?.setPeers([b.member]);
+    await untilConnected(a, b);
+    await b.stopListening();
+    await spinUntil(() => {
+      a.transport?.send([heartbeat(1)]);
+      return a.lost.includes(2);
+    });
+    assert.equal(b.transport?.lastHeardMs(1), undefined);
+    b.got.length = 0;
+    await b.open(2);
+    await untilConnected(a, b);
+  });
+});
+
+test("a removed member is told so, and no message of it is taken", async () => {
+  await withPair(async ({ a, b }) => {
+    a.transport?.setPeers([b.member]);
+    await untilConnected(a, b);
+    b.removedIds.add(1);
+    await spinUntil(() => a.wasRemoved);
+    b.got.length = 0;
+    a.transport?.send([heartbeat(5)]);
+    await spinUntil(() => a.lost.length > 1);
+    assert.deepEqual(b.got, []);
+  });
+});
+
+test("a node that is no manager any more is not heard, whatever number it takes, and is not told that a member was removed", async () => {
+  await withPair(async ({ a, b }) => {
+    const certified: unknown[] = [];
+    a.transport?.setPeers([b.member]);
+    await untilConnected(a, b);
+    b.checkPeer = (caller) => {
+      certified.push("certifiedAtMs" in caller && Math.abs(Date.now() - (caller.certifiedAtMs ?? 0)) < 60_000);
+      throw new SwarmError("PermissionDenied", "it is a worker");
+    };
+    b.got.length = 0;
+    await spinUntil(() => {
+      a.transport?.send([heartbeat(5)]);
+      return a.lost.length > 2;
+    });
+    assert.deepEqual([b.got, a.wasRemoved, certified.every((each) => each === true)], [[], false, true]);
+  });
+});
+
+for (const [what, options] of Object.entries({
+  "a worker": { role: "worker" } as const,
+  "a manager of another cluster": { clusterId: "another" },
+})) {
+  test(`${what} cannot send messages of Raft`, async () => {
+    await withPair(async ({ a, b }) => {
+      a.transport?.setPeers([b.member]);
+      await spinUntil(() => {
+        a.transport?.send([heartbeat(1)]);
+        return a.lost.length > 2;
+      });
+      assert.deepEqual(b.got, []);
+      assert.deepEqual(b.introductions, []);
+    }, options);
+  });
+}
+
+test("a node cannot speak as a member that another node is", async () => {
+  await withPair(async ({ a, b }) => {
+    b.transport?.setPeers([{ ...a.member, nodeId: "somebody-else" }]);
+    a.transport?.setPeers([b.member]);
+    await spinUntil(() => a.lost.length > 2);
+    a.transport?.send([heartbeat(1)]);
+    assert.deepEqual(b.introductions, []);
+    assert.deepEqual(b.got, []);
+  });
+});
+
+const SNAP_REF = { index: 77, term: 3, conf: NO_MEMBERSHIP.conf, data: new Uint8Array(0) };
+const SNAP = message({ type: "snap", from: 1, to: 2, term: 3, snapshot: SNAP_REF });
+
+test("a snapshot arrives whole with its place in the log, and one that fails midway is told as lost", async () => {
+  await withPair(async ({ a, b }) => {
+    a.transport?.setPeers([b.member]);
+    const pieces = Array.from({ length: 20 }, (_, index) => new Uint8Array(262_144).fill(index + 1));
+    const chunks = async function* (fails: boolean): AsyncGenerator<Uint8Array, void, undefined> {
+      for (const piece of pieces) yield await Promise.resolve(piece);
+      if (fails) throw new Error("the disk does not read");
+    };
+    const { signal } = new AbortController();
+    const send = (fails: boolean): Promise<boolean> | undefined =>
+      a.transport?.sendSnapshot({ message: SNAP, membership: NO_MEMBERSHIP, chunks: chunks(fails) }, signal);
+    assert.equal(await send(false), true);
+    const digest = createHash("sha256").update(Buffer.concat(pieces)).digest("hex");
+    assert.deepEqual(b.snapshot, { index: 77, bytes: 20 * 262_144, digest });
+    b.snapshot = undefined;
+    assert.equal(await send(true), false);
+    assert.equal(b.snapshot, undefined);
+  });
+});
+
+test("a snapshot that is given up midway is lost at both ends, and no faster than it is taken is it read", async () => {
+  await withPair(async ({ a, b }) => {
+    a.transport?.setPeers([b.member]);
+    const giveUp = new AbortController();
+    let read = 0;
+    const endless = async function* (): AsyncGenerator<Uint8Array, void, undefined> {
+      for (;;) {
+        read += 1;
+        if (read === 20) giveUp.abort(new SwarmError("Cancelled", "leadership was lost"));
+        yield await Promise.resolve(new Uint8Array(262_144));
+      }
+    };
+    const snapshot = { message: SNAP, membership: NO_MEMBERSHIP, chunks: endless() };
+    assert.equal(await a.transport?.sendSnapshot(snapshot, giveUp.signal), false);
+    await spinUntil(() => b.snapshotFailure !== undefined);
+    assert.ok(read < 40, `${read} chunks were read after all`);
+    assert.equal(a.progressTimers, 0);
+    assert.equal(b.snapshot, undefined);
+  });
+});
+
+test("a part of a snapshot is not taken for all of it, though every chunk of the part has arrived", async () => {
+  await withPair(async ({ a, b }) => {
+    a.transport?.setPeers([b.member]);
+    const giveUp = new AbortController();
+    const part = async function* (): AsyncGenerator<Uint8Array, void, undefined> {
+      for (let count = 0; count < 3; count += 1) yield await Promise.resolve(new Uint8Array(9));
+      await abortable(new Promise<never>(() => undefined), giveUp.signal);
+    };
+    const sent = a.transport?.sendSnapshot({ message: SNAP, membership: NO_MEMBERSHIP, chunks: part() }, giveUp.signal);
+    await spinUntil(() => b.snapshotChunks === 3);
+    giveUp.abort(new SwarmError("Cancelled", "leadership was lost"));
+    assert.equal(await sent, false);
+    await spinUntil(() => b.snapshotFailure !== undefined || b.snapshot !== undefined);
+    assert.equal(b.snapshot, undefined);
+  });
+});
+
+test("a snapshot for a member that was here before is not taken, and one that nobody can be dialled for is told as lost", async () => {
+  await withPair(async ({ a, b }) => {
+    const chunks = async function* (): AsyncGenerator<Uint8Array, void, undefined> {
+      yield await Promise.resolve(new Uint8Array(9));
+    };
+    const { signal } = new AbortController();
+    const send = (to: number): Promise<boolean> | undefined => {
+      return a.transport?.sendSnapshot(
+        { message: { ...SNAP, to }, membership: NO_MEMBERSHIP, chunks: chunks() },
+        signal,
+      );
+    };
+    a.transport?.setPeers([b.member, { ...b.member, raftId: 7 }]);
+    assert.equal(await send(7), false);
+    assert.equal(b.snapshot, undefined);
+    a.cannotDial = true;
+    assert.equal(await send(2), false);
+    a.cannotDial = false;
+    assert.equal(await send(2), true);
+  });
+});
+
+test("a peer that takes nothing costs a bounded amount of memory, and what is beyond is told as lost", async () => {
+  await withPair(async ({ a, b }) => {
+    await b.stopListening();
+    await b.open(2, {
+      // Says hello, and then reads no more.
+      messages: async function* (frames, { signal }) {
+        await frames[Symbol.asyncIterator]().next();
+        yield { program: undefined };
+        await abortable(new Promise<never>(() => undefined), signal);
+      },
+    });
+    a.transport?.setPeers([b.member]);
+    const entry = { term: 3, index: 6, type: 0, data: new Uint8Array(1_048_576) } as const;
+    const large = message({ type: "app", from: 1, to: 2, term: 3, index: 5, entries: [entry] });
+    // Nothing is taken until the stream is open; from then on a loss means that the queue is full.
+    while (!(await isTaken(a, heartbeat(0)))) await turn();
+    let sent = 0;
+    while (await isTaken(a, large)) {
+      sent += 1;
+      await turn();
+    }
+    // The queue's 64 MiB, the 16 frames that a stream of Node holds, and what fits the connection.
+    assert.ok(sent >= 63 && sent <= 84, `${sent} MiB were taken`);
+  });
+});
+
+test("a listener that stops ends its quiet streams at once, and does not wait for their next frame", async () => {
+  await withPair(async ({ a, b }) => {
+    a.transport?.setPeers([b.member]);
+    await untilConnected(a, b);
+    const before = performance.now();
+    await b.stopListening(8_000);
+    // A stream that has nothing to say has a frame every second.
+    assert.ok(performance.now() - before < 700);
+    await spinUntil(() => b.transport?.lastHeardMs(1) === undefined);
+  });
+});
+
+test("a frame that cannot be read ends its stream and nothing else", async () => {
+  await withPair(async ({ a, b }) => {
+    const { signal } = new AbortController();
+    const channel = a.channelTo(b.member);
+    const { messages } = RaftService;
+    const garbage = { ...RaftService, messages: { ...messages, requestSerialize: () => Buffer.from([0xff, 0xff, 7]) } };
+    const frames = async function* (): AsyncGenerator<never, void, undefined> {
+      yield await Promise.resolve({} as never);
+      await abortable(new Promise<never>(() => undefined), signal);
+    };
+    try {
+      const acks = createClient(garbage, channel).messages(frames(), { signal });
+      await assert.rejects(acks[Symbol.asyncIterator]().next(), SwarmError);
+    } finally {
+      channel.close();
+    }
+    assert.deepEqual(b.introductions, []);
+    a.transport?.setPeers([b.member]);
+    await untilConnected(a, b);
+  });
+});
+
+test("a message in another member's name is dropped, and the others of its frame are taken", async () => {
+  await withPair(async ({ a, b }) => {
+    a.transport?.setPeers([b.member]);
+    await untilConnected(a, b);
+    a.transport?.send([{ ...heartbeat(4), from: 9 }, heartbeat(5)]);
+    await spinUntil(() => b.got.some((each) => each.commit === 5));
+    assert.ok(b.got.every((each) => each.from === 1));
+  });
+});
+
+test("a stream for a member that is at this address no longer is refused", async () => {
+  await withPair(async ({ a, b }) => {
+    a.transport?.setPeers([{ ...b.member, raftId: 5 }]);
+    await spinUntil(() => a.lost.length > 1);
+    assert.deepEqual(b.introductions, []);
+  });
+});
+
+test("a stream that cannot even be dialled is tried again, until it can", async () => {
+  await withPair(async ({ a, b }) => {
+    a.cannotDial = true;
+    a.transport?.setPeers([b.member]);
+    await spinUntil(() => a.dials >= 3);
+    a.cannotDial = false;
+    await untilConnected(a, b);
+    a.transport?.close();
+    const { dials } = a;
+    await spinUntil(() => b.transport?.lastHeardMs(1) === undefined);
+    assert.equal(a.dials, dials);
+  });
+});
+
+test("an append without entries gives way to a later one that tells at least as much, and to nothing else", () => {
+  const bare = message({ type: "app", from: 1, to: 2, term: 3, index: 5, commit: 4 });
+  const kept = (next: Message): readonly Message[] => {
+    const outbox = new Outbox();
+    outbox.add(bare);
+    assert.equal(outbox.canWait, true);
+    outbox.add(next);
+    return outbox.take();
+  };
+  const entry = { term: 3, index: 6, type: 0, data: new Uint8Array(1) } as const;
+  const fuller = message({ type: "app", from: 1, to: 2, term: 3, index: 5, commit: 5, entries: [entry] });
+  assert.deepEqual(kept(fuller), [fuller]);
+  for (const other of [heartbeat(9), { ...fuller, term: 4 }, { ...fuller, index: 4 }, { ...fuller, commit: 3 }])
+    assert.deepEqual(kept(other), [bare, other]);
+});
+
+test("each end learns what the other runs, and one that says nothing is of the first release", async () => {
+  await withPair(async ({ a, b }) => {
+    a.transport?.setPeers([b.member]);
+    while (!(await isTaken(a, heartbeat(0)))) await turn();
+    assert.deepEqual(a.transport?.programOf(2), THIS_RELEASE);
+    assert.deepEqual(b.transport?.programOf(1), THIS_RELEASE);
+    // As 74fe8e6 answers: bare acknowledgements.
+    await b.stopListening();
+    await b.open(2, {
+      messages: async function* (frames) {
+        for await (const _ of frames) yield RaftFrameAck.decode(new Uint8Array(0));
+      },
+    });
+    await spinUntil(() => a.transport?.programOf(2)?.level === 1);
+  });
+});
+
+test("a manager that is too old for what is stored is refused with the reason, and never told that it was removed", async () => {
+  await withPair(async ({ a, b, ca }) => {
+    b.needsLevel = 2;
+    const client = createClient(RaftService, a.channelTo(b.member));
+    // The hello of the first release has fields 1 to 4 and no more.
+    const hello = RaftFrame.decode(
+      RaftFrame.encode({
+        part: {
+          $case: "hello",
+          value: { ...{ raftId: 1, clusterId: ca.clusterId, addr: a.member.addr, to: 2 }, program: undefined },
+        },
+      }).finish(),
+    );
+    const frames = async function* (): AsyncGenerator<RaftFrame, void, undefined> {
+      yield await Promise.resolve(hello);
+    };
+    const acks = client.messages(frames(), { signal: new AbortController().signal });
+    await assert.rejects(acks[Symbol.asyncIterator]().next(), {
+      code: "FailedPrecondition",
+      message: "the cluster needs more",
+    });
+    assert.deepEqual(b.introductions, []);
+  });
+});

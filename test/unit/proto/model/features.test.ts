@@ -1,0 +1,130 @@
+// Every field that came to the stored objects since an earlier release is in the list of features, so that no manager of that release is
+// ever given one.
+
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+import { FEATURES, FeatureFinder, type Feature, levelForTask, pathsOf } from "../../../../proto/model/features.ts";
+import { LEVEL, VERSION, levelOfVersion, firstReleaseOfLevel } from "../../../../proto/model/levels.ts";
+import { RELEASES } from "../../../releases/releases.ts";
+import { protoFields } from "../../../support/proto-fields.ts";
+
+const messages = protoFields();
+/** The mark itself, which the store sets and keeps. */
+const MARK = "Cluster.needsLevel";
+
+interface Way {
+  readonly title: string;
+  readonly steps: string;
+}
+
+/** The stored fields that the release of this level knows: each file lists those that its release added. */
+function knownAt(level: number): ReadonlySet<string> {
+  const files = RELEASES.filter((release) => release.level <= level).map(
+    (release) => new URL(`../../../releases/fields-${release.level}.txt`, import.meta.url),
+  );
+  return new Set(files.flatMap((file) => readFileSync(file, "utf8").trim().split("\n")));
+}
+
+/** The first field on each way into the stored objects that a release does not know. */
+function newFields(known: ReadonlySet<string>): readonly Way[] {
+  const kinds = messages.get("StoreChange")?.filter(({ steps }) => steps[0] === "object") ?? [];
+  assert.ok(kinds.length >= 6, "the kinds of stored objects are found");
+  return kinds.flatMap((kind) => {
+    const steps = kind.steps.slice(1);
+    return known.has(kind.title) ? below(known, kind.type, steps) : [{ title: kind.title, steps: steps.join(".") }];
+  });
+}
+
+function below(known: ReadonlySet<string>, message: string, from: readonly string[]): readonly Way[] {
+  return (messages.get(message) ?? []).flatMap((field) => {
+    const steps = [...from, ...field.steps];
+    if (known.has(field.title))
+      return below(
+        known,
+        field.type,
+        steps.map((step) => step.replace("?", "")),
+      );
+    return field.title === MARK ? [] : [{ title: field.title, steps: steps.join(".") }];
+  });
+}
+
+function placesAt(isWanted: (level: number) => boolean): ReadonlySet<string> {
+  const fields = FEATURES.filter(({ level }) => isWanted(level)).flatMap((feature) => feature.fields);
+  return new Set(fields.flatMap(pathsOf).map((steps) => steps.join(".")));
+}
+
+for (const { level, version } of RELEASES)
+  test(`each stored field that ${version} does not know is a later feature, and the next level lists no other`, () => {
+    const fields = newFields(knownAt(level));
+    const later = placesAt((each) => each > level);
+    for (const { title, steps } of fields)
+      assert.ok(later.has(steps), `${title} is new since ${version}: list ${steps} in proto/model/features.ts`);
+    const known = new Set(fields.map((field) => field.steps));
+    // A feature of specs is also listed below a new field that holds a spec.
+    const isNew = (steps: string): boolean =>
+      known.has(steps) || [...known].some((field) => field.endsWith("Spec") && steps.startsWith(`${field}.`));
+    for (const steps of placesAt((each) => each === level + 1))
+      assert.ok(isNew(steps), `proto/model/features.ts lists ${steps}, which is no new field since ${version}`);
+  });
+
+test("each level but the current one has a release, and each feature a level", () => {
+  assert.deepEqual(
+    RELEASES.map(({ level, version }) => [level, version]),
+    Array.from({ length: LEVEL - 1 }, (_, index) => [index + 1, firstReleaseOfLevel(index + 1)]),
+  );
+  for (const { level, what } of FEATURES) assert.ok(level > 1 && level <= LEVEL, `the level of ${what}`);
+});
+
+test("a feature is found wherever it is said, and can be left out", () => {
+  const of = (...fields: readonly string[]): Feature => ({
+    level: 2,
+    what: fields.join(),
+    otherwise: "refuse",
+    fields,
+  });
+  const init = of("TaskSpec.container.init");
+  const jobs = of("ServiceSpec.mode.replicatedJob.schedule.timeZone");
+  const adjusted = of("TaskSpec.container.oomScoreAdj?");
+  const finder = new FeatureFinder([init, jobs, adjusted, of("Secret")]);
+  const task = (container: object): object => ({ id: "t", spec: { container } });
+  const found = (kind: string, object: object): readonly string[] => finder.in(kind, object).map(({ what }) => what);
+  assert.deepEqual(found("task", task({ init: true })), [init.what]);
+  assert.deepEqual(found("task", task({ init: false, oomScoreAdj: undefined })), []);
+  assert.deepEqual(found("task", task({ init: false, oomScoreAdj: 0 })), [adjusted.what]);
+  assert.deepEqual(found("node", task({ init: true })), []);
+  assert.deepEqual(found("secret", { id: "s" }), ["Secret"]);
+  const schedule = (timeZone: string): object => ({ $case: "replicatedJob", value: { schedule: { timeZone } } });
+  const revision = { spec: { mode: schedule("Europe/Zurich"), task: { container: { init: true } } } };
+  assert.deepEqual(found("revision", revision), [init.what, jobs.what]);
+  assert.deepEqual(found("revision", { spec: { mode: { $case: "replicated", value: { replicas: 1 } } } }), []);
+  assert.deepEqual(finder.without("revision", revision, jobs), {
+    spec: { mode: schedule(""), task: { container: { init: true } } },
+  });
+  assert.deepEqual(finder.without("task", task({ oomScoreAdj: 5 }), adjusted), task({ oomScoreAdj: undefined }));
+});
+
+test("a node takes a task when its program knows all that the task has", () => {
+  const finder = new FeatureFinder([
+    { level: 2, what: "init", otherwise: "refuse", fields: ["TaskSpec.container.init"], onNodes: true },
+    { level: 2, what: "tty", otherwise: "refuse", fields: ["TaskSpec.container.tty"] },
+  ]);
+  assert.equal(levelForTask({ container: { init: true, tty: true } }, finder), 2);
+  assert.equal(levelForTask({ container: { init: false, tty: true } }, finder), 1);
+});
+
+test("a version tells its level, and what cannot be read counts as the first release", () => {
+  assert.equal(levelOfVersion(VERSION), LEVEL);
+  const levels = {
+    "0.1.0": 1,
+    "0.1.9": 1,
+    "0.2.0": 2,
+    "0.3.0": 3,
+    "0.2.0-rc.1": 2,
+    "v0.2.1": 2,
+    "1.0.0": LEVEL,
+    "": 1,
+    dev: 1,
+  };
+  for (const [version, level] of Object.entries(levels)) assert.equal(levelOfVersion(version), level, version);
+});

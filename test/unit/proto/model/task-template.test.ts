@@ -1,0 +1,94 @@
+// Templates of services: what they may speak of, what becomes of them, and what is broken off.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { expandTask } from "../../../../agent/task/templates.ts";
+import { type TemplateContext, checkTemplate, renderTemplate } from "../../../../proto/model/task/template.ts";
+import { Mount } from "../../../../proto/gen/specs.ts";
+import type { NormalizedTask } from "../../../../proto/model/objects.ts";
+import { makeTask, taskId } from "../../../support/tasks.ts";
+
+const FACTS: TemplateContext = {
+  Service: { ID: "s1", Name: "web", Labels: { tier: "front", "com.example.zone": "a" } },
+  Node: { ID: "n1", Hostname: "m1", Platform: { OS: "linux", Architecture: "amd64" } },
+  Task: { ID: "t1", Name: "web.3.t1", Slot: "3" },
+};
+const NODE = { hostname: "m1", platform: { architecture: "amd64", os: "linux" } };
+
+function task(hostname: string, env: readonly string[] = [], mount: Partial<Mount> = {}): NormalizedTask {
+  const made = makeTask("t1");
+  const container = {
+    ...made.spec.container,
+    hostname,
+    env,
+    mounts: [{ ...Mount.create(), target: "/data", ...mount }],
+  };
+  return { ...made, serviceLabels: FACTS.Service.Labels, spec: { ...made.spec, container } };
+}
+
+test("what Docker's templates may speak of is filled in", () => {
+  const text =
+    '{{.Service.Name}}-{{.Task.Slot}} {{.Node.Hostname}}/{{.Node.Platform.OS}} {{index .Service.Labels "com.example.zone"}} {{.Service.Labels.tier | upper}}';
+  checkTemplate(text);
+  assert.equal(renderTemplate(text, FACTS), "web-3 m1/linux a FRONT");
+  assert.equal(renderTemplate("plain }} text", FACTS), "plain }} text");
+  const variables = "{{$n := .Task.Slot}}{{$n}}{{range $key, $value := .Service.Labels}} {{$key}}={{$value}}{{end}}";
+  checkTemplate(variables);
+  assert.equal(renderTemplate(variables, FACTS), "3 com.example.zone=a tier=front");
+});
+
+test("what is not there is refused by name, and so is what is no template", () => {
+  assert.throws(() => checkTemplate("{{.Task.Number}}"), {
+    code: "InvalidArgument",
+    message: /unknown field \.Task\.Number; valid fields are \.Service\.ID, .*\.Task\.Slot$/,
+  });
+  assert.throws(() => checkTemplate("{{if .Task.ID}}{{$x := 1}}{{end}}{{$x}}"), {
+    message: /undefined variable "\$x"/,
+  });
+  assert.throws(() => checkTemplate("{{.Service.Name"), { message: /unclosed action: missing \}\}/ });
+  assert.throws(() => checkTemplate("{{nosuch .Task.ID}}"), { message: /function "nosuch" is not defined/ });
+});
+
+test("what would take for ever, or all memory, is broken off", () => {
+  const labels = Object.fromEntries(Array.from({ length: 50 }, (_, index) => [`l${index}`, "x"]));
+  const facts = { ...FACTS, Service: { ...FACTS.Service, Labels: labels } };
+  const open = "{{range .Service.Labels}}";
+  assert.throws(() => renderTemplate(`${open}${open.replace(".", "$.").repeat(2)}x{{end}}{{end}}{{end}}`, facts), {
+    message: /rendering exceeded the step limit/,
+  });
+  const doubled = (times: number, inside: string): string =>
+    `{{with .Service.Name}}${'{{with printf "%s%s" . .}}'.repeat(times)}${inside}${"{{end}}".repeat(times + 1)}`;
+  assert.throws(() => renderTemplate(doubled(30, "x"), FACTS), { message: /longer than 1048576 characters/ });
+  assert.throws(() => renderTemplate(doubled(17, "{{.}}".repeat(1_000)), FACTS), {
+    message: /rendering exceeded the step limit/,
+  });
+  const nested = "{{if .Service.Labels}}{{range .Service.Labels}}".repeat(3) + "x" + "{{end}}{{end}}".repeat(3);
+  assert.throws(() => renderTemplate(nested, facts), { code: "InvalidArgument" });
+  assert.throws(() => renderTemplate('{{pad "" 1000000000 0}}', FACTS), {
+    message: /invalid width 1000000000: the maximum is/,
+  });
+});
+
+test("environment, hostname and mounts of a task are filled in on its node", () => {
+  const filled = expandTask(
+    task("{{.Service.Name}}-{{.Task.Slot}}", ["NODE={{.Node.Hostname}}"], { target: "/data/{{.Task.Name}}" }),
+    NODE,
+  );
+  const { env, hostname, mounts } = filled.spec.container;
+  assert.deepEqual([hostname, env], ["web-1", ["NODE=m1"]]);
+  assert.equal(mounts[0]?.target, `/data/web.1.${taskId("t1")}`);
+  const plain = task("web");
+  assert.equal(expandTask(plain, NODE), plain);
+});
+
+test("a template that becomes no host name, or no path, is refused", () => {
+  const named = { ...task("{{.Service.Name}}"), serviceName: "test_nginx" };
+  assert.equal(expandTask(named, NODE).spec.container.hostname, "test_nginx");
+  assert.throws(() => expandTask(task("{{.Node.Hostname}} x"), NODE), {
+    message: /expands to "m1 x", which is not a valid hostname/,
+  });
+  const up = { target: '/data/{{index .Service.Labels "tier"}}{{"/../.."}}' };
+  assert.throws(() => expandTask(task("", [], up), NODE), {
+    message: /it must be absolute and must not contain "\.\."/,
+  });
+});
