@@ -20,7 +20,6 @@ import type {
   GroupManagerOptions,
   GroupManagers,
 } from "../../manager/index.ts";
-import { withDeadline } from "../../proto/base/abort.ts";
 import { assert } from "../../proto/base/assert.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import type {
@@ -42,7 +41,6 @@ import { managerAddr } from "./addresses.ts";
 import { type NodeAddresses, removeClusterState, writeAddresses } from "./config.ts";
 import { diskUsage } from "./disk-usage.ts";
 import { notManager } from "./not-manager.ts";
-import { abortManagerJoin } from "./abort-manager-join.ts";
 import { healthOf } from "./health.ts";
 import { withImageEvents } from "./image-events.ts";
 import { nodeInfo } from "./services/info.ts";
@@ -51,6 +49,7 @@ import type { Machine, DaemonContext } from "./machine.ts";
 import { ManagerServer, loadManagers, managerOptions } from "./manager-server.ts";
 import { Membership } from "./membership.ts";
 import { UNSET_ADDRESSES, currentAddresses, newAddresses } from "./own-addresses.ts";
+import { joinRaftGroup, leaveRaftGroup } from "./raft-group.ts";
 
 export interface SwarmNodeOptions extends DaemonContext {
   readonly machine: Machine;
@@ -65,8 +64,6 @@ const ADOPTION_MS = 3_000;
 const POLL_MS = 20;
 /** Timeout for stopping tasks when the node leaves. */
 const LEAVE_MS = 60_000;
-/** Timeout for leaving the Raft group. */
-const LEAVE_GROUP_MS = 15_000;
 
 /** Reports whether a node that cannot reach any manager is joining its own cluster again. */
 function isRejoin({ agent, identity }: Membership, token: string): boolean {
@@ -230,7 +227,10 @@ export class SwarmNode {
           signal,
         );
         const { nodeId, role } = identity.facts;
-        const part = role === "manager" ? await this.#joinGroup(identity, { addresses, remotes }, signal) : undefined;
+        const part =
+          role === "manager"
+            ? await joinRaftGroup({ ...this.#options, identity, addresses }, remotes, signal)
+            : undefined;
         const membership = await this.#open(identity, { addresses, part }, signal);
         await this.#untilSession(membership, signal);
         return { nodeId, role: role === "manager" ? NodeRole.MANAGER : NodeRole.WORKER };
@@ -252,7 +252,7 @@ export class SwarmNode {
       const manager = membership?.manager;
       if (manager !== undefined) {
         if (!request.force) throw new SwarmError("FailedPrecondition", leaveWarning(manager.status()));
-        await this.#leaveGroup(manager, signal);
+        await leaveRaftGroup(this.#options, manager, signal);
       }
       const until = AbortSignal.any([signal, AbortSignal.timeout(LEAVE_MS)]);
       await membership?.agent.leave(until).catch((error: unknown) => {
@@ -356,49 +356,6 @@ export class SwarmNode {
     const { clusterId, nodeId } = membership.identity.facts;
     const joinTokenWorker = cluster.rootCa?.joinTokenWorker ?? "";
     return { nodeId, clusterId, joinTokenWorker, addr: addresses.advertiseAddr };
-  }
-
-  /**
-   * The node already has a manager certificate. If joining the Raft group fails, this tells the cluster that it will
-   * not be a manager.
-   */
-  async #joinGroup(
-    identity: NodeIdentity,
-    at: { readonly addresses: NodeAddresses; readonly remotes: readonly string[] },
-    signal: AbortSignal,
-  ): Promise<ManagerServer> {
-    const { addresses, remotes } = at;
-    try {
-      return await ManagerServer.join({ ...this.#options, identity, addresses }, remotes, signal);
-    } catch (error) {
-      await abortManagerJoin(identity, remotes).catch((failure: unknown) =>
-        this.#options.logger.warn("failed to notify the cluster of the aborted join", {
-          error: errorText(failure),
-        }),
-      );
-      throw new SwarmError(
-        isSwarmError(error) ? error.code : "Internal",
-        `this node could not become a manager: ${errorText(error)}; check that the other managers can reach its --advertise-addr and that no firewall blocks the port`,
-        { cause: error },
-      );
-    }
-  }
-
-  /**
-   * Removes this manager from the Raft group, if the others are reachable, so that it no longer counts toward quorum.
-   */
-  async #leaveGroup(manager: GroupManager, signal: AbortSignal): Promise<void> {
-    const { clock, logger } = this.#options;
-    if (manager.status().members.every((member) => member.isSelf)) return;
-    const bound = { clock, ms: LEAVE_GROUP_MS, what: "leaving the Raft group", parent: signal };
-    try {
-      await withDeadline(bound, (until) => manager.leave(until));
-    } catch (error) {
-      signal.throwIfAborted();
-      logger.warn("this manager is leaving but is still a Raft member; demote it on another manager", {
-        error: errorText(error),
-      });
-    }
   }
 
   async #open(
