@@ -1,7 +1,6 @@
 // The test runner. Every part runs even if an earlier one failed, and a summary follows.
 //
 //     npm test                     the quick selection of test/parts.ts
-//     npm test -- rest             the tests of `all` that the quick selection omits
 //     npm run test:all             every part that is not on demand
 //     npm test -- unit container   all tests of these parts
 
@@ -125,7 +124,7 @@ function printOmitted(): void {
 
 const args = process.argv.slice(2);
 const isQuick = args.length === 0;
-const known = [...PARTS.map(({ name }) => name), "all", "rest"];
+const known = [...PARTS.map(({ name }) => name), "all"];
 const unknown = args.filter((arg) => !known.includes(arg));
 if (unknown.length > 0) {
   console.error(`unknown part ${unknown.join(", ")}; expected one of ${known.join(", ")}`);
@@ -135,7 +134,8 @@ if (unknown.length > 0) {
 function scopeOf(part: Part): Scope | undefined {
   if (args.includes(part.name)) return "all";
   if (isOnDemand(part)) return undefined;
-  return isQuick ? "quick" : (["all", "rest"] as const).find((scope) => args.includes(scope));
+  if (isQuick) return "quick";
+  return args.includes("all") ? "all" : undefined;
 }
 
 for (const part of PARTS)

@@ -1,6 +1,6 @@
 // Format levels: one number for what a release can store and send. Two releases run side by side during an upgrade, and
 // the older one drops fields that it does not know. New features are therefore stored only once every manager supports
-// their level. See docs/decisions/0037.
+// their level. See decision 0037 in docs/internals/decisions.
 
 /** Must match package.json. */
 export const VERSION = "0.3.0";

@@ -1,5 +1,5 @@
 // Definitions for a held restore, shared by managers and the CLI. After a restore, tasks that are missing from the
-// backup are stored as "kept" tasks and run until the operator applies the backup (docs/decisions/0046).
+// backup are stored as "kept" tasks and run until the operator applies the backup (decision 0046).
 
 import { NodeStatus_State, type RestoreHold } from "../gen/objects.ts";
 import type { NormalizedCluster, NormalizedNode, NormalizedTask } from "./objects.ts";
