@@ -414,7 +414,7 @@ function tests(): void {
       ["ingress", "ip route flush table 100", /the route to 0\.0\.0\.0\/0 in the ingress namespace/],
       ["ingress", "ip neigh flush dev vx0 nud permanent", /neighbour 10\.255\.0\.2/],
       ["ingress", "bridge fdb del 02:42:0a:ff:00:02 dev vx0 dst 192.168.77.2", /forward 02:42:0a:ff:00:02/],
-      ["ingress", "ip route add 10.255.9.9 via 10.255.0.2 dev vx0 onlink", /route 10\.255\.9\.9 .* no more/],
+      ["ingress", "ip route add 10.255.9.9 via 10.255.0.2 dev vx0 onlink", /route 10\.255\.9\.9 .* \(stale\)/],
       ["ingress", "echo 1 > /proc/sys/net/ipv4/conf/vx0/rp_filter", /rp_filter/],
     ];
     for (const [where, script, words] of breakings) {
