@@ -1,6 +1,7 @@
 // Computes this node's routes for direct (unencapsulated) networks from the network table. Remote containers are routed
 // via their node's address, and unassigned addresses are unreachable. Pure.
 
+import { isInRange, toIpRange } from "../../../proto/base/ip.ts";
 import type { NetworkEntry } from "../../../proto/gen/networks.ts";
 import { isDirect } from "../../../proto/model/network/driver.ts";
 import { subnetOf } from "../mesh/static-config.ts";
@@ -65,6 +66,5 @@ export function isDirectEntry(network: NetworkEntry): boolean {
 }
 
 function isNeighbour(uplink: Uplink, address: string): boolean {
-  const [, prefix = "32"] = uplink.address.split("/");
-  return !address.includes(":") && address !== "" && subnetOf(`${address}/${prefix}`) === subnetOf(uplink.address);
+  return !address.includes(":") && isInRange(address, toIpRange(uplink.address));
 }

@@ -1,6 +1,7 @@
 // Reports a node's network diagnostics: its data path to the managers, and also its repairs to `network doctor`.
 
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { parseAddress } from "../../../proto/base/ip.ts";
 import type { NodeEntry } from "../../../proto/gen/networks.ts";
 import type { DataPath } from "../../../proto/gen/objects.ts";
 import { isDirect } from "../../../proto/model/network/driver.ts";
@@ -47,7 +48,7 @@ export class NetworkDiagnostics {
     const { address, id, table } = this.#options.node();
     if (id === undefined) return undefined;
     const peers = [...table.nodes.values()].filter((node) => node.id !== id).map((node) => node.dataPathAddr);
-    return this.#paths.describe({ ...address, peers: peers.filter((addr) => addr !== "") });
+    return this.#paths.describe({ ...address, peers: peers.filter((addr) => parseAddress(addr) !== undefined) });
   }
 
   noteRepairs(found: readonly string[]): void {
