@@ -37,7 +37,8 @@ function verdict({ ok, optional }: KernelCheck): string {
 
 /** Checks that the directory, or its nearest existing parent, is writable and has free space. */
 function checkStateDir(stateDir: string): KernelCheck {
-  const name = "state directory";
+  // Scripts select the check by this name.
+  const name = "state folder";
   let folder = stateDir;
   while (!existsSync(folder)) folder = dirname(folder);
   try {
