@@ -73,7 +73,7 @@ test("a machine runs containers without a cluster, and they keep Docker's socket
   const socket = await first.must("stat -c %i /run/tsswarm/docker.sock");
   assert.equal(await first.must("tsswarm exec own stat -c %i /api"), socket);
   assert.match((await second.run("tsswarm exec own sh -c 'echo > /dev/kmsg'")).stdout, /not permitted/);
-  assert.match((await second.run(REMOVE)).stdout, /containers run on this machine/);
+  assert.match((await second.run(REMOVE)).stdout, /containers are running on this host/);
   await both((machine) => machine.must("tsswarm rm -f own"));
 });
 
