@@ -1,5 +1,5 @@
-// The daemon of a worker is killed with -9 while its containers run: they go on, and the next daemon finds them, their logs and
-// their ends.
+// Kills a worker's daemon while its containers run. They keep running, and the next daemon recovers them with their
+// logs and exit codes.
 
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
@@ -17,13 +17,13 @@ const ON_W1 = ["--constraint", "node.hostname==w1"];
 const LINES = 400;
 const COUNT = `i=0; while [ $i -lt ${LINES} ]; do echo line $i; i=$((i+1)); usleep 5000; done; sleep 1000`;
 
-/** The log as the node keeps it, read while no daemon is there to ask. */
+/** Reads the log from the node's disk, which works while the daemon is down. */
 function logOnDisk(containerId: string): string {
   const path = `${labNodePaths(lab.lab.name, "w1").stateDir}/containers/${containerId}/output.log`;
   return existsSync(path) ? readFileSync(path, "latin1") : "";
 }
 
-test("containers answer while their node's daemon is dead, and the next one takes the same ones over", async () => {
+test("containers keep serving while their daemon is down, and the next daemon adopts them", async () => {
   const publish = "published=8081,target=80,mode=host";
   await lab.create("web", "--replicas", "1", ...ON_W1, "--publish", publish, DEMO);
   const [before] = await lab.untilRunning("web", 1);
@@ -33,7 +33,7 @@ test("containers answer while their node's daemon is dead, and the next one take
   for (let count = 0; count < 5; count += 1) assert.equal(hostnameOf(await lab.http("m1", url)), hostnameOf(answered));
   await lab.start("w1");
   assert.equal(hostnameOf(await lab.http("m1", url)), hostnameOf(answered));
-  // A command in the container shows that the new daemon has it in its hands.
+  // A successful exec shows that the new daemon has adopted the container.
   const ran = await eventually(async () => {
     const tried = await lab.tsswarm("m1", ["exec", "web.1", "hostname"]);
     return tried.code === 0 ? tried : undefined;
@@ -46,7 +46,7 @@ test("containers answer while their node's daemon is dead, and the next one take
   await lab.remove("web");
 });
 
-test("no line of a container's log is missing across the gap", async () => {
+test("no log line is lost while the daemon is down", async () => {
   await lab.create("count", "--stop-grace-period", "100ms", ...ON_W1, DEMO, "sh", "-c", COUNT);
   const [task] = await lab.untilRunning("count", 1);
   const containerId = task?.status.container?.containerId ?? "";
@@ -65,7 +65,7 @@ test("no line of a container's log is missing across the gap", async () => {
   await lab.remove("count");
 });
 
-test("a container that ends while its daemon is dead is reported with its exit code, and restarted by policy", async () => {
+test("a container that exits while its daemon is down is reported with its exit code and restarted by policy", async () => {
   const wait = "until [ -e /signal/go ]; do usleep 10000; done; exit 7";
   const bind = `type=bind,source=${lab.scratch},target=/signal,readonly`;
   const flags = ["--mount", bind, "--restart-delay", "100ms", "--stop-grace-period", "100ms", ...ON_W1];
@@ -89,7 +89,7 @@ test("a container that ends while its daemon is dead is reported with its exit c
   await lab.remove("ends");
 });
 
-test("a service removed while its node's daemon is dead is gone once it is back", async () => {
+test("a service removed while the node's daemon is down is cleaned up when it returns", async () => {
   await lab.create("brief", "--stop-grace-period", "100ms", ...ON_W1, DEMO, "sleep", "1000");
   const [task] = await lab.untilRunning("brief", 1);
   const pid = task?.status.container?.pid ?? 0;
@@ -105,7 +105,7 @@ function hostnameOf(answer: string | undefined): string {
   return /^hostname: (\w+)$/m.exec(answer ?? "")?.[1] ?? "no answer";
 }
 
-test("a daemon that is stopped right after a change leaves the next one the newest network table", async () => {
+test("a daemon stopped right after a change saves the latest network table", async () => {
   await lab.create("late", ...ON_W1, "--publish", "8099:80", DEMO);
   const tasks = await lab.untilRunning("late", 1);
   await eventually(

@@ -1,4 +1,5 @@
-// Alerts of three real managers at a real receiver on the lab's switch, which refuses the first attempt at a crash loop.
+// Alerts from three real managers to a receiver on the lab's switch, which rejects the first delivery of a crash loop
+// alert.
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -54,19 +55,19 @@ async function arrives(text: RegExp): Promise<void> {
   );
 }
 
-test("a test alert says which webhook takes it", async () => {
+test("a test alert reports which webhook accepted it", async () => {
   await lab.run("swarm", "update", "--webhook", "http://10.77.0.1:8081/hushhush");
   const { code, stderr, stdout } = await lab.tsswarm("m3", ["swarm", "webhook", "test"]);
   assert.match(`${code} ${stdout}${stderr}`, /^1 \w+: delivered\n\w+: connection refused\n$/);
   await arrives(/\[TEST\]/);
 });
 
-test("an unsealed backup says that it lacks the URLs", async () => {
+test("an unencrypted backup reports that it omits the URLs", async () => {
   const { stderr } = await lab.tsswarm("m1", ["system", "backup", "-o", `${lab.scratch}/backup`]);
   assert.match(stderr, /webhooks are NOT in this backup/);
 });
 
-test("a crash loop and a failed update arrive, and are events", async () => {
+test("alerts for a crash loop and a failed update are delivered and recorded as events", async () => {
   await lab.create("loop", "--restart-delay", "100ms", "--restart-max-attempts", "3", DEMO, "false");
   await lab.create("web", "--update-failure-action", "rollback", "--stop-grace-period", "1s", DEMO);
   await lab.untilRunning("web", 1);
@@ -79,7 +80,7 @@ test("a crash loop and a failed update arrive, and are events", async () => {
   assert.doesNotMatch(events, /hushhush|whsec/);
 });
 
-test("the leader's death is told by the next, and the loss of the quorum by the last manager", async () => {
+test("the new leader reports the loss of the old one, and the last manager reports the loss of quorum", async () => {
   const nodes = await lab.run("node", "ls", "--format", "{{.Hostname}} {{.ManagerStatus}}");
   const leader = /(\w+) Leader/.exec(nodes)?.[1] ?? "";
   const [second = "", last = ""] = ["m1", "m2", "m3"].filter((name) => name !== leader);

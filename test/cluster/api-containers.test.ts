@@ -1,4 +1,4 @@
-// Containers through Docker's API on a real daemon, with the calls in the order in which the docker command makes them.
+// Tests the container endpoints of the Docker API on a real daemon, calling them in the same order as the docker CLI.
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -36,7 +36,7 @@ async function pastEvents(filters: Filters): Promise<string> {
   return (await api.call(`GET /events?since=0&until=${(Date.now() + 2) / 1_000}&${filtersQuery(filters)}`)).text;
 }
 
-test("run --rm -i: all input comes back, with the exit code, the events, and nothing left", async () => {
+test("run --rm -i echoes all input, reports the exit code and events, and leaves nothing behind", async () => {
   await create("once", "cat; echo end >&2; exit 3", {
     OpenStdin: true,
     StdinOnce: true,
@@ -54,7 +54,7 @@ test("run --rm -i: all input comes back, with the exit code, the events, and not
   assert.deepEqual(actions, ["create", "attach", "start", "die", "destroy"]);
 });
 
-test("a terminal has its size, and is left running by ctrl-p ctrl-q", async () => {
+test("a terminal has the requested size, and ctrl-p ctrl-q leaves the container running", async () => {
   const terminal = { Tty: true, OpenStdin: true, StdinOnce: true, HostConfig: { ConsoleSize: [31, 91] } };
   await create("term", "while read line; do stty size; done", terminal);
   await api.ok("POST /containers/term/start");
@@ -72,7 +72,7 @@ test("a terminal has its size, and is left running by ctrl-p ctrl-q", async () =
   await second.ended;
 });
 
-test("logs follow until the end, and an exec has input, both streams and its exit code", async () => {
+test("logs follow until exit, and exec carries stdin, both output streams and the exit code", async () => {
   const detailed = { Labels: { a: "b c" }, HostConfig: { LogConfig: { Config: { labels: "a" } } } };
   await create("talk", "echo one; until [ -s /said ]; do sleep 0.05; done; cat /said", detailed);
   await api.ok("POST /containers/talk/start");
@@ -100,7 +100,7 @@ test("logs follow until the end, and an exec has input, both streams and its exi
   await api.ok("DELETE /containers/talk?force=1");
 });
 
-test("lists are filtered and show each change, and prune spares what runs or is named", async () => {
+test("lists are filtered and reflect each change, and prune keeps running and named objects", async () => {
   const HostConfig = { PortBindings: { "80/tcp": [{ HostPort: "8080" }] }, Binds: ["data:/data"] };
   const long = "a".repeat(60);
   await create("web", "exec /httpd", { Labels: { a: "1", b: "2" }, HostConfig });
@@ -141,7 +141,7 @@ test("lists are filtered and show each change, and prune spares what runs or is 
   assert.partialDeepStrictEqual(await api.ok("GET /info"), { Containers: 1, Swarm: { LocalNodeState: "inactive" } });
 });
 
-test("a manager's events have the swarm's, and its list the containers of tasks, in a second swarm too", async () => {
+test("a manager lists swarm events and task containers, also in a second swarm", async () => {
   for (const name of ["first", "second"]) {
     const told = (form: RegExp) =>
       eventually(async () => form.exec(await pastEvents({ service: [name] })) ?? undefined);
@@ -158,7 +158,7 @@ test("a manager's events have the swarm's, and its list the containers of tasks,
   }
 });
 
-test("a socket that was handed over still answers in a container after the daemon was killed", async () => {
+test("an inherited socket still works in a container after the daemon is killed", async () => {
   await lab.kill("m1");
   await startTwiceWithSocket();
   await create("proxy", "exec /httpd", { HostConfig: { Binds: [`${api.socketPath}:/api.sock`] } });
@@ -169,7 +169,7 @@ test("a socket that was handed over still answers in a container after the daemo
   assert.partialDeepStrictEqual(await inside.ok("GET /containers/proxy/json"), { State: { Pid: State.Pid } });
 });
 
-/** A shell in systemd's place: it holds the socket, and starts the daemon again when it ends. */
+/** A shell stands in for systemd: it holds the socket and restarts the daemon when it exits. */
 async function startTwiceWithSocket(): Promise<void> {
   const { cgroupParent, netns, pidFile, runDir, stateDir } = labNodePaths(lab.lab.name, "m1");
   rmSync(api.socketPath);

@@ -1,4 +1,5 @@
-// People's containers on the cluster's attachable networks, on a manager and on a worker. Each test goes on from the one before.
+// Standalone containers on attachable cluster networks, on a manager and on a worker. Each test builds on the previous
+// one.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -42,7 +43,7 @@ test("a container on a worker and a service find each other by name", async () =
   await manager.removeAll();
 });
 
-test("one that runs on a network of its machine is connected and disconnected", async () => {
+test("a container running on a local network can be connected and disconnected", async () => {
   await worker.network("own");
   await worker.run("db", { on: { own: {} } });
   await worker.run("both", { on: { own: {} } });
@@ -54,7 +55,7 @@ test("one that runs on a network of its machine is connected and disconnected", 
   await until(async () => (await attached()) === "kit");
 });
 
-test("places outlive both daemons, and one that was given up while no manager ran is taken back", async () => {
+test("attachments survive a restart of both daemons, and one dropped while no manager ran is released", async () => {
   await worker.run("brief", { on: { app: {} } });
   await Promise.all([lab.kill("m1"), lab.kill("w1")]);
   await lab.start("w1");
@@ -64,7 +65,7 @@ test("places outlive both daemons, and one that was given up while no manager ra
   await until(async () => (await attached()) === "kit");
 });
 
-test("a node that leaves gives its places back and keeps its own networks", async () => {
+test("a node that leaves releases its attachments and keeps its local networks", async () => {
   await manager.api.ok("DELETE /services/web");
   assert.match(await manager.api.refusal("DELETE /networks/app"), /in use by container kit on node w1/);
   assert.equal((await lab.tsswarm("w1", ["swarm", "leave"])).code, 0);

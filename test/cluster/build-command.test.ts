@@ -21,7 +21,7 @@ function folder(name: string, files: Readonly<Record<string, string>>): string {
   return path;
 }
 
-test("a folder becomes an image without what is ignored, and the same one again", async () => {
+test("builds a directory without its ignored files, and a rebuild gives the same image", async () => {
   const Dockerfile = `${FROM}ARG WHO\nCOPY . /app\nRUN --mount=type=secret,id=TOKEN echo $WHO /app/* $(wc -c </run/secrets/TOKEN)`;
   const app = folder("app", { Dockerfile, ".dockerignore": "*.key\r\nDockerfile", "a.key": "", "é b": "" });
   const words = ["-t", "app:1", "--build-arg", "WHO=me", "--secret", "id=TOKEN", app];
@@ -35,7 +35,7 @@ test("a folder becomes an image without what is ignored, and the same one again"
   });
 });
 
-test("a step that fails is told with its output and its line, and leaves no id", async () => {
+test("a failed step is reported with its output and line, and produces no image ID", async () => {
   const id = `${folder("failing", { id: "old" })}/id`;
   const { code, stderr } = await build(`${FROM}RUN echo oh; exit 3\n`, "-q", "--iidfile", id, "-");
   assert.match(
@@ -45,7 +45,7 @@ test("a step that fails is told with its output and its line, and leaves no id",
   assert.deepEqual([code, existsSync(id)], [1, false]);
 });
 
-test("files of a further context come out in a folder", async () => {
+test("exports files from an additional context to a directory", async () => {
   const [lib, out] = [folder("lib", { f: "text" }), folder("out", {})];
   const ran = await build(
     "FROM scratch\nCOPY --from=lib f /d/",
@@ -61,7 +61,7 @@ test("files of a further context come out in a folder", async () => {
   assert.equal(readFileSync(`${out}/d/f`, "utf8"), "text");
 });
 
-test("the person's login serves to push, and to pull a base", async () => {
+test("uses the user's credentials to push and to pull a base image", async () => {
   const name = `${registry.host}/base:1`;
   await lab.tsswarm("m1", ["login", "-u", "anna", "--password-stdin", registry.host], { input: "word" });
   const pushed = await build("FROM scratch\nWORKDIR /w", "--push", "-t", name, "-");
@@ -69,7 +69,7 @@ test("the person's login serves to push, and to pull a base", async () => {
   assert.deepEqual([pushed.code, pulled.code], [0, 0], pushed.stderr + pulled.stderr);
 });
 
-test("a stack's image reaches the other node, and only a change of it rolls the service", async () => {
+test("a stack's image reaches the other node, and the service is updated only when the image changes", async () => {
   const settings = "{placement: {constraints: [node.role==worker]}, update_config: {monitor: 100ms}}";
   const compose = `services: {web: {build: ., stop_signal: SIGKILL, deploy: ${settings}}}`;
   const shop = folder("shop", { "c.yml": compose, Dockerfile: `${FROM}COPY v /`, v: "one" });

@@ -1,4 +1,5 @@
-// Builds on real daemons: the image runs on every node, steps have their networks, and a daemon's end leaves nothing of a build.
+// Builds on real daemons: the image runs on every node, steps get the requested network, and a killed daemon's build is
+// cleaned up.
 
 import assert from "node:assert/strict";
 import { globSync, readFileSync, writeFileSync } from "node:fs";
@@ -16,7 +17,7 @@ function build(node: string, steps: string, ...flags: readonly string[]): Promis
   return lab.tsswarm(node, ["build", ...flags, lab.scratch]);
 }
 
-test("what one node has built runs as a service on all", async () => {
+test("an image built on one node runs as a service on all nodes", async () => {
   const built = await build(
     "m1",
     "RUN echo built > /said\nENTRYPOINT grep built /said && exec sleep 600\nHEALTHCHECK NONE",
@@ -29,7 +30,7 @@ test("what one node has built runs as a service on all", async () => {
   await lab.remove("app");
 });
 
-test("a worker's image does too, by its digest", async () => {
+test("an image built on a worker runs on all nodes by its digest", async () => {
   const built = await build("w1", "COPY Dockerfile /", "-t", "there:1");
   assert.equal(built.code, 0, built.stderr);
   const digest = /exporting manifest (\S+)/.exec(built.stderr)?.[1];
@@ -38,7 +39,7 @@ test("a worker's image does too, by its digest", async () => {
   await lab.remove("there");
 });
 
-test("a step is on the bridge, on no network, or on the node's", async () => {
+test("a step runs on the bridge, without a network, or on the host network", async () => {
   const steps = `RUN grep eth0 /proc/net/dev && grep '^10.9.8.7.db' /etc/hosts
 RUN --network=none ! grep eth0 /proc/net/dev
 RUN --network=host grep tsswarm0 /proc/net/dev`;
@@ -46,7 +47,7 @@ RUN --network=host grep tsswarm0 /proc/net/dev`;
   assert.equal(built.code, 0, built.stderr);
 });
 
-test("a daemon that was killed in a step clears it away", async () => {
+test("a daemon killed during a step cleans the step up on restart", async () => {
   const { runDir, stateDir } = labNodePaths(lab.lab.name, "m1");
   const building = build(
     "m1",

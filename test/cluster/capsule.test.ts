@@ -1,5 +1,5 @@
-// What is left of tasks that ended, on real daemons: it is there when task and service are gone, from every node that answers. And what
-// templates become.
+// Capsules on real daemons: they remain after the task and service are removed, and are collected from every reachable
+// node. Also tests template expansion.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -10,7 +10,7 @@ const lab = await openTestLab({ name: "cap", workers: 1 });
 const DEMO = "tsswarm/demo:1";
 const ONCE = ["--restart-condition", "none"];
 
-test("how a task ended can be read when the task is gone: exit code, signal, memory, health checks and the end of its log", async () => {
+test("a removed task's exit code, signal, memory, health checks and log tail can still be read", async () => {
   await lab.create("bad", "--replicas", "2", ...ONCE, DEMO, "sh", "-c", "echo starting; echo oops >&2; exit 3");
   await lab.create(
     "hog",
@@ -50,7 +50,7 @@ test("how a task ended can be read when the task is gone: exit code, signal, mem
   );
 });
 
-test("a node that is silent is named, and the others are shown", async () => {
+test("names an unreachable node and shows the others", async () => {
   await lab.cut("w1", "both");
   const ran = await lab.tsswarm("m1", ["capsule", "ls", "--format", "{{.Node}}"]);
   await lab.heal("w1");
@@ -59,7 +59,7 @@ test("a node that is silent is named, and the others are shown", async () => {
   assert.deepEqual([...new Set(ran.stdout.trim().split("\n"))], ["m1"]);
 });
 
-test("templates are filled in where the task runs, and what they cannot speak of is refused", async () => {
+test("expands templates on the task's node and rejects unknown fields", async () => {
   const where = "{{.Node.Hostname}} {{.Task.Name}} {{.Service.Labels.tier}}";
   const flags = ["--label", "tier=front", "--hostname", "{{.Service.Name}}-{{.Task.Slot}}", "--env", `WHERE=${where}`];
   await lab.create("tpl", ...flags, DEMO);

@@ -1,5 +1,5 @@
-// Daemons are killed and nodes lose their power in the midst of work, in an order that a seed decides. Whatever happened, the cluster ends as
-// it was asked to: the right tasks run, nothing else does, and nothing is left when they are gone.
+// Kills daemons and powers off nodes during changes, in a seeded random order. The cluster must converge on exactly the
+// desired tasks, and leave nothing behind once they are removed.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -14,17 +14,17 @@ import { numberInEnv } from "../support/whole-number.ts";
 
 const lab = await openTestLab({ name: "churn", workers: 2, heartbeatPeriodMs: 500 });
 const NODES = ["m1", "w1", "w2"] as const;
-/** One that may run anywhere, and one that has a port of each node: greatest number of replicas by name. */
+/** Maximum replicas by service name. One service can run anywhere, and the other needs a host port. */
 const SERVICES = { free: 9, port: NODES.length } as const;
 const NAMES = Object.keys(SERVICES) as (keyof typeof SERVICES)[];
 const ROUNDS = 8;
 
-/** Asks until the manager takes it: it may be dead at this moment, and another change may have come between. */
+/** Retries until the manager accepts the command. The manager may be down, or a concurrent change may conflict. */
 async function insist(...words: readonly string[]): Promise<void> {
   await eventually(async () => ((await lab.tsswarm("m1", words)).code === 0 ? true : undefined));
 }
 
-test("daemons killed in the midst of work lose nothing and leave nothing", async () => {
+test("daemons killed during changes lose nothing and leak nothing", async () => {
   const seed = numberInEnv("TSSWARM_TEST_SEED") ?? Math.floor(systemClock.now()) % 1_000_000;
   console.log(`seed ${seed}: TSSWARM_TEST_SEED=${seed} replays it`);
   const random = seededRandom(seed);
@@ -41,7 +41,7 @@ test("daemons killed in the midst of work lose nothing and leave nothing", async
     if (isUpdate) await insist("service", "update", "-d", "--force", name);
     await insist("service", "scale", "-d", `${name}=${count}`);
     replicas.set(name, count);
-    // The moment of the kill is part of the random history, not a wait for something.
+    // This sleep randomizes the time of the kill. It does not wait for anything.
     await systemClock.sleep(pauseMs, bound());
     await (random.int(0, 3) === 0 ? lab.powerOff(victim) : lab.kill(victim));
     await systemClock.sleep(random.int(0, 300), bound());

@@ -1,4 +1,4 @@
-// The verbs of containers as a person types them, on a real daemon: streams, terminals, signals, exit statuses, files.
+// The container commands of the CLI against a real daemon: streams, terminals, signals, exit codes and files.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -12,14 +12,14 @@ const env = {
   DOCKER_HOST: "unix:///dev/null",
 };
 
-/** The lines that a script prints; it must succeed. */
+/** Runs a script that must succeed, and returns its output lines. */
 async function typed(script: string): Promise<readonly string[]> {
   const ran = await lab.on("m1", ["bash", "-ec", `cd ${lab.scratch}\n${script}`], { env });
   assert.equal(ran.code, 0, ran.stdout + ran.stderr);
   return ran.stdout.trimEnd().split(/\r?\n/);
 }
 
-test("run ends as its program does, or says by 125, 126 and 127 why none ran", async () => {
+test("run exits with the program's status, or with 125, 126 or 127 when it could not run", async () => {
   const said = await typed(`
     tsswarm run --rm $DEMO sh -c 'echo out; echo err >&2; exit 7' || echo $?
     tsswarm run --rm --pull never absent || echo $?
@@ -30,14 +30,14 @@ test("run ends as its program does, or says by 125, 126 and 127 why none ran", a
   assert.deepEqual(said, ["out", "7", "125", "126", "127", "137"]);
 });
 
-test("input and output go through whole, also to a slow reader and from a writer that is not heard out", async () => {
+test("passes input and output through intact, also with a slow reader or unread input", async () => {
   const said = await typed(`
     head -c 20000000 /dev/zero | tsswarm run --rm -i $DEMO cat | (sleep 1; wc -c)
     yes | tsswarm run --rm -i $DEMO head -n 1`);
   assert.deepEqual(said, ["20000000", "y"]);
 });
 
-test("a signal to the command is the container's", async () => {
+test("forwards signals from the CLI to the container", async () => {
   const said = await typed(`
     mkfifo ready
     tsswarm run --rm $DEMO sh -c 'trap "exit 9" TERM; echo; sleep 100 & wait' > ready &
@@ -45,7 +45,7 @@ test("a signal to the command is the container's", async () => {
   assert.deepEqual(said, ["9"]);
 });
 
-test("an interrupt between the making and the start leaves no container", async () => {
+test("an interrupt between create and start leaves no container", async () => {
   const said = await typed(`
     tsswarm run --rm --init --cidfile early $DEMO sleep 2 &
     while [ ! -e early ] && kill -0 $!; do :; done
@@ -57,7 +57,7 @@ test("an interrupt between the making and the start leaves no container", async 
   assert.deepEqual(said, [""]);
 });
 
-test("a terminal has our size, and ctrl-p ctrl-q leaves the container running", async () => {
+test("a terminal has the client's size, and ctrl-p ctrl-q leaves the container running", async () => {
   const said = await typed(`
     touch screen
     (for _ in $(seq 300); do grep -q 111 screen && break; sleep 0.1; done; printf '\\020\\021') |
@@ -68,7 +68,7 @@ test("a terminal has our size, and ctrl-p ctrl-q leaves the container running", 
   assert.deepEqual(said, ["33 111", "running", "tty"]);
 });
 
-test("files go in and out, outlive a stop, and become an image", async () => {
+test("files are copied in and out, survive a stop, and can be committed to an image", async () => {
   const said = await typed(`
     mkdir in; echo hello > in/a
     tsswarm create --name box --cidfile id $DEMO sh -c 'cat /in/a >> /in/b' > /dev/null
@@ -83,7 +83,7 @@ test("files go in and out, outlive a stop, and become an image", async () => {
   assert.deepEqual(said, ["hello", "hello", "hello", "A /in", "A /in/a", "A /in/b", "hello", "hello"]);
 });
 
-test("a running container is looked at, changed and stopped", async () => {
+test("inspects, updates and stops a running container", async () => {
   const said = await typed(`
     tsswarm run -d --name a -p 127.0.0.1:8080:80 $DEMO sh -c 'echo up; exec sleep 100' > /dev/null
     tsswarm rename a web; tsswarm port web; tsswarm update -m 64m --memory-swap 64m web
@@ -106,7 +106,7 @@ test("a running container is looked at, changed and stopped", async () => {
   ]);
 });
 
-test("more processors than there are, and a detached command that is not there, are refused", async () => {
+test("rejects more CPUs than the host has, and a detached command that does not exist", async () => {
   const said = await typed(`
     tsswarm run -d --name idle --log-opt max-size=10k $DEMO > /dev/null
     tsswarm create --cpus 9999 $DEMO 2>&1 | grep -o 'range of CPUs'
@@ -115,7 +115,7 @@ test("more processors than there are, and a detached command that is not there, 
   assert.deepEqual(said, ["range of CPUs", "range of CPUs", "1"]);
 });
 
-test("an image is imported from a URL, and none of a page that is not there", async () => {
+test("imports an image from a URL, and nothing from a missing page", async () => {
   const said = await typed(`
     mkdir www; tsswarm export $(tsswarm create $DEMO) > www/root.tar
     tsswarm run -d -p 127.0.0.1:8081:80 -v $PWD/www:/www $DEMO busybox httpd -f -h /www > /dev/null

@@ -1,4 +1,4 @@
-// docker cp, diff, export and commit against a real daemon, with containers that run, have ended, and were never started.
+// docker cp, diff, export and commit against a real daemon, with running, exited and never-started containers.
 
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
@@ -49,7 +49,7 @@ function folder(name: string): string {
   return path;
 }
 
-test("what is copied in before the start is there, in volumes too, and comes out after the end", async () => {
+test("files copied in before start are visible, also in volumes, and can be copied out after exit", async () => {
   const script = "cat /v/a /work/deep/b; stat -c ' %u:%g %a %h %Y' /work/deep/b; echo out > /v/out";
   const id = await scripts.create(script, { Binds: ["data:/v"] }, { WorkingDir: "/work" });
   const linked = [
@@ -72,7 +72,7 @@ test("what is copied in before the start is there, in volumes too, and comes out
   assert.equal(exported.get("work/deep/b")?.linkPath, "work/c");
 });
 
-test("links mean what they mean in the container", async () => {
+test("resolves symlinks inside the container", async () => {
   const outside = folder("outside");
   const id = await scripts.idle();
   await scripts.exec(id, `ln -s ${outside} /abs; ln -s ../../..${outside} /rel; ln -s /loop /loop`);
@@ -86,7 +86,7 @@ test("links mean what they mean in the container", async () => {
   assert.deepEqual([...(await entriesOf(archive(id, "/proc"))).keys()], ["proc/"]);
 });
 
-test("what is read-only stays so, whether the container runs or not", async () => {
+test("read-only paths stay read-only whether or not the container runs", async () => {
   const [fixed, open] = [folder("fixed"), folder("open")];
   const host = { ReadonlyRootfs: true, Binds: [`${fixed}:/fixed:ro`, `${open}/kept:/one`] };
   for (const id of [await scripts.create("true", host), await scripts.idle(host)]) {
@@ -98,7 +98,7 @@ test("what is read-only stays so, whether the container runs or not", async () =
   }
 });
 
-test("an upload that cannot be is refused and costs no file", async () => {
+test("rejects an invalid upload without losing any file", async () => {
   const bound = folder("bound");
   const id = await scripts.idle({ Binds: [`${bound}:/a/b`] });
   const cases: readonly (readonly [string, Uint8Array, RegExp])[] = [
@@ -121,7 +121,7 @@ test("copyUIDGID gives the files to the container's user", async () => {
   assert.equal(await scripts.finish(id), "12:34");
 });
 
-test("a copy outlasts the container's end, and one that is given up lets go of it", async () => {
+test("a copy survives the container's exit, and an aborted copy releases the container", async () => {
   const id = await scripts.idle({ Tmpfs: { "/t": "" } });
   await scripts.exec(id, "mkdir /t/d; head -c 8192000 /dev/zero > /t/d/a; echo last > /t/d/b");
   const [read, dropped] = [await api.open(`GET ${archive(id, "/t/d")}`), await api.open(`GET ${archive(id, "/t/d")}`)];
@@ -131,7 +131,7 @@ test("a copy outlasts the container's end, and one that is given up lets go of i
   await api.ok(`DELETE /containers/${id}`);
 });
 
-test("what diff lists is what commit keeps, and the image can be saved and loaded", async () => {
+test("commit keeps the changes that diff lists, and the image can be saved and loaded", async () => {
   const first = await scripts.idle({}, { Env: ["A=1"] });
   assert.deepEqual(await changesOf(first), []);
   const capability = Buffer.from("0100000200040000000000000000000000000000", "hex");

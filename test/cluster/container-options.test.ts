@@ -1,4 +1,5 @@
-// What `docker run` can ask of the kernel, as seen from inside real containers; and stats and top. Of the machine they only read.
+// The kernel-level options of `docker run` as seen inside real containers, plus stats and top. The containers never
+// write to the host.
 
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, readlinkSync } from "node:fs";
@@ -12,13 +13,13 @@ const MIB = 2 ** 20;
 
 const namespaces = (names: string): string => `for name in ${names}; do readlink /proc/self/ns/$name; done`;
 
-test("namespaces of the machine", async () => {
+test("shares the host's namespaces", async () => {
   const host = { PidMode: "host", IpcMode: "host", UTSMode: "host", CgroupnsMode: "host" };
   const own = ["pid", "ipc", "cgroup"].map((name) => readlinkSync(`/proc/self/ns/${name}`));
   assert.equal(await scripts.run(`${namespaces("pid ipc cgroup")}; hostname`, host), [...own, "m1"].join("\n"));
 });
 
-test("namespaces of another container, with its name and shared memory", async () => {
+test("shares another container's namespaces, hostname and shared memory", async () => {
   const first = await scripts.idle({ IpcMode: "shareable", ShmSize: MIB }, { Hostname: "one", Domainname: "test" });
   assert.match(
     await scripts.exec(
@@ -42,7 +43,7 @@ test("a privileged container has every capability and device, and nothing is hid
   assert.equal(await scripts.run(look, { Privileged: true }), `${all}\n0\n1\n/dev/kmsg`);
 });
 
-test("devices are there and can be opened as far as they were given", async () => {
+test("devices exist and open only with the granted permissions", async () => {
   const device = { PathOnHost: "/dev/kmsg", PathInContainer: "/dev/given", CgroupPermissions: "r" };
   const run = (host: object): Promise<string> =>
     scripts.run("true < /dev/given && echo opened", { CapAdd: ["SYSLOG"], ...host });
@@ -53,7 +54,7 @@ test("devices are there and can be opened as far as they were given", async () =
   await assert.rejects(run({ Devices: [{ ...device, PathOnHost: "/dev/none" }] }), /no such file or directory/);
 });
 
-test("a seccomp profile of one's own, and options of a tmpfs", async () => {
+test("applies a custom seccomp profile and tmpfs options", async () => {
   const syscalls = [
     { names: ["mkdir", "mkdirat"], action: "SCMP_ACT_ERRNO", errnoRet: 28, includes: { minKernel: "4.8" } },
     { name: "write", action: "SCMP_ACT_KILL", excludes: { caps: ["CAP_CHOWN"] } },
@@ -67,7 +68,7 @@ test("a seccomp profile of one's own, and options of a tmpfs", async () => {
   await assert.rejects(scripts.run("true", { SecurityOpt: ["seccomp={}"] }), /defaultAction must be one of/);
 });
 
-test("limits change while it runs, and stats and top tell of it", async () => {
+test("updates the limits of a running container, and stats and top report on it", async () => {
   const id = await scripts.idle({
     NetworkMode: "bridge",
     Memory: 32 * MIB,

@@ -1,5 +1,5 @@
-// Docker's command, as it was recorded with real Docker daemons, against two of ours: the same calls get the same statuses, fields and
-// types, but for the differences that replay/expected-differences.ts has reasons for.
+// Replays docker CLI traffic recorded with real Docker daemons against two tsswarm daemons. Statuses, fields and types
+// must match, except for the differences in replay/expected-differences.ts.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -24,20 +24,20 @@ import { bound } from "./support/timeouts.ts";
 import { startLabRegistry } from "./support/lab-registry.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
-/** Those of buildx, which turn into HTTP/2, and of unlocking. */
+/** The exchanges of buildx, which upgrade to HTTP/2, and those for unlocking. */
 const LEFT_OUT = 31;
 
 const lab = await openTestLab({ name: "replay", workers: 1, up: (plan) => startNodes(plan, bound()) });
 
 testEachFile("docker-api", replay, { ending: "recordings.jsonl" });
 
-describe("raw answers of POST /build", () => {
+describe("raw responses of POST /build", () => {
   const api = new ApiClient(labNodePaths(lab.lab.name, "m1").socket);
   before(() => api.call("POST /images/create?fromSrc=-&repo=base/busybox:1", busyboxFiles()));
   testEachFile("build/api", (file) => checkRawBuild(api, file));
 });
 
-test("each wanted difference has its reason in the API reference", () => {
+test("the API reference explains each expected difference", () => {
   const page = readFileSync(new URL("../../docs/reference/docker-api.md", import.meta.url), "utf8");
   assert.deepEqual(
     Object.keys(WANTED).filter((reason) => !page.includes(reason)),

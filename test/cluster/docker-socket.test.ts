@@ -1,5 +1,4 @@
-// A bind of Docker's socket and host-gateway in a real task of a stack, from a compose file by the real command.
-// The socket is only looked at.
+// Deploys a Compose file whose task binds the Docker socket and uses host-gateway. The socket is only inspected.
 
 import assert from "node:assert/strict";
 import { statSync, writeFileSync } from "node:fs";

@@ -1,4 +1,5 @@
-// Services, images and logins through Docker's API on a real node: what the replay of recordings, which compares shapes, cannot see.
+// Services, images and registry credentials through the Docker API on a real node. Covers behavior that the replay
+// tests miss because they only compare response shapes.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -26,7 +27,7 @@ async function update(name: string, change: object): Promise<void> {
   await api.ok(`POST /services/${name}/update?version=${Version.Index}`, { ...Spec, ...change });
 }
 
-test("scaling a service of our own command replaces no task, keeps its settings, and is not taken for done", async () => {
+test("scaling a service created by the tsswarm CLI replaces no task, keeps its settings, and is not reported complete early", async () => {
   await lab.create("web", "--on-disconnect", "keep", "--update-monitor", "1ms", "--label", "tier=front", DEMO);
   await lab.untilRunning("web", 1);
   await lab.run("service", "update", "-d", "--force", "web");
@@ -51,7 +52,7 @@ test("scaling a service of our own command replaces no task, keeps its settings,
   );
 });
 
-test("a job has its run as soon as it is made or changed", async () => {
+test("a job has an iteration as soon as it is created or updated", async () => {
   const TaskTemplate = { ContainerSpec: { Image: DEMO, Args: ["sleep", "1000"] } };
   await api.ok("POST /services/create", { Name: "job", Mode: { ReplicatedJob: {} }, TaskTemplate });
   assert.equal((await service("job")).JobStatus?.JobIteration.Index, 1);
@@ -59,7 +60,7 @@ test("a job has its run as soon as it is made or changed", async () => {
   assert.equal((await service("job")).JobStatus?.JobIteration.Index, 2);
 });
 
-test("a loaded image is pinned for a client that does not ask, and sending the spec again changes nothing", async () => {
+test("pins a loaded image even if the client does not, and resending the spec changes nothing", async () => {
   const LogDriver = { Name: "fluentd", Options: { "fluentd-async": "true" } };
   const spec = { Mode: { Replicated: { Replicas: 0 } }, TaskTemplate: { ContainerSpec: { Image: DEMO }, LogDriver } };
   for (const [Name, agent, digest] of [
@@ -75,7 +76,7 @@ test("a loaded image is pinned for a client that does not ask, and sending the s
   }
 });
 
-test("a login goes to its own registry, and with a service to the managers; what happens to images is told", async (t) => {
+test("credentials go only to their registry, and to the managers with a service, and image events are emitted", async (t) => {
   const login = { username: "ann", password: "p:ä?>" };
   const registry = await startLabRegistry(lab, { kind: "basic", ...login });
   t.after(() => registry.close());
@@ -119,7 +120,7 @@ test("a login goes to its own registry, and with a service to the managers; what
   assert.partialDeepStrictEqual(credentials, [{ spec: { registry: registry.host, username: "ann" } }]);
 });
 
-test("a network that an update may roll back to is refused at once, not waited for", async () => {
+test("fails at once to remove a network that an update may roll back to", async () => {
   for (const name of ["before", "after"]) await lab.run("network", "create", "-d", "overlay", name);
   await lab.create(
     "mover",
@@ -140,7 +141,7 @@ test("a network that an update may roll back to is refused at once, not waited f
   await lab.remove("mover");
 });
 
-test("bad requests are refused with a sentence", async () => {
+test("rejects bad requests with an error message", async () => {
   const cases: readonly (readonly [string, unknown, RegExp])[] = [
     ["POST /services/create", {}, /^400 .*image/],
     ["POST /services/web/update", {}, /^400 version is missing/],

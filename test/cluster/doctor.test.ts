@@ -1,4 +1,5 @@
-// Network doctor on real nodes: nothing is found where nothing is wrong, and what is broken is named with the pair and the direction.
+// The network doctor on real nodes. It reports nothing on a healthy cluster, and names the node pair and direction of
+// each failure.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -36,7 +37,7 @@ async function doctor(): Promise<Found> {
   return found;
 }
 
-/** The only problem there is. */
+/** Returns the single reported problem. */
 async function problem(): Promise<{ readonly kind: string; readonly text: string; readonly found: Found }> {
   const found = await doctor();
   const problems = found.Findings.filter(({ Severity }) => Severity === "problem");
@@ -44,7 +45,7 @@ async function problem(): Promise<{ readonly kind: string; readonly text: string
   return { kind: problems[0]?.Kind ?? "", text: problems[0]?.Text ?? "", found };
 }
 
-/** By the names of their nodes: "m1>w1". */
+/** Formats paths by node names, such as "m1>w1". */
 function waysOf(found: Found, choose: (path: Found["Paths"][number]) => boolean): readonly string[] {
   const nameOf = (id: string): string => found.Nodes.find(({ ID }) => ID === id)?.Name ?? id;
   return found.Paths.filter(choose)
@@ -52,7 +53,7 @@ function waysOf(found: Found, choose: (path: Found["Paths"][number]) => boolean)
     .sort();
 }
 
-/** Packets that a node drops until the test is over. */
+/** Makes a node drop packets while `body` runs. */
 async function dropping(node: string, chain: string, body: () => Promise<void>): Promise<void> {
   const made = await lab.on(node, ["nft", "-f", "-"], { input: `table ip broken {\n${chain}\n}\n` });
   assert.equal(made.code, 0, made.stderr);
@@ -72,7 +73,7 @@ async function mtuOf(node: string, mtu: number): Promise<void> {
   assert.equal(ran.code, 0, ran.stderr);
 }
 
-/** Runs until one finds what is wanted. */
+/** Reruns the doctor until `pick` returns a value. */
 async function untilFound<T>(pick: (found: Found) => T | undefined): Promise<T> {
   let last = "";
   return eventually(
@@ -85,8 +86,8 @@ async function untilFound<T>(pick: (found: Found) => T | undefined): Promise<T> 
   );
 }
 
-test("a healthy cluster is told to be so, with every way tried in both directions", async () => {
-  // Nodes hear of each other's place in the networks a moment after they joined.
+test("reports a healthy cluster after probing every path in both directions", async () => {
+  // Nodes learn of each other's network attachments shortly after joining.
   const found = await untilFound((each) => (each.Findings.length === 0 ? each : undefined));
   assert.equal(found.Paths.length, 6);
   assert.ok(found.Paths.every((path) => path.VXLAN && path.OtherUDP && path.PathMTU === 1_500));
@@ -98,7 +99,7 @@ test("a healthy cluster is told to be so, with every way tried in both direction
   assert.equal((await lab.tsswarm("m1", ["node", "ls"])).stderr, "");
 });
 
-test("a firewall that drops VXLAN from one node is told with that direction, and reminded of below the nodes", async () => {
+test("reports the direction in which a firewall drops VXLAN, and warns below the node list", async () => {
   await dropping("w1", drop({ hook: "input", match: `udp dport 4789 ip saddr ${lab.address("m1")}` }), async () => {
     const { found, kind, text } = await problem();
     assert.equal(kind, "tunnel");
@@ -117,7 +118,7 @@ test("a firewall that drops VXLAN from one node is told with that direction, and
   assert.equal((await lab.tsswarm("m1", ["node", "ls"])).stderr, "");
 });
 
-test("a way that loses all packets of the data path is told from one that loses VXLAN", async () => {
+test("distinguishes a data path that drops all packets from one that drops only VXLAN", async () => {
   await dropping("w2", drop({ hook: "input", match: `meta l4proto udp ip saddr ${lab.address("w1")}` }), async () => {
     const { found, kind, text } = await problem();
     assert.equal(kind, "data-path");
@@ -129,7 +130,7 @@ test("a way that loses all packets of the data path is told from one that loses 
   });
 });
 
-test("a cable that swallows large packets is told with the size that it carries", async () => {
+test("reports the usable size of a link that drops large packets", async () => {
   await mtuOf("w2", 1_400);
   try {
     const { found, kind, text } = await problem();
@@ -144,7 +145,7 @@ test("a cable that swallows large packets is told with the size that it carries"
   }
 });
 
-test("a node that is cut off is named while the others are told of, and all is well when it is back", async () => {
+test("names a disconnected node, still reports on the others, and is clean when it returns", async () => {
   await lab.cut("w2", "both");
   try {
     const { found, kind, text } = await problem();
@@ -160,7 +161,7 @@ test("a node that is cut off is named while the others are told of, and all is w
   await untilFound((found) => (found.Problems === 0 ? found : undefined));
 });
 
-test("what was mended on a node is counted and shown", async () => {
+test("counts and shows the repairs on a node", async () => {
   const flushed = await lab.on("w1", ["nft", "delete", "table", "inet", "tsm"]);
   assert.equal(flushed.code, 0, flushed.stderr);
   const mended = await untilFound((found) => found.Findings.find(({ Kind }) => Kind === "repairs"));

@@ -1,4 +1,5 @@
-// Drains and rebalancing as a person sees them on three nodes: nobody is missed, what has no room stays and says why, force stops at once.
+// Drain and rebalance on three nodes: no replica goes missing, a task that fits nowhere else stays with a reason, and
+// force stops tasks at once.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -27,7 +28,7 @@ async function spread(service: string, count: number): Promise<Readonly<Record<s
   });
 }
 
-test("a drained node is empty and every replica ran on meanwhile; back in service it is filled by a rebalance", async () => {
+test("a drain empties a node while all replicas keep running, and a rebalance refills it", async () => {
   await lab.create("web", "--replicas", "6", ...GRACE, DEMO);
   assert.deepEqual(await spread("web", 6), { m1: 2, w1: 2, w2: 2 });
   let fewest = 6;
@@ -62,7 +63,7 @@ test("a drained node is empty and every replica ran on meanwhile; back in servic
   await lab.remove("web");
 });
 
-test("what has no room elsewhere stays and says why, a drain that is called off moves nothing, and force stops at once", async () => {
+test("a task that fits nowhere else stays with a reason, a cancelled drain moves nothing, and force stops it at once", async () => {
   await lab.create("one", "--replicas", "3", "--replicas-max-per-node", "1", ...GRACE, DEMO);
   const before = await lab.untilRunning("one", 3);
   await lab.run("node", "drain", "w2");
@@ -84,7 +85,7 @@ test("what has no room elsewhere stays and says why, a drain that is called off 
   await lab.remove("one");
 });
 
-test("a service that rebalances by itself fills a node that comes back", async () => {
+test("a service with automatic rebalancing fills a node that returns", async () => {
   await lab.run("node", "drain", "--wait", "w2");
   await lab.create("auto", "--replicas", "4", "--rebalance", "auto=600", ...GRACE, DEMO);
   assert.deepEqual(await spread("auto", 4), { m1: 2, w1: 2, w2: 0 });

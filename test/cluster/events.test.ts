@@ -1,4 +1,5 @@
-// `tsswarm events` and GET /events on real daemons: who did what, on any manager, over promotions and restarts, and without a quorum.
+// `tsswarm events` and GET /events on real daemons: callers are recorded, on any manager, across promotions and
+// restarts, and without a quorum.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -11,7 +12,7 @@ import { openTestLab } from "./support/test-lab.ts";
 const lab = await openTestLab({ name: "event", workers: 1 });
 const DEMO = "tsswarm/demo:1";
 
-/** The past, a line each. */
+/** Returns past events, one per line. */
 async function events(node: string, filters: string, format = ""): Promise<string> {
   const words = [
     ...filters.split(" ").map((filter) => `--filter=${filter}`),
@@ -30,7 +31,7 @@ async function until(read: () => string | Promise<string>, pattern: RegExp): Pro
   );
 }
 
-test("a service's events hold its tasks and their containers, in order, with who asked and how they ended", async () => {
+test("a service's events include its tasks and containers in order, with the caller and exit status", async () => {
   await lab.create("web", "--constraint", "node.hostname==m1", "--restart-delay", "0s", DEMO);
   const [task] = await lab.untilRunning("web", 1);
   await lab.run("kill", task?.status.container?.containerId ?? "");
@@ -46,7 +47,7 @@ test("a service's events hold its tasks and their containers, in order, with who
   assert.equal(await events("m1", "type=task node=w1"), "");
 });
 
-test("a listener hears the cluster once its node is promoted, and a forwarded call has its author", async () => {
+test("a listener receives cluster events once its node is promoted, and a forwarded call records its caller", async () => {
   const api = new ApiClient(apiSocketOf(labNodePaths(lab.lab.name, "w1").socket) ?? "");
   const listener = await api.open(`GET /events?${filtersQuery({ type: ["service", "secret"] })}`);
   let heard = "";
@@ -63,7 +64,7 @@ test("a listener hears the cluster once its node is promoted, and a forwarded ca
   assert.equal(await events("m1", "event=kill", "{{.Actor.Attributes.signal}}"), "9\n15\n");
 });
 
-test("after a crash and without a quorum a manager tells the same, and then who leads", async () => {
+test("a manager reports the same events after a crash and without a quorum, and then the new leader", async () => {
   const before = await events("m1", "service=web");
   assert.equal(await events("w1", "service=web"), await events("m1", "service=web scope=swarm"));
   await Promise.all([lab.kill("m1"), lab.kill("w1")]);
@@ -73,7 +74,7 @@ test("after a crash and without a quorum a manager tells the same, and then who 
   await until(() => events("w1", "type=leader"), /elected.*\n.*elected.*name=[mw]1/);
 });
 
-test("the command says how far history reaches, and which filters there are", async () => {
+test("the CLI reports how far back history goes and which filters exist", async () => {
   const { stderr } = await lab.tsswarm("m1", ["events", "--since", "3d", "--until", "2d"]);
   assert.match(stderr, /^WARNING: the cluster's history reaches back to \d{4}-/);
   assert.match((await lab.tsswarm("m1", ["events", "-f", "servce=web"])).stderr, /invalid filter 'servce'.* service,/);

@@ -1,5 +1,5 @@
-// Commands in tasks and their logs, from any node to any node: exit codes, input, terminals, following, and what is still told when
-// a node is dead.
+// Exec and logs for tasks, from any node to any node: exit codes, input, terminals, following, and partial results when
+// a node is down.
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -15,7 +15,7 @@ const lab = await openTestLab({ name: "exec", workers: 2 });
 const DEMO = "tsswarm/demo:1";
 const QUICK = ["--stop-grace-period", "100ms"];
 
-test("exec runs in the task wherever it runs and ends with the command's exit status", async () => {
+test("exec runs in a task on any node and exits with the command's status", async () => {
   await lab.create("box", ...QUICK, "--replicas", "3", "--env", "COLOUR=blue", DEMO, "sleep", "1000");
   const tasks = await lab.untilRunning("box", 3);
   for (const { slot, status } of tasks) {
@@ -36,7 +36,7 @@ test("exec runs in the task wherever it runs and ends with the command's exit st
   assert.equal(ran.stdout, "nobody\n/tmp\nbig\n", ran.stderr);
 });
 
-test("what exec cannot do is said with the exit status that shells use", async () => {
+test("exec reports failures with the shell's conventional exit statuses", async () => {
   const missing = await lab.tsswarm("m1", ["exec", "box.1", "/no/such"]);
   assert.equal(missing.code, 127);
   assert.match(missing.stderr, /\/no\/such/);
@@ -50,7 +50,7 @@ test("what exec cannot do is said with the exit status that shells use", async (
   assert.match(worker.stderr, /not a swarm manager/);
 });
 
-test("exec -i carries input of any size to the command and its end", async () => {
+test("exec -i forwards input of any size, and its EOF", async () => {
   const input = "0123456789abcde\n".repeat(65_536);
   for (const slot of [1, 2, 3]) {
     const ran = await lab.tsswarm("m1", ["exec", "-i", `box.${slot}`, "cat"], { input });
@@ -59,11 +59,11 @@ test("exec -i carries input of any size to the command and its end", async () =>
   }
 });
 
-test("exec -it gives the command a terminal of the size of ours", async () => {
+test("exec -it gives the command a terminal of the client's size", async () => {
   const words = `stty rows 33 cols 111; exec ${BIN_DIR}/tsswarm exec -it box.2 sh -c 'tty; stty size; exit 5'`;
   const ran = await lab.on("m1", ["script", "-qec", words, "/dev/null"]);
   assert.equal(ran.code, 5, ran.stdout);
-  // script(1) types an end of input of its own, and the terminal shows it.
+  // script(1) sends its own EOF, which the terminal echoes.
   assert.match(ran.stdout.replace("^@", ""), /^\/dev\/pts\/\d+\r\n33 111\r\n$/);
   const plain = await lab.tsswarm("m1", ["exec", "-it", "box.1", "sh"]);
   assert.equal(plain.code, 1);
@@ -71,7 +71,7 @@ test("exec -it gives the command a terminal of the size of ours", async () => {
   await lab.remove("box");
 });
 
-test("service logs shows both streams of all replicas, their ends and their times", async () => {
+test("service logs shows both streams of all replicas, with tail and timestamps", async () => {
   const words = ["sh", "-c", "for i in 1 2 3 4 5; do echo out $i; done; echo problem >&2; sleep 1000"];
   await lab.create("talk", ...QUICK, "--replicas", "3", DEMO, ...words);
   await lab.untilRunning("talk", 3);
@@ -104,7 +104,7 @@ test("Docker's Python SDK gets the output of every exec and attach", async () =>
   assert.equal(await lostOutputs(lab, { kind: "attach", count: 10 }), 0);
 });
 
-test("the tail of a task that writes without pause has as many lines as asked for, and its whole log ends", async () => {
+test("tail returns the requested line count for a task that writes constantly, and reading its full log terminates", async () => {
   const small = ["--limit-cpu", "0.1", "--log-opt", "max-size=1m", "--constraint", "node.hostname==m1"];
   await lab.create("flood", ...QUICK, ...small, DEMO, "sh", "-c", "while :; do echo again; done");
   const [task] = await lab.untilRunning("flood", 1);
@@ -119,7 +119,7 @@ test("the tail of a task that writes without pause has as many lines as asked fo
   await lab.remove("flood");
 });
 
-test("service logs -f goes on with the tasks that follow a restart", async () => {
+test("service logs -f continues with replacement tasks", async () => {
   const words = ["sh", "-c", "echo life of $(hostname); sleep 0.2; exit 1"];
   await lab.create("lives", "--restart-delay", "50ms", DEMO, ...words);
   const isEnough = (lines: readonly string[]): boolean => new Set(lines.map((line) => line.split("| ")[1])).size >= 3;
@@ -147,7 +147,7 @@ test("with one node dead, logs of the others are shown and a warning names the m
   await lab.remove("each");
 });
 
-/** Lines of `service logs -f` on standard output until there are enough of them; then it is interrupted, as by Ctrl-C. */
+/** Collects enough stdout lines from `service logs -f`, then interrupts it as Ctrl-C would. */
 async function followLogs(
   service: string,
   isEnough: (lines: readonly string[]) => boolean,

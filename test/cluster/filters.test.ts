@@ -1,5 +1,5 @@
-// The filters of every list and prune, through the command and through Docker's API. The expected names are dockerd's results,
-// except that it takes no pattern for the name of a cluster network.
+// The filters of every list and prune, through the CLI and the Docker API. The expected names are dockerd's results,
+// except that dockerd accepts no pattern for a cluster network's name.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -21,7 +21,7 @@ const api = new ApiClient(labNodePaths(lab.lab.name, "m1").socket);
 const ALL = "a ab b none";
 type Cases = readonly (readonly [filters: string, names: string])[];
 
-/** What is listed. */
+/** The objects that each filter lists. */
 const BY_LABEL: Cases = [
   ["label=a label=b=2", "ab"],
   ["label=a=1 label=a=2", ""],
@@ -29,7 +29,7 @@ const BY_LABEL: Cases = [
 const BY_PATTERN: Cases = [["name=^x-a$ name=[m-o]{2}", "a none"]];
 const BY_PREFIX: Cases = [["name=x-a name=b", "a ab"]];
 
-/** What a prune keeps; undefined: it is refused, and keeps everything. */
+/** The objects that each prune keeps. Undefined means that the prune is rejected and keeps everything. */
 const PRUNES: readonly (readonly [filters: string, kept: string | undefined])[] = [
   ["label=a label=b=2", "a b none"],
   ["label=a label!=b", "ab b none"],
@@ -98,7 +98,7 @@ test("events must have every label", async () => {
   }
 });
 
-test("system prune removes nothing with a filter that one of its steps refuses, and applies the others to every kind", async () => {
+test("system prune removes nothing if any step rejects a filter, and applies valid filters to every kind", async () => {
   const kinds = FILTERED_KINDS.filter(({ name }) => name === "containers" || name === "cluster networks");
   const kept = (): Promise<string[]> => Promise.all(kinds.map((kind) => listFixtures(api, kind)));
   for (const kind of kinds) await createFixtures(api, kind);
@@ -112,7 +112,7 @@ test("system prune removes nothing with a filter that one of its steps refuses, 
 });
 
 for (const kind of FILTERED_KINDS)
-  test(`${kind.name}: the command and the API select the same`, async () => {
+  test(`${kind.name}: the CLI and the API select the same objects`, async () => {
     await createFixtures(api, kind);
     await checkLists(kind, [...BY_LABEL, ...{ pattern: BY_PATTERN, prefix: BY_PREFIX, none: [] }[kind.nameFilter]]);
     if (kind.prune !== undefined) await checkPrunes(kind, kind.prune);

@@ -1,5 +1,5 @@
-// Removing things from a manager whose state is on a real ext4 with no free block and no free inode. The disk is filled again before
-// every command, as a program that keeps writing would do.
+// Removes objects on a manager whose state is on a real ext4 with no free blocks or inodes. The disk is refilled before
+// every command, as a process that keeps writing would do.
 
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
@@ -27,7 +27,7 @@ function untilFull(write: () => void): void {
   }
 }
 
-/** More than once where the daemon is still deleting what the last command removed. */
+/** Repeats, because the daemon may still be deleting files for the last command. */
 function fill(): void {
   const large = join(filler, "large");
   for (let tries = 0; tries < 100; tries++) {
@@ -45,7 +45,7 @@ function makeFiller(): void {
   writeFileSync(join(filler, "large"), "");
 }
 
-/** A line of the command, or a call of Docker's API. */
+/** `line` is a CLI command or a Docker API call. */
 async function onFullDisk(line: string): Promise<void> {
   fill();
   if (/^[A-Z]/.test(line)) await api.ok(line);
@@ -63,7 +63,7 @@ async function moveStateToSmallDisk(): Promise<void> {
   renameSync(stateDir, `${stateDir}.before`);
   mkdirSync(stateDir);
   execFileSync("mount", ["-o", "loop", disk, stateDir]);
-  // The zeros in the manager's log are room that it has set aside.
+  // The zeros in the manager's log are preallocated space.
   execFileSync("cp", ["-a", "--sparse=never", `${stateDir}.before/.`, stateDir]);
 }
 
@@ -90,7 +90,7 @@ test("containers, images, volumes and networks are removed and pruned on a compl
   await moveStateToSmallDisk();
   try {
     await lab.start("m1");
-    // Before the node has any folder for what is pruned.
+    // Fill the disk before the node has created any directory for the pruned objects.
     makeFiller();
     for (const line of ["system prune -f --volumes", "POST /build/prune"]) await onFullDisk(line);
     rmSync(filler, { recursive: true });

@@ -1,4 +1,4 @@
-// What keeps containers from harming their node and the cluster's networks.
+// The safeguards that keep containers from harming their node and the cluster's networks.
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -13,7 +13,7 @@ async function inTask(script: string): Promise<string> {
   return (await lab.run("exec", "web.1", "sh", "-c", script)).trim();
 }
 
-test("a container on a network hears no routers there, and cannot speak as its node into the networks of another", async () => {
+test("a container ignores router advertisements, and cannot pose as its node on another node's networks", async () => {
   await lab.run("network", "create", "--ipv6", "app");
   await lab.create("web", "--network", "app", "--constraint", "node.hostname==m1", "tsswarm/demo:1");
   await lab.untilRunning("web", 1);
@@ -31,7 +31,7 @@ test("a container on a network hears no routers there, and cannot speak as its n
   assert.equal(seen[0], 0, "nothing came to the port of the networks");
 });
 
-test("rules that were flushed are back within seconds", async () => {
+test("restores flushed rules within seconds", async () => {
   const tables = async (): Promise<string> =>
     (await lab.on("m1", ["nft", "list", "tables"])).stdout.split("\n").sort().join("\n");
   const before = await tables();
@@ -46,7 +46,7 @@ test("rules that were flushed are back within seconds", async () => {
   );
 });
 
-test("who publishes a port that a program of a node has is told where that is", async () => {
+test("publishing a port that a host process uses names the affected node", async () => {
   const program = spawn("nsenter", [
     ...[`--net=/run/netns/${labNodePaths(lab.lab.name, "w1").netns}`, "--", process.execPath, "-e"],
     "require('node:net').createServer((socket) => socket.end('mine')).listen(8081)",

@@ -1,5 +1,5 @@
-// Health checks on a real cluster: a task runs when it is healthy, one that no longer is gets replaced, and a restarted daemon goes
-// on checking.
+// Health checks on a real cluster: a task is running once healthy, an unhealthy task is replaced, and checks resume
+// after a daemon restart.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -13,7 +13,7 @@ const ON_W1 = ["--constraint", "node.hostname==w1"];
 const CHECK = ["--health-cmd", "test -e /tmp/well", "--health-interval", "200ms", "--health-retries", "2"];
 const SOON = ["--stop-grace-period", "100ms", "--restart-delay", "100ms"];
 
-test("a task is starting until its check says that it serves, and one that no longer does is stopped and replaced", async () => {
+test("a task stays starting until it is healthy, and is stopped and replaced when it becomes unhealthy", async () => {
   const late = "sleep 1; touch /tmp/well; exec sleep 1000";
   const period = ["--health-start-period", "30s", "--health-start-interval", "200ms"];
   await lab.create("web", ...CHECK, ...period, ...SOON, ...ON_W1, DEMO, "sh", "-c", late);
@@ -36,7 +36,7 @@ test("a task is starting until its check says that it serves, and one that no lo
   await lab.remove("web");
 });
 
-test("a task that is never healthy fails when its start period and its retries are over, and never ran", async () => {
+test("a task that never becomes healthy fails after its start period and retries, without reaching running", async () => {
   const flags = [...CHECK, "--health-start-period", "500ms", "--restart-condition", "none"];
   await lab.create("ill", ...flags, ...SOON, ...ON_W1, DEMO, "sleep", "1000");
   const ended = await lab.until((view) => view.tasks("ill").find((task) => isTerminal(task.status.state)));
@@ -45,7 +45,7 @@ test("a task that is never healthy fails when its start period and its retries a
   await lab.remove("ill");
 });
 
-test("a restarted daemon goes on checking a container that an earlier one started", async () => {
+test("a restarted daemon resumes the health checks of an existing container", async () => {
   await lab.create("kept", ...CHECK, ...SOON, ...ON_W1, DEMO, "sh", "-c", "touch /tmp/well; exec sleep 1000");
   const [before] = await lab.untilRunning("kept", 1);
   await lab.kill("w1");
@@ -64,7 +64,7 @@ test("a restarted daemon goes on checking a container that an earlier one starte
   await lab.remove("kept");
 });
 
-test("a spec that does not change restarts nothing, whatever health flags are said again", async () => {
+test("repeating the same health flags restarts nothing", async () => {
   const flags = [...CHECK, "--init"];
   await lab.create("same", ...flags, ...ON_W1, DEMO, "sh", "-c", "touch /tmp/well; exec sleep 1000");
   const [before] = await lab.untilRunning("same", 1);

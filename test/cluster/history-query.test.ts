@@ -1,4 +1,4 @@
-// Real managers are asked about the past: a follower right after a change, and the last one that is left.
+// History queries on real managers: on a follower right after a change, and on the last surviving manager.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -6,7 +6,7 @@ import { openTestLab } from "./support/test-lab.ts";
 
 const lab = await openTestLab({ name: "past", managers: 2, workers: 0 });
 
-test("a follower tells what was just done, and still does when the quorum is lost", async () => {
+test("a follower reports the latest change, also after quorum is lost", async () => {
   lab.door = "m2";
   await lab.create("web", "tsswarm/demo:1");
   const [task] = await lab.untilRunning("web", 1);

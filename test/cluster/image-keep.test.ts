@@ -11,7 +11,7 @@ const lab = await openTestLab({ name: "keep", workers: 2 });
 const APP = "127.0.0.1:9/app";
 const ON_M1 = ["--constraint", "node.hostname==m1", "--stop-grace-period", "1s"];
 
-/** On m1; returns the image's id. */
+/** Builds on m1 and returns the image ID. */
 async function build(release: string): Promise<string> {
   const dir = `${lab.scratch}/${release}`;
   await mkdir(dir);
@@ -39,7 +39,7 @@ async function prune(node: string, noun = "image", ...flags: readonly string[]):
   return ran.stderr;
 }
 
-/** Waits until the only task of the service runs, made after the given one. Returns its id. */
+/** Waits until the service's only task is running and is newer than `earlier`. Returns its ID. */
 function runsAfter(service: string, earlier: string): Promise<string> {
   return eventually(
     async () => (await lab.untilRunning(service, 1)).find(({ id }) => id !== earlier)?.id,
@@ -84,7 +84,7 @@ test("a rollback to an image that was deleted everywhere is refused, and the tas
   await build("four");
   await lab.run("service", "update", "-d", "--image", APP, "lost");
   const task = await runsAfter("lost", oldTask);
-  // At once, or the leader makes a new copy.
+  // Remove them together, or the leader creates a new copy.
   const holders = ["m1", await workerWith(old)];
   await Promise.all(holders.map((node) => lab.local(node).removeImage({ ref: old, force: true }, { signal: bound() })));
   const ran = await lab.tsswarm("m1", ["service", "rollback", "-d", "lost"]);
@@ -94,7 +94,7 @@ test("a rollback to an image that was deleted everywhere is refused, and the tas
   await lab.remove("lost");
 });
 
-test("a lost copy is made again, and a task says who has its image while that node is down", async () => {
+test("a lost copy is recreated, and a task names the node that has its image while that node is down", async () => {
   const image = await build("five");
   await lab.create("idle", "--replicas", "0", "--stop-grace-period", "1s", APP);
   const holder = await workerWith(image);
@@ -119,7 +119,7 @@ test("a lost copy is made again, and a task says who has its image while that no
   await lab.untilRunning("idle", 1);
 });
 
-test("a node that has left the cluster keeps nothing for it", async () => {
+test("a node that has left the cluster no longer retains images for it", async () => {
   const image = await build("six");
   await lab.create("left", "--replicas", "0", APP);
   const worker = await workerWith(image);

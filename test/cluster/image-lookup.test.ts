@@ -1,5 +1,5 @@
-// Which image a deploy gives a service, through the command, stacks and Docker's API, on the manager that built it and on another.
-// The services have no replicas: their specifications show what tasks would run.
+// Tests which image a service resolves to through the CLI, stacks and the Docker API, on the manager that built it and
+// on another. The services have no replicas, so the tests read their specs.
 
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
@@ -28,7 +28,7 @@ async function ok(node: string, words: readonly string[], input = ""): Promise<R
   return ran;
 }
 
-/** The words that deploy a stack of one service, STACK_web. */
+/** The arguments that deploy a stack with one service, STACK_web. */
 function deploying(stack: string, image: string, ...flags: readonly string[]): readonly string[] {
   const path = `${lab.scratch}/${stack}.yml`;
   writeFileSync(path, JSON.stringify({ services: { web: { image, deploy: { replicas: 0 } } } }));
@@ -39,7 +39,7 @@ async function digestOf(service: string): Promise<string | undefined> {
   return (await lab.control.getService({ ref: service }, { signal: bound() })).spec?.task?.container?.imageDigest;
 }
 
-/** Answers the image's digest. */
+/** Returns the image's digest. */
 async function build(node: string, name: string, version: string): Promise<string> {
   await ok(node, ["build", "-q", "-t", name, "-"], `FROM tsswarm/demo:1\nRUN echo ${version} > /version\n`);
   return (await apiOf(node).ok<{ Descriptor: { digest: string } }>(`GET /distribution/${name}/json`)).Descriptor.digest;
@@ -49,7 +49,10 @@ function apiOf(node: string): ApiClient {
   return new ApiClient(labNodePaths(lab.lab.name, node).socket);
 }
 
-/** As Docker's command does: with an image it asks /distribution first, and without one it forces. Answers the response's body. */
+/**
+ * Updates as the docker CLI does: with an image it queries /distribution first, and without one it forces. Returns the
+ * response body.
+ */
 async function dockerUpdate(node: string, service: string, image?: string): Promise<string> {
   const api = apiOf(node);
   const { Spec, Version } = await api.ok<ApiService>(`GET /services/${service}`);
@@ -66,7 +69,7 @@ async function dockerUpdate(node: string, service: string, image?: string): Prom
 
 const WEB = `${registry.host}/team/web:latest`;
 
-test("a manager without a login of its own looks a tag up with the cluster's", async () => {
+test("a manager without its own credentials resolves a tag with the cluster's", async () => {
   const login = ["login", "--cluster", "-u", "ci", "--password-stdin", registry.host];
   const env = { DOCKER_CONFIG: `${lab.scratch}/elsewhere` };
   assert.equal((await lab.tsswarm("m1", login, { input: "word", env })).code, 0);
@@ -105,7 +108,7 @@ test("while the registry is down no service moves to the manager's older copy, a
   await ok("m2", ["service", "update", "-d", "--image", `${WEB}@${one.root.digest}`, "other"]);
 });
 
-test("a built name is not a stranger's image on another manager, and --force follows a rebuild", async () => {
+test("a locally built name does not resolve to a third party's image on another manager, and --force follows a rebuild", async () => {
   const name = `${registry.host}/acme/app:1`;
   registry.mock.content.add("acme/app", "1", one);
   const first = await build("m1", name, "1");

@@ -1,5 +1,5 @@
-// Images between the nodes of a cluster: a registry sends one image once, however many nodes start it, and what only the node of the command
-// has runs everywhere.
+// Image transfer between nodes. A registry serves an image once however many nodes start it, and an image that exists
+// on only one node runs everywhere.
 
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
@@ -18,7 +18,7 @@ const EVERYWHERE = ["--mode", "global", "--stop-grace-period", "1s"];
 const registry = await startLabRegistry(lab);
 after(() => registry.close());
 
-/** Sleeps; its layers cannot be compressed. */
+/** An image that sleeps and has incompressible layers. */
 function sleeper(layerBytes: number): SampleImage {
   const folders = ["bin", "dev", "etc", "proc", "sys", "tmp"].map((path) => ({ path, type: "5" }));
   const program = { path: "bin/busybox", mode: 0o755, data: readFileSync("/bin/busybox") };
@@ -29,7 +29,7 @@ function sleeper(layerBytes: number): SampleImage {
   });
 }
 
-/** As OCI tools write one image. */
+/** Packs one image as an OCI layout. */
 function layoutOf({ blobs, manifests, root }: SampleImage, name: string): Buffer {
   const entry = { ...referenceTo(root), annotations: { "org.opencontainers.image.ref.name": name } };
   return writeTar([
@@ -48,7 +48,7 @@ async function load(image: SampleImage, name: string): Promise<void> {
   await lab.run("image", "load", "-i", file);
 }
 
-test("five nodes that start an image of a registry load it about once", async () => {
+test("five nodes that start a registry image download it about once", async () => {
   const image = sleeper(8_000_000);
   registry.mock.content.add("app", "1", image);
   await lab.create("shared", ...EVERYWHERE, `${registry.host}/app:1`);
@@ -72,7 +72,7 @@ test("while the registry is down, a node gets the image of a service from anothe
   await lab.remove("kept");
 });
 
-test("an image that only the node of the command has runs on all nodes", async () => {
+test("an image that exists only on the CLI's node runs on all nodes", async () => {
   await load(sleeper(2_000_000), "own:1");
   registry.mock.requests.length = 0;
   await lab.create("own", ...EVERYWHERE, "own:1");
@@ -81,7 +81,7 @@ test("an image that only the node of the command has runs on all nodes", async (
   await lab.remove("own");
 });
 
-test("an image that is pushed to nodes is there before the first task", async () => {
+test("an image pushed to nodes arrives before the first task", async () => {
   await load(sleeper(1_000_000), "ahead:1");
   const ran = await lab.tsswarm("m1", ["image", "push", "--to-nodes", "--node", "w1", "--node", "w2", "ahead:1"]);
   assert.equal(ran.code, 0, ran.stderr);
@@ -92,7 +92,7 @@ test("an image that is pushed to nodes is there before the first task", async ()
   assert.deepEqual([await has("w1"), await has("w2"), await has("w3")], [true, true, false]);
 });
 
-test("where firewalls close the port, each node goes to the registry, and the doctor names it", async () => {
+test("when firewalls block the port, each node uses the registry and the doctor reports it", async () => {
   const drop = "table ip images { chain input { type filter hook input priority -200; tcp dport 7946 drop; }; }";
   for (const { name } of lab.lab.nodes) assert.equal((await lab.on(name, ["nft", drop])).code, 0);
   const image = sleeper(100_000);

@@ -1,4 +1,5 @@
-// Services whose images only a registry has: pulled on each node by digest, whatever becomes of the tag, the registry and its passwords.
+// Services with images from a registry. Each node pulls by digest, across changes to the tag, the registry and its
+// passwords.
 
 import assert from "node:assert/strict";
 import { mkdir, writeFile } from "node:fs/promises";
@@ -17,7 +18,7 @@ const one = runningImage("one");
 const two = runningImage("two");
 const QUICK = ["--stop-grace-period", "1s", "--update-monitor", "0", "--restart-max-delay", "5s"];
 
-/** Of the machine that all nodes share. */
+/** Logs in on the host, which all nodes share. */
 async function logIn(password: string): Promise<void> {
   const folder = process.env["DOCKER_CONFIG"] ?? "";
   const auth = Buffer.from(`anna:${password}`).toString("base64");
@@ -25,13 +26,13 @@ async function logIn(password: string): Promise<void> {
   await writeFile(`${folder}/config.json`, JSON.stringify({ auths: { [registry.host]: { auth } } }));
 }
 
-/** What /version says in each task, in the order of their slots. */
+/** The content of /version in each task, in slot order. */
 async function versions(tasks: readonly NormalizedTask[]): Promise<readonly string[]> {
   const names = tasks.map(({ serviceName, slot }) => `${serviceName}.${slot}`);
   return Promise.all(names.map((name) => lab.run("exec", name, "/bin/busybox", "cat", "/version")));
 }
 
-test("a service runs the digest that its tag had, on nodes that join later too, until its image is named anew", async () => {
+test("a service stays on its pinned digest, also on nodes that join later, until its image is set again", async () => {
   await logIn("first");
   registry.mock.content.add("team/web", "1", one);
   const workers = ["--constraint", "node.role==worker", "--replicas-max-per-node", "1"];
@@ -57,11 +58,11 @@ test("a service runs the digest that its tag had, on nodes that join later too, 
   assert.deepEqual(await versions(await lab.untilRunning("web", 3)), ["one", "one", "one"]);
 });
 
-test("what is on some node runs on every node without the registry, and a service is made with a warning", async () => {
+test("an image on any node runs on every node without the registry, and the service is created with a warning", async () => {
   await registry.down();
   await lab.run("service", "update", "--force", "web");
   assert.deepEqual(await versions(await lab.untilRunning("web", 3)), ["one", "one", "one"]);
-  // Managers have never had it; workers have.
+  // Only the workers have the image.
   await lab.run("service", "update", "--constraint-rm", "node.role==worker", "--replicas", "6", "web");
   assert.deepEqual(
     await versions(await lab.untilRunning("web", 6)),
@@ -89,7 +90,7 @@ test("a tag that does not exist pauses the update with the registry's reason", a
   assert.deepEqual(await versions(await lab.untilRunning("web", 3)), ["one", "one", "one"]);
 });
 
-test("a pull over a slow line goes on for as long as it takes, also over the end of the daemon, and says how far it is", async () => {
+test("a slow pull reports progress, does not time out, and continues after a daemon restart", async () => {
   registry.mock.content.add("team/large", "1", runningImage("large", 20_000_000));
   registry.bytesPerSecond = 1_000_000;
   const image = `${registry.host}/team/large:1`;
@@ -118,7 +119,7 @@ test("a pull over a slow line goes on for as long as it takes, also over the end
   await lab.remove("large");
 });
 
-test("a password that is refused is on the task, and the right one is noticed", async () => {
+test("a rejected password is reported on the task, and the corrected one is picked up", async () => {
   registry.mock.door.password = "second";
   registry.mock.content.add("team/late", "1", two);
   await lab.create("late", "--restart-condition", "none", ...QUICK, `${registry.host}/team/late:1`);

@@ -24,7 +24,7 @@ async function statusOf(id: string): Promise<string> {
   return (await api.ok<{ State: { Status: string } }>(`GET /containers/${id}/json`)).State.Status;
 }
 
-/** Starts a commit that takes long, and does not wait for it. */
+/** Starts a slow commit without waiting for it. */
 async function beginCommit(id: string): Promise<{ readonly failed: Promise<boolean> }> {
   const before = readdirSync(join(stateDir, "images/tmp")).length;
   const failed = api.call(`POST /commit?container=${id}&repo=cut`, {}).then(
@@ -36,12 +36,12 @@ async function beginCommit(id: string): Promise<{ readonly failed: Promise<boole
 }
 
 for (const end of ["stop", "kill"] as const) {
-  test(`a commit's pause ends with a daemon's ${end}, and a user's pause stays`, async () => {
+  test(`a commit's pause is undone after a daemon ${end}, and a user's pause stays`, async () => {
     const beat = join(lab.scratch, end);
     mkdirSync(beat);
     const [running, paused] = [await scripts.idle({ Binds: [`${beat}:/beat`] }), await scripts.idle()];
     await scripts.exec(running, "(while sleep 0.1; do echo >> /beat/file; done) > /dev/null 2>&1 &");
-    // Holes take no room in the container, and long to commit.
+    // A sparse file takes no space in the container but is slow to commit.
     for (const id of [running, paused]) await scripts.exec(id, "truncate -s 2G /large");
     await api.ok(`POST /containers/${paused}/pause`);
     const commits = [await beginCommit(paused), await beginCommit(running)];
@@ -79,7 +79,7 @@ test("a daemon that is killed during cp and export leaves no partial file and no
   await lab.kill("m1");
   for (const stream of [upload, exported]) stream.destroy();
 
-  // The last draft, as a file system without unnamed files would have kept it.
+  // Recreates the temporary file that a file system without unnamed files would have left.
   const [note = ""] = readdirSync(join(stateDir, "copies"));
   const [, draft = ""] = /^v\/([^\0]+)/.exec(readFileSync(join(stateDir, "copies", note), "latin1")) ?? [];
   assert.deepEqual(
@@ -92,7 +92,7 @@ test("a daemon that is killed during cp and export leaves no partial file and no
   assert.deepEqual(readdirSync(share), ["whole"]);
 });
 
-test("a task that a power cut ended shows when that was noticed", async () => {
+test("a task ended by a power loss shows when the loss was detected", async () => {
   await lab.create("web", "--restart-condition=none", "tsswarm/demo:1");
   await lab.untilRunning("web", 1);
   await lab.powerOff("m1");

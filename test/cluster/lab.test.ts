@@ -1,4 +1,4 @@
-// The lab itself, by its command: up, the verbs on nodes, and down, after which nothing of it is left on the machine.
+// The `lab` command: up, the node subcommands, and down, which must leave nothing on the host.
 
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
@@ -30,7 +30,7 @@ async function succeed(verb: string, ...words: readonly string[]): Promise<strin
   return ran.stdout;
 }
 
-/** Everything on the machine that carries the lab's name, and the devices of the machine's own namespace. */
+/** Lists everything on the host that has the lab's name, and the devices in the host's namespace. */
 function tracesOf(name: string): readonly string[] {
   return [
     ...processesNaming(name),
@@ -42,7 +42,7 @@ function tracesOf(name: string): readonly string[] {
   ];
 }
 
-test("lab up makes the cluster, says how to use it, and is refused a second time", async () => {
+test("lab up creates the cluster, prints how to use it, and fails if it already exists", async () => {
   const shown = await succeed("up", "--managers", "1", "--workers", "2");
   assert.match(shown, /is up: m1 \(10\.77\.0\.11\), w1 \(10\.77\.0\.12\), w2 \(10\.77\.0\.13\)\./);
   const again = await lab("up");
@@ -102,7 +102,7 @@ test("lab kill, cut and logs act on one node", async () => {
   assert.match(await succeed("logs", "w1"), /this node is a member of a cluster|manager session/);
 });
 
-test("lab down leaves nothing of running containers, dead daemons and cut cables", async () => {
+test("lab down cleans up running containers, dead daemons and cut links", async () => {
   await succeed("cut", "w2", "--direction", "in");
   const before = tracesOf(NAME).join("\n");
   for (const trace of [/^process .*tsswarmd/m, /^process .*tsswarm-shim/m, /^process .*\/httpd/m, /^control group/m])
@@ -115,7 +115,7 @@ test("lab down leaves nothing of running containers, dead daemons and cut cables
   assert.match(again.stderr, /lab "[^"]+" not found/);
 });
 
-test("a lab up that is killed half way is taken down without a trace", async () => {
+test("a lab up that was killed halfway is torn down completely", async () => {
   const child = spawn(`${BIN_DIR}/tsswarm`, ["lab", "up", "--name", HALF], { stdio: "ignore" });
   const ended = new Promise((resolve) => child.once("close", resolve));
   await eventually(() => (existsSync(labNodePaths(HALF, "m1").pidFile) ? true : undefined));

@@ -1,4 +1,4 @@
-// A healthy worker that leaves costs nobody a request, however long its tasks take to stop.
+// No request is lost when a healthy worker leaves, however long its tasks take to stop.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// The networks of a machine that is in no cluster, with real packets. m1 is its neighbour.
+// The networks of a standalone node, with real packets. m1 acts as its neighbor.
 
 import assert from "node:assert/strict";
 import { afterEach, test } from "node:test";
@@ -24,7 +24,7 @@ async function answerAt(where: string, from = "w1"): Promise<string | undefined>
   return hostnameIn(await lab.http(from, `http://${where}/`));
 }
 
-test("containers know each other by name on their own network, and reach no other", async () => {
+test("containers resolve each other on their own network and cannot reach other networks", async () => {
   await here.network("front");
   await here.network("back");
   await here.network("vault", { Internal: true });
@@ -52,7 +52,7 @@ test("containers know each other by name on their own network, and reach no othe
   await here.reaches("linked", { friend: "plain" });
 });
 
-test("the command makes a network with addresses of one's own, of both families", async () => {
+test("the CLI creates a network with custom IPv4 and IPv6 addresses", async () => {
   const flags = "--subnet 10.55.0.0/24 --gateway 10.55.0.254 --ip-range 10.55.0.8/31 --aux-address nas=10.55.0.8";
   await lab.run("network", "create", ...`${flags} --ipv6 --subnet fd55::/64 --label a=b own`.split(" "));
   assert.equal(await lab.run("network", "ls", "--format", "{{.Name}} {{.Labels}}"), "bridge \nhost \nnone \nown a=b\n");
@@ -72,7 +72,7 @@ test("the command makes a network with addresses of one's own, of both families"
   assert.deepEqual(await api.ok(`GET /networks?${filtersQuery({ dangling: ["1"] })}`), []);
 });
 
-test("ports answer on the addresses that they were published on, and are free again at the end", async () => {
+test("ports answer on the addresses they were published on, and are released afterwards", async () => {
   await here.network("app");
   const ports = [{ HostPort: "8080" }, { HostPort: "8081", HostIp: "127.0.0.1" }, { HostPort: "8080-8090" }, {}];
   await here.run("web", { on: { app: {} }, ports });
@@ -129,20 +129,20 @@ test("steady UDP senders follow a container through restarts, on the default bri
   }
 });
 
-test("a UDP client that keeps its socket finds whoever has the port now", async () => {
+test("a UDP client that keeps its socket reaches the port's current owner", async () => {
   const script = `const socket = dgram.createSocket("udp4"); socket.bind(5000, () => socket.send("x", 6000, "127.0.0.1", () => socket.close()))`;
   const send = (): Promise<unknown> => lab.on("w1", [process.execPath, "-e", script]);
   await send();
   for (const name of ["first", "second"]) {
     await here.run(name, { command: IDLE, host: { PortBindings: { "7/udp": [{ HostPort: "6000" }] } } });
     await send();
-    // The kernel counts what comes to a port that nobody listens on.
+    // The kernel counts datagrams for ports without a listener.
     await until(async () => /^Udp: 0 1 /m.test(await here.sh(name, "cat /proc/net/snmp")));
     await here.removeAll();
   }
 });
 
-test("a running container is connected, renamed and disconnected, and its port and way out follow", async () => {
+test("a running container is connected, renamed and disconnected, and its port and default route follow", async () => {
   await here.network("app");
   await here.run("db", { on: { app: {} } });
   await here.run("web", { ports: [{ HostPort: "8080" }] });
@@ -161,7 +161,7 @@ test("a running container is connected, renamed and disconnected, and its port a
   assert.match(await api.refusal("POST /networks/host/connect", { Container: "web" }), /host network/);
 });
 
-test("networks are there again after the daemon's death, and after somebody took their bridge and rules away", async () => {
+test("restores networks after a daemon crash, and after their bridge and rules are deleted", async () => {
   await here.network("app", { Options: { "com.docker.network.bridge.name": "br-app" } });
   await here.run("web", { on: { app: {} }, ports: [{ HostPort: "8080" }] });
   await lab.kill("w1");

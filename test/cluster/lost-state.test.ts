@@ -1,5 +1,5 @@
-// A node whose state folder was damaged or wiped: the daemon says what is wrong and takes the command that helps, and no container of
-// before runs on that nobody knows.
+// A node whose state directory was damaged or wiped. The daemon reports the problem, accepts the command that fixes it,
+// and leaves no orphaned container running.
 
 import assert from "node:assert/strict";
 import { rm, writeFile } from "node:fs/promises";
@@ -22,7 +22,7 @@ async function joinAgain(): Promise<void> {
   assert.equal(joined.code, 0, joined.stderr);
 }
 
-test("a node with a damaged identity says so, and leaves when it is told to, with its containers", async () => {
+test("a node with a damaged identity reports it, and can leave, which removes its containers", async () => {
   await lab.create("web", "--mode", "global", "tsswarm/demo:1");
   await lab.untilRunning("web", 2);
   await lab.kill("w1");
@@ -36,7 +36,7 @@ test("a node with a damaged identity says so, and leaves when it is told to, wit
   await eventually(() => (running() === 0 ? true : undefined));
 });
 
-test("containers of a wiped state folder are ended by the next daemon", async () => {
+test("the next daemon stops the containers of a wiped state directory", async () => {
   await joinAgain();
   await eventually(() => (running() > 0 ? true : undefined));
   await lab.kill("w1");

@@ -1,5 +1,5 @@
-// The daemon of the manager is killed with -9 right after it acknowledged changes: all of them are there when it is back, its
-// workers come back by themselves, and nothing that runs is touched.
+// Kills the manager right after it acknowledges changes. After a restart it has all of them, its workers reconnect, and
+// running tasks are unaffected.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -17,14 +17,14 @@ const lab = await openTestLab({ name: "mgr", workers: 2, heartbeatPeriodMs: 500 
 const DEMO = "tsswarm/demo:1";
 const ROUNDS = 3;
 
-/** A service that no node can take: the cheapest thing to have acknowledged. */
+/** An unschedulable service, which is the cheapest change to acknowledge. */
 function parked(name: string): ServiceSpec {
   const container = ContainerSpec.create({ image: DEMO });
   const placement = { ...Placement.create(), constraints: ["node.hostname==nowhere"] };
   return { ...ServiceSpec.create({ name }), task: { ...TaskSpec.create(), container, placement } };
 }
 
-/** Creates services as fast as the manager acknowledges them until it is killed; answers the acknowledged ones. */
+/** Creates services as fast as possible until the manager is killed. Returns the acknowledged ones. */
 async function createUntilKilled(round: number): Promise<readonly string[]> {
   const channel = unixChannel(labNodePaths(lab.lab.name, "m1").socket);
   const control = createClient(ControlService, channel);
@@ -39,7 +39,7 @@ async function createUntilKilled(round: number): Promise<readonly string[]> {
       });
       if (made === undefined) break;
       acknowledged.push(name);
-      // In the midst of the stream of creates, a different number of them each round.
+      // Kill during the creates, after a different count in each round.
       if (count === 10 + round * 7) killing = lab.kill("m1");
     }
   } finally {
@@ -49,7 +49,7 @@ async function createUntilKilled(round: number): Promise<readonly string[]> {
   return acknowledged;
 }
 
-test("every acknowledged service is there after the manager was killed, round after round", async () => {
+test("every acknowledged service survives repeated kills of the manager", async () => {
   await lab.create("web", "--replicas", "3", "--publish", "published=8080,target=80,mode=host", DEMO);
   const before = await lab.untilRunning("web", 3);
   const acknowledged: string[] = [];
@@ -79,7 +79,7 @@ test("every acknowledged service is there after the manager was killed, round af
   );
 });
 
-test("workers that came back take new work and report it", async () => {
+test("reconnected workers accept new tasks and report their status", async () => {
   await lab.run("service", "scale", "-d", "web=2");
   await lab.untilRunning("web", 2);
   await lab.run("service", "scale", "-d", "web=3");
@@ -87,7 +87,7 @@ test("workers that came back take new work and report it", async () => {
   assert.equal(new Set(tasks.map((task) => task.nodeId)).size, 3);
 });
 
-test("what was removed stays removed", async () => {
+test("removed services stay removed", async () => {
   await lab.run("service", "rm", "web");
   await lab.kill("m1");
   await lab.start("m1");

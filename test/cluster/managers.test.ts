@@ -1,5 +1,5 @@
-// A cluster of three managers and a worker, in real processes: the leader is killed, roles change while tasks run, managers leave and
-// join, all lose power at once, a majority is lost for good, and a state is backed up and restored.
+// Three managers and a worker in real processes: leader failure, role changes under running tasks, managers leaving and
+// joining, total power loss, permanent loss of the majority, and backup and restore.
 
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
@@ -17,10 +17,12 @@ import { openTestLab } from "./support/test-lab.ts";
 const lab = await openTestLab({ name: "many", managers: 3, workers: 1, heartbeatPeriodMs: 1_000 });
 const DEMO = "tsswarm/demo:1";
 const QUICK = ["--stop-grace-period", "100ms"];
-/** Kill to the next accepted change; the issue's own figure is measured by the bench. */
+/**
+ * From the kill to the next accepted change. This limit is loose, and the failover benchmark measures the real time.
+ */
 const FAILOVER_MS_MAX = 10_000;
 
-/** By host name, as the manager that is asked sees them; undefined while it does not answer. */
+/** Manager statuses by hostname, as the queried manager sees them. Undefined while it does not respond. */
 async function managers(): Promise<ReadonlyMap<string, "leader" | "reachable" | "unreachable"> | undefined> {
   let nodes: readonly Node[];
   try {
@@ -39,7 +41,7 @@ async function managers(): Promise<ReadonlyMap<string, "leader" | "reachable" | 
   );
 }
 
-/** Settles when these are the managers, all of them answer, and one leads; answers that one. */
+/** Waits until exactly these managers exist, all are reachable and one leads. Returns the leader. */
 function untilManagers(...names: readonly string[]): Promise<string> {
   return eventually(
     async () => {
@@ -61,7 +63,7 @@ function untilReady(count: number): Promise<true> {
   );
 }
 
-/** The real command on a node, which must be refused. Answers what it said. */
+/** Runs a CLI command that must fail, and returns its message. */
 async function refused(node: string, ...words: readonly string[]): Promise<string> {
   const ran = await lab.tsswarm(node, words);
   assert.equal(ran.code, 1, `tsswarm ${words.join(" ")} on ${node}: ${ran.stdout}${ran.stderr}`);
@@ -69,7 +71,7 @@ async function refused(node: string, ...words: readonly string[]): Promise<strin
   return ran.stderr;
 }
 
-test("every manager answers, and knows who leads", async () => {
+test("every manager responds and knows the leader", async () => {
   const leader = await untilManagers("m1", "m2", "m3");
   for (const name of ["m1", "m2", "m3"]) {
     lab.door = name;
@@ -84,7 +86,7 @@ test("every manager answers, and knows who leads", async () => {
   }
 });
 
-test("the leader is killed: another manager takes changes, nothing that runs is touched, and the leader comes back", async () => {
+test("after the leader is killed, another manager accepts changes, tasks are unaffected, and the old leader rejoins", async () => {
   await lab.create("web", "--replicas", "4", ...QUICK, DEMO);
   const before = await lab.untilRunning("web", 4);
   const leader = await untilManagers("m1", "m2", "m3");
@@ -102,7 +104,7 @@ test("the leader is killed: another manager takes changes, nothing that runs is 
   assert.deepEqual(idsOf(await lab.untilRunning("web", 4)), idsOf(before));
 });
 
-test("a worker is promoted and the leader demoted; their containers run on", async () => {
+test("containers keep running when a worker is promoted and the leader is demoted", async () => {
   const before = await lab.untilRunning("web", 4);
   assert.equal(await lab.run("node", "promote", "w1"), "Node w1 promoted to a manager in the swarm.\n");
   const leader = await untilManagers("m1", "m2", "m3", "w1");
@@ -116,7 +118,7 @@ test("a worker is promoted and the leader demoted; their containers run on", asy
   assert.match(readFileSync(labNodePaths(lab.lab.name, leader).log, "utf8"), /no longer a manager/);
   await untilReady(4);
   assert.deepEqual(idsOf(await lab.untilRunning("web", 4)), idsOf(before));
-  // Back to what the next tests know: w1 is a worker.
+  // The following tests expect w1 to be a worker.
   await lab.run("node", "promote", leader);
   await untilManagers("m1", "m2", "m3", "w1");
   lab.door = "m1";
@@ -124,7 +126,7 @@ test("a worker is promoted and the leader demoted; their containers run on", asy
   await untilManagers("m1", "m2", "m3");
 });
 
-test("a manager leaves only with --force, is out of the group then, and joins again", async () => {
+test("a manager leaves only with --force, is removed from the Raft group, and can rejoin", async () => {
   lab.door = "m1";
   assert.match(await refused("m1", "node", "rm", "--force", "m3"), /must be demoted to worker before removal/);
   assert.match(
@@ -144,7 +146,7 @@ test("a manager leaves only with --force, is out of the group then, and joins ag
   await untilManagers("m1", "m2", "m3");
 });
 
-test("all nodes lose power at once: everything is there when they are back", async () => {
+test("all state survives when all nodes lose power at once", async () => {
   await lab.create("parked", "--constraint", "node.hostname==nowhere", DEMO);
   const names = lab.lab.nodes.map((node) => node.name);
   await Promise.all(names.map((name) => lab.powerOff(name)));
@@ -157,7 +159,7 @@ test("all nodes lose power at once: everything is there when they are back", asy
 
 const backup = `${lab.scratch}/swarm.backup`;
 
-test("a backup is written while the cluster runs, for root alone, and over nothing", async () => {
+test("a backup is written while the cluster runs, is readable only by root, and never overwrites a file", async () => {
   lab.door = "m2";
   assert.match(await lab.run("system", "backup", "-o", backup), /Backup of the swarm written to/);
   assert.equal(statSync(backup).mode & 0o777, 0o600);
@@ -166,12 +168,12 @@ test("a backup is written while the cluster runs, for root alone, and over nothi
   assert.ok(!existsSync(`${backup}.2`) && !existsSync(`${backup}.2.part`));
 });
 
-test("with the majority lost, changes are refused with what to do, tasks run on, and one manager begins anew with all it knows", async () => {
+test("without a majority, changes fail with recovery advice, tasks keep running, and one manager can form a new cluster with its state", async () => {
   lab.door = "m1";
   await lab.create("late", "--replicas", "1", ...QUICK, "--constraint", "node.hostname==w1", DEMO);
   const [before] = await lab.untilRunning("late", 1);
   await Promise.all(["m2", "m3"].map((name) => lab.powerOff(name)));
-  // One that led until now gives that up first: what it was asked meanwhile may or may not have been done.
+  // A former leader steps down first. Requests sent before that have an unknown outcome.
   const noLeader = /no leader.*1 of 3 managers is reachable \(m1; .*--force-new-cluster/;
   await eventually(async () => noLeader.test((await lab.tsswarm("m1", ["node", "ls"])).stderr) || undefined);
   assert.match(await refused("m1", "service", "create", "-d", "--name", "lost", DEMO), noLeader);
@@ -191,7 +193,7 @@ test("with the majority lost, changes are refused with what to do, tasks run on,
   await lab.create("lost", "--constraint", "node.hostname==nowhere", DEMO);
   const [after] = await lab.untilRunning("late", 1);
   assert.equal(after?.status.container?.containerId, before?.status.container?.containerId);
-  // The two that come back are told that they are no managers, and go on as workers.
+  // The two returning nodes learn that they are no longer managers and continue as workers.
   for (const name of ["m2", "m3"]) await lab.start(name);
   await untilReady(4);
   for (const name of ["m2", "m3"])
@@ -202,7 +204,7 @@ test("with the majority lost, changes are refused with what to do, tasks run on,
   assert.equal(await untilManagers("m1"), "m1");
 });
 
-test("a restored backup is the cluster of that moment, and what is no backup is refused", async () => {
+test("a restore returns the cluster to the time of the backup, and an invalid backup is rejected", async () => {
   for (const name of ["m2", "m3", "w1", "m1"]) {
     const left = await lab.tsswarm(name, ["swarm", "leave", "--force"]);
     assert.equal(left.code, 0, left.stderr);

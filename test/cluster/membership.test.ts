@@ -1,5 +1,5 @@
-// Joining and leaving: tokens that are not right, nodes that are members already, daemons that get in each other's way. What is
-// refused is refused with a sentence, and nothing half-made is left.
+// Joining and leaving: wrong tokens, nodes that are already members, and conflicting daemons. Each rejection has an
+// error message and leaves no partial state.
 
 import assert from "node:assert/strict";
 import { existsSync, statSync } from "node:fs";
@@ -31,7 +31,7 @@ async function token(role: string): Promise<string> {
   return (await lab.run("swarm", "join-token", "-q", role)).trim();
 }
 
-/** The token with one part of its text in other letters. */
+/** Returns the token with one part altered. */
 function changed(text: string, part: number): string {
   return text
     .split("-")
@@ -39,7 +39,7 @@ function changed(text: string, part: number): string {
     .join("-");
 }
 
-test("a join with a token that is not the cluster's is refused and leaves nothing", async () => {
+test("rejects a join token for another cluster and leaves no state", async () => {
   const good = await token("worker");
   const parts = good.split("-");
   assert.equal(parts.length, 4);
@@ -59,7 +59,7 @@ test("a join with a token that is not the cluster's is refused and leaves nothin
   assert.equal((await collectPages(lab.control.listNodes({ filters: [] }, { signal: bound() }))).nodes.length, 2);
 });
 
-test("a manager that the others cannot reach at its address is refused, and nothing is left of it", async () => {
+test("rejects a manager that is unreachable at its address and leaves no state", async () => {
   const words = ["swarm", "join", "--advertise-addr", "10.77.0.99", "--token", await token("manager"), MANAGER];
   const ran = await lab.tsswarm("x1", words);
   assert.equal(ran.code, 1);
@@ -70,14 +70,14 @@ test("a manager that the others cannot reach at its address is refused, and noth
   assert.doesNotMatch(await lab.run("info"), /Managers: +2/);
 });
 
-test("a join to an address where no manager is says so", async () => {
+test("reports that no manager is at the join address", async () => {
   const ran = await lab.tsswarm("x1", ["swarm", "join", "--token", await token("worker"), `${lab.address("w1")}:2377`]);
   assert.equal(ran.code, 1);
   assert.match(ran.stderr, /10\.77\.0\.12:2377/);
   await assertOutside("x1");
 });
 
-test("a join with the right token makes a worker, and a second join is refused", async () => {
+test("a valid token joins a worker, and a second join is rejected", async () => {
   const join = ["swarm", "join", "--token", await token("worker"), MANAGER];
   const ran = await lab.tsswarm("x1", join);
   assert.equal(ran.stdout, "This node joined a swarm as a worker.\n", ran.stderr);
@@ -91,7 +91,7 @@ test("a join with the right token makes a worker, and a second join is refused",
   assert.equal((await collectPages(lab.control.listNodes({ filters: [] }, { signal: bound() }))).nodes.length, 3);
 });
 
-test("a rotated token takes the place of the one before", async () => {
+test("a rotated token replaces the previous one", async () => {
   const old = await token("worker");
   const shown = await lab.run("swarm", "join-token", "--rotate", "worker");
   assert.match(shown, /Successfully rotated worker join token/);
@@ -100,7 +100,7 @@ test("a rotated token takes the place of the one before", async () => {
   assert.ok(shown.includes(`tsswarm swarm join --token ${fresh} ${MANAGER}`));
 });
 
-test("commands about the cluster are refused on a worker, and nodes that are up are not removed", async () => {
+test("rejects cluster commands on a worker, and the removal of a node that is up", async () => {
   const onWorker = await lab.tsswarm("w1", ["service", "ls"]);
   assert.equal(onWorker.code, 1);
   assert.match(onWorker.stderr, /This node is not a swarm manager/);
@@ -114,7 +114,7 @@ test("commands about the cluster are refused on a worker, and nodes that are up 
 
 test("a worker that leaves stops its tasks, counts as down, and can be removed and join again", async () => {
   const flags = ["--constraint", "node.hostname==x1", "--stop-grace-period", "100ms"];
-  // The machine was added bare: it gets the image from a node that has it.
+  // The added host has no images, so it fetches this one from another node.
   await lab.create("own", "--restart-delay", "100ms", ...flags, DEMO, "sleep", "1000");
   await lab.untilRunning("own", 1);
   const ran = await lab.tsswarm("x1", ["swarm", "leave"]);
@@ -131,7 +131,7 @@ test("a worker that leaves stops its tasks, counts as down, and can be removed a
   await lab.until((view) => (view.node("x1")?.status.state === NodeStatus_State.READY ? true : undefined));
 });
 
-test("a node that was removed while it was down is told so when it comes back", async () => {
+test("a node removed while it was down learns of the removal when it returns", async () => {
   await lab.powerOff("x1");
   await lab.until((view) => (view.node("x1")?.status.state === NodeStatus_State.DOWN ? true : undefined));
   await lab.run("node", "rm", "x1");
@@ -155,7 +155,7 @@ test("the last manager does not leave without --force", async () => {
   assert.match(await lab.run("node", "ls"), /m1 +Ready/);
 });
 
-test("a second daemon is refused the state folder and the socket of the first", async () => {
+test("a second daemon cannot use the state directory or socket of the first", async () => {
   const { stateDir, socket } = labNodePaths(lab.lab.name, "w1");
   const other = `${lab.scratch}/other`;
   const sameState = ["--state-dir", stateDir, "--run-dir", other, "--socket", `${other}/s.sock`];
@@ -183,7 +183,7 @@ test("the socket that a killed daemon left behind is replaced", async () => {
   assert.equal((await lab.tsswarm("w1", ["info"])).code, 0);
 });
 
-test("swarm init on a machine with several addresses asks for one and names them", async () => {
+test("swarm init on a host with several addresses lists them and asks for one", async () => {
   const node = await addMachine(lab, "x2", { advertised: false });
   const { netns } = labNodePaths(lab.lab.name, "x2");
   const added = await lab.on("x2", ["ip", "-n", netns, "addr", "add", "10.99.0.1/24", "dev", "eth0"]);

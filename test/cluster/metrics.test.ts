@@ -1,5 +1,5 @@
-// Metrics of real nodes, and Debian's Prometheus run as the manual says: a service with the manual's configuration, which finds nodes and
-// tasks through Docker's API.
+// Metrics of real nodes, scraped by Debian's Prometheus. It runs as a service with the manual's configuration and
+// discovers nodes and tasks through the Docker API.
 
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
@@ -42,7 +42,7 @@ async function scrape(node: string): Promise<string> {
   return (await lab.http("m1", `http://${lab.address(node)}:9323/metrics`)) ?? assert.fail(`${node} does not answer`);
 }
 
-/** Undefined while Prometheus does not answer, and for what is no query. */
+/** Returns undefined while Prometheus is unavailable, or if the query is invalid. */
 async function query(text: string): Promise<number[] | undefined> {
   const answer = await lab.http(
     "m1",
@@ -53,7 +53,7 @@ async function query(text: string): Promise<number[] | undefined> {
   return data.result.map(({ value }) => Number(value[1]));
 }
 
-test("a node tells what its containers and published ports were used for", async () => {
+test("a node reports the usage of its containers and published ports", async () => {
   await eventually(() => lab.http("m1", `http://${lab.address("w1")}:8000/metrics`));
   const before = await scrape("w1");
   const id = (await lab.tsswarm("w1", ["ps", "-q", "--filter=name=web.1"])).stdout.trim();
@@ -72,7 +72,7 @@ test("a node tells what its containers and published ports were used for", async
   assert.deepEqual(valuesOf(after, "container_spec_cpu_quota", WEB), [50_000, 50_000]);
 });
 
-test("promtool finds no fault, and the metrics are those of the manual", async () => {
+test("the metrics pass promtool and match the manual", async () => {
   const texts = await Promise.all(NODES.map(scrape));
   for (const input of texts) {
     const checked = await runProgram([join(PROGRAMS, "promtool"), "check", "metrics"], { input });
@@ -82,7 +82,7 @@ test("promtool finds no fault, and the metrics are those of the manual", async (
   assert.deepEqual(new Set(texts.join("").match(/(?<=^# TYPE )\w+/gm)), new Set(withoutRedis));
 });
 
-test("the role services finds a service at its virtual address", async () => {
+test("the services discovery role finds a service at its virtual IP", async () => {
   const file = join(lab.scratch, "services.yml");
   const job = { job_name: "all", dockerswarm_sd_configs: [{ host: `unix://${socket}`, role: "services" }] };
   await writeFile(file, JSON.stringify({ scrape_configs: [job] }));
@@ -116,7 +116,7 @@ test("Prometheus finds and scrapes nodes and tasks, and counts the cluster once"
   const examples = /^## Queries\n(.*?)^## /ms.exec(METRICS_PAGE)?.[1]?.match(/(?<=^ {4})[^#\n].*/gm) ?? assert.fail();
   for (const example of examples) {
     assert.notEqual(await query(example), undefined, example);
-    // All is well here, so an alarm has an answer only without its condition.
+    // The cluster is healthy, so an alert query returns data only without its condition.
     const figure = example.replace(/^absent| > [\d.]+$/, "");
     await eventually(
       async () => (await query(figure))?.[0],
@@ -146,7 +146,7 @@ test("a removed service leaves no series and no open file", async () => {
   for (const node of NODES) await eventually(async () => !(await scrape(node)).includes('"web') || undefined);
 });
 
-test("who publishes the port of the metrics is warned, and they keep it", async () => {
+test("publishing the metrics port gives a warning, and the metrics keep the port", async () => {
   await lab.create("clash", "--publish=9323:80", "tsswarm/demo:1");
   const warning = "port 9323/tcp is already in use on m1, m2, w1, so service clash is not published there";
   await eventually(
@@ -155,7 +155,7 @@ test("who publishes the port of the metrics is warned, and they keep it", async 
   assert.match(await scrape("w1"), /^tsswarm_build_info/m);
 });
 
-test("a service that is made again while its old tasks stop has its series once", async () => {
+test("a service recreated while its old tasks stop has no duplicate series", async () => {
   const words = ["--stop-grace-period=5m", "--entrypoint=sleep", "tsswarm/demo:1", "999"];
   await lab.create("again", ...words);
   await lab.untilRunning("again", 1);
@@ -165,7 +165,7 @@ test("a service that is made again while its old tasks stop has its series once"
   assert.deepEqual(valuesOf(text, "tsswarm_service_desired_replicas", '"again"'), [0]);
 });
 
-test("a manager without a quorum says so, and nothing of the cluster", async () => {
+test("a manager without a quorum reports that and omits the cluster metrics", async () => {
   await lab.kill("m2");
   await eventually(async () => valuesOf(await scrape("m1"), "tsswarm_raft_has_leader")[0] === 0 || undefined);
   assert.doesNotMatch(await scrape("m1"), /tsswarm_nodes|tsswarm_service_/);

@@ -1,5 +1,4 @@
-// The modes of services on a real cluster: one task on each node, jobs that end, and jobs at the times of a schedule, over the restart
-// of the manager too.
+// Service modes on a real cluster: global services, jobs, and scheduled jobs, including across a manager restart.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -35,7 +34,7 @@ async function refused(words: readonly string[]): Promise<string> {
   return ran.stderr;
 }
 
-test("a global service has a task on each node, which goes and comes with the node's availability", async () => {
+test("a global service has one task per node and follows node availability", async () => {
   const shown = await lab.run("service", "create", "--name", "each", "--mode", "global", ...SOON, DEMO);
   assert.match(shown, /^overall progress: 3 out of 3 tasks\n/m);
   assert.match(shown, /verify: Service \S+ converged\n$/);
@@ -53,7 +52,7 @@ test("a global service has a task on each node, which goes and comes with the no
   await untilOn("each", "m1", "w1", "w2");
 });
 
-test("an update of a global service goes from node to node, and what the mode does not have is refused", async () => {
+test("a global service updates node by node, and rejects options that do not apply to its mode", async () => {
   await lab.run("service", "update", "--image", "tsswarm/demo:2", "each");
   const images = await lab.until((view) => view.wanted("each").map((task) => task.spec.container.image));
   assert.deepEqual(images, Array(3).fill("tsswarm/demo:2"));
@@ -65,7 +64,7 @@ test("an update of a global service goes from node to node, and what the mode do
   await lab.remove("each");
 });
 
-test("a job is waited for until enough tasks have ended well, never more at once than may", async () => {
+test("the CLI waits until enough job tasks succeed, and concurrency stays within the limit", async () => {
   let most = 0;
   const ended = lab.until((view) => {
     const tasks = view.tasks("sum");
@@ -94,21 +93,21 @@ test("a job is waited for until enough tasks have ended well, never more at once
   await lab.remove("sum");
 });
 
-test("a job that fails and may not try again ends the command with status 1 and the reason", async () => {
+test("a failed job without retries exits the CLI with status 1 and the reason", async () => {
   const job = ["--mode", "replicated-job", "--restart-condition", "none", "--name", "bad"];
   const said = await refused(["service", "create", ...job, DEMO, "sh", "-c", "exit 3"]);
   assert.match(said, /task bad\.1: task: non-zero exit \(3\)/);
   await lab.remove("bad");
 });
 
-test("a global job ends on each node", async () => {
+test("a global job completes on each node", async () => {
   const shown = await lab.run("service", "create", "--name", "sweep", "--mode", "global-job", DEMO, "true");
   assert.match(shown, /^job progress: 3 out of 3 complete$/m);
   assert.equal(await row("sweep"), "global job|0/0 (3/3 completed)\n");
   await lab.remove("sweep");
 });
 
-test("a schedule runs nothing at creation, a forced run at once, and the same next time over a restart of the manager", async () => {
+test("a scheduled job does not run at creation, runs at once when forced, and keeps its next run across a manager restart", async () => {
   const job = ["--mode", "replicated-job", "--schedule", "0 3 1 1 *", "--schedule-time-zone", "Europe/Berlin"];
   const shown = await lab.run("service", "create", "--name", "tidy", ...job, DEMO, "true");
   assert.match(shown, /^job schedule: next run at \d{4}-01-01T02:00:00\.000Z$/m);

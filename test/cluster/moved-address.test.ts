@@ -1,4 +1,5 @@
-// A cluster of one manager whose machine comes back with another address goes on, and a worker finds it there when it joins again.
+// A single-manager cluster keeps working when the manager restarts with a new address, and a worker can rejoin it
+// there.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -7,7 +8,7 @@ import { openTestLab } from "./support/test-lab.ts";
 
 const lab = await openTestLab({ name: "moved", workers: 1 });
 
-/** Settles when what the command prints on m1 matches. */
+/** Waits until the command's output on m1 matches. */
 async function shows(words: readonly string[], expected: RegExp): Promise<void> {
   let last = "";
   await eventually(
@@ -21,7 +22,7 @@ async function shows(words: readonly string[], expected: RegExp): Promise<void> 
   );
 }
 
-test("a manager whose address has changed leads on, and says its new one", async () => {
+test("a manager whose address changed stays leader and reports the new address", async () => {
   await lab.create("web", "--replicas", "2", "tsswarm/demo:1");
   await lab.untilRunning("web", 2);
   const before = lab.address("m1");

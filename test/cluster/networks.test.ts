@@ -1,5 +1,5 @@
-// Networks as people make and see them, on a cluster with three managers: what the commands print, what is refused, addresses that
-// run out and come free, and what of them stays when another manager leads.
+// Network commands on a cluster with three managers: output, errors, address exhaustion and reuse, and allocations
+// across a leader change.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -15,14 +15,14 @@ async function refused(...words: readonly string[]): Promise<string> {
   return ran.stderr.trim().replace("Error response from daemon: ", "");
 }
 
-/** Addresses on the networks of the task, slot by slot. */
+/** The tasks' network addresses, in slot order. */
 function addressesOf(tasks: readonly NormalizedTask[]): readonly string[] {
   return [...tasks]
     .sort((a, b) => a.slot - b.slot)
     .map(({ networks }) => networks.flatMap((each) => each.addresses).join());
 }
 
-test("networks are made, listed, looked at, pruned and removed as docker's are", async () => {
+test("creates, lists, inspects, prunes and removes networks as Docker does", async () => {
   const before = await lab.run("network", "ls", "--format", "{{.Name}} {{.Driver}} {{.Scope}}");
   assert.equal(before, "host host local\ningress overlay swarm\nnone null local\n");
   const id = (await lab.run("network", "create", "--subnet", "10.20.0.0/24", "--label", "tier=a", "app")).trim();
@@ -53,7 +53,7 @@ test("networks are made, listed, looked at, pruned and removed as docker's are",
   assert.equal(await refused("network", "inspect", "app"), "Error: network app not found");
 });
 
-test("tasks that find no address say so, and run when there is one", async () => {
+test("tasks without a free address report it, and start when one is released", async () => {
   await lab.run("network", "create", "--subnet", "10.21.0.0/29", "small");
   await lab.create("many", "--replicas", "6", "--network", "small", DEMO);
   const error = await lab.until((view) => {
@@ -70,7 +70,7 @@ test("tasks that find no address say so, and run when there is one", async () =>
   assert.equal(await lab.run("network", "rm", "small"), "small\n");
 });
 
-test("addresses and ports are what they were when another manager leads, and a slot has its own again", async () => {
+test("addresses and ports survive a leader change, and a slot gets its address back", async () => {
   await lab.run("network", "create", "app");
   await lab.create("db", "--replicas", "2", "--network", "name=app,ip=10.0.9.9,alias=store", DEMO);
   await lab.create("web", "--replicas", "2", "--network", "app", "--publish", "80", DEMO);
@@ -99,14 +99,14 @@ test("addresses and ports are what they were when another manager leads, and a s
   assert.equal(await lab.run("network", "rm", "app"), "app\n");
 });
 
-test("an internal network leads to its own services, and nowhere else", async () => {
+test("an internal network reaches only its own services", async () => {
   await lab.run("network", "create", "--internal", "vault");
   await lab.create("inner", "--network", "vault", "--replicas", "2", "--publish", "8080:80", DEMO);
   await lab.untilRunning("inner", 2);
   const inside = (...words: readonly string[]): Promise<string> => lab.run("exec", "inner.1", ...words);
   assert.match(await inside("wget", "-qO-", "http://inner/"), /^task: inner\./m);
   assert.doesNotMatch(await inside("ip", "route"), /eth0/);
-  // Somebody listens there, and a container with a way out is answered.
+  // This port is open, so a container with external access can connect.
   const call = `timeout 2 nc ${lab.address("m1")} 2377 < /dev/null && echo connected; echo done`;
   assert.equal(await inside("sh", "-c", call), "done\n");
   assert.match((await lab.http("m1", `http://${lab.address("w1")}:8080/`)) ?? "", /^task: inner\./m);
@@ -118,7 +118,7 @@ test("an internal network leads to its own services, and nowhere else", async ()
   assert.equal(await lab.run("network", "rm", "vault"), "vault\n");
 });
 
-test("a bridge network leads to the containers of its node alone, by name and address", async () => {
+test("a bridge network reaches only containers on the same node, by name and address", async () => {
   await lab.run("network", "create", "-d", "bridge", "--subnet", "10.30.0.0/24", "near");
   const each = ["--replicas", "4", "--replicas-max-per-node", "1", "--network", "near"];
   await lab.create("a", ...each, DEMO);
@@ -142,7 +142,7 @@ test("a bridge network leads to the containers of its node alone, by name and ad
   assert.equal(await lab.run("network", "rm", "near"), "near\n");
 });
 
-test("on a network without encapsulation, packets go as large as the nodes' network takes them, and names lead as on any other", async () => {
+test("a network without encapsulation has the full MTU of the nodes' network, and names resolve as usual", async () => {
   await lab.run("network", "create", "--subnet", "10.31.0.0/24", "--opt", "tsswarm.datapath=direct", "quick");
   await lab.create("a", "--replicas", "3", "--replicas-max-per-node", "1", "--network", "quick", DEMO);
   const tasks = await lab.untilRunning("a", 3);
@@ -162,7 +162,7 @@ test("on a network without encapsulation, packets go as large as the nodes' netw
   assert.equal(await lab.run("network", "rm", "quick"), "quick\n");
 });
 
-test("containers on a macvlan network are in the network of their node's device, with addresses of their own", async () => {
+test("containers on a macvlan network have their own addresses on the parent device's network", async () => {
   assert.match(
     await refused("network", "create", "-d", "macvlan", "--subnet", "10.77.0.0/24", "lan"),
     /a macvlan network needs a parent interface on its nodes, such as --opt parent=eth0$/,

@@ -1,4 +1,4 @@
-// Where connections go while a new leader has not heard from a node: to its tasks, unless its host is gone.
+// Routing before a new leader has heard from a node: its tasks keep receiving connections unless its host is down.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -27,12 +27,12 @@ async function assertUnknown(node: string): Promise<void> {
 const leadsToM1 = await serveOn("m1");
 const leadsToW1 = await serveOn("w1");
 
-test("the tasks of nodes that have not registered with the new leader serve on", async () => {
+test("tasks keep serving on nodes that have not registered with the new leader", async () => {
   await lab.kill("w1");
   await lab.kill("m1");
   lab.door = "m2";
   await eventually(async () => (await lab.tsswarm("m2", ["node", "ls"])).stdout.includes("Unknown") || undefined);
-  // With this service, the table of m2 is the new leader's.
+  // Once this service is reachable, m2 has the new leader's table.
   await serveOn("m2");
   for (const node of ["m1", "w1"] as const) {
     await assertUnknown(node);
@@ -40,7 +40,7 @@ test("the tasks of nodes that have not registered with the new leader serve on",
   }
 });
 
-test("those of a host that is silent get no connections, long before the node is down", async () => {
+test("tasks on an unresponsive host stop receiving connections long before the node is marked down", async () => {
   await lab.cut("m1", "both");
   await eventually(() => !leadsToM1() || undefined);
   await assertUnknown("m1");

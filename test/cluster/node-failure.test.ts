@@ -1,5 +1,5 @@
-// Nodes that fail with the default settings: without power they are down in seconds, while a stall, a loose cable or a dead daemon of a few
-// seconds makes nobody down. And what becomes of their tasks is what the service asked for.
+// Node failure detection with default settings. A power loss is detected in seconds, but a brief stall, link loss or
+// daemon outage marks no node down. Tasks are then handled as their service specifies.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -15,9 +15,9 @@ import { openTestLab } from "./support/test-lab.ts";
 const lab = await openTestLab({ name: "nfail", workers: 3 });
 const DEMO = "tsswarm/demo:1";
 const HOST_SILENT = "the host has not responded for 4.5 s";
-/** As long as a stall may be. */
+/** The longest stall that must be tolerated. */
 const STALL_MS = 3_000;
-/** Longer than a dead host is waited for, and shorter than three heartbeats. */
+/** Longer than the dead-host timeout, and shorter than three heartbeats. */
 const WATCHED_MS = 7_000;
 
 function untilState(node: string, state: NodeStatus_State): Promise<NormalizedNode> {
@@ -29,7 +29,7 @@ function untilState(node: string, state: NodeStatus_State): Promise<NormalizedNo
 
 const nodeNow = (node: string): Promise<NormalizedNode> => lab.until((view) => view.node(node));
 
-/** So many run, none of them on that node. */
+/** Waits until `count` tasks run, none of them on that node. */
 function untilElsewhere(service: string, count: number, nodeId: string): Promise<readonly NormalizedTask[]> {
   return lab.until((view) => {
     const running = view
@@ -41,7 +41,7 @@ function untilElsewhere(service: string, count: number, nodeId: string): Promise
 
 const pidOf = (task: NormalizedTask | undefined): number => task?.status.container?.pid ?? 0;
 
-/** Of the service's tasks on the node, that run and are to. */
+/** The service's tasks on the node whose actual and desired state is running. */
 async function tasksOn(service: string, nodeId: string): Promise<readonly NormalizedTask[]> {
   const found = await lab.until((view) => {
     const on = view.wanted(service).filter((task) => task.nodeId === nodeId && task.status.state === TaskState.RUNNING);
@@ -50,7 +50,7 @@ async function tasksOn(service: string, nodeId: string): Promise<readonly Normal
   return found;
 }
 
-test("a worker without power is found by its silent host, its tasks run elsewhere, and it comes back without ghosts", async () => {
+test("a powered-off worker is detected by its unresponsive host, its tasks move, and it returns without stale containers", async () => {
   await lab.create("web", "--replicas", "6", DEMO);
   await lab.untilRunning("web", 6);
   const { id } = await untilState("w3", NodeStatus_State.READY);
@@ -93,13 +93,13 @@ for (const [what, stall] of [
     },
   ],
 ] as const) {
-  test(`${what} for three seconds is no false alarm`, async () => {
+  test(`${what} for three seconds does not mark the node down`, async () => {
     await lab.create("calm", "--replicas", "4", DEMO);
     const before = await lab.untilRunning("calm", 4);
     const node = await untilState("w2", NodeStatus_State.READY);
     await stall();
     await systemClock.sleep(WATCHED_MS, bound());
-    // Nobody has written the node down as anything else meanwhile.
+    // An unchanged version shows that the node's status never changed in between.
     assert.equal((await nodeNow("w2")).meta.version, node.meta.version);
     const after = await lab.untilRunning("calm", 4);
     assert.deepEqual(
@@ -110,7 +110,7 @@ for (const [what, stall] of [
   });
 }
 
-test("a dead daemon on a host that answers keeps its three heartbeats: its containers go on and are taken over", async () => {
+test("a dead daemon on a responsive host gets three heartbeats, and its containers keep running and are adopted", async () => {
   await lab.create("on", "--replicas", "4", DEMO);
   const before = await lab.untilRunning("on", 4);
   const { id, meta } = await untilState("w1", NodeStatus_State.READY);
@@ -120,7 +120,7 @@ test("a dead daemon on a host that answers keeps its three heartbeats: its conta
   assert.equal((await nodeNow("w1")).meta.version, meta.version);
   for (const pid of pids) assert.ok(isAlive(pid));
   await lab.start("w1");
-  // It registered anew, and a command in the container shows that the new daemon has it in its hands.
+  // The node registered again, and a successful exec shows that the new daemon has adopted the container.
   const [task] = await tasksOn("on", id);
   await eventually(async () =>
     (await lab.tsswarm("m1", ["exec", `on.${task?.slot ?? 0}`, "true"])).code === 0 ? true : undefined,
@@ -133,7 +133,7 @@ test("a dead daemon on a host that answers keeps its three heartbeats: its conta
   await lab.remove("on");
 });
 
-test("of a lost node that runs on, kept tasks are waited for, others replaced, and healed it stops those alone", async () => {
+test("on a partitioned node, tasks set to wait are kept and others replaced, and only the replaced ones stop when it returns", async () => {
   await lab.create("kept", "--replicas", "4", "--on-disconnect", "keep", DEMO);
   await lab.create("moved", "--replicas", "4", DEMO);
   await lab.create("later", "--replicas", "4", "--on-disconnect", "replace-after=10m", DEMO);

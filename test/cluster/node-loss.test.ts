@@ -1,5 +1,5 @@
-// Nodes that are drained, lose their power or their cable: their tasks go on elsewhere, and when they are back there is no ghost
-// of what ran there.
+// Nodes that are drained, powered off or disconnected. Their tasks move elsewhere, and no stale container remains when
+// they return.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -21,7 +21,7 @@ function untilState(node: string, state: NodeStatus_State): Promise<string> {
   });
 }
 
-/** Three running replicas, none of them on that node. */
+/** Waits for three running replicas, none of them on that node. */
 function untilElsewhere(service: string, nodeId: string): Promise<readonly NormalizedTask[]> {
   return lab.until((view) => {
     const running = view
@@ -34,7 +34,7 @@ function untilElsewhere(service: string, nodeId: string): Promise<readonly Norma
   });
 }
 
-/** The node runs exactly the containers that the cluster knows to run there. */
+/** Waits until the node runs exactly the containers that the cluster expects there. */
 async function untilNoGhosts(node: string): Promise<void> {
   const { id } = await lab.until((view) => view.node(node));
   await eventually(async () => {
@@ -71,13 +71,13 @@ test("draining a node moves its tasks, and an active node takes tasks again", as
     const wanted = view.wanted("web").filter((task) => task.status.state === TaskState.RUNNING);
     return wanted.length === 3 && wanted.some((task) => task.nodeId === drained) ? true : undefined;
   });
-  // The update goes on one slot after the other; the next test begins when it is over.
+  // The update proceeds slot by slot and must finish before the next test.
   await lab.until((view) =>
     view.service("web")?.updateStatus?.state === UpdateStatus_State.COMPLETED ? true : undefined,
   );
 });
 
-test("a node without power counts as down, its tasks run elsewhere, and it comes back without ghosts", async () => {
+test("a powered-off node is marked down, its tasks move, and it returns without stale containers", async () => {
   const lost = await untilState("w1", NodeStatus_State.READY);
   const pids = await pidsOn("web", lost);
   assert.ok(pids.length > 0);
@@ -89,7 +89,7 @@ test("a node without power counts as down, its tasks run elsewhere, and it comes
   await lab.start("w1");
   await untilState("w1", NodeStatus_State.READY);
   await untilNoGhosts("w1");
-  // What was moved stays where it is: a node that comes back takes nothing away from the others.
+  // Moved tasks stay where they are when the node returns.
   const after = await lab.untilRunning("web", 3);
   assert.deepEqual(
     after.map((task) => task.id),
@@ -110,7 +110,7 @@ test("a node without power counts as down, its tasks run elsewhere, and it comes
 });
 
 for (const direction of ["both", "in", "out"] as const) {
-  test(`a node whose cable is cut (${direction}) is replaced, and healed it takes its part again`, async () => {
+  test(`the tasks of a disconnected node (${direction}) are replaced, and it rejoins when reconnected`, async () => {
     await lab.create("cut", "--replicas", "3", "--replicas-max-per-node", "2", DEMO);
     const lost = await untilState("w2", NodeStatus_State.READY);
     const pids = await pidsOn("cut", lost);
@@ -118,7 +118,7 @@ for (const direction of ["both", "in", "out"] as const) {
     await lab.cut("w2", direction);
     await untilState("w2", NodeStatus_State.DOWN);
     const moved = await untilElsewhere("cut", lost);
-    // Nobody could tell the node: what runs there runs on.
+    // The node is unreachable, so its containers keep running.
     for (const pid of pids) assert.ok(isAlive(pid));
     await lab.heal("w2");
     await untilState("w2", NodeStatus_State.READY);

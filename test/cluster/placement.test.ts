@@ -1,4 +1,5 @@
-// Where tasks go: constraints, limits per node, reservations. A task that fits nowhere says why, and runs once it fits.
+// Task placement: constraints, per-node limits and reservations. An unschedulable task reports why, and starts once it
+// fits.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -40,7 +41,7 @@ test("constraints on host name, role and labels decide the node", async () => {
   }
 });
 
-test("a constraint that no node meets is the reason on the task, and a label brings it to run", async () => {
+test("an unmet constraint is reported on the task, which starts once a label satisfies it", async () => {
   await lab.create("wait", "--constraint", "node.labels.disk==ssd", DEMO);
   assert.equal(await untilError("wait"), "no suitable node (scheduling constraints not satisfied on 3 nodes)");
   assert.match(await lab.run("service", "ps", "--no-trunc", "wait"), /Pending .*scheduling constraints not satisfied/);
@@ -52,7 +53,7 @@ test("a constraint that no node meets is the reason on the task, and a label bri
   await lab.remove("wait");
 });
 
-test("no more replicas per node than allowed, and the one too many says so", async () => {
+test("enforces the per-node replica limit and reports it on the extra task", async () => {
   await lab.create("few", "--replicas", "4", "--replicas-max-per-node", "1", DEMO);
   assert.equal(await untilError("few"), "no suitable node (max replicas per node limit exceed on 3 nodes)");
   await lab.run("service", "update", "-d", "--replicas", "3", "few");
@@ -60,7 +61,7 @@ test("no more replicas per node than allowed, and the one too many says so", asy
   await lab.remove("few");
 });
 
-test("reservations that fit nowhere are the reason on the task", async () => {
+test("reports unsatisfiable reservations on the task", async () => {
   await lab.create("memory", "--reserve-memory", "100T", DEMO);
   await lab.create("cpus", "--reserve-cpu", "4000", DEMO);
   for (const name of ["memory", "cpus"])
@@ -70,7 +71,7 @@ test("reservations that fit nowhere are the reason on the task", async () => {
   await lab.remove("memory", "cpus");
 });
 
-test("a drained cluster says that no node is available", async () => {
+test("a fully drained cluster reports that no node is available", async () => {
   for (const node of ["m1", "w1", "w2"]) await lab.run("node", "update", "--availability", "drain", node);
   await lab.create("nowhere", DEMO);
   assert.equal(await untilError("nowhere"), "no suitable node (3 nodes not available for new tasks)");
@@ -79,7 +80,7 @@ test("a drained cluster says that no node is available", async () => {
   await lab.remove("nowhere");
 });
 
-test("what cannot be is refused with a sentence and leaves no service behind", async () => {
+test("rejects an invalid spec with a message and creates no service", async () => {
   const cases: readonly (readonly [readonly string[], RegExp])[] = [
     [["--constraint", "node.shoe==9", DEMO], /node\.shoe/],
     [["--constraint", "zone", DEMO], /constraint/],

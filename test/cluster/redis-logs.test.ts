@@ -1,4 +1,4 @@
-// What outlives a node in a real Redis: logs, capsules and events. And what never gets there: the values of specifications.
+// Logs, capsules and events in a real Redis outlive their node. Values from specs never reach Redis.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -30,7 +30,7 @@ async function say(text: string): Promise<void> {
   await lab.run("exec", "chat.1", "sh", "-c", `echo ${text} >/proc/1/fd/1 # ${PASSWORD}`);
 }
 
-test("without a Redis a service is warned and has its local log; a container is refused", async () => {
+test("without Redis, a service gets a warning and logs locally, and a container is rejected", async () => {
   const secrets = ["--env", "--label", "--container-label"].flatMap((flag) => [flag, `KEY=${PASSWORD}`]);
   const health = ["--health-cmd", `true ${PASSWORD}`, "--health-interval", "500ms"];
   const program = [DEMO, "sh", "-c", `echo said-1; sleep 1000 # ${PASSWORD}`];
@@ -54,7 +54,7 @@ test("without a Redis a service is warned and has its local log; a container is 
   );
 });
 
-test("each line arrives once over an outage and a killed daemon, also of a service that was removed meanwhile", async () => {
+test("each line arrives once across an outage and a daemon kill, also for a service removed meanwhile", async () => {
   await setRedis(machine, redis);
   await untilInRedis("*logs*", /said-1/);
   await redis.kill();
@@ -74,7 +74,7 @@ test("each line arrives once over an outage and a killed daemon, also of a servi
   assert.match(await lab.run("service", "logs", "brief"), /^brief\.1\.\w{12}@w1 +\| bye\n$/);
 });
 
-test("logs, capsules and events of a node are read when it is down, and when it is removed", async () => {
+test("a node's logs, capsules and events stay readable when it is down or removed", async () => {
   const secrets = ["--env", "--container-label"].flatMap((flag) => [flag, `KEY=${PASSWORD}`]);
   await lab.create("brief", ...FLAGS, ...secrets, DEMO, "sh", "-c", `echo oops; exit 3 # ${PASSWORD}`);
   for (const keys of ["*logs*", "*capsules*"]) await untilInRedis(keys, /oops/);
@@ -97,7 +97,7 @@ test("logs, capsules and events of a node are read when it is down, and when it 
   assert.doesNotMatch(forTools, /"Type":"container".*"node":"w1"/);
 });
 
-test("Docker's command finds the task of each line, though the store has forgotten it", async () => {
+test("the docker CLI finds each line's task even after the store has deleted it", async () => {
   const { text } = await api.call("GET /services/brief/logs?stdout=1&details=1");
   const [, id] = /task\.id=(\w+) bye\n.* oops\n$/s.exec(text) ?? assert.fail(text);
   assert.match((await api.call(`GET /tasks/${id}`)).text, /"CreatedAt":"2.*"Slot":1.*"Timestamp":"2/);

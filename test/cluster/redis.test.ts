@@ -1,5 +1,5 @@
-// The cluster's Redis, a real one: the setting through the command and the daemons, then an archive in this process while Redis is killed,
-// restarted, full, slow, behind TLS and replaced by its Sentinel.
+// Tests against a real Redis. The setting is tested through the CLI and daemons. An in-process sink is then tested
+// while Redis is killed, restarted, full, slow, behind TLS and failed over by Sentinel.
 
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -66,7 +66,7 @@ function startTlsRedis(more: readonly string[] = [], isSentinel = false): Promis
 }
 
 describe("with a real Redis", { concurrency: true }, () => {
-  test("the setting is tried, reaches the nodes, is changed and removed live, and its password is nowhere", async () => {
+  test("the setting is verified, reaches the nodes, can be changed and removed live, and never exposes its password", async () => {
     const manual = readFileSync(new URL("../../docs/guide/redis.md", import.meta.url), "utf8");
     const user = /^ +(user tsswarm .*)/m.exec(manual)?.[1]?.replace("PASSWORD", "hush-hush") ?? "";
     const [plain, tls] = await Promise.all([startRedis(machine), startTlsRedis([user])]);
@@ -141,7 +141,7 @@ describe("with a real Redis", { concurrency: true }, () => {
     assert.equal(await redis.cli("pexpiretime", today), String(midnightMs + 4 * DAY_MS));
   });
 
-  test("killed and restarted: a flood of one topic loses only its own, and other nodes' readers are told", async (t) => {
+  test("killed and restarted: a flooded topic loses only its own records, and readers on other nodes are notified", async (t) => {
     const redis = await startRedis(machine);
     const archive = open(t, redis.url);
     await archive.write(EVENTS, [record("before")], bound());
@@ -161,7 +161,7 @@ describe("with a real Redis", { concurrency: true }, () => {
     assert.equal(archive.warnings.length, 2, "one that Redis fails, one that records are lost");
   });
 
-  test("full: it is still read, and what waited when the daemon stopped is told by the next", async (t) => {
+  test("full: reads still work, and the next daemon reports the records that were pending at shutdown", async (t) => {
     const redis = await startRedis(machine);
     const path = `${folderOf(t)}/redis.json`;
     const first = open(t, redis.url, path);
@@ -180,7 +180,7 @@ describe("with a real Redis", { concurrency: true }, () => {
     assert.equal(await open(t, redis.url).lostIn(EVENTS, ALWAYS, bound()), 1);
   });
 
-  test("slow: a write that timed out and was stored all the same is not stored again", async (t) => {
+  test("slow: a write that timed out but was stored is not duplicated", async (t) => {
     const redis = await startRedis(machine);
     const archive = open(t, redis.url);
     await drained(archive);

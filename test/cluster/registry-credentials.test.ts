@@ -1,5 +1,5 @@
-// One login for all nodes: given once by a person, used by every node that needs it, replaced when the password changes, and nowhere to
-// be read.
+// Cluster-wide registry credentials: a user provides them once, every node uses them, they can be replaced, and they
+// are never exposed.
 
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
@@ -15,7 +15,7 @@ const registry = await startLabRegistry(lab, { kind: "basic", username: "anna", 
 after(() => registry.close());
 const QUICK = ["--stop-grace-period", "1s", "--restart-max-delay", "5s"];
 
-/** The command as a person types it whose own configuration no daemon reads. */
+/** Runs the CLI as a user whose configuration no daemon can read. */
 function person(name: string, words: readonly string[], input?: string): Promise<Ran> {
   return lab.tsswarm("m1", words, { env: { DOCKER_CONFIG: `${lab.scratch}/${name}` }, input });
 }
@@ -28,7 +28,7 @@ function image(name: string): string {
   return `${registry.host}/team/${name}:1`;
 }
 
-test("every node pulls with the login that one person gave", async () => {
+test("every node pulls with the credentials that one user provided", async () => {
   const refused = await logIn("hush-wrong");
   assert.equal(refused.code, 1, "the registry is asked first");
   assert.equal(await lab.run("login", "--list"), "REGISTRY   USERNAME   UPDATED\n");
@@ -39,7 +39,7 @@ test("every node pulls with the login that one person gave", async () => {
   await lab.untilRunning("web", 3);
 });
 
-test("a new password counts at the next try, for services that are there", async () => {
+test("existing services use a new password on the next attempt", async () => {
   registry.mock.door.password = SECOND;
   await lab.create("late", ...QUICK, image("late"));
   const failed = await lab.until((view) => view.tasks("late").find(({ status }) => status.error !== ""));
@@ -48,7 +48,7 @@ test("a new password counts at the next try, for services that are there", async
   await lab.untilRunning("late", 1);
 });
 
-test("a service brings the login of who makes it, and a restarted node is given it again", async () => {
+test("a service carries its creator's credentials, and a restarted node receives them again", async () => {
   assert.equal((await person("anna", ["logout", "--cluster", registry.host])).code, 0);
   assert.equal((await person("bob", ["login", "-u", "anna", "--password-stdin", registry.host], SECOND)).code, 0);
   assert.equal(await lab.run("login", "--list"), "REGISTRY   USERNAME   UPDATED\n", "a login alone is the person's");
@@ -64,7 +64,7 @@ test("a service brings the login of who makes it, and a restarted node is given 
   await lab.untilRunning("own", 1);
 });
 
-test("a stack brings the login too, and the digest that its tag stands for", async () => {
+test("a stack also carries the credentials, and the digest of its tag", async () => {
   assert.equal((await person("anna", ["logout", "--cluster", registry.host])).code, 0);
   const deploy = { placement: { constraints: ["node.hostname==w2"] } };
   const file = JSON.stringify({ services: { web: { image: image("shop"), stop_grace_period: "1s", deploy } } });
@@ -74,7 +74,7 @@ test("a stack brings the login too, and the digest that its tag stands for", asy
   assert.match(task?.spec.container.imageDigest ?? "", /^sha256:/);
 });
 
-test("a job's token does not replace the cluster's login, which takes over when the token expires", async () => {
+test("a job's token does not replace the cluster's credentials, which take over when the token expires", async () => {
   registry.mock.door.password = "hush-job";
   assert.equal((await person("job", ["login", "-u", "anna", "--password-stdin", registry.host], "hush-job")).code, 0);
   registry.mock.door.password = SECOND;
@@ -84,7 +84,7 @@ test("a job's token does not replace the cluster's login, which takes over when 
   await lab.untilRunning("job", 1);
 });
 
-test("a new task of an unpinned tag runs what the registry has now, or the local copy when it is down", async () => {
+test("a new task of an unpinned tag runs the registry's current image, or the local copy when the registry is down", async () => {
   const pulled = async (): Promise<string> => (await lab.run("image", "inspect", "--format", "{{.Id}}", name)).trim();
   const name = image("moving");
   await lab.create(
@@ -109,7 +109,7 @@ test("a new task of an unpinned tag runs what the registry has now, or the local
   await lab.untilRunning("moving", 1);
 });
 
-test("no password is in any file of the nodes, nor in what the managers say", async () => {
+test("no password appears in any node's files or in manager responses", async () => {
   const found = await runProgram([
     "grep",
     "-rlaE",

@@ -1,4 +1,5 @@
-// A backup that is older than the tasks on the nodes: they keep running and serving until the operator applies it.
+// Restores a backup that is older than the tasks on the nodes. They keep running and serving until the operator applies
+// it.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -40,7 +41,7 @@ test("a restore keeps and lists the tasks that differ, adopts a restarted one, a
   assert.ok(isAlive(own));
 });
 
-test("the hold is shown, and outlasts the daemons", async () => {
+test("the hold is shown and survives daemon restarts", async () => {
   for (const node of ["m1", "w1"]) {
     await lab.kill(node);
     await lab.start(node);

@@ -1,5 +1,5 @@
-// Secrets and configs on real nodes: what a container sees, where their text is not, and what becomes of them when they change, when
-// daemons and machines go, and in a backup.
+// Secrets and configs on real nodes: how containers see them, where their content must not appear, and how they handle
+// updates, daemon and host failures, and backups.
 
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
@@ -36,14 +36,14 @@ function file(name: string, content: string | Buffer): string {
   return `${lab.scratch}/${name}`;
 }
 
-/** The task that runs, once that is another than `before`. */
+/** Waits for a running task other than `before`. */
 function running(service: string, before?: NormalizedTask): Promise<NormalizedTask> {
   return lab.until((view) =>
     view.wanted(service).find(({ id, status }) => id !== before?.id && status.state === TaskState.RUNNING),
   );
 }
 
-test("a user who is not root reads them in a read-only container, with their owners and modes", async () => {
+test("a non-root user reads them in a read-only container, with the right owners and modes", async () => {
   assert.equal((await lab.tsswarm("m1", ["secret", "create", "db", "-"], { input: "hush-1" })).code, 0);
   await lab.run(
     "config",
@@ -75,7 +75,7 @@ test("a user who is not root reads them in a read-only container, with their own
   assert.throws(() => writeFileSync(seen(task, "/etc/app/url"), "x"), { code: "EROFS" });
 });
 
-test("set rolls the service, and a rollback brings back the version before", async () => {
+test("set updates the service, and a rollback restores the previous version", async () => {
   const first = await running("app");
   assert.equal(
     await lab.run("secret", "set", "-q", "db", file("db", "hush-2")),
@@ -88,7 +88,7 @@ test("set rolls the service, and a rollback brings back the version before", asy
   assert.equal(password(await running("app", second)), "hush-1");
 });
 
-test("Docker's API makes, shows and removes them, and a service that it hands back keeps its version", async () => {
+test("the Docker API creates, inspects and removes them, and a resubmitted service keeps its version", async () => {
   const api = new ApiClient(labNodePaths(lab.lab.name, "m1").socket);
   interface Shown {
     readonly Version: { readonly Index: number };
@@ -116,7 +116,7 @@ test("Docker's API makes, shows and removes them, and a service that it hands ba
   assert.match(await api.refusal("DELETE /secrets/db"), /^400 .* service: app$/);
 });
 
-test("more of the largest configs than a message holds arrive whole", async () => {
+test("maximum-size configs that exceed one message arrive intact", async () => {
   const contents = Array.from({ length: 5 }, () => randomBytes(1_024_000));
   for (const [index, content] of contents.entries())
     await lab.run("config", "create", `big${index}`, file("big", content));
@@ -127,7 +127,7 @@ test("more of the largest configs than a message holds arrive whole", async () =
   await lab.remove("big");
 });
 
-test("they stay with a container whose daemons are gone, go with it, and come again from the manager's log", async () => {
+test("they stay mounted while the daemons are down, are removed with the container, and are recovered from the manager's log", async () => {
   const task = await running("app");
   const pid = task.status.container?.pid ?? assert.fail("it runs");
   const mount =
@@ -146,9 +146,9 @@ test("they stay with a container whose daemons are gone, go with it, and come ag
   assert.equal(password(await running("app", task)), "hush-1");
 });
 
-test("its text is in no file of any node, in no backup and in no answer", async () => {
+test("a secret's content appears in no node's files, no backup and no response", async () => {
   const [plain, sealed] = [`${lab.scratch}/plain`, `${lab.scratch}/sealed`];
-  // A deploy that stays under way, for the restore.
+  // A deploy that never finishes, for the restore test.
   const web = { image: DEMO, deploy: { placement: { constraints: ["node.hostname==none"] } } };
   await lab.run("stack", "deploy", "-d", "-c", file("late.yml", JSON.stringify({ services: { web } })), "late");
   assert.match((await lab.tsswarm("m1", ["system", "backup", "-o", plain])).stderr, /secrets are NOT in this backup/);
@@ -168,7 +168,7 @@ test("its text is in no file of any node, in no backup and in no answer", async 
     assert.doesNotMatch(await lab.run(...line.split(" ")), /hush|aHVzaC/);
 });
 
-test("a sealed backup brings its secrets back with its passphrase; a plain one names those that it lacks", async () => {
+test("an encrypted backup restores its secrets with the passphrase, and a plain one lists those it lacks", async () => {
   await lab.run("swarm", "leave", "--force");
   const plain = await lab.tsswarm("m1", ["system", "restore", `${lab.scratch}/plain`]);
   assert.match(plain.stderr, /did not include the contents of these secrets: db\./);
@@ -183,14 +183,14 @@ test("a sealed backup brings its secrets back with its passphrase; a plain one n
   assert.equal(password(await running("again")), "hush-2");
 });
 
-test("a deploy that was under way in the backup is neither carried on nor rolled back", async () => {
+test("a deploy that was in progress at backup time is neither resumed nor rolled back", async () => {
   const { code, stderr } = await lab.tsswarm("m1", ["stack", "wait", "late"]);
   assert.equal(code, 1);
   assert.match(stderr, /restored from a backup/);
   assert.match(await lab.run("stack", "services", "late"), /late_web/);
 });
 
-test("what a daemon left mounted that was killed while it made a container goes with the next one, or with the power", async () => {
+test("mounts left by a daemon killed while creating a container are removed by the next daemon or a power cycle", async () => {
   const left = `${labNodePaths(lab.lab.name, "w1").runDir}/s/files-left`;
   for (const next of [() => lab.start("w1"), () => lab.powerOff("w1")]) {
     await lab.kill("w1");

@@ -1,5 +1,5 @@
-// Services on one network are found by name and reached by their virtual addresses and published ports, from every node, while their tasks
-// come and go.
+// Services on one network stay reachable from every node by name, virtual IP and published port while their tasks
+// change.
 
 import { test } from "node:test";
 import { eventually } from "./support/timeouts.ts";
@@ -21,7 +21,7 @@ async function untilRight(): Promise<void> {
   );
 }
 
-test("names, virtual addresses and ports lead to the tasks that serve, from every node, through scaling, updates and a daemon's death", async () => {
+test("names, virtual IPs and ports route to serving tasks from every node, through scaling, updates and a daemon crash", async () => {
   await lab.create("web", "--replicas", "3", "--publish", "8080:80", ...FLAGS, DEMO);
   await lab.create("db", "--endpoint-mode", "dnsrr", "--replicas", "2", ...FLAGS, DEMO);
   await lab.untilRunning("web", 3);

@@ -1,4 +1,4 @@
-// The life of a service on three nodes, as a person sees it: created, asked, listed, scaled, updated, removed without a trace.
+// The lifecycle of a service on three nodes through the CLI: create, call, list, scale, update and remove.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -41,7 +41,7 @@ test("each replica answers on its own node with its own host name and the client
   const ids = new Set(tasks.map((task) => `web.${task.slot}.${task.id}`));
   assert.deepEqual(new Set(answers.map((answer) => answer["task"])), ids);
   for (const answer of answers) assert.equal(answer["version"], "1");
-  // Over the wire the container sees who asks; what a node asks of itself comes from its own address.
+  // The container sees the client's address. A request from the node itself comes from the node's address.
   for (const answer of answers) assert.match(answer["client"] ?? "", /^10\.77\.0\.11:\d+$/);
 });
 
@@ -69,7 +69,7 @@ test("service ls and service ps print Docker's tables", async () => {
   );
 });
 
-test("a fourth replica finds no free port and says so, and scaling back takes it away", async () => {
+test("a fourth replica reports that no port is free, and scaling back removes it", async () => {
   await lab.run("service", "scale", "-d", "web=4");
   const waiting = await lab.until((view) => view.wanted("web").find((task) => task.status.error !== ""));
   assert.equal(waiting.status.error, "no suitable node (host-mode port already in use on 3 nodes)");
@@ -114,7 +114,7 @@ test("an update goes one slot at a time, each task stopped before its successor 
   for (const node of NODES) assert.equal((await ask(node))["version"], "2");
 });
 
-test("service rm leaves no container, control group, mount or interface behind", async () => {
+test("service rm leaves no container, cgroup, mount or interface behind", async () => {
   const present = leftovers(lab.lab).join("\n");
   for (const kind of ["file", "control group", "interface", "process"])
     assert.match(

@@ -1,4 +1,4 @@
-// Many containers started and removed in a row on one node: everything of the machine that they used is as it was before.
+// Starts and removes many containers on one node and checks that no host resource leaks.
 
 import assert from "node:assert/strict";
 import { readFileSync, readdirSync } from "node:fs";
@@ -12,7 +12,7 @@ import { openTestLab } from "./support/test-lab.ts";
 const lab = await openTestLab({ name: "soak", workers: 0 });
 const AT_ONCE = 40;
 const ROUNDS = 5;
-/** A heap finds its size over some rounds, later on a slow machine; what leaks never ends growing. */
+/** The heap takes some rounds to stabilize, more on a slow host. A leak keeps growing. */
 const STRETCHES_MAX = 5;
 const GROWTH_MAX = 1.1;
 
@@ -44,7 +44,7 @@ async function round(): Promise<void> {
   );
 }
 
-/** What leaks is there after every round; what waits for the collector is not there after each of the last three. */
+/** A leak shows after every round. Uncollected garbage does not show after all of the last three. */
 function isAsBefore(before: Footprint, after: readonly Footprint[]): boolean {
   const last = defined(after.at(-1), "the last round");
   const memoryKib = Math.min(...after.slice(-3).map((each) => each.memoryKib));
@@ -52,7 +52,7 @@ function isAsBefore(before: Footprint, after: readonly Footprint[]): boolean {
   return isSame && memoryKib <= before.memoryKib * GROWTH_MAX;
 }
 
-test(`${AT_ONCE * ROUNDS} containers come and go, and the node is as before`, async () => {
+test(`starting and removing ${AT_ONCE * ROUNDS} containers leaks nothing`, async () => {
   await round();
   const seen = [footprint()];
   for (let stretch = 0; stretch < STRETCHES_MAX; stretch += 1) {

@@ -1,4 +1,4 @@
-// The shop of the docs on a real daemon, by the real command: deployed, deployed again, rolled back, removed.
+// Deploys, redeploys, rolls back and removes the shop example from the docs, with the CLI and a real daemon.
 
 import assert from "node:assert/strict";
 import { copyFile, writeFile } from "node:fs/promises";
@@ -13,7 +13,7 @@ const running = (): Promise<string> => lab.run("stack", "ps", "-q", "-f", "desir
 await copyFile(new URL("../../docs/examples/shop.yml", import.meta.url), `${lab.scratch}/shop.yml`);
 await setPassword("first");
 
-test("a stack is deployed in its order, is listed, and answers", async () => {
+test("a stack deploys in dependency order, is listed, and serves requests", async () => {
   assert.match(await lab.run("stack", "deploy", "--plan", ...FILE), /\+ service shop_migrate \(after shop_db\)\n/);
   assert.equal(await lab.run("stack", "ls", "--format", "{{.Name}}"), "");
   const lines = (await lab.run("stack", "deploy", "-q", ...FILE)).split("\n");
@@ -28,14 +28,14 @@ test("a stack is deployed in its order, is listed, and answers", async () => {
   assert.notEqual(await lab.http("m1", `http://${lab.address("m1")}:8080/`), undefined);
 });
 
-test("the same file again restarts nothing", async () => {
+test("redeploying the same file restarts nothing", async () => {
   const before = await running();
   assert.equal(await lab.run("stack", "diff", "--exit-code", ...FILE), "");
   assert.equal(await lab.run("stack", "deploy", ...FILE), "Stack shop is up to date\n");
   assert.equal(await running(), before);
 });
 
-test("a migration that fails brings the old password back, and says what it printed", async () => {
+test("a failed migration restores the old password and shows its output", async () => {
   await setPassword("second");
   assert.equal((await lab.tsswarm("m1", ["stack", "diff", "--exit-code", ...FILE])).code, 2);
   const { code, stdout, stderr } = await lab.tsswarm("m1", ["stack", "deploy", ...FILE], { env: { TABLE: "none" } });

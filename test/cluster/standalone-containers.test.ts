@@ -1,4 +1,5 @@
-// People's containers belong to the daemon: they outlive it, the machine's power, and the cluster. Tasks' containers are among them.
+// Standalone containers survive daemon restarts, power loss and leaving the cluster. Task containers are listed
+// alongside them.
 
 import assert from "node:assert/strict";
 import { existsSync, writeFileSync } from "node:fs";
@@ -83,7 +84,7 @@ test("health checks are suspended while a container is paused, whether it is a t
   await api.ok("DELETE /services/checked");
 });
 
-test("a killed daemon finds what runs, what is paused, and how the others ended meanwhile", async () => {
+test("after a kill, the daemon recovers running and paused containers and the exit status of the others", async () => {
   await lab.run("run", "-d", "--name", "web", "--restart", "unless-stopped", "-p", "8080:80", DEMO);
   const Binds = [`${lab.scratch}:/signs`];
   const untilSign = "until [ -e /signs/go ]; do usleep 50000; done; echo ran; exit 7";
@@ -107,7 +108,7 @@ test("a killed daemon finds what runs, what is paused, and how the others ended 
   await until(isServed);
 });
 
-test("leaving the cluster, a join that fails and a new cluster take only the tasks", async () => {
+test("leaving the cluster, a failed join and a new cluster remove only task containers", async () => {
   const before = await stateOf("web");
   const token = (await lab.run("swarm", "join-token", "-q", "worker")).trim();
   await lab.run("swarm", "leave", "--force");
@@ -121,7 +122,7 @@ test("leaving the cluster, a join that fails and a new cluster take only the tas
   assert.deepEqual(await stateOf("web"), before);
 });
 
-test("after a power cut restart rules start what they should, with the files that it had", async () => {
+test("after a power loss, restart policies start the right containers with their files intact", async () => {
   await run("always", `echo x >> /runs; wc -l < /runs; ${IDLE}`, { RestartPolicy: { Name: "always" } });
   await run("stopped", IDLE, { RestartPolicy: { Name: "unless-stopped" } });
   await api.ok("POST /containers/stopped/stop?t=0");
@@ -143,7 +144,7 @@ test("removed containers leave nothing", async () => {
   );
 });
 
-test("the bridge stays the machine's, also for a daemon that started without containers", async () => {
+test("the bridge stays with the host, also for a daemon that started without containers", async () => {
   await lab.kill("m1");
   await lab.start("m1");
   await lab.run("swarm", "leave", "--force");

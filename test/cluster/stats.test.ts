@@ -41,7 +41,7 @@ async function serveEachKind(): Promise<void> {
   await lab.untilRunning("web", 1);
 }
 
-test("connections and bytes of each kind of port are counted once, where they came in", async () => {
+test("counts connections and bytes once, on the entry node, for each kind of port", async () => {
   await serveEachKind();
   await call("w1", `${lab.address("m1")}:8080`);
   for (const port of [8080, 8081, 8082]) {
@@ -61,12 +61,12 @@ test("connections and bytes of each kind of port are counted once, where they ca
   );
 });
 
-test("a firewall that is saved with their table can be loaded again", async () => {
+test("a saved ruleset that includes the counter table can be reloaded", async () => {
   const ran = await lab.on("w1", ["sh", "-c", "nft list table inet tsswarm-count | nft -c -f -"]);
   assert.deepEqual([ran.code, ran.stderr], [0, ""]);
 });
 
-test("they count on without a daemon, and through a change of the table", async () => {
+test("counters keep counting without a daemon and across a table change", async () => {
   await lab.stop("w1");
   for (const port of [8080, 8081, 8082]) await call("w1", `127.0.0.1:${port}`);
   await lab.start("w1");
@@ -87,7 +87,7 @@ test("they count on without a daemon, and through a change of the table", async 
   assert.deepEqual(await counters("w1"), { 8080: 3, 8081: 3, 8082: 3, 8083: 0 });
 });
 
-test("top and stats show what runs now, and what a node has recorded", async () => {
+test("top and stats show current and recorded usage", async () => {
   await lab.untilRunning("spin", 1);
   await eventually(async () => /^SERVICE .*\nspin +1 +[1-9].*\nweb +1 /m.exec(await lab.run("top")) ?? undefined);
   assert.equal(
@@ -103,14 +103,14 @@ test("top and stats show what runs now, and what a node has recorded", async () 
   );
 });
 
-test("a task that has ended before the next sample counts", async () => {
+test("counts a task that exits before the next sample", async () => {
   await lab.create("brief", "--restart-delay", "200ms", DEMO, "true");
   const stats = ["service", "stats", "--no-stream", "--format", "{{.Tasks}} {{.CPUPerc}}", "brief"];
   await eventually(async () => /^0 .*[1-9]/.exec(await lab.run(...stats)) ?? undefined);
   await lab.remove("brief");
 });
 
-test("counters that were taken away begin again, and go with their ports", async () => {
+test("deleted counters are recreated, and counters are removed with their ports", async () => {
   await lab.on("m1", ["nft", "delete table inet tsswarm-count"]);
   assert.deepEqual(await counters("m1"), { 8080: 0, 8083: 0 });
   await call("m1", "127.0.0.1:8080");
@@ -124,7 +124,7 @@ test("counters that were taken away begin again, and go with their ports", async
   );
 });
 
-test("ports of each kind serve when the kernel refuses their counters", async (t) => {
+test("ports of each kind work even if the kernel rejects their counters", async (t) => {
   // Only the process that owns a table may change it.
   const owner = lab.on("w1", [
     "sh",

@@ -1,4 +1,4 @@
-// A daemon as systemd runs it, with a test in systemd's place: what it says of itself is so.
+// Runs a daemon with the test standing in for systemd, and checks that its notifications are accurate.
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -14,7 +14,7 @@ import { runProgram } from "./support/program.ts";
 const BIN = fileURLToPath(new URL("../../deploy/bin", import.meta.url));
 const WATCHDOG_MS = 2_000;
 
-test("a daemon under systemd says that it is ready when it answers, gives signs of life, and says that it stops", async () => {
+test("a daemon under systemd reports ready once it responds, pings the watchdog, and reports stopping", async () => {
   const folder = mkdtempSync(join(tmpdir(), "tsswarm-supervised-"));
   const name = `@tsswarm-supervised-${process.pid}`;
   const systemd = new NotifySocket(name);

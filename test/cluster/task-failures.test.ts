@@ -1,4 +1,5 @@
-// Tasks that cannot start or do not end well: the reason stands on the task, and the restart policy decides what follows.
+// Tasks that fail to start or exit with an error. The task reports the reason, and the restart policy decides what
+// happens next.
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -69,7 +70,7 @@ const CASES: readonly Case[] = [
 ];
 
 for (const [index, { what, words, state, error }] of CASES.entries()) {
-  test(`${what} is the reason on the task`, async () => {
+  test(`the task reports ${what}`, async () => {
     const name = `case${index}`;
     await lab.create(name, "--restart-condition", "none", ...ON_W1, ...words);
     const task = await firstEnd(name);
@@ -91,7 +92,7 @@ test("a container killed from outside names the signal", async () => {
   await lab.remove("killed");
 });
 
-test("a port that another program has taken is the reason on the task", async () => {
+test("the task reports a port that another process uses", async () => {
   const { netns } = labNodePaths(lab.lab.name, "w1");
   const script = "require('net').createServer().listen(8090, '0.0.0.0', () => console.log('listening'))";
   const other = spawn("nsenter", [`--net=/run/netns/${netns}`, "--", process.execPath, "-e", script], {
@@ -113,7 +114,7 @@ test("a port that another program has taken is the reason on the task", async ()
   await lab.remove("taken");
 });
 
-test("service create that cannot converge ends with exit status 1 and the reason", async () => {
+test("service create exits with status 1 and the reason when it cannot converge", async () => {
   const flags = ["--name", "never", "--restart-delay", "50ms", ...ON_W1];
   const ran = await lab.tsswarm("m1", ["service", "create", ...flags, DEMO, "/no/such"]);
   assert.equal(ran.code, 1);
@@ -133,7 +134,7 @@ test("restart-condition none leaves an ended task alone, whatever its exit code"
   await lab.remove("none");
 });
 
-test("restart-condition on-failure restarts a failure and lets a success be", async () => {
+test("restart-condition on-failure restarts a failed task but not a successful one", async () => {
   const flags = ["--restart-condition", "on-failure", "--restart-delay", "50ms"];
   await lab.create("good", ...flags, DEMO, "true");
   await lab.create("bad", ...flags, DEMO, "false");
@@ -150,7 +151,7 @@ test("restart-condition on-failure restarts a failure and lets a success be", as
   await lab.remove("good", "bad");
 });
 
-test("restart-max-attempts ends the attempts", async () => {
+test("restart-max-attempts limits the restarts", async () => {
   const flags = ["--restart-max-attempts", "2", "--restart-delay", "50ms"];
   await lab.create("thrice", ...flags, DEMO, "false");
   const tasks = await lab.until((view) => {

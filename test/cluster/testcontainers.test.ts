@@ -1,4 +1,4 @@
-// testcontainers, unchanged, runs a real Redis on a machine that is in no cluster.
+// Unmodified testcontainers runs a real Redis on a standalone node.
 
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";

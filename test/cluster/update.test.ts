@@ -1,5 +1,5 @@
-// Updates as a person sees them on three nodes: without a gap, back again when the image is bad, behind a canary, by hand, over the
-// restart of the manager, and through the history.
+// Service updates through the CLI on three nodes: zero downtime, rollback of a bad image, canaries, manual control, a
+// manager restart, and history.
 
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
@@ -30,7 +30,7 @@ function updated(view: ClusterView, service: string): number {
   return view.wanted(service).filter((task) => imageOf(task) === NEW && task.status.state === TaskState.RUNNING).length;
 }
 
-test("a start-first update leaves no moment without an answer, and never fewer tasks running than replicas", async () => {
+test("a start-first update always responds and never runs fewer tasks than replicas", async () => {
   const publish = ["--publish", "published=8080,target=80,mode=host"];
   await lab.create("web", "--replicas", "2", "--update-order", "start-first", ...QUICK, ...publish, DEMO);
   await lab.untilRunning("web", 2);
@@ -64,7 +64,7 @@ test("a start-first update leaves no moment without an answer, and never fewer t
   await lab.remove("web");
 });
 
-test("a bad image is rolled back by itself: the command ends with status 1 and why, and what ran runs on", async () => {
+test("a bad image is rolled back automatically, the CLI exits with status 1 and the reason, and old tasks keep running", async () => {
   await lab.create(
     ...["bad", "--replicas", "3", "--update-order", "start-first", "--update-failure-action", "rollback"],
     ...["--restart-condition", "none", ...QUICK, DEMO],
@@ -123,7 +123,7 @@ test("a canary waits for its promotion", async () => {
   assert.deepEqual(images(await lab.untilRunning("bird", 3)), [NEW, NEW, NEW]);
 });
 
-test("the history says what was asked for and by whom, and any of it is come back to", async () => {
+test("history shows each change and its author, and any revision can be restored", async () => {
   const rows = (await lab.run("service", "history", "bird")).trim().split("\n");
   assert.match(rows[0] ?? "", /^REVISION +CREATED +AUTHOR +ACTION +IMAGE +REPLICAS$/);
   assert.match(rows[1] ?? "", /^2 +.* ago +root on m1 +update +tsswarm\/demo:2 +3$/);
@@ -140,7 +140,7 @@ test("the history says what was asked for and by whom, and any of it is come bac
   await lab.remove("bird");
 });
 
-test("an update stands still while it is paused, goes on when resumed, and over a restart of the manager", async () => {
+test("an update stops while paused, continues when resumed, and survives a manager restart", async () => {
   await lab.create("slow", "--replicas", "4", "--update-delay", "2s", ...QUICK, DEMO);
   await lab.untilRunning("slow", 4);
   await lab.run("service", "update", "-d", "--image", NEW, "slow");

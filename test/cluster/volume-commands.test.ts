@@ -1,4 +1,4 @@
-// What an operator does with the homes of volumes, with the real commands on real nodes.
+// The CLI commands that manage volume homes, on real nodes.
 
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
@@ -47,7 +47,7 @@ async function stopDb(node: string): Promise<void> {
   });
 }
 
-test("ls --cluster shows the home, a stale namesake, sizes and users", async () => {
+test("ls --cluster shows the home, a stale copy, sizes and users", async () => {
   await lab.create("db", ...QUICK, "--constraint", "node.hostname==w1", "--mount", "source=data,target=/db", ...DB);
   await untilRows("w1", "x");
   await on("w2", "volume", "create", "--label", "age=old", "data");

@@ -1,5 +1,5 @@
-// A service with one replica and default settings, as a database is deployed: its task stays with its volume, and never shares its data
-// with its successor.
+// A single-replica service with default settings, such as a database. Its task stays with its volume and never uses the
+// data at the same time as its replacement.
 
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync } from "node:fs";
@@ -28,7 +28,7 @@ interface Running {
   readonly host: string;
 }
 
-/** The running task of a service once it is another than `before`. */
+/** Waits for a running task of the service other than `before`. */
 function running(service: string, before?: Running): Promise<Running> {
   return lab.until((view) => {
     const task = view
@@ -61,7 +61,7 @@ function obstacleOf(service: string): Promise<string> {
   return lab.until((view) => view.wanted(service).map(volumeErrorOf).find(Boolean));
 }
 
-/** A folder that all nodes of a lab see stands in for a file server. */
+/** A directory shared by all lab nodes stands in for a file server. */
 async function createWriter(name: string): Promise<(count: number) => Promise<void>> {
   const dir = `${lab.scratch}/${name}`;
   mkdirSync(dir);
@@ -121,7 +121,7 @@ test("a task that crashes starts again on its volume, and a drain leaves it runn
   await assertStarts(host, 3);
 });
 
-test("under empty a drain moves the task, and a warning and an event say where its data stayed", async () => {
+test("with the policy empty, a drain moves the task, and a warning and an event say where its data stayed", async () => {
   const before = await running("db");
   await lab.run("service", "update", "-d", "--on-volume-unavailable", "empty", "db");
   const drain = await lab.tsswarm("m1", ["node", "drain", "--wait", before.host]);
@@ -159,7 +159,7 @@ test("on shared storage a task is not replaced while only its daemon is gone", a
   await lab.remove("unattended");
 });
 
-test("start-first with a volume, and a VOLUME without a mount, warn through the command and Docker's API", async () => {
+test("warns of start-first with a volume, and of a VOLUME without a mount, through the CLI and the Docker API", async () => {
   const flags = [
     "-d",
     "--name",

@@ -1,5 +1,5 @@
-// A service that keeps its data in a volume, as a database does: its container, its daemon and its machine go, and the next task on that node
-// finds everything.
+// A service that stores its data in a volume. After its container, daemon or host fails, the next task on that node
+// finds all the data.
 
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
@@ -15,7 +15,7 @@ const ON_W1 = ["--constraint", "node.hostname==w1", "--restart-delay", "100ms", 
 const START = "echo start >> /var/lib/db/starts; exec sleep 1000";
 const volumes = `${labNodePaths(lab.lab.name, "w1").stateDir}/volumes`;
 
-/** How often the database has begun, by its own books, once that is `count` or more. */
+/** Waits until the database has recorded at least `count` starts, and returns the number. */
 async function starts(count: number): Promise<number> {
   const file = `${volumes}/data-1/_data/starts`;
   return eventually(() => {
@@ -24,7 +24,7 @@ async function starts(count: number): Promise<number> {
   });
 }
 
-test("a database that is killed, and one whose machine loses its power, finds its data again on that node", async () => {
+test("a database finds its data on the same node after a kill and after a power loss", async () => {
   const mount = ["--mount", "source=data-{{.Task.Slot}},target=/var/lib/db"];
   await lab.create("db", ...ON_W1, ...mount, DEMO, "sh", "-c", START);
   const [first] = await lab.untilRunning("db", 1);
@@ -40,7 +40,7 @@ test("a database that is killed, and one whose machine loses its power, finds it
   assert.equal(refused.code, 1);
   const user = `db.1 (${task?.id})`;
   assert.equal(refused.stderr, `Error response from daemon: remove data-1: volume is in use - [${user}]\n`);
-  // Volumes are their node's own.
+  // Volumes are local to their node.
   assert.equal(await lab.run("volume", "ls", "-q"), "");
   await lab.remove("db");
   assert.equal(await starts(3), 3);
@@ -48,7 +48,7 @@ test("a database that is killed, and one whose machine loses its power, finds it
   assert.equal(existsSync(`${volumes}/data-1`), false);
 });
 
-test("replicas on a node share a mounted volume, and nothing of it stays mounted after them", async () => {
+test("replicas on a node share a mounted volume, which is unmounted after they stop", async () => {
   const memory = `type=volume,source=mem,target=/mem,volume-opt=type=tmpfs,volume-opt=device=tmpfs,"volume-opt=o=size=1m,mode=700"`;
   await lab.create("pair", "--replicas", "2", ...ON_W1, "--mount", memory, DEMO, "sleep", "1000");
   await lab.untilRunning("pair", 2);

@@ -1,4 +1,5 @@
-// Where tasks go by preference, strategy, affinity and generic resources; why one goes nowhere, and what a change would do.
+// Placement by preference, strategy, affinity and generic resources, explanations for unschedulable tasks, and plans
+// for changes.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -20,7 +21,7 @@ function untilError(service: string): Promise<string> {
   return lab.until((view) => view.wanted(service).find((task) => task.status.error !== "")?.status.error);
 }
 
-test("a task that fits nowhere is told why by every node, and what would help helps", async () => {
+test("explains for every node why a task does not fit, and the suggested fix works", async () => {
   await lab.create("lost", "--constraint", "node.labels.disk==ssd", "--reserve-memory", "100T", DEMO);
   await untilError("lost");
   const told = await lab.run("why", "lost");
@@ -53,7 +54,7 @@ test("a task that fits nowhere is told why by every node, and what would help he
   assert.match(missing.stderr, /service or task nobody not found/);
 });
 
-test("named resources are given one by one, told to the container, and run out", async () => {
+test("named resources are assigned individually, passed to the container, and can run out", async () => {
   await lab.create("train", "--replicas", "3", "--generic-resource", "gpu=1", DEMO);
   assert.equal(await untilError("train"), "no suitable node (insufficient resources on 3 nodes)");
   assert.match(await lab.run("why", "train"), /insufficient gpu: needs 1, 0 of 2 unreserved/);
@@ -71,7 +72,7 @@ test("named resources are given one by one, told to the container, and run out",
   await lab.remove("train");
 });
 
-test("preferences divide, binpack fills, and affinities draw together and keep apart", async () => {
+test("preferences spread tasks, binpack fills nodes, and affinities co-locate and separate tasks", async () => {
   await lab.run("node", "update", "--label-add", "zone=a", "m1");
   await lab.run("node", "update", "--label-add", "zone=b", "w1");
   await lab.run("node", "update", "--label-add", "zone=b", "w2");
@@ -92,7 +93,7 @@ test("preferences divide, binpack fills, and affinities draw together and keep a
   await lab.remove("pack", "beside", "apart");
 });
 
-test("a plan says what would be different and where tasks would go, and does nothing", async () => {
+test("a plan shows the differences and task placement without changing anything", async () => {
   const before = await lab.run("service", "ls", "-q");
   const created = await lab.run("service", "create", "--plan", "--name", "web", "--replicas", "2", DEMO);
   assert.match(created, /^\+ name: web$/m);

@@ -1,4 +1,4 @@
-// The recorded classic builds: two of the docker command, and the raw answers of POST /build.
+// Replays the recorded classic builds: two from the docker CLI, and raw POST /build responses.
 
 import assert from "node:assert/strict";
 import { readFileSync, readdirSync } from "node:fs";
@@ -10,7 +10,9 @@ import type { Player } from "./player.ts";
 
 const DOCKERFILE = "FROM busybox\nARG X=1\nCOPY hello /hello\nRUN echo $X > /x && cat /hello\nLABEL a=b\n";
 
-/** By the recordings' numbers. They are in BuildKit's words, and all have the status 400, where Docker has 500 for some. */
+/**
+ * Expected errors by recording number. They use BuildKit's wording and status 400, where Docker returns 500 for some.
+ */
 const REFUSALS: Readonly<Record<string, RegExp>> = {
   "07": /line 2: unknown instruction: FOO/,
   "09": /open nope: no such file/,
@@ -22,7 +24,9 @@ const REFUSALS: Readonly<Record<string, RegExp>> = {
   "15": /invalid version "3"/,
 };
 
-/** Only RUN has a container here, labels are no step, and BuildKit does not warn of unused arguments. */
+/**
+ * In tsswarm only RUN uses a container, labels are not a step, and, as in BuildKit, unused arguments give no warning.
+ */
 const NOT_COMPARED = /^( ---> |Removing intermediate|Step \d : LABEL l=v|\[Warning\] One or more build-args)/;
 
 export async function playBuilds(player: Player): Promise<void> {
@@ -50,7 +54,7 @@ function contextOf(path: string): Buffer {
   return writeTar(readdirSync(dir).map((name) => ({ path: name, data: readFileSync(join(dir, name)) })));
 }
 
-/** Sorted, as a step's two streams have no order. */
+/** Sorted, because a step's stdout and stderr are not ordered. */
 function linesOf(answer: string): string[] {
   const messages = (answer.match(/^\{.*/gm) ?? []).map((line) => JSON.parse(line) as { stream?: string });
   const text = messages.map((message) => message.stream ?? `${JSON.stringify(message)}\n`).join("");

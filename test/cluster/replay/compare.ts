@@ -1,16 +1,16 @@
-// How our answer differs from a recorded one: status, headers, the fields and types of JSON, the lines of a program's output. Fields that
-// only we have are no difference, as clients ignore them.
+// Compares a live response with a recorded one: status, headers, JSON fields and types, and output lines. Extra fields
+// are allowed because clients ignore them.
 
 import { demultiplex } from "../../support/api-client.ts";
 import { type Exchange, jsonValues, recordedAnswer } from "./recordings.ts";
 import type { LiveAnswer } from "./wire.ts";
 
-/** Of the transport, not of the API. */
+/** Transport headers, which are not part of the API. */
 const FRAMING = new Set(["date", "content-length", "transfer-encoding"]);
 /** Fields whose values must be the same as well. */
 const BY_VALUE = /^\[\]\.(StatusCode|ExitCode|Type|Action|scope|Swarm\.(LocalNodeState|ControlAvailable))$/;
 
-/** `isWanted` takes a difference out. */
+/** Lists the differences, omitting those that `isWanted` accepts. */
 export function differences(
   exchange: Exchange,
   answer: LiveAnswer,
@@ -46,7 +46,7 @@ function bodyDifferences({ ours, recorded }: { readonly recorded: Buffer; readon
     .map((line) => `no line ${JSON.stringify(line)}`);
 }
 
-/** The whole ones, each with its stream, without ids and figures. */
+/** Returns the complete lines with their stream, without IDs and numbers. */
 function outputLines(bytes: Buffer): readonly string[] {
   const isFramed = bytes[0] === 1 || bytes[0] === 2;
   const streams = isFramed ? demultiplex(bytes) : { terminal: bytes.toString().replaceAll("^@", "") };
@@ -75,7 +75,7 @@ function shapeDifferences(
     : [];
 }
 
-/** Lists have no fixed order: an item is held against the one of ours that is most like it. */
+/** Lists are unordered, so each recorded item is compared with the most similar live one. */
 function nearest(recorded: unknown, items: readonly unknown[], path: string): readonly string[] {
   const weight = (found: readonly string[]): number =>
     found.length + (found.some((one) => one.startsWith("[].Type:")) ? 100 : 0);

@@ -1,4 +1,5 @@
-// What is not replayed, and where our answers are meant to differ from the recorded ones. docs/reference/docker-api.md has each reason.
+// Recordings that are skipped, and intended differences from the recorded responses. docs/reference/docker-api.md gives
+// each reason.
 
 import { type Exchange, callOf } from "./recordings.ts";
 
@@ -8,7 +9,7 @@ export function isLeftOut({ rec, req }: Exchange): boolean {
   return rec === "s28_buildx_build" || UNLOCKING.test(rec) || req.endsWith("/swarm/unlockkey");
 }
 
-/** By their reasons. A pattern is held against "LABEL METHOD /path DIFFERENCE". */
+/** Keyed by reason. Patterns are matched against "LABEL METHOD /path DIFFERENCE". */
 export const WANTED: Readonly<Record<string, readonly RegExp[]>> = {
   "the root certificate cannot be rotated": [
     /^s28_swarm_ca_rot(_d)? (POST \S+ status 501|GET \/swarm \S+ForceRotate: absent)/,
@@ -34,16 +35,16 @@ export const WANTED: Readonly<Record<string, readonly RegExp[]>> = {
   "a terminal always has a size": [/^(run_it|exec_t) .* no line "terminal stty: /],
 };
 
-/** What differs between two runs of Docker as well. */
+/** Differences that also occur between two runs of Docker. */
 const CIRCUMSTANCES: readonly RegExp[] = [
   // The recorded daemon was started with --experimental, and could not attach containers to overlay networks.
   /^version .*\.Experimental: absent/,
   /^s28_run_ov .*(status 204, not 500|StatusCode: 0, not 128)/,
-  // These figures depend on the kernel's version of control groups, and on what was read from a disk.
+  // These stats depend on the cgroup version and on disk reads.
   /^stats.*\.(percpu_usage|blkio_stats\.\S+|memory_stats\.(max_usage|failcnt|stats\.\w+)): /,
-  // Whether the update before the scaling has ended by then.
+  // Depends on whether the update before the scaling has finished.
   /^s28_service_(scale|rollback) .*\.UpdateStatus(\.CompletedAt)?: absent/,
-  // Whether cat answers before the end of the client's input ends the attachment.
+  // Depends on whether cat replies before the client's EOF closes the attach.
   /^s28_attach_i .* no line "stdout hello"/,
 ];
 

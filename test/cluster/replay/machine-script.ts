@@ -1,4 +1,4 @@
-// The recorded commands for one machine, in an order in which each finds what it needs, with what was done unrecorded between them.
+// Replays the recorded single-host commands in dependency order, with the unrecorded setup steps between them.
 
 import { readFileSync } from "node:fs";
 import { writeTar } from "../../../deploy/packaging/demo-image/tar-writer.ts";

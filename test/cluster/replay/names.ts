@@ -1,4 +1,4 @@
-// What our daemon calls the things that the recordings name by Docker's ids, digests and addresses.
+// Maps the IDs, digests and addresses in the recordings to those of the live daemon.
 
 import type { ApiClient } from "../../support/api-client.ts";
 import { type Exchange, callOf, jsonValues } from "./recordings.ts";
@@ -39,13 +39,13 @@ export class Names {
     return this.#ours.entries().reduce((all, [recorded, ours]) => all.replaceAll(recorded, ours), text);
   }
 
-  /** From two answers about the same thing. */
+  /** Learns mappings from the recorded and live responses for the same object. */
   learn({ resBody }: Exchange, answer: Buffer): void {
     const [recorded, ours] = [resBody, answer.toString()].map((text) => idOf(jsonValues(text)[0]));
     if (recorded !== undefined && ours !== undefined) this.set(recorded, ours);
   }
 
-  /** For an id that the command took from a list, or that somebody typed: finds the like of that thing in our list. */
+  /** Maps an ID that came from a list or was typed, by finding the matching object in the live list. */
   async lookUp(exchange: Exchange, api: ApiClient): Promise<void> {
     const id = ID_IN_PATH.exec(callOf(exchange))?.[1];
     if (id === undefined || this.#ours.has(id)) return;
@@ -63,7 +63,7 @@ function idOf(value: unknown): string | undefined {
   return thing?.Id ?? thing?.ID ?? thing?.Descriptor?.digest;
 }
 
-/** A name; of a task its slot, of a node whether it leads. */
+/** Identifies an object by name, a task by slot, and a node by whether it is the leader. */
 function keyOf({ ManagerStatus, Name, Names: names, ServiceID, Slot }: Thing): string {
   return Name ?? names?.[0] ?? JSON.stringify([ServiceID, Slot, ManagerStatus?.Leader]);
 }

@@ -1,4 +1,4 @@
-// Plays recorded commands against one daemon, and notes which exchanges it has played and how the answers differed.
+// Replays recorded commands against one daemon, tracking the exchanges played and the differences found.
 
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -10,17 +10,17 @@ import { isLeftOut, isWanted } from "./expected-differences.ts";
 import { type LiveAnswer, send } from "./wire.ts";
 
 interface PlayOptions {
-  /** For a request that sends one. */
+  /** The body for a request that uploads an archive. */
   readonly archive?: Buffer;
-  /** What happened elsewhere while the command waited for its answers. */
+  /** Runs while the command waits for its responses. */
   readonly meanwhile?: () => Promise<unknown>;
 }
 
 const PATIENCE_MS = 60_000;
-/** Once the test has failed, the other differences are only gathered. */
+/** A shorter wait once the test has failed, when further differences are only collected. */
 const HASTE_MS = 2_000;
 const PAUSE_MS = 50;
-/** The command goes on while these are open. */
+/** The CLI continues while these requests are open. */
 const IN_BACKGROUND = /\/(attach|wait)$/;
 
 export class Player {
@@ -36,7 +36,7 @@ export class Player {
     this.#exchanges = exchanges;
   }
 
-  /** `labels`: of commands, with spaces between them. */
+  /** `labels` is a space-separated list of command labels. */
   async play(labels: string, options: PlayOptions = {}): Promise<void> {
     for (const label of labels.split(/\s+/)) await this.#command(label, options);
   }
@@ -58,10 +58,10 @@ export class Player {
     }
   }
 
-  /** Docker had seconds between two commands: what only reads is looked at again until our daemon has come as far. */
+  /** The recording had seconds between commands, so read-only requests are retried until the daemon catches up. */
   async #judge(exchange: Exchange, answer: () => Promise<LiveAnswer>, mayRepeat: boolean): Promise<void> {
     const deadline = performance.now() + (this.differences.length === 0 ? PATIENCE_MS : HASTE_MS);
-    // Some maps have ids for keys.
+    // Some maps are keyed by ID.
     const expected = {
       ...exchange,
       resBody: exchange.resBody.replace(/\w{64}(?=":)/g, (id) => this.names.translate(id)),
@@ -81,7 +81,7 @@ export class Player {
   async #whole(exchange: Exchange, archive: Buffer | undefined, triesLeft = 50): Promise<LiveAnswer> {
     const answer = await this.#send(exchange, archive);
     await answer.closed;
-    // The managers have written the object between our reading its version and the update.
+    // The managers changed the object between the version read and the update.
     if (triesLeft > 0 && answer.bytes().includes("update out of sequence")) {
       await sleep(PAUSE_MS);
       return this.#whole(exchange, archive, triesLeft - 1);

@@ -1,22 +1,22 @@
-// What Docker's command said to real Docker daemons, and what it heard: reading the recordings, whose long bodies are cut.
+// Reads the recorded traffic between the docker CLI and real Docker daemons. Long bodies in it are truncated.
 
 import { readFileSync } from "node:fs";
 
 export interface Exchange {
   /** The command's label. */
   readonly rec: string;
-  /** Its place within the command. */
+  /** The exchange's position within the command. */
   readonly n: number;
   /** "GET /v1.50/nodes". */
   readonly req: string;
   readonly reqHeaders: Readonly<Record<string, string>>;
   readonly reqBody: string;
-  /** 0: the client did not wait for it. */
+  /** 0 if the client did not wait for the response. */
   readonly status: number;
   readonly resHeaders?: Readonly<Record<string, string>>;
-  /** After an upgrade with the head of the answer. */
+  /** After an upgrade, this includes the response head. */
   readonly resBody: string;
-  /** The client went away before the end. */
+  /** The client disconnected early. */
   readonly aborted?: boolean;
 }
 
@@ -38,14 +38,14 @@ export function recordedAnswer({ resBody, resHeaders = {}, status }: Exchange): 
   readonly headers: Readonly<Record<string, string>>;
   readonly bytes: Buffer;
 } {
-  // The recorder wrote each byte as a character, and that twice.
+  // The recorder encoded each byte as a character, twice.
   const text = Buffer.from(resBody, "latin1").toString();
   if (status !== 101) return { headers: resHeaders, bytes: Buffer.from(text, "latin1") };
   const headers = { "content-type": /Content-Type: (.*)/.exec(text)?.[1] ?? "" };
   return { headers, bytes: Buffer.from(text.slice(text.indexOf("\r\n\r\n") + 4), "latin1") };
 }
 
-/** One value a line. Of a line that was cut, the members that are whole; none for what is no JSON. */
+/** Parses one JSON value per line. A truncated line yields its complete members, and other text yields nothing. */
 export function jsonValues(text: string): readonly unknown[] {
   if (!/^[[{"]|^null/.test(text)) return [];
   return text.split("\n").flatMap((line) => {

@@ -1,5 +1,4 @@
-// The recorded commands for a registry and a swarm, in an order in which each finds what it needs, with what was done unrecorded between
-// them.
+// Replays the recorded registry and swarm commands in dependency order, with the unrecorded setup steps between them.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { ManagerStatus_Reachability, NodeStatus_State } from "../../../proto/gen/objects.ts";
@@ -89,7 +88,7 @@ export async function playSecondNode(
   await manager.play("s28_swarm_leave s28_swarm_leave_f");
 }
 
-/** Until both nodes say so of the second. */
+/** Waits until both nodes report this role for the second node. */
 async function untilRole(lab: TestLab, { isManager }: { readonly isManager: boolean }): Promise<void> {
   const call = { signal: bound() };
   for (;;) {

@@ -1,4 +1,5 @@
-// Sends one recorded request as Docker's command did, upgrades and half-closed connections too, and gathers the answer as it comes.
+// Sends one recorded request as the docker CLI did, including upgrades and half-closes, and collects the response as it
+// arrives.
 
 import { type IncomingHttpHeaders, type IncomingMessage, request } from "node:http";
 import type { Readable } from "node:stream";
@@ -7,17 +8,17 @@ import type { Exchange } from "./recordings.ts";
 export interface LiveAnswer {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
-  /** What has come so far. */
+  /** The bytes received so far. */
   bytes(): Buffer;
   readonly closed: Promise<unknown>;
-  /** Whether it came to its proper end. */
+  /** Whether the response ended cleanly. */
   isWhole(): boolean;
   close(): void;
 }
 
 const HALF_CLOSE = "<<HALFCLOSE>>";
 
-/** Settles with the head of the answer. `archive` stands for a body that the recording has only the size of. */
+/** Resolves when the response head arrives. `archive` replaces a body of which only the size was recorded. */
 export function send(
   socketPath: string,
   { req, reqBody, reqHeaders }: Exchange,

@@ -1,4 +1,4 @@
-// One more machine beside a lab's cluster, as somebody gets who buys one.
+// Adds a fresh host to a lab, outside its cluster.
 
 import { untilUp } from "../../../deploy/lab/cluster.ts";
 import { type LabNode, saveLab } from "../../../deploy/lab/lab.ts";
@@ -7,7 +7,7 @@ import { startDaemon } from "../../../deploy/lab/process.ts";
 import { bound } from "./timeouts.ts";
 import type { TestLab } from "./test-lab.ts";
 
-/** Its daemon runs and belongs to nothing. It is taken down with the lab. */
+/** The host's daemon runs but has joined no cluster. It is torn down with the lab. */
 export async function addMachine(
   lab: TestLab,
   name: string,
@@ -15,7 +15,7 @@ export async function addMachine(
 ): Promise<LabNode> {
   const node: LabNode = { name, role: "worker", address: `10.77.0.${21 + lab.lab.nodes.length}` };
   const wider = { ...lab.lab, nodes: [...lab.lab.nodes, node] };
-  // Written down first, so that it is taken down with the lab.
+  // Save first, so that teardown finds the host.
   await saveLab(wider);
   lab.adopt(wider);
   await connectNode(wider, node, bound());

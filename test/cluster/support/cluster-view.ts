@@ -1,4 +1,4 @@
-// What a manager's watch stream says, kept as tables: tests wait on them instead of asking again and again.
+// Tables built from a manager's watch stream, so that tests can wait for a state without polling.
 
 import { StoreChange_Action, type ControlService, type StoreChange } from "../../../proto/gen/control.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
@@ -22,19 +22,19 @@ export class ClusterView {
   readonly #services = new Map<string, NormalizedService>();
   readonly #tasks = new Map<string, NormalizedTask>();
 
-  /** Of a service, in the order in which they were made. */
+  /** A service's tasks in creation order. */
   tasks(service: string): readonly NormalizedTask[] {
     return [...this.#tasks.values()]
       .filter((task) => task.serviceName === service)
       .sort((a, b) => a.slot - b.slot || a.generation - b.generation);
   }
 
-  /** Those that are to run. */
+  /** The tasks that are meant to run. */
   wanted(service: string): readonly NormalizedTask[] {
     return this.tasks(service).filter((task) => wantsToRun(task.desiredState));
   }
 
-  /** Names of services with a task that runs. */
+  /** Names of services with a running task. */
   running(): ReadonlySet<string> {
     const tasks = [...this.#tasks.values()].filter(({ status }) => status.state === TaskState.RUNNING);
     return new Set(tasks.map(({ serviceName }) => serviceName));
@@ -48,7 +48,7 @@ export class ClusterView {
     return [...this.#services.values()].find((service) => service.spec.name === name);
   }
 
-  /** By host name; the newest where a machine joined twice. */
+  /** Finds a node by hostname. Returns the newest if the host joined twice. */
   node(hostname: string): NormalizedNode | undefined {
     return this.nodes()
       .filter((node) => node.description.hostname === hostname)
@@ -70,7 +70,7 @@ export class ClusterView {
     else if (object?.$case === "task") put(this.#tasks, normalizeTask(object.value));
   }
 
-  /** One line for each object, for messages of failures. */
+  /** One line per object, for failure messages. */
   describe(): string {
     const nodes = this.nodes().map(
       (node) => `node ${node.description.hostname}: state ${node.status.state} ${node.status.message}`,
@@ -84,7 +84,7 @@ export class ClusterView {
   }
 }
 
-/** Follows the cluster until `pick` answers. A manager that goes away meanwhile is dialled again. */
+/** Watches the cluster until `pick` returns a value. Reconnects if the manager goes away. */
 export async function untilView<T>(
   control: Client<typeof ControlService>,
   pick: (view: ClusterView) => T | undefined,
@@ -98,7 +98,7 @@ export async function untilView<T>(
       const request = { kinds: [], serviceId: "", includePresent: true };
       for await (const { changes } of control.watch(request, { signal })) {
         for (const change of changes) view.apply(change);
-        // The present objects end with an empty message.
+        // An empty message ends the initial snapshot.
         complete ||= changes.length === 0;
         const picked = complete ? pick(view) : undefined;
         if (picked !== undefined) return picked;

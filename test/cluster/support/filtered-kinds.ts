@@ -9,7 +9,7 @@ export interface FilteredKind {
   readonly name: string;
   /** The API call that creates one. */
   readonly create: (name: string, labels: Labels) => readonly [target: string, body: unknown];
-  /** The command and the API path that list them. */
+  /** The CLI command and the API path that list them. */
   readonly ls: string;
   readonly listPath: string;
   readonly nameFilter: "pattern" | "prefix" | "none";
@@ -78,7 +78,7 @@ export const FILTERED_KINDS: readonly FilteredKind[] = [
   },
 ];
 
-/** The fixtures that a table or a JSON answer mentions, sorted: "a ab". */
+/** The fixtures that a table or a JSON response mentions, sorted: "a ab". */
 export function fixtureNames(text: string): string {
   return [...new Set(text.match(/(?<=\bx-)(a|ab|b|none)\b/g))].sort().join(" ");
 }
@@ -92,7 +92,7 @@ export async function createFixtures(api: ApiClient, kind: FilteredKind): Promis
   const present = (await listFixtures(api, kind)).split(" ");
   for (const [name, labels] of Object.entries(FIXTURES)) {
     if (present.includes(name)) continue;
-    // An import answers with a stream of JSON, not with one object.
+    // An import returns a JSON stream, not one object.
     const { status, text } = await api.call(...kind.create(`x-${name}`, labels));
     if (status >= 300) throw new Error(`cannot create x-${name} among the ${kind.name}: ${text}`);
   }

@@ -1,4 +1,4 @@
-// A scripted registry for a lab: it runs in the test's own process, and the nodes reach it at an address of the lab's network.
+// A scripted registry that runs in the test process. Nodes reach it at an address on the lab's network.
 
 import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
@@ -14,11 +14,11 @@ import { type MockRegistry, startMockRegistry } from "../../support/registry/moc
 import { type SampleImage, sampleImage } from "../../support/registry/sample-image.ts";
 import type { TestLab } from "./test-lab.ts";
 
-/** The lab's switch, which no node is. */
+/** The address of the lab's switch, which is not a node. */
 const ADDRESS = "10.77.0.1";
 const PORT = 5_000;
 
-/** Listens in the lab, and hands all on to a socket that the test has in the file system. */
+/** Listens in the lab and relays connections to the test's Unix socket. */
 const RELAY = `
 const net = require("node:net");
 const [port, host, path] = process.argv.slice(1);
@@ -30,12 +30,12 @@ net.createServer((client) => {
 `;
 
 export interface LabRegistry {
-  /** As names of images have it. */
+  /** The host as it appears in image names. */
   readonly host: string;
   readonly mock: MockRegistry;
-  /** Of all its answers together; it may change. */
+  /** The combined rate of all responses. Tests may change it. */
   bytesPerSecond: number;
-  /** Nobody listens there until `up`. */
+  /** Stops listening until `up` is called. */
   down(): Promise<void>;
   up(): Promise<void>;
   close(): Promise<void>;
@@ -80,7 +80,7 @@ export async function startLabRegistry(
   return Object.assign(line, { host: `${ADDRESS}:${PORT}`, mock, down, up, close });
 }
 
-/** A connection that lets so much through. */
+/** Limits a connection to the given rate. */
 function slowed(line: { readonly bytesPerSecond: number }): Transform {
   return new Transform({
     highWaterMark: 16_384,
@@ -92,7 +92,7 @@ function slowed(line: { readonly bytesPerSecond: number }): Transform {
   });
 }
 
-/** An image that runs until it is stopped, and has its version in /version. `ballast`: bytes that cannot be packed. */
+/** An image that runs until stopped and has its version in /version. `ballast` adds that many incompressible bytes. */
 export function runningImage(version: string, ballast = 0): SampleImage {
   const busybox = { path: "bin/busybox", mode: 0o755, data: readFileSync("/bin/busybox") };
   const folders = ["bin", "dev", "etc", "proc", "sys", "tmp"].map((path) => ({ path, type: "5" }));

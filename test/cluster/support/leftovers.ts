@@ -1,14 +1,14 @@
-// What containers of a lab's nodes leave behind on the machine: files, processes, control groups, mounts, interfaces.
+// Finds files, processes, cgroups, mounts and interfaces that a lab's containers left on the host.
 
 import { execFileSync } from "node:child_process";
 import { existsSync, globSync, readFileSync, readdirSync, statSync } from "node:fs";
 import { type Lab, labNodePaths } from "../../../deploy/lab/lab.ts";
 import { processesNaming, readIfThere } from "./processes.ts";
 
-/** What a node of a cluster has whether it runs containers or not: itself, its cable, its bridge, and its way into the mesh. */
+/** The interfaces that every cluster node has: loopback, uplink, bridge and mesh. */
 const INTERFACES = ["lo", "eth0", "tsswarm0", "tsm0"];
 
-/** One line for each thing of a container that is still there. Empty where none runs and none is remembered. */
+/** Returns one line per remaining container resource. Empty when no container runs or is retained. */
 export function leftovers(lab: Lab): readonly string[] {
   return lab.nodes.flatMap(({ name }) => {
     const { stateDir, runDir, netns, cgroupParent } = labNodePaths(lab.name, name);
@@ -28,13 +28,13 @@ export function leftovers(lab: Lab): readonly string[] {
   });
 }
 
-/** Lines of any process's mount table that name the text, each once. */
+/** The distinct lines that contain the text in any process's mount table. */
 export function mountsNaming(text: string): readonly string[] {
   const lines = globSync("/proc/[0-9]*/mountinfo").flatMap((path) => readIfThere(path).split("\n"));
   return [...new Set(lines.filter((line) => line.includes(text)))].map((line) => `mount ${line}`);
 }
 
-/** Control groups of that path and below it, in every hierarchy. */
+/** The cgroups at and below that path, in every hierarchy. */
 export function cgroupsBelow(parent: string): readonly string[] {
   const roots = readFileSync("/proc/self/mountinfo", "utf8")
     .split("\n")

@@ -1,4 +1,5 @@
-// People's containers on one node of a lab, for tests of networks: each is the demo's HTTP server, which says its name and who called.
+// Standalone containers on one lab node for network tests. Each runs the demo HTTP server, which returns its name and
+// the client's address.
 
 import { labNodePaths } from "../../../deploy/lab/lab.ts";
 import { ApiClient, demultiplex } from "../../support/api-client.ts";
@@ -31,7 +32,7 @@ export class Wired {
     await this.api.ok("POST /networks/create", { Name, ...more });
   }
 
-  /** Rejects with the daemon's words. */
+  /** Rejects with the daemon's error message. */
   async run(name: string, { command, host, on = {}, ports }: Wish = {}): Promise<void> {
     await this.api.ok(`POST /containers/create?name=${name}`, {
       Image: DEMO,
@@ -50,12 +51,15 @@ export class Wired {
     return demultiplex((await this.api.call(`POST /exec/${Id}/start`, {})).bytes).stdout.trim();
   }
 
-  /** The host name of who answers the container there; undefined: nobody within a second. */
+  /**
+   * Calls `where` from the container. Returns the responder's hostname, or undefined after one second without a
+   * response.
+   */
   async calls(name: string, where: string): Promise<string | undefined> {
     return hostnameIn(await this.sh(name, `timeout 1 wget -qO- 'http://${where}/'`));
   }
 
-  /** Waits until each place is answered by who is expected there. */
+  /** Waits until each address is answered by the expected container. */
   async reaches(name: string, expected: Readonly<Record<string, string>>): Promise<void> {
     for (const [where, who] of Object.entries(expected))
       await until(async () => (await this.calls(name, where)) === who, `${name} reaches ${who} at ${where}`);

@@ -1,5 +1,5 @@
-// What containers, nodes and clients of a lab see of a network: one container on every node looks names up and calls virtual addresses,
-// and every node's published port is called. All of it is compared with what the managers say.
+// Probes a lab network and compares the results with the managers' state. A container on each node resolves names and
+// calls virtual IPs, and a client calls each node's published port.
 
 import assert from "node:assert/strict";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
@@ -8,11 +8,14 @@ import { type Ran, runProgram } from "./program.ts";
 import type { TestLab } from "./test-lab.ts";
 
 export const DEMO = "tsswarm/demo:1";
-/** Calls for each task: by turns every task is met in one round; more, since new rules begin the turns anew. */
+/** Round robin reaches every task in one round, but new rules restart the rotation, so more calls are needed. */
 const CALLS_PER_TASK = 2;
-/** The kernel connects, however busy the programs are: longer than this nobody leads there. Room for two lost packets. */
+/**
+ * The kernel accepts connections even under load, so a longer wait means that there is no route. Allows for two lost
+ * packets.
+ */
 const CONNECT_S_MAX = 4;
-/** A program answers when it gets a processor. */
+/** A response may have to wait for a CPU. */
 const CALL_S_MAX = 20;
 const ONE_PER_NODE = ["--replicas-max-per-node", "1", "--on-disconnect", "keep"];
 
@@ -22,7 +25,7 @@ export interface Seen {
   readonly port?: number;
 }
 
-/** What the managers say of a service. */
+/** A service's state according to the managers. */
 interface Truth {
   readonly tasks: readonly string[];
   readonly addresses: readonly string[];
@@ -32,7 +35,7 @@ interface Truth {
 export class Eyes {
   readonly #lab: TestLab;
   readonly #networkId: string;
-  /** First processes of the containers, by node. */
+  /** The containers' main PIDs, by node. */
   readonly #pids: ReadonlyMap<string, number>;
 
   private constructor(
@@ -44,7 +47,7 @@ export class Eyes {
     this.#pids = pids;
   }
 
-  /** Makes the network, and a container on each node that stays while its node is cut off. */
+  /** Creates the network, and on each node a container that stays while the node is disconnected. */
   static async open(lab: TestLab, network: string): Promise<Eyes> {
     const networkId = (await lab.run("network", "create", "--ipv6", network)).trim();
     const name = `eye-${network}`;
@@ -59,7 +62,7 @@ export class Eyes {
     return new Eyes(lab, { networkId, pids });
   }
 
-  /** What is not as the managers say, in words. `nodes`: where to look from; absent: from all. */
+  /** Describes each deviation from the managers' state. `nodes` selects where to probe from, and defaults to all. */
   async differences(
     seen: readonly Seen[],
     nodes: readonly string[] = [...this.#pids.keys()],
@@ -86,7 +89,10 @@ export class Eyes {
     return found;
   }
 
-  /** Runs a program of the machine in the network of the node's container; `spaces` adds namespaces of it ("-m": also its files). */
+  /**
+   * Runs a host program in the network namespace of the node's container. `spaces` adds other namespaces, such as "-m"
+   * for its files.
+   */
   within(node: string, spaces: readonly string[], words: readonly string[]): Promise<Ran> {
     return runProgram(["nsenter", "-t", `${this.pid(node)}`, "-n", ...spaces, ...words]);
   }
@@ -95,7 +101,7 @@ export class Eyes {
     return this.#pids.get(node) ?? assert.fail(`${node} has no container to look from`);
   }
 
-  /** Addresses of a name as programs in a container find them. */
+  /** Resolves a name as programs in the container would. */
   async lookUp(node: string, name: string): Promise<readonly string[]> {
     const { stdout } = await this.within(node, ["-m"], ["/bin/nslookup", name]);
     return [...stdout.matchAll(/^Address: (\S+)$/gm)].map(([, address = ""]) => address).sort();
@@ -116,7 +122,7 @@ export class Eyes {
   }
 }
 
-/** Calls the URL so often, each on a connection of its own. */
+/** Requests the URL `calls` times, each on a new connection. */
 export function curl(url: string, calls: number): readonly string[] {
   const urls = Array.from({ length: Math.max(1, calls) }, () => url);
   const bounds = ["--connect-timeout", `${CONNECT_S_MAX}`, "--max-time", `${CALL_S_MAX}`];

@@ -1,13 +1,13 @@
-// Processes of this machine, as /proc shows them.
+// Reads the host's processes from /proc.
 
 import { readFileSync, readdirSync } from "node:fs";
 
-/** False also for one that is dead and waits for its parent. */
+/** False for zombies too. */
 export function isAlive(pid: number): boolean {
   return /^State:\s+[^ZX\s]/m.test(readIfThere(`/proc/${pid}/status`));
 }
 
-/** Processes whose command line or control group holds all the texts. */
+/** Processes whose command line or cgroup contains all the texts. */
 export function processesNaming(...texts: readonly string[]): readonly string[] {
   return readdirSync("/proc")
     .filter((pid) => /^\d+$/.test(pid) && Number(pid) !== process.pid && isAlive(Number(pid)))
@@ -16,7 +16,7 @@ export function processesNaming(...texts: readonly string[]): readonly string[] 
     .map(({ pid, text }) => `process ${pid} ${text.replaceAll("\0", " ").slice(0, 200)}`);
 }
 
-/** Empty for a file of a process that has ended. */
+/** Returns an empty string if the process has exited. */
 export function readIfThere(path: string): string {
   try {
     return readFileSync(path, "utf8");

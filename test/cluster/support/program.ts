@@ -1,4 +1,4 @@
-// Programs that tests run to their end, with what they printed.
+// Runs a program to completion and captures its output.
 
 import { spawn } from "node:child_process";
 import { BOUND_MS } from "./timeouts.ts";
@@ -12,11 +12,11 @@ export interface Ran {
 export interface RunOptions {
   readonly env?: Readonly<Record<string, string>>;
   readonly input?: string | undefined;
-  /** Absent: what anything in a test of a cluster may take. */
+  /** Defaults to the general timeout of cluster tests. */
   readonly timeoutMs?: number;
 }
 
-/** Runs the program to its end; a failure is an answer, not an error. Killed and an error when it takes too long. */
+/** A nonzero exit is returned, not thrown. On timeout, kills the program and rejects. */
 export function runProgram(words: readonly string[], options: RunOptions = {}): Promise<Ran> {
   const [program = "", ...args] = words;
   return new Promise((resolve, reject) => {
@@ -34,7 +34,7 @@ export function runProgram(words: readonly string[], options: RunOptions = {}): 
       reject(new Error(`${words.join(" ")}: ${error.message}\n${stdout}${stderr}`, { cause: error })),
     );
     child.on("close", (code) => resolve({ code: code ?? -1, stdout, stderr }));
-    // A program that ends without reading its input is no failure of the test.
+    // The program may exit without reading its input.
     child.stdin.on("error", () => undefined);
     child.stdin.end(options.input ?? "");
   });

@@ -22,7 +22,7 @@ box.remove(force=True)
 export interface SdkCalls {
   readonly kind: "exec" | "attach";
   readonly count: number;
-  /** Absent: the SDK's own. */
+  /** Defaults to the SDK's own. */
   readonly userAgent?: string | undefined;
 }
 

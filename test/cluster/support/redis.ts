@@ -1,4 +1,5 @@
-// A real Redis, started by testcontainers on m1. The test and all nodes reach it at an address that stays over restarts.
+// A real Redis, started by testcontainers on m1. The test and all nodes reach it at an address that is stable across
+// restarts.
 
 import assert from "node:assert/strict";
 import { REDIS_IMAGE, importRedis } from "../../support/redis-image.ts";
@@ -12,16 +13,16 @@ export interface TestRedis {
   /** host:port */
   readonly addr: string;
   readonly url: string;
-  /** What redis-cli prints. */
+  /** Runs redis-cli and returns its output. */
   cli(...words: readonly string[]): Promise<string>;
   signal(name: "STOP" | "CONT"): Promise<void>;
   kill(): Promise<void>;
-  /** With all that it had acknowledged. */
+  /** Starts it again with all acknowledged data. */
   start(): Promise<void>;
 }
 
 export interface TestRedisOptions {
-  /** More lines of redis.conf. */
+  /** Extra lines for redis.conf. */
   readonly config?: (port: number) => readonly string[];
   /** By path. */
   readonly files?: Readonly<Record<string, string>>;
@@ -31,7 +32,7 @@ export interface TestRedisOptions {
 let imported: Promise<void> | undefined;
 let nextPort = 6379;
 
-/** `machine` is what `openTestcontainers` answered. */
+/** The first argument is the result of `openTestcontainers`. */
 export async function startRedis({ api, lab }: LoneMachine, options: TestRedisOptions = {}): Promise<TestRedis> {
   const port = nextPort++;
   const { GenericContainer, Wait } = await import("testcontainers");
@@ -63,7 +64,7 @@ export async function startRedis({ api, lab }: LoneMachine, options: TestRedisOp
   };
 }
 
-/** Makes it the cluster's. */
+/** Configures the cluster to use this Redis. */
 export async function setRedis({ lab }: LoneMachine, { url }: TestRedis): Promise<void> {
   const ran = await lab.tsswarm(lab.door, ["swarm", "update", "--redis-url-stdin"], { input: url });
   assert.equal(ran.code, 0, ran.stderr);

@@ -12,23 +12,23 @@ import type { TestLab } from "./test-lab.ts";
 export const QUICK: readonly string[] = ["--restart-delay", "100ms", "--stop-grace-period", "1s"];
 const ON_W1 = ["--constraint", "node.hostname==w1", ...QUICK];
 const LATE_PORT = 8081;
-/** Notes when it starts and when it has ended, and takes a while to end. */
+/** Logs its start and its exit, and is slow to stop. */
 const WRITER =
   "trap 'sleep 0.5; echo end $V >>/data/log; exit' TERM; echo start $V >>/data/log; while :; do sleep 0.1; done";
 
 export interface RestoreScene {
   readonly backup: string;
-  /** As in the backup. */
+  /** Unchanged since the backup. */
   readonly same: NormalizedTask;
-  /** Restarted since. */
+  /** Restarted since the backup. */
   readonly again: NormalizedTask;
-  /** Has a named volume, and another environment since. */
+  /** Has a named volume. Its environment changed after the backup. */
   readonly db: NormalizedTask;
-  /** Created since, with a network, a published port and an anonymous volume. */
+  /** Created after the backup, with a network, a published port and an anonymous volume. */
   readonly late: NormalizedTask;
 }
 
-/** `run` types a command on m1. The caller's own services are in the backup too. */
+/** `run` runs a CLI command on m1. The caller's own services are in the backup too. */
 export async function changeAfterBackup(
   lab: TestLab,
   run: (...words: readonly string[]) => Promise<string>,
@@ -52,13 +52,13 @@ export async function changeAfterBackup(
   return { backup, same, again: await running(lab, "again", again), db: await running(lab, "db", db), late };
 }
 
-/** Starts m1's stopped daemon without these folders of its state. */
+/** Starts m1's stopped daemon without these state subdirectories. */
 export async function startWithout(lab: TestLab, folders: readonly string[]): Promise<void> {
   for (const folder of folders) rmSync(`${labNodePaths(lab.lab.name, "m1").stateDir}/${folder}`, { recursive: true });
   await lab.start("m1");
 }
 
-/** The task of the service that runs, once that is not `before`. */
+/** Waits for a running task of the service other than `before`. */
 export function running(lab: TestLab, service: string, before?: NormalizedTask): Promise<NormalizedTask> {
   return lab.until((view) =>
     view.wanted(service).find(({ id, status }) => id !== before?.id && status.state === TaskState.RUNNING),
@@ -80,7 +80,7 @@ export async function assertUntouched(lab: TestLab, { again, db, late, same }: R
   assert.ok(await lab.http("w1", `http://${lab.address("w1")}:${LATE_PORT}/`), "the published port of late answers");
 }
 
-/** Applies the backup: what differed has ended, and the database never had two writers. */
+/** Applies the backup, and asserts that the differing tasks stopped and that the database never had two writers. */
 export async function assertApplies(lab: TestLab, { db, late, same }: RestoreScene): Promise<void> {
   assert.match(await lab.run("system", "restore", "--apply"), /The backup is applied/);
   assert.deepEqual([db, late, same].map(isAlive), [false, false, true]);

@@ -1,4 +1,4 @@
-// The network table that a node has on its disk: what its next daemon begins with.
+// Reads the network table that a node saved to disk for its next daemon start.
 
 import { existsSync, readFileSync } from "node:fs";
 import { type Lab, labNodePaths } from "../../../deploy/lab/lab.ts";

@@ -1,4 +1,4 @@
-// Shell scripts in containers of a lab's first node, through Docker's API.
+// Runs shell scripts in containers on a lab's first node, through the Docker API.
 
 import { labNodePaths } from "../../../deploy/lab/lab.ts";
 import { ApiClient, demultiplex } from "../../support/api-client.ts";
@@ -11,7 +11,7 @@ export class Scripts {
     this.api = new ApiClient(labNodePaths(lab.lab.name, "m1").socket);
   }
 
-  /** Answers the id. `host` is Docker's HostConfig, `config` the rest. */
+  /** Returns the container ID. `host` is Docker's HostConfig, and `config` is the rest. */
   async create(script: string, host: object = {}, config: object = {}): Promise<string> {
     const body = {
       Image: "tsswarm/demo:1",
@@ -22,14 +22,14 @@ export class Scripts {
     return (await this.api.ok<{ Id: string }>("POST /containers/create", body)).Id;
   }
 
-  /** One that runs and does nothing. */
+  /** Starts a container that does nothing. */
   async idle(host: object = {}, config: object = {}): Promise<string> {
     const id = await this.create("", host, { Cmd: ["sleep", "1000"], ...config });
     await this.api.ok(`POST /containers/${id}/start`);
     return id;
   }
 
-  /** Starts it, and answers its log when it has ended. */
+  /** Starts the container and returns its log after it exits. */
   async finish(id: string): Promise<string> {
     await this.api.ok(`POST /containers/${id}/start`);
     await this.api.ok(`POST /containers/${id}/wait`);

@@ -1,4 +1,4 @@
-// A lab of one machine that is in no cluster, with the demo's images and a client of its Docker API.
+// A lab with one standalone node, the demo images and a Docker API client.
 
 import { DEMO_IMAGE } from "../../../deploy/packaging/demo-image/path.ts";
 import { loadImage } from "../../../deploy/lab/cluster.ts";

@@ -1,5 +1,5 @@
-// A lab for one test file: a real cluster of daemons in namespaces, with the command and the clients of its nodes at hand. It is
-// taken down at the end of the file whatever happened, and what a killed run left is taken down by the next one.
+// A lab for one test file: real daemons in namespaces, with helpers for the CLI and API clients. It is always torn down
+// when the file ends, and the next run cleans up after a killed one.
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -23,32 +23,32 @@ import { bound, eventually } from "./timeouts.ts";
 import { type ClusterView, untilView } from "./cluster-view.ts";
 import { type Ran, type RunOptions, runProgram } from "./program.ts";
 
-/** Of a lab that a run of the tests made: the pid of its process stands in the name. */
+/** Matches the names of labs created by tests, which include the test process's PID. */
 const OURS = /^t(\d+)-/;
 
 export interface TestLabOptions {
-  /** Of the test file; part of the lab's name, at most 6 letters. */
+  /** Identifies the test file in the lab's name. At most 6 letters. */
   readonly name: string;
-  /** Absent: one. */
+  /** Defaults to one. */
   readonly managers?: number;
   readonly workers: number;
   readonly heartbeatPeriodMs?: number;
   /** "gpu=4" for every node, "w1:gpu=4" for one. */
   readonly genericResources?: readonly string[];
   readonly metrics?: boolean;
-  /** Makes it in another way. Absent: as `lab up` does. */
+  /** Replaces the default setup, which is that of `lab up`. */
   readonly up?: (lab: Lab) => Promise<void>;
 }
 
-/** Daemons ask no registry but one in the lab: a way out that leads to their own machine, where nobody listens. */
+/** Keeps daemons from reaching registries outside the lab, by pointing their proxy at a closed local port. */
 const NO_WAY_OUT = { HTTPS_PROXY: "http://127.0.0.1:9", HTTP_PROXY: "http://127.0.0.1:9", NO_PROXY: LAB_NETWORK };
 
-/** To be called at the top of a test file: registers the taking down for the end of the process. */
+/** Call this at the top of a test file. It registers the teardown for process exit. */
 export async function openTestLab(options: TestLabOptions): Promise<TestLab> {
   const name = `t${process.pid}-${options.name}`;
   const lab = planLab({ managers: 1, ...options, name, nowMs: systemClock.now() });
   const test = new TestLab(lab);
-  // Logins are the lab's own as well.
+  // Registry credentials are private to the lab too.
   Object.assign(process.env, NO_WAY_OUT, { DOCKER_CONFIG: `${test.scratch}/docker`, SUDO_USER: "" });
   after(() => test.close());
   for (const signal of ["SIGINT", "SIGTERM"] as const) {
@@ -72,7 +72,7 @@ async function removeStaleLabs(): Promise<void> {
 
 export class TestLab {
   readonly #channels = new Map<string, RpcChannel>();
-  /** The manager whose daemon is asked. */
+  /** The manager that receives commands and API calls. */
   door = "m1";
   #lab: Lab;
 
@@ -84,12 +84,12 @@ export class TestLab {
     return this.#lab;
   }
 
-  /** A folder on the host that goes with the lab, for bind mounts and files. */
+  /** A host directory for bind mounts and files. It is removed with the lab. */
   get scratch(): string {
     return `${labDir(this.#lab.name)}/scratch`;
   }
 
-  /** The cluster's API, at the manager that is asked. */
+  /** The control API client for the current manager. */
   get control(): Client<typeof ControlService> {
     return createClient(ControlService, this.#channel(this.door));
   }
@@ -102,7 +102,7 @@ export class TestLab {
     return nodeOf(this.#lab, node).address;
   }
 
-  /** A program in the node's network. */
+  /** Runs a program in the node's network namespace. */
   on(node: string, words: readonly string[], options: RunOptions = {}): Promise<Ran> {
     return runProgram(["nsenter", `--net=/run/netns/${labNodePaths(this.#lab.name, node).netns}`, "--", ...words], {
       ...options,
@@ -110,24 +110,24 @@ export class TestLab {
     });
   }
 
-  /** The real command, as a person types it on the node. */
+  /** Runs the real CLI on the node. */
   tsswarm(node: string, words: readonly string[], options: RunOptions = {}): Promise<Ran> {
     return this.on(node, [`${BIN_DIR}/tsswarm`, ...words], options);
   }
 
-  /** The real command on the manager that is asked; it must succeed. Answers what it printed. */
+  /** Runs a CLI command that must succeed on the current manager, and returns its output. */
   async run(...words: readonly string[]): Promise<string> {
     const ran = await this.tsswarm(this.door, words);
     assert.equal(ran.code, 0, `tsswarm ${words.join(" ")} failed: ${ran.stdout}${ran.stderr}`);
     return ran.stdout;
   }
 
-  /** `service create -d`, and its id. */
+  /** Runs `service create -d` and returns the service ID. */
   async create(name: string, ...words: readonly string[]): Promise<string> {
     return (await this.run("service", "create", "-d", "--name", name, ...words)).trim();
   }
 
-  /** Removes services and waits until nothing of them is left in the cluster. */
+  /** Removes services and waits until the cluster has no trace of them. */
   async remove(...names: readonly string[]): Promise<void> {
     await this.run("service", "rm", ...names);
     await this.until((view) =>
@@ -139,7 +139,7 @@ export class TestLab {
     return untilView(this.control, pick);
   }
 
-  /** The tasks of a service once `count` of them run and no other is wanted. */
+  /** Waits until exactly `count` tasks are desired and running, and returns them. */
   untilRunning(service: string, count: number): Promise<readonly NormalizedTask[]> {
     return this.until((view) => {
       const wanted = view.wanted(service);
@@ -150,13 +150,13 @@ export class TestLab {
     });
   }
 
-  /** Body of an answer over HTTP, asked for on one node; undefined when there is none. */
+  /** Requests the URL from a node. Returns the body, or undefined if there is no response. */
   async http(from: string, url: string): Promise<string | undefined> {
     const ran = await this.on(from, ["curl", "-sf", "--max-time", "5", url]);
     return ran.code === 0 ? ran.stdout : undefined;
   }
 
-  /** kill -9 of the daemon alone. */
+  /** Sends SIGKILL to the daemon only. */
   kill(node: string): Promise<void> {
     return killDaemon(this.#lab, node);
   }
@@ -171,7 +171,7 @@ export class TestLab {
     await untilUp(this.#lab, nodeOf(this.#lab, node), bound());
   }
 
-  /** Ends its daemon in order, as a person does. */
+  /** Stops the node's daemon gracefully. */
   async stop(node: string): Promise<void> {
     const pid = daemonPid(this.#lab, node);
     assert.ok(pid !== undefined, `the daemon of ${node} runs`);
@@ -190,7 +190,7 @@ export class TestLab {
     return healNode(this.#lab, node, bound());
   }
 
-  /** Counts for the lab from here on, and is taken down with it. */
+  /** Replaces the lab's description, which teardown also uses. */
   adopt(lab: Lab): void {
     this.#lab = lab;
   }

@@ -1,5 +1,5 @@
-// Lets a test file start real servers with testcontainers, on a daemon of our own. The file's process moves into a network of its own that
-// is plugged into the lab's switch, so that it reaches published ports and nothing else.
+// Lets a test file start real servers with testcontainers on a tsswarm daemon. The test process moves into its own
+// network namespace on the lab's switch, so it reaches only published ports.
 
 import { execFileSync } from "node:child_process";
 import { labNodePaths, switchNamespace } from "../../../deploy/lab/lab.ts";
@@ -10,7 +10,10 @@ import { type TestLabOptions, openTestLab } from "./test-lab.ts";
 const MOVED = "TSSWARM_TEST_MOVED";
 const ADDRESS = "10.77.0.2/24";
 
-/** The first thing that a test file does: its process begins again from the top. The containers run on m1, in a cluster or alone. */
+/**
+ * Call this first in a test file, because it re-executes the process. The containers run on m1, clustered or
+ * standalone.
+ */
 export async function openTestcontainers(name: string, cluster?: Omit<TestLabOptions, "name">): Promise<LoneMachine> {
   if (process.env[MOVED] !== String(process.pid)) {
     const again = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
@@ -30,7 +33,8 @@ export async function openTestcontainers(name: string, cluster?: Omit<TestLabOpt
     "link set lo up",
   ])
     execFileSync("ip", line.split(" "));
-  // testcontainers prefers a daemon that a file in the home folder names, and tries Docker's own where this call fails.
+  // testcontainers prefers a daemon named by a file in the home directory, and falls back to Docker's own if this call
+  // fails.
   await api.ok("GET /info");
   delete process.env["DOCKER_TLS_VERIFY"];
   delete process.env["DOCKER_CERT_PATH"];
@@ -38,7 +42,7 @@ export async function openTestcontainers(name: string, cluster?: Omit<TestLabOpt
     HOME: lab.scratch,
     DOCKER_HOST: `unix://${api.socketPath}`,
     TESTCONTAINERS_HOST_OVERRIDE: lab.address("m1"),
-    // The lab takes everything with it.
+    // The lab's teardown removes everything.
     TESTCONTAINERS_RYUK_DISABLED: "true",
   });
   return { api, lab };

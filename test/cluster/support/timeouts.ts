@@ -1,5 +1,5 @@
-// How long anything in a test of a cluster may take, and waiting for what no watch stream tells. The bound ends a test that hangs, on
-// a slow and busy machine too; a test that says how fast something is measures that itself.
+// The timeout for cluster tests, and polling for state that no watch stream reports. The timeout only stops hung tests
+// and allows for a slow, busy host. Tests of speed measure time themselves.
 
 import { systemClock } from "../../../proto/base/clock.ts";
 
@@ -10,7 +10,7 @@ export function bound(): AbortSignal {
   return AbortSignal.timeout(BOUND_MS);
 }
 
-/** Asks again and again until the answer is not undefined. Fails with `describe()` when that takes too long. */
+/** Polls until the result is not undefined. Fails with `describe()` on timeout. */
 export async function eventually<T>(
   ask: () => Promise<T | undefined> | T | undefined,
   describe: () => string = () => String(ask),

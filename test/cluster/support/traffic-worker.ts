@@ -1,5 +1,6 @@
-// A program that requests one URL again and again, each time with a new lookup and a new connection, until its input ends. It prints a
-// line for each request, with the version that answered or the error. Names are looked up at the DNS server of the container whose network it is in.
+// A program that requests one URL repeatedly until its input ends, each time with a new lookup and connection. It
+// prints the responding version or the error for each request. It resolves names with the DNS server of the container
+// whose network it is in.
 
 import { Resolver } from "node:dns/promises";
 import { get } from "node:http";

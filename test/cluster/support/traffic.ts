@@ -1,4 +1,4 @@
-// Steady requests to a service in a lab, from a node or from a container, and the wait for the end of an update that they run through.
+// Sends steady requests to a lab service from a node or a container, and waits for updates to finish.
 
 import assert from "node:assert/strict";
 import { type ChildProcessByStdio, spawn } from "node:child_process";
@@ -15,7 +15,7 @@ import type { TestLab } from "./test-lab.ts";
 import type { Outcome } from "./traffic-worker.ts";
 
 const PROGRAM = fileURLToPath(new URL("traffic-worker.ts", import.meta.url));
-/** More than a service has tasks, so that each one is met. */
+/** More than a service has tasks, so that each task gets a request. */
 const ROUND = 10;
 
 export class Traffic {
@@ -58,7 +58,7 @@ export class Traffic {
   }
 }
 
-/** Until every task is of the current version and runs, and all others have ended. Fails when the update pauses. */
+/** Waits until every task of the current version runs and all others have stopped. Fails if the update pauses. */
 export async function untilUpdated(lab: TestLab, name: string): Promise<void> {
   const status = await lab.until((view) => {
     const service = view.service(name);
@@ -72,7 +72,7 @@ export async function untilUpdated(lab: TestLab, name: string): Promise<void> {
   assert.ok(!isPaused(status.of), status.of?.message);
 }
 
-/** Starts a task on the node and on these networks. Returns its first process. */
+/** Starts a task on the node and on these networks. Returns its main PID. */
 export async function startClient(lab: TestLab, node: string, networks: readonly string[]): Promise<number> {
   const name = `client-${networks.join("-")}`;
   const flags = networks.flatMap((network) => ["--network", network]);
