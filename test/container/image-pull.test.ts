@@ -101,7 +101,7 @@ test("of an index this machine's image is taken, and what is no image passed ove
   );
   await pull(store, { root, origins: [registry], platform: "linux/s390x" });
   assert.equal((await store.inspect("registry.example/web:1")).architecture, "s390x");
-  await refused(pull(store, { root: nowhere, origins: [registry] }), /refused/);
+  await refused(pull(store, { root: nowhere, origins: [registry] }), /invalid image/);
   const old = registry.add(
     { schemaVersion: 1, fsLayers: [] },
     "application/vnd.docker.distribution.manifest.v1+prettyjws",

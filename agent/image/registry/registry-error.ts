@@ -18,7 +18,7 @@ export interface RegistryErrorOptions {
 }
 
 export class RegistryError extends Error {
-  override readonly name = "RegistryFault";
+  override readonly name = "RegistryError";
   readonly status: number;
   readonly code: string;
   readonly isTransient: boolean;
