@@ -86,7 +86,7 @@ export function serviceJson(service: NormalizedService): Json {
   };
 }
 
-/** The effective settings of an inspected service. EffectivePolicy is a tsswarm extension. */
+/** The effective settings of an inspected service. InForce is a tsswarm extension. */
 export function effectiveSettingsJson({ spec }: NormalizedService, cluster: ClusterSpec | undefined): Json {
   const { drainOrder, rollbackOrder, updateOrder, volumePolicy } = effectivePolicy(spec, cluster);
   return {

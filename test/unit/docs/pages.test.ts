@@ -103,7 +103,7 @@ test("the files, directories and globs that a page names exist", () => {
 test("a path or glob that matches no file is reported", () => {
   const files = ["native/tar/tar-reader.ts"];
   const found = ["tar-reader.ts", "native/tar/tar-*.ts", "native/**/*.ts", "native/tar/", "native/*/tar-*", "a/b"];
-  const stale = ["reader.ts", "native/tar-*", "native/tar*.ts", "native/tar/", "test/**"];
+  const stale = ["reader.ts", "native/tar-*", "native/tar*.ts", "native/zip/", "test/**"];
   assert.deepEqual(missingPaths([...found, ...stale], files), stale);
 });
 
