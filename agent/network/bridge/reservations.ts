@@ -5,6 +5,7 @@ import { mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { writeAtomic } from "../../../proto/base/durable.ts";
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { parseAddress } from "../../../proto/base/ip.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { PortConfig } from "../../../proto/gen/specs.ts";
 
@@ -55,6 +56,9 @@ export class ReservationFile {
         ([id, { ports, ...addresses }]) =>
           [id, { ...addresses, ports: ports.map((port) => PortConfig.fromPartial(port)) }] as const,
       );
+      for (const [id, { address, addressV6 = address }] of reserved)
+        if ([address, addressV6].some((text) => parseAddress(text) === undefined))
+          throw new Error(`invalid address for container ${id}`);
       const { subnet, subnetV6, lastOffset = 0 } = saved;
       return { subnet, subnetV6, lastOffset, reserved: new Map(reserved) };
     } catch (error) {

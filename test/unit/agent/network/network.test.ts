@@ -199,6 +199,9 @@ test("what was given out is read back, and a damaged file is told and empty", as
   writeFileSync(path, readFileSync(path, "utf8").slice(0, -10));
   assert.deepEqual(await file.read(), empty);
   assert.match(logged.join(""), /failed to read address reservations/);
+  writeFileSync(path, JSON.stringify({ ...earlier, reserved: { a: { address: "172.30.0", ports: [] } } }));
+  assert.deepEqual(await file.read(), empty);
+  assert.match(logged.join(""), /invalid address for container a/);
   const blocked = new ReservationFile({ dir: join(path, "below"), logger });
   await assert.rejects(blocked.write(empty), {
     message: /failed to save container address reservations: ENOTDIR/,
