@@ -1,4 +1,4 @@
-// Every interaction scenario of the conformance data, line by line: what the core decides, in the order it decides it.
+// Runs every interaction scenario of the conformance data and compares the core's output line by line.
 
 import assert from "node:assert/strict";
 import { runCommand } from "../raft/support/commands.ts";

@@ -1,5 +1,5 @@
-// The linearizability checker against histories that others recorded and judged, against trying every order, and on histories that
-// are hard: it must come to the right verdict on every one.
+// Tests the linearizability checker against third-party histories with known verdicts, against brute force, and on hard
+// histories.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";

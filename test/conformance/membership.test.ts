@@ -1,4 +1,4 @@
-// Membership changes as etcd's data describes them, from one membership to the next.
+// Runs etcd's conformance data for membership changes.
 
 import assert from "node:assert/strict";
 import { testEachFile } from "../raft/support/conformance.ts";

@@ -1,4 +1,4 @@
-// Quorums as etcd's data describes them: what majorities and joint quorums commit, and how votes go.
+// Runs etcd's conformance data for quorums: commit indexes and vote results of majority and joint quorums.
 
 import assert from "node:assert/strict";
 import { testEachFile } from "../raft/support/conformance.ts";

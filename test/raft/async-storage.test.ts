@@ -1,5 +1,4 @@
-// Storage that works beside the network: what may be believed of it, and when. Each test is one race between the core and
-// its two storage threads.
+// Tests asynchronous storage. Each test is one race between the core and its two storage threads.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// How much an entry counts against the limits.
+// Tests the size that an entry counts against the limits.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,5 +1,5 @@
-// Whatever a peer may send, sane or not, the core answers or refuses; it never throws, and never breaks its own order of
-// applied, committed and last. (What a leader commits is trusted: members of a group are not each other's enemies.)
+// Tests that the core answers or rejects any message, never throws, and keeps applied <= committed <= last. A leader's
+// commit index is trusted, because members are assumed not to be malicious.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,5 +1,5 @@
-// Membership changes from random memberships: the short way and the joint way lead to the same, nothing breaks what a
-// membership must be, and what is written down reads back as it was.
+// Property tests of membership changes: simple and joint changes give the same result, invariants hold, and a
+// serialized membership reads back unchanged.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

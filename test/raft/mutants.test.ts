@@ -1,4 +1,4 @@
-// The list of mutants follows the code. Whether each is caught is what `npm run mutants` finds out.
+// Checks that the mutant list still applies to the source. `npm run mutants` checks that each mutant is caught.
 
 import assert from "node:assert/strict";
 import { join } from "node:path";

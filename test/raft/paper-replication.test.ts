@@ -1,5 +1,5 @@
-// The rules of the Raft paper about the log: replication, commitment, safety and snapshots (5.3, 5.4.2, 7, 8,
-// figure 2), and of the thesis about membership and reads: one test for each sentence.
+// One test per rule of the Raft paper on replication, commitment, safety and snapshots (5.3, 5.4.2, 7, 8, figure 2),
+// and of the thesis on membership and reads.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,5 +1,5 @@
-// The rules of the Raft paper about terms, votes and elections (5.1, 5.2, 5.4.1, figure 2) and of the thesis about
-// pre-votes, quorum checks and transfers: one test for each sentence.
+// One test per rule of the Raft paper on terms, votes and elections (5.1, 5.2, 5.4.1, figure 2), and of the thesis on
+// pre-votes, quorum checks and leadership transfers.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

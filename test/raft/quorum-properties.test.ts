@@ -1,4 +1,4 @@
-// Quorums against brute force: what the two short functions compute is what counting every possibility gives.
+// Compares the two quorum functions with brute-force counting.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,5 +1,5 @@
-// Random runs of the core alone, each from a seed: what Raft promises holds after every step, and once the faults
-// stop the group agrees. A failing seed is replayed with RAFT_SEED=n; RAFT_SEEDS=n runs that many.
+// Seeded random runs of the core. Raft's guarantees must hold after every step, and the group must agree once the
+// faults stop. RAFT_SEED=n replays a seed, and RAFT_SEEDS=n runs that many.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,5 @@
-// The README of raft-ts: its example is the one that runs here, and its tables name all that the package's door gives.
+// Checks that the raft-ts README shows the example that runs here, and that its tables list all of the package's
+// exports.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";

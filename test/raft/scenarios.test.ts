@@ -1,5 +1,5 @@
-// This project's own scenarios, in the form of the conformance data. With RAFT_SCENARIOS_REWRITE=1 the files are
-// written anew with what comes out; the difference is then to be read line by line.
+// Runs this project's own scenarios, which use the format of the conformance data. RAFT_SCENARIOS_REWRITE=1 rewrites
+// the files with the actual output. Review that diff line by line.
 
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";

@@ -1,5 +1,5 @@
-// Who changes the group, as a cluster does it: people give nodes the role of a manager or take it, the leader's real role manager promotes
-// and removes, and machines ask the leader's real membership service to join: new ones, removed ones, and those that lost their disk.
+// Simulates membership changes. Users promote and demote nodes, the leader's real role manager carries that out, and
+// new, removed or wiped machines join through the leader's real membership service.
 
 import type { RaftId } from "raft-ts";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
@@ -16,15 +16,15 @@ export interface AdminOptions {
   readonly random: Random;
   readonly clusterId: string;
   readonly trace: (line: string) => void;
-  /** Fires after about `ms`; the answer cancels it. */
+  /** Fires after about `ms`. Returns a function that cancels it. */
   readonly after: (ms: number, action: () => void) => () => void;
 }
 
-/** A person gives up waiting after this. */
+/** How long a user waits for a reply. */
 const PATIENCE_MS = 15_000;
 const LOOK_EVERY_MS = 300;
 
-/** The machines as nodes of the cluster, the first of them its manager. Throws what the store throws. */
+/** Creates a node for each machine, the first as a manager. Throws the store's errors. */
 export async function createMachines(store: Store, machines: readonly Machine[]): Promise<void> {
   await store.update((tx) => {
     for (const [place, { name }] of machines.entries()) {
@@ -37,11 +37,11 @@ export async function createMachines(store: Store, machines: readonly Machine[])
 
 export class Admin {
   readonly #options: AdminOptions;
-  /** Machines that are to be members; the others are out, or on their way out. */
+  /** Machines that should be members. The others have left or are leaving. */
   readonly #wanted = new Set<Machine>();
   /** Ids that are or were members. */
   readonly #joined = new Set<RaftId>();
-  /** Those of them that are no more. */
+  /** Ids of former members. */
   readonly #removed = new Set<RaftId>();
   #isBusy = false;
 
@@ -49,7 +49,7 @@ export class Admin {
     this.#options = options;
   }
 
-  /** The machines that are to be in the group. */
+  /** The machines that should be in the group. */
   get wanted(): ReadonlySet<Machine> {
     return this.#wanted;
   }
@@ -66,7 +66,7 @@ export class Admin {
     this.#wanted.delete(machine);
   }
 
-  /** Looks every now and then what is to be done, until the end of the simulation. */
+  /** Reconciles the membership periodically until the simulation ends. */
   start(): void {
     this.#options.after(LOOK_EVERY_MS, () => {
       this.start();
@@ -92,16 +92,16 @@ export class Admin {
     });
   }
 
-  /** Whoever says that it leads in the highest term. */
+  /** Returns the manager that claims leadership in the highest term. */
   leader(): Running | undefined {
     const leaders = this.#options.machines.flatMap(({ running }) => (running?.leads === undefined ? [] : [running]));
     return leaders.sort((a, b) => (b.leads ?? 0) - (a.leads ?? 0))[0];
   }
 
-  /** The first thing that is not as it should be is put right, or begun. */
+  /** Fixes, or starts to fix, the first difference from the desired membership. */
   async #step(leader: Running, signal: AbortSignal): Promise<void> {
     const { machines, trace } = this.#options;
-    // What an old leader believes is no reason to do anything.
+    // Do not act on a stale leader's state.
     await leader.log.readBarrier(signal);
     const members = leader.log.members();
     for (const { raftId } of members) this.#joined.add(raftId);
@@ -132,7 +132,7 @@ export class Admin {
   ): Promise<void> {
     const { clusterId, trace } = this.#options;
     const { name, addr } = machine;
-    // What it had of an earlier part in the group is no use.
+    // Data from an earlier membership is useless.
     machine.wipe();
     const caller = { kind: "node", nodeId: name, role: "manager", clusterId, addr } as const;
     const joined = await leader.leading?.membership.join(

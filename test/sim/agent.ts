@@ -1,5 +1,6 @@
-// A worker's agent, faked at the leader's real dispatcher: it registers, beats, takes what it is assigned, takes each task one state on at
-// a time and says so. It finds the leader as an agent does who was told; what it knows of its tasks outlives every manager.
+// A fake worker agent that talks to the leader's real dispatcher. It registers, sends heartbeats, receives assignments,
+// and advances and reports each task one state at a time. It is told where the leader is, and its task state outlives
+// any manager.
 
 import type { Dispatcher } from "../../manager/dispatcher/dispatcher.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -26,12 +27,12 @@ const STEPS: readonly TaskState[] = [
 ];
 /** Well below the dispatcher's three periods of five seconds. */
 const BEAT_EVERY_MS = 2_500;
-/** After a session that was refused. */
+/** The retry delay after a rejected session. */
 const AGAIN_MS = 1_500;
 
-/** What really happens on the workers, whatever the managers believe. */
+/** The real state of the workers, regardless of what the managers believe. */
 export interface HostRecord {
-  /** How far the task really is, which its agent may not have reported yet. */
+  /** The task's real state, which its agent may not have reported yet. */
   stateOf(taskId: string): TaskState;
   step(nodeId: string, task: Task, state: TaskState): void;
   /** An agent removes the containers of tasks that it is no longer assigned. */
@@ -44,11 +45,11 @@ export interface AgentOptions {
   readonly random: Random;
   readonly nowMs: () => number;
   readonly leader: () => Running | undefined;
-  /** 0 to 1: how often a task that could go on does not. */
+  /** The probability that a task does not advance when it could. */
   readonly slowness: number;
-  /** Whether tasks may fail by themselves at present. */
+  /** Whether tasks may currently fail at random. */
   readonly mayFail: () => boolean;
-  /** Told of each step as it is taken, which is before a manager knows of it. */
+  /** Notified of each state change as it happens, before any manager knows of it. */
   readonly hosts: HostRecord | undefined;
 }
 
@@ -74,11 +75,11 @@ export function describe(nodeId: string): NodeDescription {
 export class SimAgent {
   readonly #options: AgentOptions;
   #assigned = new Map<string, Task>();
-  /** How far each task is here. */
+  /** The local state of each task. */
   readonly #states = new Map<string, TaskState>();
   #session: Session | undefined;
   #notBeforeMs = 0;
-  /** Nothing is heard of it until then. */
+  /** The agent is silent until this time. */
   #awayUntilMs = 0;
   #hostAnswers = false;
   #isDiskFull = false;
@@ -87,7 +88,7 @@ export class SimAgent {
     this.#options = options;
   }
 
-  /** The machine stands still, its cable is out, or only its daemon is gone: its node is lost when that takes long. */
+  /** Simulates a hung host, a lost link or a dead daemon. A long outage gets the node marked down. */
   leave(ms: number, { hostAnswers = false }: { readonly hostAnswers?: boolean } = {}): void {
     this.#hostAnswers = hostAnswers;
     this.#awayUntilMs = this.#options.nowMs() + ms;
@@ -115,7 +116,7 @@ export class SimAgent {
     return this.isAway && !this.#hostAnswers;
   }
 
-  /** Called every now and then. */
+  /** Called periodically. */
   tick(): void {
     const { leader, nowMs } = this.#options;
     if (this.isAway) return;
@@ -198,7 +199,7 @@ export class SimAgent {
     });
   }
 
-  /** The beginning of an image's name says how it fares: see users.ts. */
+  /** The prefix of the image name determines the task's behaviour: see users.ts. */
   #next({ id, desiredState, status, spec }: Task): TaskState | undefined {
     const { hosts, random, mayFail, slowness } = this.#options;
     const state = Math.max(this.#states.get(id) ?? TaskState.NEW, status?.state ?? TaskState.NEW) as TaskState;
@@ -220,7 +221,7 @@ export class SimAgent {
     return STEPS[STEPS.indexOf(state) + 1];
   }
 
-  /** A call to the manager. What it refuses ends the session. */
+  /** Calls the manager. A rejection ends the session. */
   #ask(session: Session, action: () => Promise<void>): void {
     void session.manager.process.ask(action).catch((error: unknown) => {
       if (!(error instanceof SwarmError)) throw error;

@@ -1,4 +1,4 @@
-// A saved state in one form, whatever the order in which its objects were written: one text per object, sorted.
+// Converts a saved state to a canonical form that is independent of write order: one string per object, sorted.
 
 import { StoreChange } from "../../proto/gen/control.ts";
 import { decodeStored } from "../../proto/model/stored-changes.ts";

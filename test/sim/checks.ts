@@ -1,5 +1,5 @@
-// What must hold of Raft and of the state, looked at after every event: who leads in which term, what was voted and acknowledged,
-// which entry stands at which index, what was applied. The first violation is kept; it ends the run.
+// Invariants of Raft and the store, checked after every event: the leader of each term, votes, acknowledgements, the
+// entry at each index, and applied entries. The first violation is recorded and ends the run.
 
 import { crc32 } from "node:zlib";
 import {
@@ -16,23 +16,23 @@ import { StoreChanges } from "../../proto/gen/control.ts";
 import { canonicalState } from "./canonical-state.ts";
 import { EventRecord } from "./event-record.ts";
 
-/** What the checks see of one running manager. */
+/** The checks' view of one running manager. */
 export interface Watched {
   readonly name: string;
   readonly raftId: RaftId;
   readonly storage: LogReader;
   readonly appliedIndex: number;
-  /** Whether it says that it leads, and in which term. */
+  /** The term in which it claims to be leader, if any. */
   readonly leads: Term | undefined;
-  /** The group as it sees it. */
+  /** Its view of the membership. */
   readonly members: readonly { readonly raftId: RaftId; readonly isLearner: boolean }[];
 }
 
 interface Promised {
   readonly term: Term;
-  /** Whom the vote of that term went to; undefined: not known to have gone to anybody. */
+  /** The vote in that term, or undefined if none is known. */
   readonly vote: RaftId | undefined;
-  /** The log agrees with that of the term's leader up to here. */
+  /** The log matches that of the term's leader up to this index. */
   readonly index: number;
 }
 
@@ -41,11 +41,11 @@ interface Known {
   readonly crc: number;
 }
 
-/** After a membership change was on its way, whose quorum an entry needs is not clear from outside. */
+/** For this long after a membership change, an observer cannot tell which quorum an entry needs. */
 const MEMBERSHIP_QUIET_MS = 3_000;
 
 export class Checks {
-  /** The first thing that did not hold. */
+  /** The first violation. */
   violation: string | undefined;
   readonly #nowMs: () => number;
   readonly #leaders = new Map<Term, RaftId>();
@@ -54,7 +54,7 @@ export class Checks {
   readonly #promised = new Map<RaftId, Promised>();
   /** By "index.term": the entry and the term before it. */
   readonly #entries = new Map<string, { readonly crc: number; readonly previous: Term }>();
-  /** By index: what was applied by whoever did so first. */
+  /** By index: the entry that was first applied there. */
   readonly #applied: Known[] = [];
   readonly #appliedBy = new Map<RaftId, number>();
   /** By index: change sets, as committed. */
@@ -62,9 +62,9 @@ export class Checks {
   #lastWrite = 0;
   /** All change sets, applied as they are first seen. */
   readonly #oracle: Store = new Store({ now: () => 0 });
-  /** By the index of the last change set within: digests of snapshots that were cut. */
+  /** Digests of the snapshots taken, by the index of their last change set. */
   readonly #cut = new Map<number, number>();
-  /** Of every member, the newest storage it had, dead ones and all. */
+  /** The latest storage of every member, including dead ones. */
   readonly #storages = new Map<RaftId, LogReader>();
   #membershipAtMs = -Infinity;
   readonly #crcs = new WeakMap<Uint8Array, number>();
@@ -84,12 +84,12 @@ export class Checks {
     if (!condition) this.fail(violation());
   }
 
-  /** The committed state as it must be everywhere. */
+  /** The committed state that every manager must have. */
   oracleState(): readonly string[] {
     return canonicalState(Buffer.concat([...this.#oracle.save()]));
   }
 
-  /** The state that the group begins with. Once. */
+  /** Records the group's initial state. Called once. */
   began({ bytes, index, term }: { readonly bytes: Uint8Array; readonly index: number; readonly term: Term }): void {
     if (this.#lastWrite > 0) return;
     this.#oracle.restore(bytes, index);
@@ -104,7 +104,7 @@ export class Checks {
     return Math.max(0, this.#applied.length - 1);
   }
 
-  /** A manager starts with what its disk gave back. Its member may have run before. */
+  /** Called when a manager starts from its disk. The member may have run before. */
   started({ name, raftId, storage }: Watched): void {
     this.#storages.set(raftId, storage);
     this.#appliedBy.delete(raftId);
@@ -128,12 +128,12 @@ export class Checks {
     );
   }
 
-  /** A core decided something. */
+  /** Called for each trace event of a core. */
   traced(name: string, event: TraceEvent): void {
     if (event.kind === "logDiverged") this.fail(`${name} finds its log diverged: ${JSON.stringify(event)}`);
   }
 
-  /** A message leaves a manager. */
+  /** Called when a manager sends a message. */
   sent(from: Watched, m: Message): void {
     if (m.type === "app" || m.type === "heartbeat" || m.type === "snap") this.#leads(from, m.term);
     if (m.type === "app") this.#matches(from, m);
@@ -143,7 +143,7 @@ export class Checks {
     if (m.type === "appResp") this.#promises(from.raftId, { term: m.term, vote: undefined, index: m.index });
   }
 
-  /** One change set was applied by a manager, its own or another's. */
+  /** Called when a manager applies a change set, whichever manager proposed it. */
   wrote(name: string, { changes, index }: { readonly changes: StoreChanges; readonly index: number }): void {
     const crc = crc32(StoreChanges.encode(changes).finish());
     const known = this.#writes.get(index);
@@ -162,14 +162,14 @@ export class Checks {
     this.#oracle.apply(StoreChanges.decode(StoreChanges.encode(changes).finish()), index);
   }
 
-  /** Nothing between two indexes may be left out. */
+  /** Checks that no entry between two indexes was skipped. */
   wentOn(name: string, { after, index }: { readonly after: number; readonly index: number }): void {
     this.check(index > after, () => `${name} applies ${index} after ${after}`);
     for (let between = after + 1; between < index; between += 1)
       this.check(!this.#writes.has(between), () => `${name} applies ${index} after ${after} and leaves out ${between}`);
   }
 
-  /** A manager cuts a snapshot of its state, which is that of the index. */
+  /** Called when a manager takes a snapshot of its state at the index. */
   cutSnapshot(name: string, { bytes, index }: { readonly bytes: Uint8Array; readonly index: number }): void {
     const state = canonicalState(bytes);
     if (index === this.#lastWrite)
@@ -186,7 +186,7 @@ export class Checks {
     this.#cut.set(index, digest);
   }
 
-  /** A manager takes a snapshot in place of its state. */
+  /** Called when a manager replaces its state with a snapshot. */
   restored(name: string, { bytes, index }: { readonly bytes: Uint8Array; readonly index: number }): void {
     let last = index;
     while (last > 0 && !this.#writes.has(last)) last -= 1;
@@ -198,7 +198,7 @@ export class Checks {
     );
   }
 
-  /** After each event, for each manager that runs. */
+  /** Called after each event for each running manager. */
   look(watched: Watched): void {
     const { name, raftId, storage, appliedIndex, leads } = watched;
     if (leads !== undefined) {
@@ -261,7 +261,7 @@ export class Checks {
     this.#leaderNames.set(term, name);
     this.elections += 1;
     this.#votesFor({ name, raftId }, { term, to: raftId });
-    // Leader completeness: what is committed is in the log of whoever leads after it.
+    // Leader completeness: a committed entry is in the log of every later leader.
     const last = this.lastApplied;
     const applied = this.#applied[last];
     if (applied === undefined || applied.term >= term) return;
@@ -294,7 +294,7 @@ export class Checks {
       });
   }
 
-  /** What a node answers for is on its disk before the answer leaves. */
+  /** A node must store what it acknowledges before it sends the reply. */
   #isStored({ name, storage }: Watched, m: Message): void {
     const { hard } = storage.initialState();
     this.check(hard.term >= m.term, () => `${name} answers in term ${m.term} and has stored only term ${hard.term}`);
@@ -311,7 +311,7 @@ export class Checks {
       );
   }
 
-  /** Log matching: the same index and term name the same entry, after the same one. */
+  /** Log matching: the same index and term identify the same entry, with the same predecessor. */
   #matches({ name }: Watched, m: Message): void {
     let previous = m.logTerm;
     for (const entry of m.entries) {

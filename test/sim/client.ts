@@ -1,4 +1,4 @@
-// One client of the registers: call after call, each at some manager, mostly the one that leads.
+// A register client. It sends one call after another to some manager, usually the leader.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";

@@ -1,5 +1,5 @@
-// An event for every change and no change without one: the simulator's own list of what was committed, made from the entries without the
-// code of events or history, and held against what each manager tells at the end.
+// Checks that every change has an event and every event a change. The expected list is built from committed entries,
+// without the event or history code, and compared with each manager's events at the end.
 
 import { EventReader } from "../../manager/events/reader.ts";
 import type { History } from "../../manager/history/types.ts";
@@ -8,7 +8,7 @@ import { StoreChange_Action, type StoreChanges } from "../../proto/gen/control.t
 import type { ClusterEvent } from "../../proto/gen/events.ts";
 import { taskStateName } from "../../proto/model/task/state.ts";
 
-/** Of the actions that are no update. */
+/** The actions other than update. */
 const VERBS: Readonly<Record<string, number>> = {
   create: StoreChange_Action.CREATE,
   "stack started": StoreChange_Action.CREATE,
@@ -25,14 +25,14 @@ export class EventRecord {
   >();
   readonly #removedServices = new Set<string>();
   readonly #taskStates = new Map<string, string>();
-  /** By index: the whole events, of the manager that told them first. */
+  /** By index: the complete events, from the first manager that reported them. */
   readonly #told = new Map<number, string>();
-  /** Of the last leader that has said so. */
+  /** The term of the last leader that announced its election. */
   term = 0;
-  /** The largest share of the entries that a manager lacked, and said so. */
+  /** The largest fraction of entries that a manager reported as a gap. */
   gapShare = 0;
 
-  /** Each entry once, in order. `leaderOf` a term: as the simulator saw it. */
+  /** Called once per entry, in order. `leaderOf` gives a term's leader as the simulator saw it. */
   add({ atMs, author, changes, elected }: StoreChanges, index: number, leaderOf: (term: number) => string): void {
     const lines = changes.map(({ action, object }) => {
       const id = object?.value.id ?? "";
@@ -53,7 +53,7 @@ export class EventRecord {
     this.#entries.set(index, { atMs, author, lines: lines.join("; ") });
   }
 
-  /** Undefined: it tells all, but for what it says that it lacks. */
+  /** Returns undefined if the manager reports every event outside its declared gaps. */
   async problem({ history, store }: { readonly history: History; readonly store: Store }): Promise<string | undefined> {
     const { changedAtMs, version } = store;
     const { fromMs } = history.reach();

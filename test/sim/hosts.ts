@@ -1,5 +1,5 @@
-// What really happens on the simulated workers, whatever the managers believe: which containers run, and which node has the newest data of
-// each volume. It judges every start by its own reading of the task, and shares no rule with the managers.
+// The ground truth on the simulated workers: which containers run, and which node has the newest data of each volume.
+// Every task start is checked here, without sharing any rule with the managers.
 
 import type { Task } from "../../proto/gen/objects.ts";
 import { TaskState, isTerminal } from "../../proto/model/task/state.ts";
@@ -8,7 +8,7 @@ import type { HostRecord } from "./agent.ts";
 interface Container {
   readonly nodeId: string;
   readonly task: Task;
-  /** Its node was partitioned, or an operator vouched for it: a successor on shared storage may overlap it. */
+  /** Its node was partitioned, or an operator vouched for it, so a replacement on shared storage may overlap it. */
   isExempt: boolean;
 }
 
@@ -18,7 +18,7 @@ interface Data {
 }
 
 export class Hosts implements HostRecord {
-  /** Starts on data that an earlier task wrote; a run without any has shown nothing. */
+  /** Counts starts on data that an earlier task wrote. A run without any proves nothing. */
   returns = 0;
   /** By task id. */
   readonly #running = new Map<string, Container>();
@@ -61,7 +61,7 @@ export class Hosts implements HostRecord {
   #start(container: Container): void {
     const { nodeId, task } = container;
     const title = `task ${task.id} of ${task.serviceName} starts on ${nodeId}`;
-    // Services say in a label what they are exempt from.
+    // A service label lists the checks that the service is exempt from.
     const exemption = task.serviceLabels["exempt"];
     for (const { name, isShared } of dataOf(task)) {
       const newest = this.#newest.get(name) ?? nodeId;

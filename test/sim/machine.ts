@@ -1,5 +1,5 @@
-// One simulated machine: a disk that outlives the managers which run on it one after another. A manager here is the real driver over the
-// real storage, the real store, and the leader's real passes; what joins them is what the daemon does, without sockets and certificates.
+// A simulated machine, whose disk outlives the manager processes that run on it. Each process uses the real driver,
+// storage, store and leader passes, connected as in the daemon but without sockets or certificates.
 
 import { EMPTY_HARD_STATE, type RaftId } from "raft-ts";
 import { draftStore, createGroup } from "../../manager/membership/initial-state.ts";
@@ -26,7 +26,7 @@ import type { Scheduler } from "./scheduler.ts";
 import { type DiskState, SlowDisk } from "./slow-disk.ts";
 
 const DIR = "/state/manager";
-/** A daemon that ended is started again after about this. */
+/** The approximate delay before a daemon that exited is restarted. */
 const RESTART_MS = 800;
 
 export interface MachineWorld {
@@ -39,15 +39,15 @@ export interface MachineWorld {
   readonly snapshotEvery: number;
   readonly segmentBytes: number;
   readonly keptEntries: number;
-  /** Makes the state that the group begins with. */
+  /** Creates the group's initial state. */
   readonly fill: (store: Store) => Promise<void>;
-  /** After every change set that was applied. */
+  /** Called after every applied change set. */
   readonly onWrite: (store: Store) => void;
-  /** Of a manager's daemon. */
+  /** Returns the host probe for a manager's daemon. */
   readonly probeHost: (process: SimProcess) => HostProbe;
 }
 
-/** A manager that runs. */
+/** A running manager. */
 export interface Running extends Watched {
   readonly process: SimProcess;
   readonly log: ReplicatedLog;
@@ -55,7 +55,7 @@ export interface Running extends Watched {
   readonly storage: RaftStorage;
   readonly keeper: HistoryStore;
   readonly history: History;
-  /** What it does as the leader; undefined while it is not. */
+  /** Its leader services, or undefined while it is not the leader. */
   leading: LeaderServices | undefined;
 }
 
@@ -66,9 +66,9 @@ export class Machine {
   readonly #pace: Pace;
   #disk: SimDisk = new SimDisk();
   readonly diskState: DiskState = { syncMs: 1, isFull: false, failing: undefined, trap: undefined };
-  /** Its member of the group; undefined: it has none. */
+  /** Its Raft id, or undefined if it is not a member. */
   raftId: RaftId | undefined;
-  /** It begins the cluster. */
+  /** Whether this machine creates the cluster. */
   isFirst = false;
   #process: SimProcess | undefined;
   #running: Running | undefined;
@@ -101,7 +101,7 @@ export class Machine {
     return this.#running;
   }
 
-  /** Starts the daemon, unless it runs. */
+  /** Starts the daemon unless it is running. */
   boot(): void {
     const isMember = this.raftId !== undefined || this.isFirst;
     if (!isMember || this.#process !== undefined) return;
@@ -112,7 +112,7 @@ export class Machine {
     void this.#live({ process, signal }).catch((error: unknown) => this.#died(process, error));
   }
 
-  /** The daemon ends at this moment. "keep": it was killed; else the machine lost power. */
+  /** Stops the daemon at once. The loss "keep" means that it was killed, and any other that the machine lost power. */
   kill(loss: Loss): void {
     const process = this.#process;
     if (process === undefined) return;
@@ -125,7 +125,7 @@ export class Machine {
     this.diskState.trap = undefined;
   }
 
-  /** Everything on its disk is gone, and with it its part in the group. */
+  /** Erases the disk, and with it the machine's membership. */
   wipe(): void {
     this.kill("keep");
     this.#trace("is wiped");
@@ -150,7 +150,7 @@ export class Machine {
     const disk = this.#slowDisk(process, random);
     const storage = await this.#storage({ disk, process, random, logger: log, signal });
     if (storage === undefined) {
-      // It joined and has got nothing yet: it joins again, under a new id.
+      // It joined but has received nothing yet, so it joins again with a new id.
       this.wipe();
       return;
     }
@@ -231,7 +231,7 @@ export class Machine {
     });
   }
 
-  /** Undefined: there is an empty log. */
+  /** Returns undefined if the log is empty. */
   async #storage(life: {
     readonly disk: SlowDisk;
     readonly process: SimProcess;
@@ -257,7 +257,7 @@ export class Machine {
     return RaftStorage.create(options, { meta, hard: EMPTY_HARD_STATE, entries: [] }, signal);
   }
 
-  /** The store behind the checks: what it applies, saves and restores is held against what others did. */
+  /** Wraps the store so that everything it applies, saves and restores is compared with the other managers. */
   #watchedStore(store: Store): {
     readonly target: ReplayTarget;
     readonly snapshot: () => Iterable<Uint8Array>;
@@ -297,7 +297,7 @@ export class Machine {
     };
   }
 
-  /** What a leader does is done while this manager leads. */
+  /** Runs the leader services while this manager is the leader. */
   async #lead(
     running: Running,
     options: { readonly random: Random; readonly logger: Logger; readonly stop: AbortSignal },
@@ -337,7 +337,7 @@ export class Machine {
     }
   }
 
-  /** The daemon ended by itself: with its disk that is to be expected, else it is a bug. */
+  /** Handles a daemon that exited by itself. That is expected after a disk fault, and a bug otherwise. */
   #died(process: SimProcess, error: unknown): void {
     if (!process.isAlive) return;
     this.#trace(`ends: ${errorText(error)}`);

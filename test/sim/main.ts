@@ -1,8 +1,11 @@
-// `npm run sim -- SEED` replays one simulation and prints what happens in it. `npm run sim -- --seeds 1000 [--from 1]` runs many, on
-// every processor, and prints the first that fails; `--twice 5` runs every fifth one again and compares, `--regressions` begins
-// with those that once failed. `--scale` measures placing among thousands of nodes. `--stacks` deploys stacks under the same
-// faults, `--volumes` runs services with data under them, `--updates` interleaves updates with other operations. What a run does
-// depends on that and its seed alone.
+// The simulator's entry point. A run depends only on its seed and workload.
+// - `npm run sim -- SEED` replays one simulation and prints its trace.
+// - `--seeds 1000 [--from 1]` runs many seeds on all CPUs and prints the first failure.
+// - `--twice 5` repeats every fifth run and compares the results.
+// - `--regressions` starts with the seeds that once failed.
+// - `--scale` measures placement on thousands of nodes.
+// - `--stacks` deploys stacks, `--volumes` runs stateful services, and `--updates` interleaves updates with other
+//   operations, all under the same faults.
 
 import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
@@ -20,7 +23,7 @@ type Workload = WorkloadName | undefined;
 
 interface Job {
   readonly seeds: readonly number[];
-  /** Every so many seeds are run a second time, which must give the same run; 0: none. */
+  /** Every nth seed runs twice and must give the same run. 0 disables this. */
   readonly twice: number;
   readonly workload: Workload;
 }
@@ -30,14 +33,17 @@ interface Report {
   readonly outcome: Outcome;
 }
 
-/** A failed run's trace that is shown without asking for all of it. */
+/** How many trace lines of a failed run are shown by default. */
 const LINES_SHOWN = 40;
 const PROGRESS_EVERY = 100;
-/** Of the entries, over all runs. Faults can take every copy of a few, but a history may not pass by calling everything a gap. */
+/**
+ * The largest fraction of entries in gaps, over all runs. Faults can destroy every copy of a few entries, but a history
+ * must not pass by reporting everything as a gap.
+ */
 const GAPS_SHARE_MAX = 0.05;
-/** So many runs must meet every situation that their workload counts. */
+/** This many runs must cover every situation that their workload counts. */
 const RUNS_FOR_ALL_SITUATIONS = 24;
-/** What three semi-spaces of --max-semi-space-size=8, which deploy/bin/tsswarmd has, come to. */
+/** Three semi-spaces of --max-semi-space-size=8, as set in deploy/bin/tsswarmd. */
 const YOUNG_MB = 24;
 
 async function runOne(seed: number, { twice, workload }: Job): Promise<Report> {
@@ -52,7 +58,7 @@ async function work(job: Job): Promise<void> {
   for (const seed of job.seeds) defined(parentPort, "the parent").postMessage(await runOne(seed, job));
 }
 
-/** Runs the seeds on several threads. The failed ones, lowest first; it stops soon after the first. */
+/** Runs the seeds on several threads and stops soon after the first failure. Returns failures, lowest seed first. */
 async function many(job: Job): Promise<readonly Report[]> {
   const failed: Report[] = [];
   const sum = {
@@ -116,7 +122,7 @@ async function show({ seed, outcome }: Report, workload: Workload): Promise<void
   console.log(`all of it: npm run sim -- ${workload === undefined ? "" : `--${workload} `}${seed}`);
 }
 
-/** In a thread with the heap of a daemon. */
+/** Runs in a thread with the daemon's heap settings. */
 async function scale(): Promise<boolean> {
   const options = {
     workerData: "scale",

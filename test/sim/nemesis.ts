@@ -1,4 +1,4 @@
-// What goes wrong in a simulation, drawn from the seed: each run has its own kinds of trouble, and its own pace.
+// Injects faults into a simulation. The seed determines their kinds and frequency.
 
 import { type Loss, LOSSES } from "../support/sim-disk.ts";
 import type { Random } from "../../proto/base/random.ts";
@@ -36,7 +36,7 @@ const KINDS = [
   "leave",
   "join",
 ] as const;
-/** Mostly syncs: what happens there matters most. */
+/** Mostly syncs, because faults during a sync matter most. */
 const CALLS = ["sync", "sync", "sync", "write", "rename", "syncDir"] as const;
 
 type Kind = (typeof KINDS)[number];
@@ -45,7 +45,7 @@ export const CALM: NetworkState = { lose: 0, double: 0, overtake: 0, delayMs: 1 
 
 export class Nemesis {
   readonly #options: NemesisOptions;
-  /** Those of this run, some more often than others. */
+  /** The fault kinds of this run. Some are more frequent than others. */
   readonly #kinds: readonly Kind[];
   readonly #paceMs: number;
   #isOver = false;
@@ -69,7 +69,7 @@ export class Nemesis {
     });
   }
 
-  /** Everything works from now on, and everybody who was down comes up. */
+  /** Ends all faults and restarts every machine that is down. */
   end(): void {
     this.#isOver = true;
     this.#heal();
@@ -87,7 +87,7 @@ export class Nemesis {
     const { random, trace, admin, machines } = this.#options;
     const leading = machines.find((each) => each.name === admin.leader()?.name);
     const any = machines[random.int(0, machines.length)];
-    // What befalls leaders matters most.
+    // Faults of the leader matter most.
     const machine = random.float() < 0.3 ? (leading ?? any) : any;
     if (machine === undefined) return;
     switch (kind) {
@@ -175,7 +175,7 @@ export class Nemesis {
     return leader?.name !== machine.name && voters.length > 2 && this.#isEnoughWithout(machine, voters.length);
   }
 
-  /** Whether those who stay have a majority with their disks when this one is gone: what is lost for good is lost. */
+  /** Whether the remaining disks still form a majority without this one, since a wiped disk never comes back. */
   #isEnoughWithout(machine: Machine, voterCount = 0): boolean {
     const { admin } = this.#options;
     const voters =

@@ -1,5 +1,5 @@
-// The network between simulated managers, as the driver's Transport: messages are lost, doubled, held up and overtake each other;
-// links are cut, in one direction or both; snapshots travel piece by piece and can be cut in the middle.
+// The network between simulated managers, as the driver's Transport. Messages are lost, duplicated, delayed and
+// reordered. Links are cut in one or both directions, and snapshots are sent in chunks and can be interrupted.
 
 import type { Message, RaftId } from "raft-ts";
 import type { Source } from "../../manager/history/fetcher.ts";
@@ -17,17 +17,17 @@ import { errorText, SwarmError } from "../../proto/base/errors.ts";
 import type { SimProcess } from "./process.ts";
 import type { Scheduler } from "./scheduler.ts";
 
-/** How the whole network is. The faults change it. */
+/** Network-wide conditions, which faults change. */
 export interface NetworkState {
-  /** Chance of each batch of messages. */
+  /** The probability for each batch of messages. */
   lose: number;
   double: number;
   overtake: number;
-  /** Of one way, about. */
+  /** The approximate one-way delay. */
   delayMs: number;
 }
 
-/** A manager's place in the network. */
+/** A manager's network endpoint. */
 export interface Endpoint {
   readonly name: string;
   readonly addr: string;
@@ -35,7 +35,7 @@ export interface Endpoint {
   readonly process: SimProcess;
   readonly receiver: TransportReceiver;
   readonly keeper: HistoryStore;
-  /** When each peer was last heard. */
+  /** When each peer was last heard from. */
   readonly heard: Map<RaftId, number>;
 }
 
@@ -43,7 +43,7 @@ export interface NetworkOptions {
   readonly scheduler: Scheduler;
   readonly random: Random;
   readonly state: NetworkState;
-  /** Sees every message that leaves a manager. */
+  /** Called for every message that a manager sends. */
   readonly onSend: (from: Endpoint, message: Message) => void;
   readonly trace: (line: string) => void;
 }
@@ -72,7 +72,7 @@ export class Network {
     return this.#cuts.has(`${link.from}>${link.to}`);
   }
 
-  /** The manager's end; it takes the place of what was at that address. */
+  /** Attaches a manager, replacing any endpoint at that address. */
   attach(self: Omit<Endpoint, "heard">): Transport {
     const endpoint: Endpoint = { ...self, heard: new Map() };
     this.#endpoints.set(self.addr, endpoint);
@@ -103,7 +103,9 @@ export class Network {
     };
   }
 
-  /** The history of a member, as the manager at an address gets it: block by block, until either is cut off or the member dies. */
+  /**
+   * Streams a member's history to the manager at an address, block by block, until the link is cut or the member dies.
+   */
   historyOf(member: Member, addr: string): Source {
     const from = defined(this.#endpoints.get(addr), "the end of who asks");
     return async function* (this: Network, range: IndexRange) {
@@ -191,7 +193,7 @@ export class Network {
         yield chunk;
       }
     }.call(this);
-    // The receiver is told in its own words, and late.
+    // The receiver gets its own error, after a delay.
     const abort = new AbortController();
     const gaveUp = new SwarmError("Cancelled", "the sender gave up");
     signal.addEventListener("abort", () => this.#later(to.process, () => abort.abort(gaveUp)), { once: true });
@@ -209,7 +211,7 @@ export class Network {
       return false;
     }
     await this.#wait(from.process, state.delayMs);
-    // The receiver may have it and the sender not know.
+    // The receiver may have the snapshot without the sender knowing.
     return isUp(to) && !dies;
   }
 
@@ -232,7 +234,7 @@ export class Network {
   }
 }
 
-/** What a process sends until it dies: then its connections end, though what it waited for never comes. */
+/** Yields a process's chunks until it dies. Its connections then close, although its pending calls never return. */
 async function* untilDeath<T>(chunks: AsyncIterable<T>, process: SimProcess): AsyncGenerator<T, void, undefined> {
   const death = aborted(process.death).then(() => undefined);
   const iterator = chunks[Symbol.asyncIterator]();
@@ -244,7 +246,7 @@ async function* untilDeath<T>(chunks: AsyncIterable<T>, process: SimProcess): As
   }
 }
 
-/** What comes out at the other end: read back from bytes, as gRPC would hand it over. */
+/** Encodes and decodes a message, as gRPC would. */
 function overTheWire(message: Message): Message {
   const wire = defined(messageToWire(message), "a message for peers");
   const arrived = messageFromWire(RaftMessage.decode(RaftMessage.encode(wire).finish()));

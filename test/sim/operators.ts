@@ -1,5 +1,6 @@
-// In place of users.ts, with `--volumes`: operators create, update, roll back, scale and remove services that have data, and drain, pause
-// and relabel nodes. Meanwhile workers lose their daemon, their power or their network. hosts.ts judges every start of a task.
+// The `--volumes` workload, which replaces users.ts. Operators create, update, roll back, scale and remove stateful
+// services, and drain, pause and relabel nodes. Meanwhile workers lose their daemon, power or network. hosts.ts checks
+// every task start.
 
 import { type ServiceDeps, createService, removeService } from "../../manager/control/services/services.ts";
 import { updateService } from "../../manager/control/services/update-service.ts";
@@ -45,7 +46,7 @@ const IMAGES = ["image", "image", "image", "bad", "stuck", "crash"];
 const AWAY_MAX_MS = 70_000;
 
 export class Operators {
-  /** How long things go wrong. */
+  /** The duration of the fault phase. */
   static readonly FAULTS_MS = 120_000;
   readonly #random: Random;
   readonly #hosts: Hosts;
@@ -57,7 +58,7 @@ export class Operators {
     this.#trace = parts.trace;
   }
 
-  /** As `swarm init` makes it. */
+  /** Creates the cluster as `swarm init` does. */
   static async createCluster(store: Store, id: string): Promise<void> {
     const cluster = normalizeCluster(Cluster.create({ id, spec: { onVolumeUnavailable: VolumePolicy.WAIT } }));
     await store.update((tx) => tx.clusters.create(cluster));
@@ -74,7 +75,7 @@ export class Operators {
       );
   }
 
-  /** Now and then a fault of one worker, or a power cut of all. */
+  /** Occasionally injects a fault on one worker, or cuts the power of all. */
   disturb(agents: readonly SimAgent[]): void {
     if (this.#random.float() > 0.1) return;
     const fault = this.#pick(["daemon", "daemon", "daemon", "power", "network", "all power"] as const);
@@ -88,7 +89,7 @@ export class Operators {
     }
   }
 
-  /** Every node meets the constraints again. */
+  /** Makes every node meet the constraints again. */
   async restoreLabels(store: Store): Promise<void> {
     for (const id of WORKERS) await this.#updateNode(store, id, { labels: {} });
   }

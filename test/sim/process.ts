@@ -1,5 +1,5 @@
-// A running manager as the machine sees it: it can be held up (its loop stalls, or SIGSTOP) and it can be killed. Whatever is to
-// happen in it goes through `run`, so that a dead process does nothing and a paused one does everything late. Its clock goes at its own pace.
+// A simulated manager process, which can be paused (a stalled event loop or SIGSTOP) or killed. All its work goes
+// through `run`, so a dead process does nothing and a paused one runs late. Its clock has its own rate.
 
 import type { Clock } from "../../proto/base/clock.ts";
 import type { Scheduler } from "./scheduler.ts";
@@ -8,9 +8,9 @@ import type { Scheduler } from "./scheduler.ts";
 const EPOCH_MS = 1_700_000_000_000;
 
 export interface Pace {
-  /** Seconds of its clock in one true second. */
+  /** Seconds on its clock per real second. */
   readonly rate: number;
-  /** How wrong its wall clock is. */
+  /** The error of its wall clock. */
   readonly offsetMs: number;
 }
 
@@ -35,7 +35,7 @@ export class SimProcess {
     return this.#isAlive;
   }
 
-  /** Aborts when it is killed: others see their connections to it break. */
+  /** Aborts when the process is killed, so that peers see their connections break. */
   get death(): AbortSignal {
     return this.#death.signal;
   }
@@ -44,14 +44,14 @@ export class SimProcess {
     return this.#isPaused;
   }
 
-  /** Now, or when the pause ends, or never. */
+  /** Runs the action now, after the pause if the process is paused, or never if it is dead. */
   run(action: () => void): void {
     if (!this.#isAlive) return;
     if (this.#isPaused) this.#held.push(action);
     else action();
   }
 
-  /** A call from outside: it begins when the process gets to it, and nobody hears of it again when the process is killed. */
+  /** Runs an external call when the process gets to it. The promise never settles if the process is killed. */
   ask<T>(action: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => this.run(() => void action().then(resolve, reject)));
   }
@@ -60,13 +60,13 @@ export class SimProcess {
     this.#isPaused = true;
   }
 
-  /** What came meanwhile happens in its order, each with a turn of the loop. */
+  /** Runs the queued actions in order, each in its own turn of the event loop. */
   resume(): void {
     this.#isPaused = false;
     for (const action of this.#held.splice(0)) this.#scheduler.after(0, () => this.run(action));
   }
 
-  /** kill -9: nothing of it happens any more. */
+  /** Like kill -9: nothing runs in the process afterwards. */
   kill(): void {
     this.#isAlive = false;
     this.#held = [];

@@ -1,10 +1,11 @@
-// How long this thread has been ready to run and waited for a processor, as Linux counts it: what other programs cost a measurement.
+// Reads from Linux how long this thread has waited for a CPU, which is the time that other processes add to a
+// measurement.
 
 import { openSync, readSync } from "node:fs";
 
 const NS_PER_MS = 1e6;
 
-/** Reads the count, in milliseconds since the thread began; always 0 where the kernel does not count. */
+/** The clock returns milliseconds since the thread started, or always 0 if the kernel does not count them. */
 export function queueClock(): () => number {
   const file = opened("/proc/thread-self/schedstat");
   if (file === undefined) return () => 0;

@@ -1,5 +1,5 @@
-// Clients that swap and read a few registers of the store (labels of nodes that do nothing else), and write down when they called and what
-// they heard, for the linearizability checker. What they are told did not happen must never be seen.
+// Clients that swap and read a few registers in the store (labels of otherwise unused nodes), and record call times and
+// results for the linearizability checker. A write reported as not applied must never be visible.
 
 import type { Store } from "../../manager/store/store.ts";
 import type { ReadTx } from "../../manager/store/tx.ts";
@@ -10,7 +10,7 @@ import { NodeSpec, NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { normalizeNode } from "../../proto/model/objects.ts";
 import type { Model, Operation } from "../support/linearizability.ts";
 
-/** A swap writes a value of its own and hears the one before it. */
+/** A swap writes a unique value and returns the previous one. */
 export type RegisterInput = { readonly kind: "read" } | { readonly kind: "swap"; readonly value: number };
 
 export const swapModel: Model<number, RegisterInput, number> = {
@@ -22,13 +22,13 @@ export const swapModel: Model<number, RegisterInput, number> = {
   isRead: (input) => input.kind === "read",
 };
 
-/** A call under way or over. */
+/** A pending or completed call. */
 interface Call extends Operation<RegisterInput, number> {
   readonly register: number;
   returned?: { readonly at: number; readonly output: number };
 }
 
-/** A manager as a client reaches it. */
+/** A client's view of a manager. */
 export interface Reached {
   readonly store: Store;
   readonly readBarrier: (signal: AbortSignal) => Promise<void>;
@@ -43,7 +43,7 @@ export interface RegistersOptions {
 export class Registers {
   readonly #options: RegistersOptions;
   readonly #histories: Call[][];
-  /** Values of swaps whose clients were told that nothing happened. */
+  /** Values of swaps that were reported as not applied. */
   readonly #dropped = new Set<number>();
   readonly #seen = new Set<number>();
   #order = 0;
@@ -61,7 +61,7 @@ export class Registers {
     return this.#histories;
   }
 
-  /** Looks at a committed state: a value whose client was told that nothing happened must never come up. Answers it. */
+  /** Returns any value in a committed state whose swap was reported as not applied. There must be none. */
   findDropped(view: ReadTx): number | undefined {
     for (const register of this.#histories.keys()) {
       const value = Number(view.nodes.get(registerId(register))?.spec.labels["value"] ?? 0);
@@ -70,7 +70,7 @@ export class Registers {
     return [...this.#dropped].find((value) => this.#seen.has(value));
   }
 
-  /** Makes the registers. Throws what the store throws. */
+  /** Creates the registers. Throws the store's errors. */
   async create(store: Store): Promise<void> {
     await store.update((tx) => {
       for (const register of this.#histories.keys()) {
@@ -81,7 +81,7 @@ export class Registers {
     });
   }
 
-  /** One call of one client. Settles when the client has its answer; what a killed manager owes it never comes. */
+  /** Makes one client call. Settles when the client has its reply, which is never if the manager is killed. */
   async call(manager: Reached, signal: AbortSignal): Promise<void> {
     const register = this.#options.random.int(0, this.#histories.length);
     if (this.#options.random.float() < 0.5) await this.#read(register, { manager, signal });

@@ -1,21 +1,21 @@
-// Seeds that once failed, each with what it found. They are run before all others, for as long as they still lead there; a change of
-// the simulator may lead them elsewhere.
+// Seeds that once failed, each with the bug that it found. They run before all others. After a change to the simulator,
+// a seed may no longer reach the same situation.
 
 export const REGRESSIONS: readonly number[] = [
-  // A snapshot that a full disk cannot take was refused with the bare error of the disk.
+  // A snapshot that did not fit on a full disk was rejected with the raw disk error.
   43, 74,
-  // So was the opening of a log on a disk that is full, or that fails.
+  // The same happened when opening a log on a full or failing disk.
   61, 66,
-  // Proposals that waited for the last fraction of a millisecond waited for ever: the clock of a slow machine rounds.
+  // Proposals that waited for a last fraction of a millisecond hung, because a slow machine's clock rounds.
   4, 24,
-  // A snapshot whose sender lost power held the place of every later one (a fault of the simulated network).
+  // A snapshot whose sender lost power blocked all later ones (a bug in the simulated network).
   685,
-  // A network was removed between a service's leaving it and the return of its virtual address.
+  // A network was removed after a service left it but before its virtual IP was released.
   953,
-  // A service went back to a port that another took meanwhile, and people could not put it right (a fault of simulated people).
+  // A service rolled back to a port that another had taken, and users could not fix it (a bug in the simulated users).
   1576,
-  // A successor that ran was to move on before the task that it had followed was stopped.
+  // A running replacement had to move again before the task that it replaced was stopped.
   1934,
-  // A new manager whose first leader died before it had sent the membership heard no later one.
+  // A new manager ignored later leaders if its first leader died before sending the membership.
   172,
 ];

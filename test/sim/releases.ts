@@ -1,5 +1,5 @@
-// In place of users.ts, with `--stacks`: somebody deploys one release of the shop after the other, half of them with one broken
-// service. Each deploy that ends must have left the whole of its release, or the whole of the last good one.
+// The `--stacks` workload, which replaces users.ts. It deploys successive releases of the shop stack, half of them with
+// one broken service. Each finished deploy must leave either its complete release or the complete last good one.
 
 import assert from "node:assert/strict";
 import { deploymentOf } from "../../manager/control/stack/deployments.ts";
@@ -16,14 +16,14 @@ import type { Running } from "./machine.ts";
 const NEWEST = { stack: "shop", requestId: "" };
 
 export class Releases {
-  /** How long things go wrong, and how long the last deploy may take after that. */
+  /** The duration of the fault phase, and the time allowed for the last deploy after it. */
   static readonly FAULTS_MS = 150_000;
   static readonly END_MS = 400_000;
   readonly #random: Random;
   readonly #trace: (line: string) => void;
   readonly #broken = new Set<number>();
   #sent = 0;
-  /** Number of the last deployment that was seen to end, and the last release that was deployed. */
+  /** The number of the last deployment seen to finish, and the last release deployed. */
   #judged = 0;
   #good = 0;
 
@@ -32,7 +32,7 @@ export class Releases {
     this.#trace = trace;
   }
 
-  /** Also while another is under way: that is refused. */
+  /** May be called while another deploy is in progress, in which case it is rejected. */
   async deploy({ leading }: Running): Promise<void> {
     if (leading === undefined) return;
     const random = this.#random;
@@ -49,7 +49,7 @@ export class Releases {
     }
   }
 
-  /** After each write of any manager. Throws for a stack that is not whole. */
+  /** Called after each write of any manager. Throws if a deploy left the stack incomplete. */
   look(view: ReadTx): void {
     const deployment = deploymentOf(view, NEWEST);
     if (deployment === undefined || !hasEnded(deployment) || deployment.number <= this.#judged) return;

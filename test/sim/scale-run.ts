@@ -1,6 +1,6 @@
-// `npm run sim -- --scale`: 5,000 nodes and 100,000 tasks, and the figures that must hold. Each part is run several times and the
-// least of each figure counts: what the machine did for others is no matter of ours. What the collector holds is told beside. It runs in a thread of its own, with the young
-// generation of the daemon, so that collections are as long as there.
+// `npm run sim -- --scale`: checks performance limits with 5,000 nodes and 100,000 tasks. Each part runs several times
+// and the minimum counts, to exclude load from other processes. Garbage collection pauses are reported separately. It
+// runs in its own thread with the daemon's young generation size, so that collections take as long as in the daemon.
 
 import { performance } from "node:perf_hooks";
 import { type Placement, Placement_Strategy } from "../../proto/gen/specs.ts";
@@ -17,10 +17,10 @@ const PLACEMENTS_PER_SECOND_MIN = 20_000;
 const COST_RATIO_MAX = 2;
 const HOLD_MAX_MS = 20;
 const REPEATS = 3;
-/** Objects that each run keeps more than the one before: some 15 MB. */
+/** How many more objects each run retains than the previous one, about 15 MB. */
 const BALLAST = 300_000;
 
-/** One part of a scenario: its work, the processor time of its thread, and each turn of the loop. */
+/** One part of a scenario: its work, its thread's CPU time, and each turn of the event loop. */
 interface Part {
   readonly name: string;
   readonly count: number;
@@ -35,7 +35,7 @@ interface Figures {
   readonly cpuMs: number;
   readonly wallMs: number;
   readonly holdMaxMs: number;
-  /** With what the collector adds in turns that would be shorter without: of the best run. */
+  /** The longest turn of the best run, including garbage collection. */
   readonly collectedMaxMs: number;
 }
 
@@ -57,7 +57,7 @@ function placing(change: Partial<Placement>): (spec: NormalizedServiceSpec) => N
   return ({ task, ...spec }) => ({ ...spec, task: { ...task, placement: { ...task.placement, ...change } } });
 }
 
-/** Besides reservations, which all services have. */
+/** Placement features in addition to reservations, which all services have. */
 const WIDER: readonly {
   readonly name: string;
   readonly change: (spec: NormalizedServiceSpec) => NormalizedServiceSpec;
@@ -72,7 +72,7 @@ function services(nodes: number): readonly number[] {
   return Array.from({ length: (nodes * TASKS_PER_NODE) / REPLICAS }, () => REPLICAS);
 }
 
-/** Tasks that wait for nodes, and then the nodes come: what follows is placing alone, with its commits. */
+/** Creates pending tasks first and nodes afterwards, so that only placement and its commits are measured. */
 async function backlog(nodes: number, change?: (spec: NormalizedServiceSpec) => NormalizedServiceSpec): Promise<Part> {
   const cluster = new ScaleCluster();
   await cluster.addServices({ services: services(nodes), ...(change === undefined ? {} : { change }) });
@@ -84,7 +84,7 @@ async function backlog(nodes: number, change?: (spec: NormalizedServiceSpec) => 
   });
 }
 
-/** A cluster's life, part by part: the loop must not be held by any. */
+/** Runs the phases of a cluster's life. None may block the event loop. */
 async function life(): Promise<readonly Part[]> {
   const cluster = new ScaleCluster();
   const parts: Part[] = [];
@@ -130,8 +130,8 @@ async function life(): Promise<readonly Part[]> {
 }
 
 /**
- * The same parts again and again: of each turn of the loop, and of each sum, the least. Every run does the same in the same turns; what
- * differs is where the collector steps in, for each run keeps another ballast.
+ * Takes the minimum of each turn and each total over repeated runs. Every run does the same work in the same turns, but
+ * garbage collection happens at different points because each run retains different ballast.
  */
 function least(runs: readonly (readonly Part[])[]): readonly Figures[] {
   const [first = []] = runs;
@@ -172,7 +172,7 @@ function shown({ name, count, cpuMs, wallMs, holdMaxMs, collectedMaxMs }: Figure
   );
 }
 
-/** Prints the figures. True when all that must hold does. */
+/** Prints the measurements. Returns true if all limits are met. */
 export async function runScale(): Promise<boolean> {
   console.log(`${NODES} nodes, ${NODES * TASKS_PER_NODE} tasks; rates by processor time, the least of ${REPEATS} runs`);
   const show = (figures: readonly Figures[]): Figures => {

@@ -1,5 +1,5 @@
-// How placing goes with many nodes and tasks, through the real store and passes: placements per second, what one costs with few nodes
-// and with many, and how long the leader's loop is held by one run or one commit. The log is memory, but everything is encoded for it.
+// Measures placement through the real store and passes: placements per second, the cost of one with few and many nodes,
+// and how long one run or commit blocks the leader's event loop. The log is in memory, but entries are still encoded.
 
 import assert from "node:assert/strict";
 import { leaderPasses } from "../../manager/leader/reconcile-loop.ts";
@@ -27,7 +27,7 @@ export interface ScaleShape {
 }
 
 const BATCH = 100;
-/** Status reports of one commit, as the dispatcher writes them. */
+/** Status reports per commit, as the dispatcher batches them. */
 const REPORTS = 200;
 const ROUNDS_MAX = 1_000;
 
@@ -58,7 +58,7 @@ export class ScaleCluster {
     return this.store.view();
   }
 
-  /** How long each turn of the loop took since the last call, in milliseconds, less what its thread waited for a processor. */
+  /** Returns the milliseconds of each event loop turn since the last call, excluding time spent waiting for a CPU. */
   takeHolds(): readonly number[] {
     const holds = this.#holds;
     this.#holds = [];
@@ -102,7 +102,7 @@ export class ScaleCluster {
     });
   }
 
-  /** Runs of the passes until nothing changes and nobody wants to go on at once. */
+  /** Runs the passes until nothing changes and none asks to run again at once. */
   async rest(): Promise<void> {
     for (;;) {
       const { changed, next } = await this.#update((tx) => this.#runner.run(tx, this.#nowMs));
@@ -110,7 +110,7 @@ export class ScaleCluster {
     }
   }
 
-  /** What agents report when all goes well: wanted tasks run, others stop. */
+  /** Reports as healthy agents would: desired tasks run and the others stop. */
   async report(): Promise<number> {
     const due = this.view.tasks.all().filter(({ status, desiredState }) => {
       if (status.state < TaskState.ASSIGNED || isTerminal(status.state)) return false;
@@ -129,7 +129,7 @@ export class ScaleCluster {
     return due.length;
   }
 
-  /** Until agents have nothing more to report and the passes nothing to do. */
+  /** Runs until agents have nothing to report and the passes have nothing to do. */
   async settle(): Promise<void> {
     for (let round = 0; round < ROUNDS_MAX; round += 1) {
       await this.rest();
@@ -138,7 +138,7 @@ export class ScaleCluster {
     assert.fail(`the cluster does not come to rest in ${ROUNDS_MAX} rounds`);
   }
 
-  /** A leader that saw nothing of what was before. */
+  /** Starts a new leader with no state in memory. */
   async newLeader(): Promise<void> {
     this.#runner = this.#makeRunner();
     this.#runner.showAll(this.view);
@@ -186,7 +186,7 @@ export class ScaleCluster {
     }
   }
 
-  /** One turn of the loop: the function, the encoding, the commit, and what the passes are told of it. Then others have the loop. */
+  /** Runs the function, encodes and commits it, and notifies the passes in one turn of the event loop, then yields. */
   async #update<T>(fn: (tx: WriteTx) => T): Promise<T> {
     const queued = this.#queuedMs();
     const before = performance.now();
@@ -194,7 +194,7 @@ export class ScaleCluster {
     const wallMs = performance.now() - before;
     this.#holds.push(Math.max(0, wallMs - (this.#queuedMs() - queued)));
     const answer = await done;
-    // As a leader's commits do, which wait for a disk: the collector works a little in between and not in the next turn.
+    // Yield like a real commit that waits for the disk, so that garbage collection runs here and not in the next turn.
     await new Promise((resolve) => setImmediate(resolve));
     return answer;
   }

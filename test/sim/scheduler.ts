@@ -1,5 +1,5 @@
-// Simulated time: events in the order of their times, one after another, each with all that it sets off in promises before the
-// next. Nothing here waits for anything real, so the same events come in the same order every time.
+// Simulated time. Events run one at a time in time order, and each event's promises settle before the next. Nothing
+// waits for real I/O or timers, so the order is deterministic.
 
 interface Scheduled {
   readonly atMs: number;
@@ -8,27 +8,27 @@ interface Scheduled {
   cancelled: boolean;
 }
 
-/** Called after each event with what it did settled. */
+/** Called after each event, once its promises have settled. */
 export type AfterEvent = () => void;
 
 export class Scheduler {
   #nowMs = 0;
   #order = 0;
-  /** A binary heap by time, then by the order in which they were asked for. */
+  /** A binary heap ordered by time, then by insertion. */
   readonly #heap: Scheduled[] = [];
   #events = 0;
 
-  /** Since the start, in simulated time. */
+  /** Simulated time since the start. */
   get nowMs(): number {
     return this.#nowMs;
   }
 
-  /** Events so far. */
+  /** The number of events so far. */
   get events(): number {
     return this.#events;
   }
 
-  /** Runs `action` after `ms`; the answer cancels it. */
+  /** Runs `action` after `ms`. Returns a function that cancels it. */
   after(ms: number, action: () => void): () => void {
     const scheduled: Scheduled = {
       atMs: this.#nowMs + Math.max(0, ms),
@@ -42,7 +42,7 @@ export class Scheduler {
     };
   }
 
-  /** Runs what comes due within `ms`, until `isOver` says so. */
+  /** Runs the events due within `ms`, or until `isOver` returns true. */
   async run(ms: number, options: { readonly afterEvent: AfterEvent; readonly isOver?: () => boolean }): Promise<void> {
     const endMs = this.#nowMs + ms;
     await drained();
@@ -95,7 +95,7 @@ function isBefore(a: Scheduled, b: Scheduled): boolean {
   return a.atMs < b.atMs || (a.atMs === b.atMs && a.order < b.order);
 }
 
-/** One turn of the event loop: before it comes round, every promise that can settle has. */
+/** Waits one turn of the event loop, so that every promise that can settle has settled. */
 function drained(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }

@@ -1,5 +1,5 @@
-// What must hold of services in every committed state, beyond what checkAlways looks at: no update has more slots in work than its
-// parallelism, no job more than it may. And what must hold once the cluster rests.
+// Service invariants beyond checkAlways. In every committed state, no update works on more slots than its parallelism
+// and no job exceeds its concurrency. Further checks apply once the cluster has settled.
 
 import type { ReadTx } from "../../manager/store/tx.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
@@ -13,13 +13,15 @@ import { WORKERS } from "./work.ts";
 
 export class ServiceChecks {
   #version = 0;
-  /** Slots that were well before the last commit: their task was wanted and ran, on a node that is to have it. */
+  /** Slots that were healthy before the last commit: their desired task was running on a node that may keep it. */
   #well = new Set<string>();
   #known = new Set<string>();
-  /** Tasks that an update put in the place of one that was well. */
+  /** Tasks with which an update replaced a healthy task. */
   readonly #taken = new Set<string>();
 
-  /** After a commit. Undefined: all holds. Each version is looked at once, whoever comes to it first. */
+  /**
+   * Checks a commit and returns the violation, if any. Each version is checked once, on the first manager to apply it.
+   */
   look(view: ReadTx): string | undefined {
     if (view.version <= this.#version) return undefined;
     this.#version = view.version;
@@ -29,9 +31,9 @@ export class ServiceChecks {
     );
     for (const { id } of taken) this.#taken.add(id);
     this.#known = new Set(tasks.map(({ id }) => id));
-    // A slot whose successor is on the way is another's already, though the task before still serves.
+    // A slot with a pending replacement belongs to the new task, although the old one still serves.
     this.#well = new Set([...newestWanted(tasks).values()].filter((task) => isWell(view, task)).map(slotKey));
-    // An update that takes nothing may find more in work than its parallelism, which has become less meanwhile.
+    // Skip updates that took no new slot. They may exceed their parallelism if it has since been lowered.
     const updated = new Set(taken.map(({ serviceId }) => serviceId));
     for (const service of view.services.all()) {
       const problem =
@@ -44,7 +46,7 @@ export class ServiceChecks {
   #tooManyInUpdate(view: ReadTx, service: NormalizedService): string | undefined {
     if (!isUpdateInProgress(service.updateStatus)) return undefined;
     const { parallelism } = currentPlan(service);
-    // What failed, does not run in time, or belongs to a node that is down, is waited for no longer.
+    // An update stops waiting for tasks that failed, missed their deadline or are on a down node.
     const failed = new Set([...service.updateStatus.failedSlots, ...service.updateStatus.forgivenSlots]);
     const inWork = view.tasks
       .byService(service.id)
@@ -64,7 +66,7 @@ export class ServiceChecks {
   }
 }
 
-/** The other slots do not wait for a successor that has no node while its predecessor's node takes no tasks. */
+/** Other slots do not wait for an unscheduled replacement while the old task's node accepts no tasks. */
 function cannotRunAnyway(view: ReadTx, { replaces, status }: NormalizedTask): boolean {
   const node = view.nodes.get(view.tasks.get(replaces)?.nodeId ?? "");
   if (node === undefined || status.state >= TaskState.ASSIGNED) return false;
@@ -79,7 +81,7 @@ function tooManyOfJob(view: ReadTx, service: NormalizedService): string | undefi
   return `job ${service.spec.name} has ${active} tasks at once, ${atOnce} may be`;
 }
 
-/** Of each slot. */
+/** Returns the newest desired task of each slot. */
 function newestWanted(tasks: readonly NormalizedTask[]): ReadonlyMap<string, NormalizedTask> {
   const newest = new Map<string, NormalizedTask>();
   for (const task of tasks) {
@@ -108,7 +110,7 @@ function isOfNewestRun(task: NormalizedTask, { jobStatus }: NormalizedService): 
   return task.jobIteration === (jobStatus?.iteration ?? 0);
 }
 
-/** What is not as it should be of a service in a cluster that is whole and rests; undefined: all is. */
+/** Returns what is wrong with a service in a healthy, settled cluster, or undefined. */
 export function restProblem(view: ReadTx, service: NormalizedService): string | undefined {
   const { spec, pendingDelete, updateStatus } = service;
   const { name } = spec;

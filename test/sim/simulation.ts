@@ -1,5 +1,5 @@
-// One simulated run, from one number: a group is formed, clients, agents and people work with it while things go wrong, then everything
-// works again and it must come to rest. The same number gives the same run, event by event.
+// One simulation run. A group forms, clients, agents and users use it under faults, and then the faults stop and the
+// cluster must settle. The same seed gives the same run, event by event.
 
 import { crc32 } from "node:zlib";
 import { type Logger, createLogger, silentLogger } from "../../proto/base/log.ts";
@@ -30,22 +30,22 @@ import { type Workload, type WorkloadName, createWorkload } from "./workload.ts"
 
 const CLUSTER = "the-cluster";
 const FORMING_MS = 60_000;
-/** Four election timeouts, each drawn from one to two seconds, and what a slow clock makes of them. */
+/** Four election timeouts of one to two seconds each, plus a margin for a slow clock. */
 const LEADER_MS = 8_800;
 const REST_MS = 240_000;
-/** Of what people do about what would never rest: the log may not take it at first. */
+/** Retries of the repairs that let the cluster settle, which the log may reject at first. */
 const REFUSALS_MAX = 100;
-/** Every slot one after another until its deadline, and again on the way back; and nodes that are lost meanwhile. */
+/** Enough for every slot to reach its deadline in turn, again during a rollback, and for nodes lost meanwhile. */
 const UPDATES_MS = 240_000;
-/** Long enough to be taken for lost, or not. */
+/** An outage of up to this length may or may not get the node marked down. */
 const AWAY_MAX_MS = 25_000;
-/** Nothing changes for so long: at rest. More than any delay of the passes, and than the progress deadlines of updates. */
+/** The cluster is settled after this long without changes. It exceeds every pass delay and update progress deadline. */
 const QUIET_MS = 15_000;
 
 export interface Outcome {
-  /** Undefined: everything held. */
+  /** Undefined if all checks passed. */
   readonly violation: string | undefined;
-  /** Of everything that happened. */
+  /** A hash of everything that happened. */
   readonly hash: number;
   readonly events: number;
   readonly simulatedMs: number;
@@ -56,15 +56,15 @@ export interface Outcome {
   readonly applied: number;
   readonly unknownVerdicts: number;
   readonly gapShare: number;
-  /** How often each situation that the workload is about has occurred. */
+  /** How often each of the workload's situations occurred. */
   readonly situations: Readonly<Record<string, number>>;
 }
 
 export interface SimulationOptions {
   readonly seed: number;
-  /** Absent: the default one. */
+  /** Omit for the default workload. */
   readonly workload?: WorkloadName | undefined;
-  /** Each line of what happens, as it does. */
+  /** Receives each trace line as it is produced. */
   readonly onTrace?: (line: string) => void;
 }
 
@@ -85,7 +85,7 @@ class Simulation {
   readonly #agents: SimAgent[] = [];
   readonly #machines: Machine[] = [];
   readonly #admin: Admin;
-  /** Large objects, which make a snapshot of several pieces. */
+  /** Large objects that make a snapshot span several chunks. */
   readonly #ballast: number;
   #hash = 0;
   #isWorking = true;
@@ -196,7 +196,7 @@ class Simulation {
     await this.#judge();
   }
 
-  /** Until the first group stands and holds what the clients work with. */
+  /** Runs until the initial group has formed and holds the objects that clients use. */
   async #form(): Promise<void> {
     const [first] = this.#machines;
     if (first === undefined) return;
@@ -209,7 +209,7 @@ class Simulation {
     this.#checks.check(isFormed, () => "the group does not form");
   }
 
-  /** Runs simulated time until the condition holds. False: it did not within `ms`, or something was violated. */
+  /** Runs simulated time until the condition holds. Returns false after `ms` or on a violation. */
   async #until(ms: number, condition: () => boolean): Promise<boolean> {
     let isMet = condition();
     if (isMet || this.#checks.violation !== undefined) return isMet;
@@ -227,7 +227,7 @@ class Simulation {
     for (const { running } of this.#machines) if (running !== undefined) this.#checks.look(running);
   }
 
-  /** Every machine that is to be a member is a voter under its own id, runs, and has applied what the leader has. */
+  /** Whether every desired member is a running voter under its own id and has caught up with the leader. */
   #isWhole(): boolean {
     const leader = this.#admin.leader();
     if (leader === undefined) return false;
@@ -239,7 +239,10 @@ class Simulation {
     });
   }
 
-  /** Without faults every update ends by itself, whatever its image. Then people do away with what would never rest. */
+  /**
+   * Without faults, every update ends by itself, whatever its image. Users then repair anything that would never
+   * settle.
+   */
   async #mend(): Promise<void> {
     const underWay = (): readonly NormalizedService[] | undefined =>
       this.#admin
@@ -274,7 +277,7 @@ class Simulation {
     }
   }
 
-  /** The cluster comes to rest: all members agree, and no task is to be done. */
+  /** Waits for the cluster to settle: all members agree and no task has pending work. */
   async #rest(): Promise<void> {
     let version = -1;
     let sinceMs = 0;
@@ -300,12 +303,12 @@ class Simulation {
     return JSON.stringify({ leader: leader?.name, members, machines });
   }
 
-  /** At the end: what everybody holds, what the clients heard, what runs. */
+  /** Runs the final checks on the managers' state, the clients' results and the running tasks. */
   async #judge(): Promise<void> {
     const checks = this.#checks;
     for (const { name, running } of this.#admin.wanted) {
       if (running === undefined) continue;
-      // A node may be found down even now, and its followers hear of it a moment later.
+      // A node may still be marked down now, and followers learn of it slightly later.
       const isSame = (): boolean =>
         canonicalState(Buffer.concat([...running.store.save()])).join() === checks.oracleState().join();
       const agrees = isSame() || (await this.#until(2_000, isSame));
@@ -320,7 +323,7 @@ class Simulation {
     }
     for (const { name, running } of this.#machines) {
       if (running === undefined || !this.#admin.isRemoved(running.raftId)) continue;
-      // It has not heard of anybody that it could ask; a real one asks those whom it joined by.
+      // It knows no peer to ask yet. A real manager would ask the ones that it joined through.
       if (running.appliedIndex === 0) continue;
       checks.check(running.log.isRemoved, () => `${name} was removed, and nobody has told it`);
     }
@@ -368,7 +371,7 @@ class Simulation {
       clusterId: CLUSTER,
       snapshotEvery: snapshotEveryMin + Math.round(random.float() ** 2 * 60),
       keptEntries: random.int(0, 30),
-      // A record takes half a segment at most: the largest change of these clusters is a few KiB.
+      // A record may fill at most half a segment, and the largest change in these clusters is a few KiB.
       segmentBytes: 1_024 * (this.#ballast > 0 || this.#options.workload !== undefined ? 256 : random.int(16, 64)),
       fill: async (store: Store) => {
         await this.#registers.create(store);

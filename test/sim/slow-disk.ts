@@ -1,5 +1,5 @@
-// The disk of one process: the machine's disk in memory, with time in front of every call and failures on order. What a killed
-// process still waits for never comes, and may have been done or not.
+// One process's view of the machine's in-memory disk, with latency on every call and injectable failures. Calls pending
+// in a killed process never return, and may or may not have taken effect.
 
 import type { Disk, DiskFile, OpenMode } from "../../proto/base/disk.ts";
 import type { Random } from "../../proto/base/random.ts";
@@ -7,18 +7,18 @@ import type { Loss, SimDisk } from "../support/sim-disk.ts";
 import type { SimProcess } from "./process.ts";
 import type { Scheduler } from "./scheduler.ts";
 
-/** Calls that change what is on the disk. */
+/** Calls that modify the disk. */
 export type SlowCall = "sync" | "write" | "rename" | "syncDir";
 
-/** The state of a machine's disk beside what is on it. The faults change it while processes come and go. */
+/** The condition of a machine's disk, apart from its contents. Faults change it, and it outlives processes. */
 export interface DiskState {
-  /** What one sync takes, about. */
+  /** The approximate duration of one sync. */
   syncMs: number;
   /** No file can grow. */
   isFull: boolean;
-  /** Calls of this name fail with EIO until there have been so many. */
+  /** The next `left` calls of this kind fail with EIO. */
   failing: { readonly call: SlowCall; left: number } | undefined;
-  /** In the middle of the next call of this name the machine goes down, with this loss. */
+  /** The machine crashes with this loss during the next call of this kind. */
   trap: { readonly call: SlowCall; readonly loss: Loss } | undefined;
 }
 
@@ -76,7 +76,7 @@ export class SlowDisk implements Disk {
     return this.#call("syncDir", () => this.#options.disk.syncDir(path));
   }
 
-  /** It is full without warning. */
+  /** The disk fills up without warning. */
   freeBytes(): Promise<number> {
     return this.#call("freeBytes", () => this.#options.disk.freeBytes());
   }
@@ -89,7 +89,7 @@ export class SlowDisk implements Disk {
 
   async #call<T>(name: CallName, action: () => Promise<T>): Promise<T> {
     const { random, disk, state } = this.#options;
-    // It may happen long before the answer comes, or just then.
+    // The call may take effect long before it returns, or only as it returns.
     const isEarly = random.float() < 0.5;
     const settle = async (): Promise<() => T> => {
       const { failing } = state;
@@ -117,7 +117,7 @@ export class SlowDisk implements Disk {
     return outcome();
   }
 
-  /** Settles when the call's time has passed; never, when the process is killed before. */
+  /** Settles after the call's latency, or never if the process is killed first. */
   #pass(name: CallName): Promise<void> {
     const { random, scheduler, state, process, onTrap } = this.#options;
     const { trap } = state;

@@ -1,19 +1,19 @@
-// Seeds shared out to threads. Each thread has to tell of every seed that it was given: one that ends before that, for whatever reason,
-// is a failure, unless it was stopped because another run had failed.
+// Distributes seeds to threads. A thread that exits before reporting all its seeds is a failure, unless it was stopped
+// because another run failed.
 
 import type { Worker } from "node:worker_threads";
 
 export interface Threads<Report extends { readonly seed: number }> {
   readonly seeds: readonly number[];
-  /** How many at once. */
+  /** How many threads run at once. */
   readonly threads: number;
-  /** Starts a thread that posts one report for each of the seeds, and ends. */
+  /** Starts a thread that posts one report per seed and exits. */
   readonly start: (seeds: readonly number[]) => Worker;
-  /** Takes a report; false: enough is known, and what still runs may be stopped. */
+  /** Receives a report. Returning false stops the remaining threads. */
   readonly take: (report: Report) => boolean;
 }
 
-/** Settles when every thread has ended. Rejects when one failed, or left seeds out. */
+/** Settles when every thread has exited. Rejects if one failed or skipped seeds. */
 export async function onThreads<Report extends { readonly seed: number }>(what: Threads<Report>): Promise<void> {
   const { seeds, threads, start, take } = what;
   if (seeds.length === 0) throw new RangeError("there is no seed to run");

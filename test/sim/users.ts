@@ -1,6 +1,6 @@
-// What people do in a simulation, by the functions behind the API: they create, scale, update, roll back, pause, let go on and remove
-// services of every mode, with images that run, crash, are refused or never come up, and they drain and pause nodes. They make and
-// remove networks, some too small for all, and put services on them and off again.
+// The default workload, which calls the functions behind the API. Users create, scale, update, roll back, pause, resume
+// and remove services of every mode, with images that run, crash, are rejected or never start. They also drain and
+// pause nodes, create and remove networks (some too small), and attach and detach services.
 
 import { createNetwork, removeNetwork } from "../../manager/control/networks/networks.ts";
 import {
@@ -37,17 +37,17 @@ import { isPaused } from "../../proto/model/service/update-plan.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import { WORKERS } from "./work.ts";
 
-/** Plain; with a port that one task of a node can have, and reservations; published on networks; one a node; jobs. */
+/** A plain service, one with a host port and reservations, services published on networks, a global one, and jobs. */
 const NAMES = ["plain", "port", "web", "shop", "global", "job", "global-job"] as const;
 type Name = (typeof NAMES)[number];
-/** Those on networks, of which there are more interesting ways. */
+/** The services on networks, which have more interesting cases. */
 const PLACED = ["web", "shop"] as const;
 
 const CONTEXT: CallContext = { signal: new AbortController().signal, caller: { kind: "local" } };
 const REPLICAS_MAX = 5;
 const GOOD_IMAGE = "image:good";
 
-/** Subnets: two have room for a handful of addresses, the others come from the pools. */
+/** Two subnets have only a handful of addresses. The others come from the pools. */
 const NETWORKS: readonly Partial<NetworkSpec>[] = [
   { name: "tiny", ipam: [{ subnet: "10.99.0.0/29", ipRange: "", gateway: "" }] },
   { name: "small", ipam: [{ subnet: "10.98.0.0/28", ipRange: "", gateway: "10.98.0.9" }] },
@@ -55,7 +55,7 @@ const NETWORKS: readonly Partial<NetworkSpec>[] = [
   { name: "both", ipv6: true },
 ];
 
-/** What the agent does with an image is said by the beginning of its name. */
+/** The prefix of an image name tells the agent how the task behaves. */
 const TROUBLES = ["bad", "stuck", "crash"] as const;
 
 export class People {
@@ -65,7 +65,7 @@ export class People {
     this.#random = random;
   }
 
-  /** A few things that somebody does one after another. What is refused is refused. */
+  /** Performs a few user actions in sequence. Rejections are expected. */
   async act(store: Store): Promise<void> {
     for (let left = this.#random.int(2, 9); left > 0; left -= 1) await this.#actOnce(store);
   }
@@ -96,7 +96,7 @@ export class People {
     });
   }
 
-  /** Makes one, or removes one that nobody uses. */
+  /** Creates a network, or removes an unused one. */
   async #networks(store: Store): Promise<void> {
     const asked = this.#pick(NETWORKS);
     const { name = "" } = asked;
@@ -104,7 +104,10 @@ export class People {
     else await createNetwork(this.#deps(store), { spec: { ...NetworkSpec.create(), ...asked } });
   }
 
-  /** Nodes take tasks again, no image is bad, no network too small, and no update waits for a person: the cluster can come to rest as specified. */
+  /**
+   * Lets the cluster converge by making nodes active and fixing bad images, undersized networks and updates that wait
+   * for a user.
+   */
   async mend(store: Store): Promise<void> {
     await store.update((tx) => {
       for (const id of WORKERS) {
@@ -117,9 +120,9 @@ export class People {
       if (service.pendingDelete || isJob(service.spec) || !needsMending(store, service)) continue;
       const { task } = service.spec;
       const container = { ...task.container, image: GOOD_IMAGE, env: [`MENDED=${service.specVersion}`] };
-      // A spec that was gone back to may have a port that another service took meanwhile.
+      // A rolled-back spec may have a port that another service has since taken.
       const endpoint = { ...service.spec.endpoint, ports: [] };
-      // In the place of the old tasks: beside them there may be no room.
+      // Stop the old tasks first, because there may be no capacity alongside them.
       const update = { ...service.spec.update, order: UpdateConfig_Order.STOP_FIRST };
       await this.#change(store, service, {
         spec: { ...service.spec, endpoint, update, rebalance: undefined, task: { ...task, container, networks: [] } },
@@ -193,7 +196,7 @@ export class People {
     return spec.mode.$case === "replicated" ? { ...spec, mode: { $case: "replicated", value: { replicas } } } : spec;
   }
 
-  /** On other networks, with another port. */
+  /** Returns the spec with other networks and another port. */
   #placed(spec: NormalizedServiceSpec, present: readonly string[]): NormalizedServiceSpec {
     const random = this.#random;
     const targets = present.filter(() => random.float() < 0.75);
@@ -204,7 +207,9 @@ export class People {
     return { ...spec, endpoint: { mode, ports }, task: { ...spec.task, networks } };
   }
 
-  /** With another image and other rules, and perhaps on other networks; of a job another run. */
+  /**
+   * Returns the spec with another image, other policies and possibly other networks. For a job this starts a new run.
+   */
   #renewed(old: NormalizedServiceSpec, networks: readonly string[]): NormalizedServiceSpec {
     const isPlaced = PLACED.some((name) => name === old.name);
     const spec = isPlaced && this.#random.float() < 0.5 ? this.#placed(old, networks) : old;
@@ -234,13 +239,13 @@ export class People {
   }
 }
 
-/** Those that people made, in an order that does not depend on their ids. */
+/** Returns the user-created networks, in an order that does not depend on their ids. */
 function networksOf(store: Store): readonly string[] {
   const { networks } = store.view();
   return NETWORKS.flatMap(({ name = "" }) => (networks.byName(name).length > 0 ? [name] : []));
 }
 
-/** Also where an update went on without a slot: beside its old task there was no room, and there will be none. */
+/** Also true if an update skipped a slot because there will never be capacity alongside its old task. */
 function needsMending(store: Store, { id, spec, specVersion, updateStatus }: NormalizedService): boolean {
   const wanted = store
     .view()
@@ -254,7 +259,7 @@ function hasCanary(status: UpdateStatus | undefined): boolean {
   return (status?.canary ?? 0) > 0;
 }
 
-/** What the log did not take, or what cannot be, is tried again another time. */
+/** Ignores rejections by the log and invalid requests. The action is retried later. */
 export async function tolerating(action: () => Promise<unknown>): Promise<void> {
   try {
     await action();

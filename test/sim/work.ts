@@ -1,4 +1,4 @@
-// What the simulated cluster works with: its workers as the store has them, and objects that only take room.
+// Initial objects of the simulated cluster: its worker nodes, and filler objects that only take up space.
 
 import type { Store } from "../../manager/store/store.ts";
 import { Node, NodeStatus, NodeStatus_State } from "../../proto/gen/objects.ts";
@@ -8,7 +8,7 @@ import { describe } from "./agent.ts";
 
 export const WORKERS: readonly string[] = ["worker-1", "worker-2", "worker-3"];
 
-/** Makes the workers. Throws what the store throws. */
+/** Creates the workers. Throws the store's errors. */
 export async function createWorkers(store: Store): Promise<void> {
   await store.update((tx) => {
     for (const id of WORKERS) {
@@ -20,7 +20,7 @@ export async function createWorkers(store: Store): Promise<void> {
   });
 }
 
-/** A large object that does nothing. Throws what the store throws. */
+/** Creates a large filler object. Throws the store's errors. */
 export async function createBallast(store: Store, place: number): Promise<void> {
   const spec = { ...NodeSpec.create(), labels: { ballast: "b".repeat(40_000) } };
   await store.update((tx) => tx.nodes.create(normalizeNode(Node.create({ id: `ballast-${place}`, spec }))));

@@ -1,4 +1,4 @@
-// What users do during a simulated run, and which faults go with it. simulation.ts plays any workload; each brings its own checks.
+// The interface of a workload: user actions, faults and checks. simulation.ts can run any workload.
 
 import type { Store } from "../../manager/store/store.ts";
 import type { ReadTx } from "../../manager/store/tx.ts";
@@ -12,19 +12,19 @@ import { Releases } from "./releases.ts";
 import type { Scheduler } from "./scheduler.ts";
 import { updatesWorkload } from "./updates/workload.ts";
 
-/** Besides the default one. Each is a flag of `npm run sim`. */
+/** The workloads other than the default. Each is a flag of `npm run sim`. */
 export const WORKLOADS = ["stacks", "volumes", "updates"] as const;
 export type WorkloadName = (typeof WORKLOADS)[number];
 
 export interface Workload {
-  /** How long things go wrong. Absent: a few seconds, with clients that read and write registers. */
+  /** The duration of the fault phase. The default is a few seconds, with clients that read and write registers. */
   readonly faultsMs?: number;
   /** Which random faults are injected besides those of `disturb`. */
   readonly faults: { readonly managers: boolean; readonly agents: boolean; readonly tasks: boolean };
-  /** A group of this size with few snapshots, for a workload that is not about replication. Absent: drawn from the seed. */
+  /** A fixed group size with few snapshots, for workloads that are not about replication. Defaults to a random size. */
   readonly managers?: number;
   readonly hosts?: HostRecord;
-  /** Adds to the cluster's first state. */
+  /** Adds to the cluster's initial state. */
   readonly fill?: (store: Store) => Promise<void>;
   readonly disturb?: (agents: readonly SimAgent[]) => void;
   readonly act: (leader: Running) => Promise<void>;
@@ -32,9 +32,9 @@ export interface Workload {
   readonly look?: (view: ReadTx) => void;
   /** Whether the last deploy has ended. */
   readonly isOver?: (view: ReadTx | undefined) => boolean;
-  /** After the faults: removes whatever would keep the cluster from coming to rest. */
+  /** Called after the faults to remove anything that would keep the cluster from settling. */
   readonly repair: (store: Store) => Promise<void>;
-  /** How often each situation that the checks are about has occurred. */
+  /** How often each situation that the checks cover has occurred. */
   readonly situations?: () => Readonly<Record<string, number>>;
 }
 
@@ -85,7 +85,7 @@ function volumesWorkload({ clusterId, fail, fork, people, seed, trace }: Workloa
   const operators = new Operators({ random: fork(), hosts, trace });
   return {
     faultsMs: Operators.FAULTS_MS,
-    // Managers that keep failing notice few faults of workers, so half of the runs spare them.
+    // Managers that keep failing notice few worker faults, so half of the runs have no manager faults.
     faults: { managers: seed % 2 === 0, agents: false, tasks: true },
     hosts,
     fill: (store) => Operators.createCluster(store, clusterId),

@@ -1,5 +1,5 @@
-// The commands of scenarios: reads their arguments, acts on the scenario, returns what they print.
-// The conformance data uses the first group; restart, read-index and those around them are this project's own.
+// Scenario commands. Each parses its arguments, acts on the scenario and returns its output. The conformance data uses
+// the first group. The group with restart and read-index is this project's own.
 
 import type { ConfChange, ConfState, MessageType } from "../../../manager/raft/index.ts";
 import { type Command, parseCommands } from "./datadriven.ts";
@@ -11,7 +11,7 @@ type Writable<T> = { -readonly [K in keyof T]: T[K] };
 
 const utf8 = new TextEncoder();
 
-/** Runs one command. Its output; "ok" where it has none. */
+/** Runs one command and returns its output, or "ok" if there is none. */
 export function runCommand(scenario: Scenario, command: Command): string {
   const { output } = scenario;
   output.take();
@@ -26,7 +26,7 @@ export function runCommand(scenario: Scenario, command: Command): string {
   return text === "" ? "ok" : text;
 }
 
-/** Runs a command, and further ones where its input holds them, one a line. How it was refused; null where it was not. */
+/** Runs a command, then any further commands in its input, one per line. Returns the error or null. */
 function runAll(scenario: Scenario, command: Command): string | null {
   const failure = runOne(scenario, command);
   if (failure !== null || TAKES_INPUT.has(command.name)) return failure;
@@ -46,14 +46,14 @@ function runOne(scenario: Scenario, command: Command): string | null {
   return typeof result === "string" ? result : null;
 }
 
-/** Commands whose input is their own; any other one's is further commands. */
+/** Commands that consume their input. The input of any other command is a list of further commands. */
 const TAKES_INPUT = new Set(["propose-conf-change", "propose-batch"]);
 
-/** What a command returns is how it was refused; most return nothing. */
+/** An action returns its error, if any. */
 type Action = (scenario: Scenario, command: Command) => unknown;
 
 const ACTIONS: Readonly<Record<string, Action>> = {
-  // A place to halt at with a debugger.
+  // A line for a debugger breakpoint.
   _breakpoint: () => null,
   "add-nodes": addNodes,
   campaign: (s, c) => s.report(firstNode(s, c).raw.campaign()),
@@ -108,7 +108,7 @@ function value(command: Command, key: string): string | undefined {
   return command.args.find((arg) => arg.key === key)?.values[0];
 }
 
-/** The ways to write true in the data. */
+/** Accepts every spelling of true that the data uses. */
 function isTrueWord(word: string | undefined): boolean {
   return word !== undefined && ["1", "t", "T", "true", "True", "TRUE"].includes(word);
 }
@@ -117,7 +117,7 @@ function firstNode(scenario: Scenario, command: Command): ScenarioNode {
   return scenario.node(Number(command.args[0]?.key));
 }
 
-/** The nodes named by bare numbers; all where none is. */
+/** Returns the nodes given as bare numbers, or all nodes if there are none. */
 function bareNodes(scenario: Scenario, command: Command): readonly ScenarioNode[] {
   const named = command.args.filter((arg) => arg.values.length === 0).map((arg) => scenario.node(Number(arg.key)));
   return named.length === 0 ? scenario.nodes : named;
@@ -234,7 +234,7 @@ function sendSnapshot(scenario: Scenario, command: Command): void {
   scenario.output.write(messageWords(m));
 }
 
-/** Proposals are refused with the sentence alone; its case prints it after what was logged. */
+/** A rejected proposal returns only the error message, which is printed after the log lines. */
 function refusal(error: ReturnType<ScenarioNode["raw"]["propose"]>): string | null {
   if (error === null) return null;
   return error.kind === "proposal-dropped" ? "raft proposal dropped" : `raft ${error.kind}`;

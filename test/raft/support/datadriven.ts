@@ -1,7 +1,6 @@
-// The text form of the scenarios ("datadriven"): a command line with key=(v1,v2) arguments, optional input, "----",
-// the exact expected output up to a blank line; "----" twice brackets output that itself holds blank lines.
-// Lines that begin with # between cases are comments; "subtest" lines, which only group cases, are passed over.
-// Knows nothing of Raft.
+// Parses the "datadriven" scenario format, independently of Raft. A case is a command line with key=(v1,v2) arguments,
+// optional input, "----", and the exact expected output up to a blank line. A doubled "----" encloses output that
+// contains blank lines. Between cases, lines that begin with # are comments and "subtest" lines are ignored.
 
 import { readFileSync, writeFileSync } from "node:fs";
 
@@ -18,11 +17,11 @@ export interface Command {
   readonly expected: string;
   /** 1-based line of the command. */
   readonly line: number;
-  /** How many lines of the file come before what follows the case. */
+  /** The number of lines in the file up to the end of this case. */
   readonly end: number;
 }
 
-/** Reads every case of a file. Throws with file and line where it breaks the form. */
+/** Reads every case of a file. Throws with the file and line on a syntax error. */
 export function readCommands(file: string): readonly Command[] {
   return parseCommands(readFileSync(file, "utf8"), file);
 }
@@ -61,7 +60,7 @@ export function parseCommands(text: string, file: string): readonly Command[] {
   return commands;
 }
 
-/** Splits at blanks, except inside parentheses. */
+/** Splits at spaces, except inside parentheses. */
 function splitHead(head: string, where: string): readonly string[] {
   const parts = head.match(/[^\s=]+=\([^)]*\)|[^\s]+/g) ?? [];
   if (parts.length === 0) throw new Error(`${where}: an empty command`);
@@ -78,7 +77,7 @@ function parseArg(text: string): CommandArg {
   return { key, values: inner === "" ? [] : inner.split(/\s*,\s*|\s+/) };
 }
 
-/** Runs every case of a file and writes it anew with what came out; comments stay. The result wants reading. */
+/** Runs every case of a file and rewrites it with the actual output, keeping comments. Review the result. */
 export function rewrite(file: string, run: (command: Command) => string): void {
   const lines = readFileSync(file, "utf8").split("\n");
   const written: string[] = [];

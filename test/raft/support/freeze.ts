@@ -1,6 +1,6 @@
-// Freezes a value and all it holds, so that a test fails where either side of the core's border changes what it gave.
+// Deep-freezes a value, so that a test fails if the core or its caller mutates a value after passing it on.
 
-/** The same value. Typed arrays cannot be frozen; they are left alone. */
+/** Returns the same value. Typed arrays cannot be frozen and are skipped. */
 export function freezeDeep<T>(value: T): T {
   if (typeof value !== "object" || value === null || ArrayBuffer.isView(value) || Object.isFrozen(value)) return value;
   Object.freeze(value);

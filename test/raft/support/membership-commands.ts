@@ -1,5 +1,5 @@
-// The commands of the conformance data about memberships: simple, enter-joint and leave-joint, with operations like
-// v1 l2 r3 u4 as input. Each prints the membership it made and every member's progress, or why it was refused.
+// The membership commands of the conformance data: simple, enter-joint and leave-joint, with operations such as v1 l2
+// r3 u4 as input. Each prints the resulting membership and every member's progress, or the error.
 
 import { type ChangeOutcome, changedSimply, enterJoint, leaveJoint } from "../../../manager/raft/confchange/change.ts";
 import { viewProgress } from "../../../manager/raft/core/view.ts";
@@ -9,7 +9,7 @@ import { membershipWords, parseChanges, progressWords } from "./words.ts";
 
 export class MembershipScenario {
   readonly #tracker = new ProgressTracker({ maxMessages: 10, maxBytes: 0 });
-  /** The log grows by one entry with every command, so that a progress shows when it was made. */
+  /** Every command adds one log entry, so that a progress record shows when it was created. */
   #lastIndex = 0;
 
   run(command: Command): string {

@@ -1,5 +1,5 @@
-// The text a command of a scenario produces: log lines at or above a level, and what commands print. At level NONE
-// nothing is kept at all.
+// Collects a scenario command's output: printed text, and log lines at or above a level. Level NONE discards
+// everything.
 
 import type { Level } from "./trace-words.ts";
 
@@ -17,7 +17,7 @@ export class Output {
     return LEVELS[this.#level] === "NONE";
   }
 
-  /** Sets the level by name, in any case. Returns what is wrong with the name; null where nothing is. */
+  /** Sets the level by case-insensitive name. Returns an error message or null. */
   setLevel(name: string): string | null {
     const level = LEVELS.findIndex((known) => known === name.toUpperCase());
     if (level === -1) return `log levels must be either of [${LEVELS.join(" ")}]`;
@@ -37,7 +37,7 @@ export class Output {
     if (LEVELS.indexOf(level) >= this.#level) this.write(`${level} ${text}\n`);
   }
 
-  /** Runs the action; each line it writes is indented. */
+  /** Runs the action and indents every line that it writes. */
   indented(action: () => void): void {
     const outer = this.#text;
     this.#text = "";

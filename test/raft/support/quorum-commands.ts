@@ -1,7 +1,7 @@
-// The commands of the conformance data about quorums: what a majority or a joint quorum has committed, how a vote went.
-// `cfg` and `cfgj` are the two halves, `zero` an empty one; `idx` and `votes` go to the ids in that order, each id once,
-// `_` standing for what is not known. Beside the answer each command tries what must come to the same, and prints it
-// where it does not.
+// The quorum commands of the conformance data, which print the commit index or vote result of a majority or joint
+// quorum. `cfg` and `cfgj` are the two halves, and `zero` is an empty one. `idx` and `votes` are assigned to the
+// distinct ids in that order, with `_` for unknown. Each command also computes equivalent variants and prints any that
+// differ.
 
 import type { RaftId } from "../../../manager/raft/index.ts";
 import { JointQuorum } from "../../../manager/raft/quorum/joint.ts";
@@ -11,17 +11,17 @@ import { hex } from "./words.ts";
 
 const VOTE_WORDS: Readonly<Record<VoteResult, string>> = { won: "VoteWon", lost: "VoteLost", pending: "VotePending" };
 
-/** How the data repeats an input that does not fit: votes and gaps as numbers. */
+/** The numbers that the data prints for votes and gaps when it echoes a mismatched input. */
 const INPUT_NUMBERS: Readonly<Record<string, string>> = { _: "0", n: "1", y: "2" };
 
 interface Halves {
   readonly incoming: readonly RaftId[];
   readonly outgoing: readonly RaftId[];
-  /** Whether the joint form is asked for, be its second half empty. */
+  /** Whether the joint form was requested, even with an empty second half. */
   readonly isJoint: boolean;
 }
 
-/** Runs one command. Its output. */
+/** Runs one command and returns its output. */
 export function runQuorumCommand(command: Command): string {
   const halves: Halves = {
     incoming: values(command, "cfg").map(Number),
@@ -74,7 +74,7 @@ function indexWord(index: number): string {
   return index === Infinity ? "∞" : String(index);
 }
 
-/** One bar per voter, as long as the number of voters that hold less. */
+/** Draws one bar per voter, whose length is the number of voters with a lower index. */
 function describeQuorum(ids: readonly RaftId[], known: ReadonlyMap<RaftId, number>): string {
   if (ids.length === 0) return "<empty majority quorum>";
   const width = ids.length;

@@ -1,5 +1,5 @@
-// A group of members under random faults: messages lost, doubled and out of order, members that crash and lose what
-// was not stored, logs compacted, memberships changed. It checks after every step what Raft promises.
+// A Raft group under random faults: lost, duplicated and reordered messages, crashes that lose unstored state, log
+// compaction and membership changes. Checks Raft's guarantees after every step.
 
 import assert from "node:assert/strict";
 import type { ConfChangeType, Message, RaftConfig, TraceEvent } from "../../../manager/raft/index.ts";
@@ -16,13 +16,13 @@ export class RandomGroup {
   readonly random: SeededRandom;
   readonly nodes: ScenarioNode[] = [];
   readonly #leaders = new Map<number, number>();
-  /** What was applied at each index by whoever applied it first. */
+  /** The entry that was first applied at each index, by any member. */
   readonly #applied = new Map<number, string>();
   readonly #commits = new Map<number, number>();
   readonly #terms = new Map<number, number>();
   #network: Message[] = [];
   #proposals = 0;
-  /** Reads by context: the highest index applied anywhere when they were asked for. */
+  /** For each read context, the highest index applied anywhere when the read was requested. */
   readonly #reads = new Map<string, number>();
   answeredReads = 0;
   elections = 0;
@@ -64,7 +64,7 @@ export class RandomGroup {
     assert.deepEqual([stored?.term, stored?.vote], [event.term, id], "a leader's term and vote are durable");
   }
 
-  /** Anything may happen. */
+  /** Takes one random step, which may be a fault. */
   step(): void {
     const node = this.random.pick(this.nodes);
     assert.ok(node !== undefined);
@@ -85,7 +85,7 @@ export class RandomGroup {
     this.#check(node);
   }
 
-  /** Time passes and every message arrives, until all members agree with a leader or the ticks are used up. */
+  /** Ticks and delivers every message until all members agree with a leader or the ticks run out. */
   heal(ticks: number): boolean {
     for (let i = 0; i < ticks; i++) {
       for (const node of this.nodes) {
@@ -152,7 +152,7 @@ export class RandomGroup {
     else this.#lose(m);
   }
 
-  /** The sender of a snapshot learns that it was lost, as the contract of the core asks. */
+  /** Tells the sender of a snapshot that it was lost, as the core's contract requires. */
   #lose(m: Message): void {
     if (m.type === "snap") this.nodes[m.from - 1]?.raw.reportSnapshot(m.to, false);
   }
@@ -171,7 +171,7 @@ export class RandomGroup {
     } else {
       this.#apply(node, () => node.apply(work.entries));
     }
-    // What a thread tells its own node arrives in order; what is for others may not.
+    // A thread's messages to its own node arrive in order. Those to other nodes may not.
     for (const m of work.responses) {
       if (m.to === node.id) this.#receive(m);
       else this.#send(m);
@@ -180,7 +180,7 @@ export class RandomGroup {
 
   #store(node: ScenarioNode, writes: Parameters<ScenarioNode["store"]>[0]): void {
     node.store(writes);
-    // The transport of snapshots answers once they are stored.
+    // The snapshot transport replies once the snapshot is stored.
     if (writes.snapshot !== null) for (const other of this.nodes) other.raw.reportSnapshot(node.id, true);
   }
 
@@ -216,11 +216,11 @@ export class RandomGroup {
     node.raw.readIndex(new TextEncoder().encode(context));
   }
 
-  /** Everything in memory is lost, and so are writes and messages to itself that were under way. */
+  /** Loses everything in memory, including pending writes and messages to itself. */
   #crash(node: ScenarioNode): void {
     this.#network = this.#network.filter((m) => !(isForSelf(m) && m.to === node.id));
     node.restart();
-    // Whoever was sending it a snapshot notices.
+    // Any member that was sending it a snapshot notices.
     for (const other of this.nodes) other.raw.reportSnapshot(node.id, false);
     this.#commits.delete(node.id);
   }

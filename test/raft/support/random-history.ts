@@ -1,4 +1,5 @@
-// Histories of one register as several clients might see it: calls overlap, and some never return, though they may happen later.
+// Generates histories of one register with several clients. Calls overlap, and some never return but may take effect
+// later.
 
 import type { RegisterAnswer, RegisterCall } from "../../support/jepsen-log.ts";
 import type { Operation } from "../../support/linearizability.ts";
@@ -10,21 +11,21 @@ export interface HistoryOptions {
   readonly seed: number;
   readonly clients: number;
   readonly calls: number;
-  /** How many values are written; few make it hard to tell who wrote one. */
+  /** The number of distinct values. Fewer values make it harder to tell which call wrote one. */
   readonly values: number;
-  /** How many of a hundred writes never return. */
+  /** The percentage of writes that never return. */
   readonly unseenPercent: number;
 }
 
 interface Call {
   readonly calledAt: number;
   readonly input: RegisterCall;
-  /** Set once it has happened. */
+  /** Set once the call has taken effect. */
   output?: RegisterAnswer;
   returned?: { readonly at: number; readonly output: RegisterAnswer };
 }
 
-/** A history that is linearizable: every call happens at one moment. */
+/** Generates a linearizable history: every call takes effect at a single instant. */
 export function randomHistory(options: HistoryOptions): readonly RegisterOperation[] {
   const random = new SeededRandom(options.seed);
   const calls: Call[] = [];

@@ -1,4 +1,4 @@
-// A small seeded generator: the same seed gives the same run.
+// A small seeded random number generator, so that a seed always gives the same run.
 
 export class SeededRandom {
   #state: number;

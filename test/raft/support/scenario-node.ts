@@ -1,5 +1,5 @@
-// One member in a scenario: the core, its storage, its applied states as snapshots, and its storage threads' work.
-// The replicated state is an appender: every entry's bytes are added to the former state.
+// One member of a scenario: the core, its storage, a snapshot of each applied state, and the work queued for its
+// storage threads. The state machine appends each entry's bytes to the previous state.
 
 import {
   type ConfChange,
@@ -16,7 +16,7 @@ import {
 
 export interface NodeSetup {
   readonly id: number;
-  /** Where the member starts; index 0 for one that knows nothing. */
+  /** The member's initial state, with index 0 for an empty member. */
   readonly start: SnapshotRef;
   readonly config: Omit<RaftConfig, "id" | "storage">;
 }
@@ -27,7 +27,7 @@ export class ScenarioNode {
   storage: MemoryStorage = new MemoryStorage();
   readonly appendWork: Message[] = [];
   readonly applyWork: Message[] = [];
-  /** Every applied state; the last one is what a snapshot gives away. */
+  /** Every applied state. Snapshots send the last one. */
   readonly #history: SnapshotRef[];
   #pinned: SnapshotRef | null = null;
   raw: RawNode;
@@ -56,17 +56,17 @@ export class ScenarioNode {
     return this.#history.filter((state) => state.index > index);
   }
 
-  /** Pinned, the node goes on giving away its present state as snapshot, as one that cuts snapshots now and then does. */
+  /** A pinned node keeps sending its current state as its snapshot, like one that only takes snapshots periodically. */
   pinSnapshot(isPinned: boolean): void {
     this.#pinned = isPinned ? this.latest() : null;
   }
 
-  /** The replicated state: all that was applied. */
+  /** The replicated state, which is everything applied so far. */
   stateText(): string {
     return new TextDecoder().decode(this.latest().data);
   }
 
-  /** Starts the core anew from what is stored; what was in memory is lost. */
+  /** Restarts the core from storage. State in memory is lost. */
   restart(): void {
     this.appendWork.length = 0;
     this.applyWork.length = 0;
@@ -79,7 +79,7 @@ export class ScenarioNode {
     this.raw = new RawNode({ ...this.config, applied: 0 });
   }
 
-  /** Loses every entry, as a disk may that lied about its writes, and starts anew with term and vote alone. */
+  /** Loses every entry, as on a disk that lied about its writes, and restarts with only the term and vote. */
   wipe(): void {
     const { term, vote } = this.storage.initialState().hard;
     const first = this.#history[0];
@@ -89,7 +89,7 @@ export class ScenarioNode {
     this.restart();
   }
 
-  /** Drops the log up to and with the index, after keeping the state at that index as this node's snapshot. */
+  /** Stores the state at the index as this node's snapshot, then drops the log up to and including the index. */
   compact(index: number): void {
     const state = this.#history.findLast((snapshot) => snapshot.index <= index);
     if (state !== undefined && state.index === index) this.storage.setSnapshot(state);
@@ -102,7 +102,7 @@ export class ScenarioNode {
     readonly snapshot: SnapshotRef | null;
   }): void {
     if (writes.hard !== null) this.storage.setHardState(writes.hard);
-    // The entries, where there are both, follow the snapshot.
+    // If there are both, the entries follow the snapshot.
     if (writes.snapshot !== null) {
       this.storage.applySnapshot(writes.snapshot);
       this.#history.push(writes.snapshot);
@@ -113,7 +113,7 @@ export class ScenarioNode {
   apply(entries: readonly Entry[]): void {
     for (const entry of entries) {
       const before = this.latest();
-      // A snapshot that came meanwhile holds the entry's effect.
+      // A snapshot that arrived in the meantime already includes this entry.
       if (entry.index <= before.index) continue;
       let { conf } = before;
       let update = entry.data;

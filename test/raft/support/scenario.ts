@@ -1,5 +1,5 @@
-// A group of members in one process without time or network of its own: every tick, delivery and write is a command.
-// What the commands print is what the conformance data expects.
+// An in-process Raft group without a clock or network: every tick, delivery and write is a command. The output follows
+// the format of the conformance data.
 
 import {
   EMPTY_CONF_STATE,
@@ -17,7 +17,7 @@ import { ScenarioNode } from "./scenario-node.ts";
 import { traceWords } from "./trace-words.ts";
 import { entriesWords, messageWords, readyWords } from "./words.ts";
 
-/** What add-nodes may set. */
+/** The options of add-nodes. */
 export type NodeOptions = Partial<Omit<ScenarioNode["config"], "id" | "storage" | "trace" | "random">>;
 
 export interface Recipient {
@@ -30,7 +30,7 @@ export const EMPTY_START: SnapshotRef = { index: 0, term: 0, conf: EMPTY_CONF_ST
 export class Scenario {
   readonly output: Output = new Output();
   readonly nodes: ScenarioNode[] = [];
-  /** Messages on their way. */
+  /** Messages in flight. */
   messages: Message[] = [];
 
   addNodes(count: number, from: { readonly start: SnapshotRef; readonly options: NodeOptions }): void {
@@ -49,7 +49,7 @@ export class Scenario {
           stepDownOnRemoval: false,
           ownVoteFirst: false,
           ...from.options,
-          // The longest timeout, so that only the ticks a scenario asks for start elections.
+          // Always use the longest timeout, so that only a scenario's explicit ticks start elections.
           random: (below) => below - 1,
           trace: (event) => {
             const line = traceWords(id, event);
@@ -67,7 +67,7 @@ export class Scenario {
     return node;
   }
 
-  /** Prints how a call was refused. */
+  /** Prints the error of a rejected call. */
   report(error: StepError | null): void {
     if (error !== null) this.output.write(`${errorWords(error)}\n`);
   }
@@ -124,13 +124,13 @@ export class Scenario {
     this.messages.push(...work.responses);
   }
 
-  /** Whether a message waits for the recipient. Dropping spares what a node says to itself. */
+  /** Whether a message is for the recipient. A node's messages to itself are never dropped. */
   #isFor(m: Message, recipient: Recipient, type: MessageType | null): boolean {
     if (m.to !== recipient.id || (type !== null && m.type !== type)) return false;
     return !(recipient.drop && isForSelf(m));
   }
 
-  /** Delivers or drops what waits for the recipients, in order. Returns how many messages those were. */
+  /** Delivers or drops the recipients' pending messages in order, and returns their number. */
   deliver(recipients: readonly Recipient[], type: MessageType | null): number {
     let count = 0;
     for (const recipient of recipients) {
@@ -145,7 +145,7 @@ export class Scenario {
     return count;
   }
 
-  /** Lets the nodes work and talk until nothing is left to do. */
+  /** Runs the nodes and delivers their messages until nothing is left to do. */
   stabilize(nodes: readonly ScenarioNode[]): void {
     for (let isDone = false; !isDone;) {
       isDone = true;

@@ -1,5 +1,5 @@
-// One member on its own, driven by hand-made messages: what the tests of single rules look at.
-// Synchronous storage; every Ready is stored, applied and advanced, and what it sent is returned.
+// A single member driven by hand-written messages, for tests of individual rules. Storage is synchronous: every Ready
+// is stored, applied and advanced, and its messages are returned.
 
 import {
   type Entry,
@@ -27,7 +27,7 @@ export interface LoneSetup {
   readonly config?: Partial<RaftConfig>;
 }
 
-/** The node is member 1, with election timeouts of 10 ticks where `config` gives no random function. */
+/** The node is member 1. Its election timeout is 10 ticks unless `config` has a random function. */
 export class LoneNode {
   readonly storage: MemoryStorage = new MemoryStorage();
   readonly raw: RawNode;
@@ -78,7 +78,7 @@ export class LoneNode {
     for (let i = 0; i < count; i++) this.raw.tick();
   }
 
-  /** One Ready, done as a driver does it. */
+  /** Processes one Ready as a driver would. */
   work(): Ready {
     const ready = freezeDeep(this.raw.ready());
     if (ready.hardState !== null) this.storage.setHardState(ready.hardState);
@@ -93,14 +93,14 @@ export class LoneNode {
     return ready;
   }
 
-  /** Everything there is to do, and what was sent meanwhile. */
+  /** Processes all pending work and returns the messages sent. */
   settle(): readonly Message[] {
     const sent: Message[] = [];
     while (this.raw.hasReady()) sent.push(...this.work().messages);
     return sent;
   }
 
-  /** Wins an election by the votes of the given members. */
+  /** Wins an election with the votes of the given members. */
   lead(voters: readonly number[]): this {
     this.raw.campaign();
     this.settle();
@@ -116,7 +116,7 @@ export class LoneNode {
   }
 }
 
-/** Entries with the given terms after an index; each one's data is its index. */
+/** Builds entries with the given terms after an index. Each entry's data is its index. */
 export function entries(at: { readonly after: number; readonly terms: readonly number[] }): readonly Entry[] {
   return at.terms.map((term, i) => {
     const index = at.after + 1 + i;

@@ -1,5 +1,5 @@
-// Words the core's trace events as the conformance data's log lines: a level and a sentence, byte for byte.
-// Events for which the data has no line give null.
+// Formats the core's trace events as the exact log lines of the conformance data. Events that have no line there give
+// null.
 
 import type { EntryId, RaftId, TraceEvent } from "../../../manager/raft/index.ts";
 import {
@@ -27,7 +27,7 @@ const warn = (text: string): LogLine => line("WARN", text);
 const at = (id: EntryId): string => `[logterm: ${id.term}, index: ${id.index}]`;
 const snap = (id: EntryId): string => `[index: ${id.index}, term: ${id.term}]`;
 
-/** The line for an event of the node, or null. */
+/** Returns the log line for a node's event, or null. */
 export function traceWords(self: RaftId, e: TraceEvent): LogLine | null {
   const n = hex(self);
   switch (e.kind) {

@@ -1,4 +1,4 @@
-// How the conformance data writes messages, entries, states and memberships. Pure functions from values to text.
+// Formats messages, entries, states and memberships as the conformance data does.
 
 import {
   APPEND_THREAD,
@@ -97,7 +97,7 @@ export function roleWord(role: Role): string {
   return ROLE_WORDS[role];
 }
 
-/** A member as log lines name it: in hexadecimal. */
+/** Formats a member id in hexadecimal, as log lines do. */
 export function hex(id: RaftId): string {
   return id.toString(16);
 }
@@ -145,7 +145,7 @@ export function changesWords(changes: readonly ConfChangeSingle[]): string {
   return changes.map((change) => `${CHANGE_LETTERS[change.type]}${change.nodeId}`).join(" ");
 }
 
-/** The operations, or what the data says of a word that is none. */
+/** Returns the operations, or the data's error message for an invalid one. */
 export function parseChanges(text: string): readonly ConfChangeSingle[] | string {
   const letters = new Map(Object.entries(CHANGE_LETTERS).map(([type, letter]) => [letter, type as ConfChangeType]));
   const changes: ConfChangeSingle[] = [];
@@ -158,7 +158,7 @@ export function parseChanges(text: string): readonly ConfChangeSingle[] | string
   return changes;
 }
 
-/** A whole change as log lines write it. */
+/** Formats a complete change as log lines do. */
 export function changeValueWords(change: ConfChange): string {
   const changes = change.changes.map(({ type, nodeId }) => ` changes:{type:${CHANGE_WORDS[type]} node_id:${nodeId}}`);
   const context = change.context.length === 0 ? "" : ` context:${JSON.stringify(utf8.decode(change.context))}`;
@@ -181,7 +181,7 @@ export function entriesWords(entries: readonly Entry[]): string {
   return entries.map((entry) => `${entryWords(entry)}\n`).join("");
 }
 
-/** One message, without a newline at its end; nested lines are indented below `indent`. */
+/** Formats one message without a trailing newline. Nested lines are indented below `indent`. */
 export function messageWords(m: Message, indent = ""): string {
   let text =
     `${indent}${targetWord(m.from)}->${targetWord(m.to)} ${MESSAGE_WORDS[m.type]} ` +
@@ -218,7 +218,7 @@ function readStateWords(ready: Ready): string {
   return `[${words.join(", ")}]`;
 }
 
-/** A Ready with its header, every line with a newline; "<empty Ready>" where it holds nothing. */
+/** Formats a Ready with its header and a newline after every line, or as "<empty Ready>". */
 export function readyWords(ready: Ready): string {
   let text = "";
   if (ready.softState !== null) {

@@ -1,5 +1,5 @@
-// Until a canary is promoted, it has no more slots than were asked for, and a new slot gets the earlier release. What counts as a canary
-// comes from the commands that were sent, not from the status that the managers keep.
+// Checks that an unpromoted canary has no more slots than requested, and that a new slot gets the earlier release.
+// Canaries are identified from the commands that were sent, not from the managers' status.
 
 import { UpdateStatus_State } from "../../../proto/gen/objects.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";

@@ -1,5 +1,5 @@
-// One commit as the checks of `--updates` see it: a service before and after, beside what the workers really run. The checks use only
-// stored facts and these helpers, and share no rule with the managers.
+// One commit as the `--updates` checks see it: a service before and after, and what the workers really run. The checks
+// use only stored data and these helpers, and share no rule with the managers.
 
 import type { ReadTx } from "../../../manager/store/tx.ts";
 import { NodeStatus_State, UpdateStatus_State } from "../../../proto/gen/objects.ts";
@@ -29,7 +29,7 @@ export interface Change {
   readonly now: Moment;
   readonly containers: Containers;
   readonly count: (situation: Situation) => void;
-  /** `check` names the rule that is broken. */
+  /** `check` names the violated rule. */
   readonly fail: (check: string, sentence: string) => void;
 }
 
@@ -49,7 +49,7 @@ export function titleOf(task: NormalizedTask): string {
   return `task ${task.serviceName}.${slotOf(task)} (${task.id}, ${releaseOf(task.spec)})`;
 }
 
-/** It is of a good release and runs, and the managers know that. */
+/** Whether the task has a good release and is running, and the managers know it. */
 export function isHealthy({ containers }: Change, { id, spec, status }: NormalizedTask): boolean {
   return isGood(spec) && status.state === TaskState.RUNNING && containers.stateOf(id) === TaskState.RUNNING;
 }
@@ -66,7 +66,7 @@ export function takesTasks(node: NormalizedNode | undefined): boolean {
   return isReady && node.spec.availability === NodeSpec_Availability.ACTIVE;
 }
 
-/** What an update did by itself in this commit because tasks failed. */
+/** Returns the update's automatic reaction to failed tasks in this commit. */
 export function reactionOf({ before, after }: Change): "rollback" | "pause" | undefined {
   const status = after.service.updateStatus;
   if (status === undefined || status.reason === "" || status.reason === before.service.updateStatus?.reason)

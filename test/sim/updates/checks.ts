@@ -26,7 +26,7 @@ interface Parts {
 interface Watched {
   readonly record: TrackRecord;
   snapshot: Snapshot;
-  /** Since its release last changed. */
+  /** Whether it was scaled since its release last changed. */
   wasScaled: boolean;
 }
 

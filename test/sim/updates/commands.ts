@@ -1,5 +1,5 @@
-// The commands that users send to services with `--updates`, through the functions behind the API. A command often goes to the service
-// of the command before, so that it meets an update in progress.
+// The service commands of `--updates`, sent through the functions behind the API. A command often targets the same
+// service as the previous one, so that it hits an update in progress.
 
 import { type ServiceDeps, createService, findService } from "../../../manager/control/services/services.ts";
 import { steerUpdate } from "../../../manager/control/services/steer-update.ts";
@@ -44,7 +44,7 @@ export class Commands {
     const { services } = leader.store.view();
     const missing = SERVICES.filter((name) => services.byName(name).length === 0);
     for (const name of missing) await tolerating(() => this.#create(leader, name));
-    // Like a cleanup job: the moments at which a removal can do harm are short.
+    // Run often, like a cleanup job, because the window in which a removal can do harm is short.
     for (const service of services.all())
       if (this.#random.float() < 0.3) await this.#removeEarlier(leader.store, service);
     if (this.#random.float() < 0.6) this.#last = pick(this.#random, SERVICES);
@@ -91,7 +91,7 @@ export class Commands {
         return this.#update(store, id, { spec: { ...spec, mode }, version: service.meta.version });
       }
       case "rollback":
-        // After `secret set` it may lead to the canary's own image, and then the user has asked for that everywhere.
+        // After `secret set` this may lead to the canary's own image, which the user has then requested for all slots.
         this.#checks.canaries.delete(spec.task.container.image);
         return this.#update(store, id, { rollbackTo: 0 });
       case "rotate":

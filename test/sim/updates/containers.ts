@@ -1,4 +1,5 @@
-// What the workers of `--updates` really ran, and for how long. Agents write here before a manager hears of it.
+// Records which containers the workers of `--updates` really ran, and for how long. Agents write here before they
+// report to a manager.
 
 import type { Task } from "../../../proto/gen/objects.ts";
 import { TaskState, isTerminal } from "../../../proto/model/task/state.ts";
@@ -6,7 +7,7 @@ import type { HostRecord } from "../agent.ts";
 
 export interface Moment {
   readonly atMs: number;
-  /** So far. Each leader measures time with its own clock, so durations across an election are not exact. */
+  /** Elections so far. Each leader uses its own clock, so durations across an election are not exact. */
   readonly elections: number;
 }
 

@@ -1,4 +1,5 @@
-// A commit as lines of the trace. Each begins with the service's name, so that `grep` shows the history of one service.
+// Formats a commit as trace lines. Each begins with the service's name, so that `grep` shows the history of one
+// service.
 
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { replicasOf } from "../../../proto/model/service/mode.ts";

@@ -1,5 +1,5 @@
-// A slot that cannot run anyway does not hold up the other slots, a full disk is avoided where another node has room, and `why` explains
-// a start-first update that waits for its own old task.
+// Checks that a slot that cannot run does not block other slots, that a full disk is avoided if another node has space,
+// and that `why` explains a start-first update that waits for its own old task.
 
 import { why } from "../../../manager/control/why/why.ts";
 import { NodeSpec_Availability, UpdateConfig_Order } from "../../../proto/gen/specs.ts";
@@ -20,7 +20,7 @@ import {
 } from "./change.ts";
 import { isGood, isOnePerNode, releaseOf } from "./specs.ts";
 
-/** New tasks in one second, of all services together. */
+/** The limit on new tasks per second, over all services. */
 const TASKS_PER_SECOND_MAX = 200;
 
 export class ProgressChecks {
@@ -81,7 +81,7 @@ export class ProgressChecks {
       if (task.cause !== "update" || releaseOf(task.spec) !== releaseOf(after.service.spec.task)) continue;
       const clock = { now: () => task.status.atMs, sleep: () => Promise.resolve() };
       void why({ store: { view: () => view }, clock }, { ref: task.id }, LOCAL).then(({ tasks: [answer] }) => {
-        // The scheduler has yet to see that a node has become free.
+        // The scheduler has not yet seen that a node has become free.
         if (answer?.verdicts.some(({ accepted }) => accepted) === true) return;
         count("start-first successors blocked by their predecessor");
         const said = [answer?.reason, ...(answer?.remedies ?? [])].join("; ");
@@ -90,7 +90,7 @@ export class ProgressChecks {
     }
   }
 
-  /** Judges an update to a good release that gives up because of one task. */
+  /** Checks an update to a good release that gives up because of one task. */
   #checkHoldUp(change: Change): void {
     const { before, after, fail } = change;
     const { task: spec } = before.service.spec;

@@ -1,5 +1,5 @@
-// An automatic rollback returns to the last release that really ran and keeps the replica count. Nothing that it needs is missing; if
-// something is, the update pauses and says so.
+// Checks that an automatic rollback returns to the last release that really ran and keeps the replica count. If a
+// resource that it needs is missing, the update must pause and report that.
 
 import { UpdateStatus_State } from "../../../proto/gen/objects.ts";
 import { UpdateConfig_FailureAction } from "../../../proto/gen/specs.ts";
@@ -35,7 +35,7 @@ export function checkRollback(change: Change, { proven, acceptable }: TrackRecor
     fail("rollback target", `it went back to ${target}, but the last release that ran is ${releaseOf(proven)}`);
 }
 
-/** An update that is to roll back may pause only for a reason. */
+/** An update that is configured to roll back may pause only for a valid reason. */
 export function checkPause(change: Change, { proven, acceptable }: TrackRecord): void {
   const { after, fail, view } = change;
   const { spec, updateStatus: status } = after.service;

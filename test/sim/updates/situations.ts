@@ -1,4 +1,5 @@
-// The situations that the checks of `--updates` are about. They are counted, because a check whose situation never occurs shows nothing.
+// The situations that the `--updates` checks cover. They are counted, because a check proves nothing if its situation
+// never occurs.
 
 export const SITUATIONS = [
   "completed updates",

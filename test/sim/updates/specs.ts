@@ -1,4 +1,5 @@
-// The services of `--updates` and their releases. Every release has its own image tag, and the image's name says how it behaves.
+// The services of `--updates` and their releases. Every release has its own image tag, and the image name determines
+// its behaviour.
 
 import type { Random } from "../../../proto/base/random.ts";
 import {
@@ -62,7 +63,7 @@ export function firstSpec(name: string, random: Random): NormalizedServiceSpec {
 }
 
 export function drawKind(name: string, random: Random): string {
-  // A constraint that excludes a node asks for the global task there to stop.
+  // A constraint that excludes a node is a request to stop the global task there.
   const broken = BROKEN.filter((kind) => kind !== "nowhere" || !name.startsWith("global"));
   return random.float() < 0.5 ? "good" : pick(random, broken);
 }
@@ -74,7 +75,7 @@ export interface Release {
   readonly uses: { readonly network?: string; readonly secret?: string; readonly config?: string };
 }
 
-/** The spec with another release and new rules for updates and rollbacks. */
+/** Returns the spec with another release and new update and rollback configs. */
 export function withRelease(
   spec: NormalizedServiceSpec,
   { kind, number, uses }: Release,

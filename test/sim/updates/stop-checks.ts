@@ -1,5 +1,5 @@
-// When a healthy task may be stopped: never for a successor that is not prepared, and never by a rollback to its own release. Scaling
-// down, a drain and the loss of the node are other reasons, and are not judged here.
+// Checks that a healthy task is never stopped for an unprepared replacement, or by a rollback to its own release. Stops
+// caused by scaling down, a drain or a lost node are not checked here.
 
 import { UpdateStatus_State } from "../../../proto/gen/objects.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";

@@ -1,5 +1,5 @@
-// Which releases of one service really ran. Between "certainly ran" and "certainly did not" lies a margin in which a manager may
-// decide either way: it learns of tasks late, and it may lose the lead before it has noted anything.
+// Tracks which releases of a service really ran. Between "certainly ran" and "certainly did not" is a margin in which a
+// manager may decide either way, because it learns of tasks late and may lose leadership before recording them.
 
 import { UpdateStatus_State } from "../../../proto/gen/objects.ts";
 import type { NormalizedTaskSpec } from "../../../proto/model/objects.ts";
@@ -10,7 +10,7 @@ import { type Change, isHealthy, takesTasks, wanted } from "./change.ts";
 import type { Moment } from "./containers.ts";
 import { MONITOR_MS, releaseOf } from "./specs.ts";
 
-/** For a leader with a slow disk to note that the monitoring time is over. */
+/** Time for a leader with a slow disk to record that the monitoring period has ended. */
 const MARGIN_MS = 4_000;
 
 export class TrackRecord {
@@ -21,7 +21,7 @@ export class TrackRecord {
   /** Since when the service's release has run in every slot. */
   #whole: { readonly spec: NormalizedTaskSpec; readonly since: Moment } | undefined;
 
-  /** Call before the checks: it takes in the time up to this commit. */
+  /** Call before the checks. Accounts for the time up to this commit. */
   advance({ now }: Change): void {
     if (this.#whole === undefined) return;
     const { spec, since } = this.#whole;
@@ -29,7 +29,7 @@ export class TrackRecord {
     else if (now.atMs - since.atMs >= MONITOR_MS + MARGIN_MS) this.#prove(spec);
   }
 
-  /** Call after the checks: it takes in the commit. */
+  /** Call after the checks. Records the commit. */
   record(change: Change): void {
     const { before, after, containers, now } = change;
     const { spec, updateStatus: status } = after.service;

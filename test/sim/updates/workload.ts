@@ -1,5 +1,6 @@
-// `--updates`: users update services with good and broken releases and send other commands meanwhile. Nodes are paused and drained,
-// disks fill up, tasks are killed, workers and leaders are lost. checks.ts judges every commit.
+// The `--updates` workload. Users update services with good and broken releases and send other commands meanwhile.
+// Nodes are paused and drained, disks fill up, tasks are killed, and workers and leaders are lost. checks.ts checks
+// every commit.
 
 import { deploymentOf } from "../../../manager/control/stack/deployments.ts";
 import type { Store } from "../../../manager/store/store.ts";
@@ -64,8 +65,8 @@ export function updatesWorkload(parts: WorkloadParts): Workload {
 
   return {
     faultsMs: FAULTS_MS,
-    // Few updates end while managers keep failing, so most runs only lose their leader now and then. One manager is the cheapest to
-    // simulate, and forgets as much in a restart as three do in an election.
+    // Few updates finish while managers keep failing, so most runs only lose their leader occasionally. A single
+    // manager is the cheapest to simulate, and loses as much state in a restart as three do in an election.
     faults: { managers: seed % 8 === 0, agents: false, tasks: false },
     managers: seed % 4 === 0 ? 3 : 1,
     hosts: containers,

@@ -1,4 +1,4 @@
-// History's answers, compared with the week's own record.
+// Compares the results of history queries with the simulated week's own record.
 
 import assert from "node:assert/strict";
 import { defined } from "../../../proto/base/assert.ts";
@@ -28,7 +28,7 @@ export async function checkWeek(cluster: FastCluster, record: WeekRecord): Promi
   await checkDiff(cluster, record);
 }
 
-/** In one reading: to load each of ten thousand states by itself would take half an hour. */
+/** Reads the history once, because loading ten thousand states separately would take half an hour. */
 async function checkEveryMoment({ keeper: { history } }: FastCluster, moments: readonly Moment[]): Promise<void> {
   const first = await history.stateAt(defined(moments[0], "the week has moments").atMs, LOCAL.signal);
   const fingerprint = new Fingerprint(first);

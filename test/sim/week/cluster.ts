@@ -1,5 +1,5 @@
-// A cluster that lives through days in seconds. Real: the store, the passes, the cluster's API, history and the command. Simulated: the
-// wall clock, the log, and agents, which take a second for each step of a task.
+// A cluster that simulates days in seconds. The store, passes, control API, history and CLI are real. The wall clock,
+// log and agents are simulated, and each task state change takes one second.
 
 import assert from "node:assert/strict";
 import { createControl } from "../../../manager/control/create-control.ts";
@@ -24,7 +24,7 @@ import { LOCAL } from "../../support/network-control.ts";
 import { type Ran, type Stage, runCommand } from "../../support/run-command.ts";
 
 const STEP_MS = 1_000;
-/** As a manager's writer of history. */
+/** The same interval as a manager's history writer. */
 const FLUSH_MS = 5_000;
 const REPORTS_AT_ONCE = 100;
 
@@ -43,7 +43,7 @@ export class FastCluster {
     logger: silentLogger,
     strict: true,
   });
-  /** Ids of tasks that their agents have to look at. */
+  /** Ids of tasks that their agents need to process. */
   readonly #changed = new Set<string>();
   #flushedAtMs = 0;
 
@@ -93,12 +93,12 @@ export class FastCluster {
     return cluster;
   }
 
-  /** A line of `tsswarm`, with single blanks between its words. */
+  /** Runs a `tsswarm` command line whose arguments are separated by single spaces. */
   command(line: string, stage: Stage = {}): Promise<Ran> {
     return runCommand(line.split(" "), { ...this.#stage, now: this.clock.now(), ...stage });
   }
 
-  /** Nothing is written at the moment at which it ends. */
+  /** Advances time. Nothing is written at the final instant. */
   async live(ms: number): Promise<void> {
     const time = this.#time;
     for (const endMs = time.nowMs + ms; time.nowMs < endMs;) {
@@ -124,7 +124,7 @@ export class FastCluster {
     });
   }
 
-  /** Answers when they want to run again. */
+  /** Returns when the passes want to run next. */
   async #runPasses(): Promise<number> {
     for (;;) {
       const { changed, next } = await this.store.update((tx) => this.#runner.run(tx, tx.atMs));

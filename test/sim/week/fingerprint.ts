@@ -1,4 +1,4 @@
-// One number for a whole state, of every byte of its objects: a sum, so that it can be kept up change by change.
+// A fingerprint of every byte of a state's objects. It is a sum, so that it can be updated incrementally.
 
 import { crc32 } from "node:zlib";
 import { allCreateEvents } from "../../../manager/leader/resync.ts";
@@ -17,7 +17,7 @@ export class Fingerprint {
 
   add(events: readonly StoreEvent[]): void {
     for (const { action, kind, object } of events) {
-      // History keeps the cluster without its keys.
+      // History stores the cluster object without its keys.
       if (kind === "cluster") continue;
       this.sum -= this.#parts.get(object.id) ?? 0;
       if (action === "remove") this.#parts.delete(object.id);

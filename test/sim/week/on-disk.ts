@@ -1,4 +1,4 @@
-// The busy week with its history in real files, and what it takes of disk and memory.
+// Runs the busy week with its history in real files, and measures disk and memory use.
 
 import { mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -15,7 +15,7 @@ export interface BusyWeek {
   readonly cluster: FastCluster;
   readonly record: WeekRecord;
   readonly diskMib: number;
-  /** What is held more than before the week: the store, the passes, history and the record. */
+  /** Memory growth over the week: the store, the passes, the history and the record. */
   readonly heldMib: () => number;
 }
 
@@ -35,7 +35,7 @@ export async function withBusyWeek<T>(use: (week: BusyWeek) => Promise<T>, days?
 
 function heldBytes(): number {
   setFlagsFromString("--expose-gc");
-  // Buffers that one collection finds are counted until the next.
+  // Buffers freed by one collection are still counted until the next.
   runInNewContext("gc(); gc()");
   const { arrayBuffers, heapUsed } = process.memoryUsage();
   return heapUsed + arrayBuffers;

@@ -1,4 +1,4 @@
-// A week of 100 nodes and 2,000 tasks, with a deploy every ten minutes.
+// Simulates a week with 100 nodes, 2,000 tasks and a deploy every ten minutes.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

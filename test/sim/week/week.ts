@@ -1,4 +1,5 @@
-// A week and some hours of deploys, failing tasks and nodes that go down, with a record of its own that owes nothing to history.
+// Simulates just over a week of deploys, task failures and node outages, and keeps a record that is independent of the
+// history code.
 
 import assert from "node:assert/strict";
 import { findService } from "../../../manager/control/services/services.ts";
@@ -12,14 +13,14 @@ import { Fingerprint } from "./fingerprint.ts";
 
 export const MINUTE_MS = 60_000;
 export const DAY_MS = 86_400_000;
-/** So that the first hours expire. */
+/** Longer than a week, so that the first hours expire. */
 const WEEK_DAYS = 7.25;
 
 export interface Size {
   readonly nodes: number;
   readonly services: number;
   readonly replicas: number;
-  /** The state is noted after each step, and a service is deployed at every tenth. */
+  /** The state is recorded after each step, and a service is deployed at every tenth. */
   readonly stepMs: number;
 }
 
@@ -28,7 +29,7 @@ export const BUSY: Size = { nodes: 100, services: 100, replicas: 20, stepMs: MIN
 export interface Moment {
   readonly atMs: number;
   readonly fingerprint: number;
-  /** What commands printed then, by their lines; of a few moments. */
+  /** The output at that time, by command line. Only some steps have it. */
   readonly printed?: ReadonlyMap<string, string>;
 }
 
@@ -96,7 +97,7 @@ async function print(cluster: FastCluster, service: string): Promise<ReadonlyMap
   return printed;
 }
 
-/** What a command prints that has to succeed. */
+/** Runs a command that must succeed and returns its output. */
 export async function must(cluster: FastCluster, line: string): Promise<string> {
   const { code, err, out } = await cluster.command(line);
   assert.equal(code, 0, `${line}: ${err}`);

@@ -1,5 +1,5 @@
-// Managers as one group: any of them answers, a lost leader is replaced within a command, roles change while everything runs, and the
-// state survives whatever the members do. Real logs, disks in memory, a clock that the test moves.
+// Tests a group of managers with real logs, in-memory disks and a fake clock. Any manager answers, a lost leader is
+// replaced during a command, roles change while running, and the state survives member failures.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

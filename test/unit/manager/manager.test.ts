@@ -1,5 +1,5 @@
-// A whole manager on a disk in memory and a clock that the test moves: a cluster begins, a service becomes tasks on a node that
-// registered, and all of it is there after a restart.
+// Tests a complete manager with an in-memory disk and a fake clock: creating a cluster, scheduling a service on a
+// registered node, and restoring all of it after a restart.
 
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";

@@ -1,4 +1,4 @@
-// How messages reach their webhooks, over HTTP that the test answers: signed, retried, bounded, across leaders and without one.
+// Tests webhook delivery against a fake HTTP endpoint: signing, retries, limits, leader changes, and having no leader.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";

@@ -1,4 +1,5 @@
-// What the leader's passes make messages of: each episode once, its end, and neither storms nor what people asked for.
+// Tests which alerts the leader's passes raise: one per episode and one at its end, without storms or alerts for
+// requested changes.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

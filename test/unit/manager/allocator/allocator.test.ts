@@ -1,5 +1,5 @@
-// What the allocate pass gives out: addresses of slots, virtual addresses, published ports; what happens when there is nothing left.
-// checkAlways (test/support) looks at every state: nobody shares an address, and each is one of its network.
+// Tests the allocation of slot addresses, virtual IPs and published ports, including exhaustion. checkAlways
+// (test/support) verifies in every state that each address is unique and inside its network.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,5 +1,5 @@
-// Each task keeps the published ports and the networks of its version through updates, canaries and rollbacks, from the store to the
-// routing mesh and the names of a node.
+// Tests that each task keeps the published ports and networks of its version through updates, canaries and rollbacks,
+// from the store to a node's routing mesh and DNS names.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// A sealed backup opens with its passphrase, whole and unchanged, and in no other way.
+// Tests that an encrypted backup opens only with its passphrase, and only if it is complete and unmodified.
 
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";

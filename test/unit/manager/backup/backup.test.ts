@@ -1,4 +1,4 @@
-// Backups as bytes: what was encoded comes back however it is cut into pieces, and anything else is refused with a sentence.
+// Tests the backup format: it round-trips with any chunking, and invalid input is rejected with a clear error.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,5 @@
-// A held restore in the leader's passes: which reported tasks are kept or adopted, which slots start, and what applying the backup does.
+// Tests a held restore in the leader's passes: which reported tasks are kept or adopted, which slots start, and what
+// applying the backup does.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

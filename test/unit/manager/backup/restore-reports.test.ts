@@ -1,4 +1,5 @@
-// The dispatcher during a held restore: a node is sent nothing before its tasks are known, and then nothing that removes or starts one.
+// Tests the dispatcher during a held restore. A node is sent nothing until its tasks are known, and then nothing that
+// removes or starts a task.
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";

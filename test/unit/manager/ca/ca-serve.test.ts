@@ -1,4 +1,5 @@
-// Certificates that are asked for while the store moves on: what is handed out is what the node is by then.
+// Tests certificate requests that race with store changes. The certificate must match the node's state when it is
+// issued.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

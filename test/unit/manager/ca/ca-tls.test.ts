@@ -1,4 +1,4 @@
-// TLS between nodes over loopback: which versions, roots and certificates are let in, and as whom.
+// Tests TLS between nodes over loopback: which versions, roots and certificates are accepted, and with which identity.
 
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";

@@ -1,4 +1,4 @@
-// The authority: what its certificates say, what it refuses to sign, and how tokens are told apart.
+// Tests the certificate authority: certificate contents, rejected signing requests, and join token types.
 
 import assert from "node:assert/strict";
 import { X509Certificate, generateKeyPairSync, webcrypto } from "node:crypto";

@@ -1,4 +1,4 @@
-// Modes of services at the door: what is refused, and how tasks are counted.
+// Tests service modes in the control API: validation and task counts.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

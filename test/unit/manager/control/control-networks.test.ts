@@ -1,4 +1,4 @@
-// Networks through the cluster's API: what can be made and what is refused, who is on one, and what may not be removed.
+// Tests networks in the control API: creation, validation, listing attachments, and removal of networks in use.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// Services that name networks, addresses and ports, through the cluster's API: what is kept, and what is refused.
+// Tests how the control API stores and validates the networks, addresses and ports of services.
 
 import assert from "node:assert/strict";
 import { ManagerStatus } from "../../../../proto/gen/objects.ts";

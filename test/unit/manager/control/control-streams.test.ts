@@ -1,4 +1,4 @@
-// Exec and logs over the API: what is checked before a task is reached, and how logs of many tasks become one stream.
+// Tests exec and logs in the control API: the checks before a task is contacted, and merging the logs of many tasks.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// The history of a service through the cluster's API: revisions and their authors, the way back, and a person's hand on an update.
+// Tests service history in the control API: revisions and their authors, rollback, and manual control of an update.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

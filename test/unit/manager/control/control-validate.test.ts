@@ -1,4 +1,4 @@
-// Validation of specs: what is refused, and that the sentence names the field and what would be valid.
+// Tests spec validation. Each error must name the field and say what is valid.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

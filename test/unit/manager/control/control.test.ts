@@ -1,4 +1,5 @@
-// The cluster's API over a store in memory: names and references, versions, filters, secrets, what may not be removed.
+// Tests the control API over an in-memory store: names, references, versions, filters, secrets, and objects that cannot
+// be removed.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// Network doctor: what follows from what nodes measured, and how a run of it goes with nodes that answer, lie silent or leave.
+// Tests the network doctor: diagnoses from the nodes' measurements, and runs in which nodes answer, time out or leave.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,5 @@
-// Streams in order of time become one in order of time, with nothing lost, and no stream is read further ahead than a batch.
+// Tests merging time-ordered streams: the result is ordered and complete, and no stream is read more than one batch
+// ahead.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// What people are told while nodes run different versions: in lists, by a leader that is too old, and where a task cannot go.
+// Tests what users see while nodes run different versions: lists, errors from an older leader, and placement failures.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// Logs that are partly on nodes and partly in the Archive, as one answer.
+// Tests merging logs that are partly on nodes and partly in Redis.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// The cluster's Redis as a setting: what is kept and refused, and which nodes are told.
+// Tests the cluster's Redis setting: storage, validation, and which nodes receive it.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// Secrets and configs in the managers: the API and the leader's passes together, over a cluster that does not wait.
+// Tests secrets and configs through the control API and the leader's passes, in a cluster without delays.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,5 +1,5 @@
-// No secret leaves the managers: every field that a kind of stored object calls secret is marked, and the marks are looked for in all
-// that the cluster's API says, answers and errors alike.
+// Tests that no secret leaves the managers. Every secret field of every stored kind gets a marker, and all control API
+// responses and errors are searched for the markers.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

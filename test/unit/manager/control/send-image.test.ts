@@ -1,4 +1,5 @@
-// `image push --to-nodes` on the leader: each node is asked for itself, may have the image for as long, and says what came of it.
+// Tests `image push --to-nodes` on the leader: each node gets its own request, may fetch the image while it lasts, and
+// reports the result.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

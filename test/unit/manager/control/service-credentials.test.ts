@@ -1,4 +1,5 @@
-// Logins that come with a service or a stack: whom they serve, in which order, which nodes get them, and when they go.
+// Tests registry credentials sent with a service or stack: their scope and precedence, which nodes receive them, and
+// when they are removed.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

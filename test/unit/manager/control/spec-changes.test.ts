@@ -1,5 +1,5 @@
-// The lab test that changes a service under traffic (test/network/spec-fields.test.ts) has a change for every field of proto/specs.proto's
-// ServiceSpec, and each of them is what it claims to be.
+// Checks that test/network/spec-fields.test.ts, which changes a service under traffic, has a correct change for every
+// field of ServiceSpec in proto/specs.proto.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

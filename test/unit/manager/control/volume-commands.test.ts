@@ -1,4 +1,4 @@
-// The managers' side of `volume ls --cluster`, `volume use`, `volume forget`, and the warning of `node rm`.
+// Tests the manager side of `volume ls --cluster`, `volume use`, `volume forget`, and the warning of `node rm`.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

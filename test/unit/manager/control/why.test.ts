@@ -1,4 +1,4 @@
-// What people are told of a task that does not run, and of one that does; and what a plan foretells.
+// Tests the explanations of why a task is or is not running, and the predictions of a plan.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// Which hosts a new leader takes for gone before their nodes have registered.
+// Tests which hosts a new leader considers gone before their nodes have registered.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

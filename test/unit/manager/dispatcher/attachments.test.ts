@@ -1,4 +1,4 @@
-// Containers that are no tasks on the cluster's networks: which addresses they get, who may ask, and when they are given back.
+// Tests attaching standalone containers to cluster networks: address allocation, authorization and release.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

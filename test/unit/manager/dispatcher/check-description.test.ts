@@ -1,5 +1,5 @@
-// What a node reports of itself goes into what all others are told: a value that cannot be is refused by name, and one that is odd changes
-// nothing for others.
+// Tests validation of node descriptions, which other nodes receive. An invalid value is rejected by name, and an
+// unusual one does not affect other nodes.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

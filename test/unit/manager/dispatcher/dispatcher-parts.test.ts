@@ -1,4 +1,4 @@
-// The dispatcher's small machines by themselves: windows, limits, heartbeats and the set of assignments.
+// Tests the dispatcher's components in isolation: windows, limits, heartbeats and the assignment set.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

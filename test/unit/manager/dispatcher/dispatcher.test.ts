@@ -1,4 +1,4 @@
-// The dispatcher over a store in memory and a clock that the test moves: who is there, who is given what, who may report.
+// Tests the dispatcher with an in-memory store and a fake clock: liveness, assignments and status reports.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

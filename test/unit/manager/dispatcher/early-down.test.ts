@@ -1,5 +1,5 @@
-// The dispatcher and hosts that are asked: a node whose host is dead counts as down long before its heartbeats tell, one whose daemon is
-// dead on a living host does not.
+// Tests host probing in the dispatcher. A node whose host is dead is marked down long before its heartbeat times out,
+// but a node whose daemon alone is dead is not.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,5 @@
-// What the leader tells nodes about a task's host name: the name with its templates filled in, and whether the task is starting.
+// Tests what the leader sends to nodes about a task's hostname: the expanded template, and whether the task is
+// starting.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// Hosts that are asked whether they are there, on a clock that the test moves: who is given up early, and who is not.
+// Tests host probes with a fake clock: which hosts are declared down early and which are not.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,5 @@
-// Who is sent where for an image: the first to the registry, others to each other in a tree, and nobody to what he may not have.
+// Tests the choice of image sources. The first node pulls from the registry, the others pull from each other in a tree,
+// and no node is directed to an image that it may not have.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,5 +1,5 @@
-// What each node is told of the network table: whoever follows the messages has what a fresh reader would be given, whatever happened
-// in between, and a task that is taken out of the table is out on every node that said so.
+// Tests the network table feed. Applying its messages always gives the table that a new subscriber would get, and a
+// removed task is gone from every node that acknowledged the removal.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// Exec from a client through a manager to an agent and back, over real gRPC on unix sockets, with the agent's own side of it.
+// Tests exec from a client through a manager to the real agent code and back, over gRPC on Unix sockets.
 
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";

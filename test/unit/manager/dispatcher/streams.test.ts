@@ -1,4 +1,5 @@
-// The broker between a person's stream and an agent's: joining, pace, ends on either side, and who may accept what.
+// Tests the broker between client and agent streams: pairing, flow control, closing from either side, and
+// authorization.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

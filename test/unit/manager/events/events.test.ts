@@ -1,4 +1,4 @@
-// What events say of the changes that passes and people make, and in whose name.
+// Tests the content and author of events for changes made by passes and users.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

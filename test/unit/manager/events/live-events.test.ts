@@ -1,4 +1,4 @@
-// Many listeners behind one reader of history.
+// Tests many event listeners that share one history reader.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

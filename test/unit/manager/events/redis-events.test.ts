@@ -1,4 +1,4 @@
-// The cluster's events on their way into the Archive, and out of it where history has none.
+// Tests writing cluster events to Redis, and reading them back when the history does not have them.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// The history's files under crashes, damage and full disks, and within their bounds.
+// Tests history files under crashes, corruption and full disks, and their size limits.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// The histories of whole managers that join, fall behind, crash and go on alone.
+// Tests the history of complete managers that join, fall behind, crash and continue alone.
 
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";

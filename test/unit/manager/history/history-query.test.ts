@@ -1,4 +1,4 @@
-// `--at` and `diff --since`, from the command to history and back.
+// Tests `--at` and `diff --since` from the CLI to the history and back.
 
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";

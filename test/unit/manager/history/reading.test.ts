@@ -1,4 +1,4 @@
-// What the history answers, from memory and from its files, and to readers that follow it.
+// Tests history reads from memory and from files, and readers that follow the history.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,5 @@
-// The leader and images that no registry has: which ones services need, their second copy, and what it says when one is out of reach.
+// Tests how the leader handles images that are in no registry: which ones services need, keeping a second copy, and
+// reporting unreachable ones.
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";

@@ -1,4 +1,4 @@
-// The leader over a clock and a log that the test moves: wakes, retries, and what a failing pass costs.
+// Tests the leader with a fake clock and log: wake-ups, retries, and the effect of a failing pass.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

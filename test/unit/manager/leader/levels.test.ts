@@ -1,5 +1,5 @@
-// Managers of two releases in one group: what only the newer ones know is stored once all are of them, and who is older afterwards hears
-// nothing that it would misread.
+// Tests format levels in a group with managers of two releases. New data is stored only once all managers support it,
+// and an older manager then receives nothing that it would misread.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// What a new leader is shown, and how much a run of the passes looks at.
+// Tests what a new leader resyncs, and how many objects a run of the passes examines.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

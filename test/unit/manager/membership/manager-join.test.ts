@@ -1,4 +1,4 @@
-// Joining the group of managers, and what becomes of a join that was cut short: it is done again, and nothing of the first try is left.
+// Tests joining the manager group. An interrupted join is repeated, and nothing from the first attempt remains.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// What the role manager finds to do: one row per situation of a node, and never two changes of the membership at once.
+// Tests the role manager's actions, with one row per node state. It never makes two membership changes at once.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,5 +1,5 @@
-// Roles that change while an earlier change is under way, and nodes that were to be managers and never came: what people asked for last
-// is what comes to be, and nothing is left that nobody removes.
+// Tests overlapping role changes and promoted nodes that never join. The last requested role wins, and nothing is left
+// behind.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,5 +1,5 @@
-// Tasks of nodes that are down, as their service wants them treated: replaced at once, after some time, or waited for. A node that
-// comes back is reconciled: what was replaced is stopped there, what was waited for goes on.
+// Tests the disconnect policies for tasks on down nodes: replace at once, replace after a delay, or wait. When a node
+// returns, its replaced tasks are stopped and the others continue.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

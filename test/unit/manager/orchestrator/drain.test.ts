@@ -1,4 +1,5 @@
-// Drains: nothing is missed that can be elsewhere, nothing is taken away that cannot, and it ends where there is room.
+// Tests draining: tasks that can move stay available, tasks that cannot move keep running, and the drain completes if
+// there is capacity.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// How much of what is over is remembered: by count, in bytes and in age. And lost workers, which are forgotten after a time.
+// Tests the retention of finished tasks by count, size and age, and the removal of lost workers after a timeout.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

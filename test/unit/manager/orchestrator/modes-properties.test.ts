@@ -1,6 +1,6 @@
-// Whatever happens to a cluster with global services and jobs: a node has at most one wanted task of a service (checkAlways looks), a job
-// never has more tasks at once than it may, in the end everything is done that is to be done, and a leader who saw nothing of it
-// goes on as the one before would have.
+// Property tests of global services and jobs. A node has at most one desired task per service (see checkAlways), a job
+// never exceeds its concurrency, all work eventually completes, and a new leader continues exactly as the old one
+// would.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// Global services, jobs and schedules: what becomes of their tasks when nodes come and go, tasks end and times are due.
+// Tests global services, jobs and schedules as nodes join and leave, tasks exit and schedules become due.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

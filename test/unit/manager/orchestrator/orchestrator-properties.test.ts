@@ -1,5 +1,5 @@
-// Whatever happens to a cluster, it comes to rest as specified. checkAlways (test/support) looks at every state on the way: one
-// wanted task per slot, no node oversold, no port given twice, no more replicas on a node than allowed.
+// Property tests that a cluster converges to its specs. checkAlways (test/support) verifies every intermediate state:
+// one desired task per slot, no overcommitted node, no port allocated twice, and no node over its replica limit.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

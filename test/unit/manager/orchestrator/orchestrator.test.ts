@@ -1,4 +1,4 @@
-// What becomes of services case by case: scale, restart, update, drain, loss of nodes, removal.
+// Tests service orchestration case by case: scaling, restarts, updates, drains, node loss and removal.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

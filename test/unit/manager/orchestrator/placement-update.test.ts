@@ -1,5 +1,5 @@
-// A changed placement is an update like any other: tasks that run where it no longer lets them are moved as the update config says.
-// A changed node is not: what may not run there any more goes at once.
+// Tests that a placement change is a normal update, which moves tasks according to the update config. A node change, in
+// contrast, evicts ineligible tasks at once.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

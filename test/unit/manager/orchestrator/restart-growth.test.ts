@@ -1,4 +1,4 @@
-// How the restart delay grows while a task fails soon after each start, and falls back.
+// Tests how the restart delay grows while a task keeps failing soon after it starts, and how it resets.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// A replacement that starts first: two tasks of a slot, the one before running until its successor does.
+// Tests start-first replacement, in which a slot's old task runs until its replacement is running.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

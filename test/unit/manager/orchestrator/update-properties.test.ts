@@ -1,5 +1,5 @@
-// What an update keeps to whatever its config says and whatever its tasks do: how many slots are in work, how many tasks run, that
-// it ends, and that it makes no difference who leads.
+// Property tests of updates with any config and task behaviour: the number of slots in progress, the number of running
+// tasks, termination, and independence from leader changes.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,5 @@
-// An automatic rollback returns to the last version that ran, if it still can; and a canary holds back every task that is added.
+// Tests that an automatic rollback returns to the last version that ran, if possible, and that a canary also limits
+// added tasks.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

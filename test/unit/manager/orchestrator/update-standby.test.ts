@@ -1,4 +1,5 @@
-// An update stops no healthy task for a successor that cannot be placed or prepared, and a slot that cannot run holds up no other.
+// Tests that an update never stops a healthy task for a replacement that cannot be placed or prepared, and that a slot
+// that cannot run does not block others.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

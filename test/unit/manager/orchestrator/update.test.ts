@@ -1,4 +1,4 @@
-// Updates case by case: order, delay, monitoring, failures and what follows them, canaries, the way back.
+// Tests updates case by case: order, delay, monitoring, failure actions, canaries and rollback.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// How many nodes placing by spread looks at: those that were refused are not asked again for tasks of the same service.
+// Tests how many nodes spread placement examines. A rejected node is not checked again for tasks of the same service.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

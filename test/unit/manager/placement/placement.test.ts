@@ -1,5 +1,5 @@
-// Where tasks go by preference, strategy, affinity, platform and generic resources, in clusters made up at random; and that whoever
-// explains a placement says what the scheduler does.
+// Tests placement by preference, strategy, affinity, platform and generic resources in random clusters, and that
+// placement explanations match the scheduler.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

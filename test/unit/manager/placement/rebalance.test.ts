@@ -1,4 +1,5 @@
-// Rebalancing: tasks go where there are fewer, one at a time and never at the cost of one that runs; it ends, and keeps to what was allowed.
+// Tests rebalancing. Tasks move to less loaded nodes one at a time without reducing the running count, and the process
+// terminates within its limits.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,5 @@
-// The append thread where the disk is full: what is in place is not asked for again, and nothing is said before all of it is durable.
+// Tests the append thread on a full disk. Completed writes are not repeated, and nothing is acknowledged until
+// everything is durable.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,5 @@
-// The list of the driver's mutants follows the code. Whether each is caught is what `npm run mutants:driver` finds out.
+// Checks that the driver's mutant list still applies to the source. `npm run mutants:driver` checks that each mutant is
+// caught.
 
 import assert from "node:assert/strict";
 import { join } from "node:path";

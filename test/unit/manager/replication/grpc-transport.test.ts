@@ -1,4 +1,4 @@
-// Raft's messages between managers over real TLS connections on loopback.
+// Tests Raft messages between managers over real TLS connections on loopback.
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";

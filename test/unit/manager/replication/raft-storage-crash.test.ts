@@ -1,5 +1,5 @@
-// A scripted run of a RaftStorage (appends, replaced suffixes, own and received snapshots, compaction) ended at every call to
-// the disk with every kind of loss or failure: what was acknowledged is there afterwards, and no nonce was used twice.
+// Interrupts a scripted RaftStorage run (appends, replaced suffixes, local and received snapshots, compaction) at every
+// disk call with every kind of loss or failure. Acknowledged data must survive, and no nonce may be reused.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

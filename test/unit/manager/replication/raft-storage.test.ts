@@ -1,5 +1,5 @@
-// What is stored comes back: entries, replaced suffixes, the hard state, own and received snapshots, over restarts and new
-// segments, and what is wrong with a stored log is refused with a sentence that says what to do.
+// Tests that entries, replaced suffixes, the hard state and snapshots survive restarts and new segments, and that a
+// damaged log is rejected with an error that says how to recover.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

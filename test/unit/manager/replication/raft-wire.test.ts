@@ -1,4 +1,4 @@
-// Raft's messages to bytes and back: nothing is changed on the way, and what makes no sense is refused without a throw.
+// Tests that Raft messages round-trip through the wire format, and that invalid ones are rejected without throwing.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,5 +1,6 @@
-// Random faults under a group of managers with real stores: messages lost, members killed and restarted, disks slow and full,
-// leadership passed around. The stores assert their contract with the log; at the end all agree, and what was told holds.
+// Runs a manager group with real stores under random faults: lost messages, restarts, slow and full disks, and leader
+// changes. The stores assert their contract with the log. At the end all members must agree, and every reported outcome
+// must be true.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// The replicated log when members come and go, lag, are wiped, fail, or lose their majority for good.
+// Tests the replicated log when members join, leave, lag, are wiped, fail, or permanently lose their majority.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,5 +1,5 @@
-// The parts around the core, each alone: ticks, when a leader should hand over, proposals in the store's contract; and that a
-// seed replays a group to the letter.
+// Tests the components around the core in isolation: ticks, leadership handover and the store's proposal contract. Also
+// checks that a seed replays a group exactly.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

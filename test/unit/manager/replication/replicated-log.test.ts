@@ -1,4 +1,5 @@
-// The replicated log in groups of members: who leads, what becomes of proposals and reads when members and messages are lost.
+// Tests the replicated log in groups: elections, and the outcome of proposals and reads when members or messages are
+// lost.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

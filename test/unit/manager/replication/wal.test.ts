@@ -1,5 +1,5 @@
-// The log's bytes: records and payloads come back as they were written and never as something else, and a log with a file
-// missing, a foreign one, or a record of a later version is refused and left as it is.
+// Tests the write-ahead log format. Records and payloads read back exactly or not at all, and a log with a missing
+// file, a foreign file or a record from a later version is rejected and left unchanged.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,5 @@
-// A manager that is none any more still has a certificate that says so: what it had open ends, and what it sends is not heard.
+// Tests a former manager that still has a manager certificate. Its open streams are closed and its messages are
+// ignored.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

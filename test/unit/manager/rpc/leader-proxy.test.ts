@@ -1,5 +1,5 @@
-// Calls passed on to the leader: made again where they certainly changed nothing, reported where they may have, and never passed on
-// twice.
+// Tests forwarding calls to the leader. A call is retried if it certainly changed nothing, fails if it may have, and is
+// never forwarded twice.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

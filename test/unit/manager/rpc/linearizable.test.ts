@@ -1,4 +1,5 @@
-// What the leader refuses is refused over the newest state: a manager that was stopped for a while may lead by its own word only.
+// Tests that the leader rejects a request only on the basis of the newest state, because a paused manager may wrongly
+// believe that it still leads.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

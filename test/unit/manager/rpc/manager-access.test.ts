@@ -1,4 +1,4 @@
-// Every call that a manager serves has a row that says who may make it.
+// Checks that every RPC that a manager serves has an access rule.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

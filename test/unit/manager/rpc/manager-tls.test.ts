@@ -1,5 +1,5 @@
-// Managers over real TLS connections on loopback, with logs on a real disk: a second one joins with the token, calls through it reach
-// the leader in the name of who made them, and errors arrive as they were thrown.
+// Tests managers over real TLS on loopback with logs on disk. A second manager joins with the token, forwarded calls
+// keep the caller's identity, and errors arrive unchanged.
 
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";

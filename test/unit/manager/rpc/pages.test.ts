@@ -1,4 +1,5 @@
-// Lists of any length over real gRPC on a unix socket: no message grows with the cluster, and the leader has time for others between two.
+// Tests paginated lists over gRPC on a Unix socket. Message size does not grow with the cluster, and the leader yields
+// between pages.
 
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";

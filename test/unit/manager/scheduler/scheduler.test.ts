@@ -1,4 +1,4 @@
-// Where tasks go and what those say that go nowhere; the language of constraints.
+// Tests task placement, the status of unschedulable tasks, and the constraint syntax.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,5 @@
-// A deploy of twelve services ends whole, new or old, whatever fails and whoever leads.
+// Tests that deploying twelve services ends with all of them new or all of them old, under any failure or leader
+// change.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// What a deploy refuses before it changes anything, and the changes that need more than writing one service after the other.
+// Tests deploy validation before any change is made, and changes that need more than writing each service in turn.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

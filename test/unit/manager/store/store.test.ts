@@ -1,4 +1,5 @@
-// The store: transactions on their way over one another, what watchers and readers see, and that log, snapshot and memory agree.
+// Tests the store: overlapping in-flight transactions, what watchers and readers see, and consistency of log, snapshot
+// and memory.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

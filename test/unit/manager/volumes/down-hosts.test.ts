@@ -1,4 +1,4 @@
-// The hosts of nodes that are down are probed until they have been silent for long enough.
+// Tests that the hosts of down nodes are probed until they have been unresponsive for long enough.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// A task runs where its data is: what gives a volume its home, and what brings a task back to it.
+// Tests that a task runs where its data is: how a volume gets its home, and how a task returns to it.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

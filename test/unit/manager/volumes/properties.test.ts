@@ -1,5 +1,5 @@
-// Random histories of services with data, in which passes and agents run only in part between the events. No task starts away from its
-// data or beside another writer, and when the nodes are well again every slot runs the newest specification.
+// Property tests of stateful services, with passes and agents only partly run between events. No task starts away from
+// its data or alongside another writer, and once the nodes recover every slot runs the newest spec.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

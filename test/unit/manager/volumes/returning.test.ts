@@ -1,4 +1,5 @@
-// A task returns to its newest data, also when other services, former users of the volume or a late change of policy get in the way.
+// Tests that a task returns to its newest data despite other services, former users of the volume or a late policy
+// change.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// A deploy warns about homes as `service create` and `service update` do.
+// Tests that a deploy warns about homes as `service create` and `service update` do.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

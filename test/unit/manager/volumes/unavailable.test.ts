@@ -1,4 +1,5 @@
-// What `wait` and `empty` do when the home of a volume is down, drained or no longer eligible, and what an operator can do about it.
+// Tests the `wait` and `empty` policies when a volume's home is down, drained or ineligible, and the operator's
+// options.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// What reports change in the records of volume copies, and which volumes a service names.
+// Tests how reports change the records of volume copies, and which volumes a service refers to.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,5 @@
-// One writer at a time. The cluster of these tests fails any run after which two tasks with the same data may be running.
+// Tests that a volume has one writer at a time. The test cluster fails any run after which two tasks with the same data
+// may be running.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
