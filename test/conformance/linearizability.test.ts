@@ -30,7 +30,7 @@ function verdictOf(file: string): string {
   return verdict;
 }
 
-test("a call that nobody saw end may have happened late, or never, and not before it began", () => {
+test("a call that never returned may take effect late or never, but not before it began", () => {
   const unseen = { calledAt: 0, input: { kind: "write", value: 1 } } as const;
   const read = (calledAt: number, value: number | null) =>
     ({ calledAt, input: { kind: "read" }, returned: { at: calledAt + 1, output: { value } } }) as const;
@@ -40,7 +40,7 @@ test("a call that nobody saw end may have happened late, or never, and not befor
   assert.equal(checkLinearizable(registerModel, [read(-2, 1), unseen]), "not-linearizable");
 });
 
-test("a history that takes too many tries is unknown", () => {
+test("a history that needs too many attempts gets the verdict unknown", () => {
   const writes = Array.from({ length: 12 }, (_, value) => ({
     calledAt: 0,
     input: { kind: "write", value } as const,
@@ -50,7 +50,7 @@ test("a history that takes too many tries is unknown", () => {
   assert.equal(checkLinearizable(registerModel, [...writes, impossible], { stepsMax: 1_000 }), "unknown");
 });
 
-test("what Jepsen logs in other words is read as it means it", () => {
+test("parses the alternative notations in Jepsen logs", () => {
   const log = [
     "INFO  jepsen.util - :nemesis\t:info\t:start\tnil",
     "INFO  jepsen.util - 0\t:invoke\t:write\t1",
@@ -85,7 +85,7 @@ function hasOrder(left: readonly RegisterOperation[], state: typeof registerMode
   });
 }
 
-test("the verdict on short histories is that of trying every order", () => {
+test("matches brute force on short histories", () => {
   const verdicts = { linearizable: 0, "not-linearizable": 0, unknown: 0 };
   for (let seed = 1; seed <= 3_000; seed += 1) {
     const random = new SeededRandom(seed);
@@ -112,7 +112,7 @@ function sequence(calls: readonly (readonly [RegisterCall, RegisterAnswer?])[]):
   });
 }
 
-test("long histories with many calls that nobody saw end get a verdict", () => {
+test("decides long histories with many calls that never returned", () => {
   const read = (value: number): readonly [RegisterCall, RegisterAnswer] => [{ kind: "read" }, { value }];
   // A write that nobody saw end explains one change to its value, not two.
   const once = sequence([[{ kind: "write", value: 77 }], read(77), [{ kind: "write", value: 1 }, { swapped: true }]]);

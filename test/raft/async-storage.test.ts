@@ -28,7 +28,7 @@ function store(node: LoneNode, work: Message | undefined): readonly Message[] {
   return work.responses.filter((m) => m.to !== 1);
 }
 
-test("an answer of the storage from an earlier term says nothing of an entry that was replaced and came back", () => {
+test("ignores a storage response from an earlier term for an entry that was replaced and restored", () => {
   const node = new LoneNode(ASYNC);
   const append = (from: number, term: number, terms: readonly number[]): Message | undefined => {
     node.receive({ type: "app", from, term, index: 1, logTerm: 1, entries: entries({ after: 1, terms }) });
@@ -49,7 +49,7 @@ test("an answer of the storage from an earlier term says nothing of an entry tha
   );
 });
 
-test("entries are handed out for applying only once this node's storage holds them, however committed they are", () => {
+test("committed entries are applied only once this node has stored them", () => {
   const node = new LoneNode(ASYNC);
   node.receive({
     type: "app",
@@ -69,7 +69,7 @@ test("entries are handed out for applying only once this node's storage holds th
   );
 });
 
-test("a membership change that a snapshot overtook on its way to the application changes nothing", () => {
+test("a membership change overtaken by a snapshot before it is applied has no effect", () => {
   const node = new LoneNode(ASYNC);
   const removal = { transition: "auto", changes: [{ type: "removeNode", nodeId: 3 }], context: NO_BYTES } as const;
   const entry = { term: 1, index: 2, ...encodeConfChange(removal, "batch") };
@@ -86,7 +86,7 @@ test("a membership change that a snapshot overtook on its way to the application
   assert.deepEqual(node.raw.status().conf, conf);
 });
 
-test("a snapshot is acknowledged, and what follows it applied, only after it is stored", () => {
+test("a snapshot is acknowledged, and later entries applied, only after it is stored", () => {
   const node = new LoneNode(ASYNC);
   const conf: ConfState = { voters: [1, 2, 3], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
   node.receive({ type: "snap", term: 1, snapshot: { index: 5, term: 1, conf, data: NO_BYTES } });
@@ -116,7 +116,7 @@ test("a snapshot is acknowledged, and what follows it applied, only after it is 
   );
 });
 
-test("a state that was stored before the commit that allowed it is committed when the node starts from it", () => {
+test("a state stored ahead of its commit index counts as committed when the node starts from it", () => {
   const node = new LoneNode({ ...ASYNC, terms: [1, 1, 1], commit: 1, config: { ...ASYNC.config, applied: 3 } });
   assert.deepEqual([node.raw.status().applied, node.raw.status().hard.commit], [3, 3]);
   assert.equal(node.raw.hasReady(), false);

@@ -12,7 +12,7 @@ function encoded({ type, term, index, data }: Entry): Uint8Array {
   return writer.finish();
 }
 
-test("an entry counts as many bytes as its protocol buffer has", () => {
+test("an entry's size equals that of its protobuf encoding", () => {
   const places = [1, 127, 128, 16_383, 16_384, 2 ** 31, 2 ** 32 + 5, Number.MAX_SAFE_INTEGER];
   for (const term of places) {
     for (const index of places) {

@@ -73,7 +73,7 @@ function votersOf(conf: ConfState): string {
 
 const histories = fc.array(change, { maxLength: 6 });
 
-test("one step and the way through a joint membership lead to the same members and progress", () => {
+test("simple and joint changes give the same members and progress", () => {
   let taken = 0;
   fc.assert(
     fc.property(histories, singles, fc.boolean(), (history, changes, autoLeave) => {
@@ -104,7 +104,7 @@ test("one step and the way through a joint membership lead to the same members a
   assert.ok(taken > 200, `only ${taken} changes were possible in one step`);
 });
 
-test("one step is refused exactly where it would change more than one voter or leave none", () => {
+test("a simple change is rejected exactly if it would change more than one voter or leave none", () => {
   fc.assert(
     fc.property(histories, singles, (history, changes) => {
       const tracker = trackerAfter(history);
@@ -125,7 +125,7 @@ test("one step is refused exactly where it would change more than one voter or l
   );
 });
 
-test("whatever is asked of a membership, it keeps its rules, and the members of a joint one keep both halves", () => {
+test("any change preserves the membership invariants, and a joint membership keeps both halves", () => {
   fc.assert(
     fc.property(histories, change, (history, one) => {
       const tracker = trackerAfter(history);
@@ -149,7 +149,7 @@ test("whatever is asked of a membership, it keeps its rules, and the members of 
   );
 });
 
-test("a membership that was stored comes back as it was", () => {
+test("a stored membership reads back unchanged", () => {
   fc.assert(
     fc.property(histories, (history) => {
       const conf = toConfState(trackerAfter(history).config);
@@ -164,7 +164,7 @@ test("a membership that was stored comes back as it was", () => {
   );
 });
 
-test("a change reads back from an entry as it was written, and bytes that are none are refused without a throw", () => {
+test("a change round-trips through an entry, and invalid bytes are rejected without throwing", () => {
   fc.assert(
     fc.property(change, fc.uint8Array({ maxLength: 40 }), (one, bytes) => {
       const { type, data } = encodeConfChange(one, "batch");

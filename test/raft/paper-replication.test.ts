@@ -15,7 +15,7 @@ const change = (type: "addNode" | "removeNode" | "addLearnerNode", nodeId: numbe
   context: new Uint8Array(0),
 });
 
-test("8: a new leader appends an empty entry of its term and sends it to everybody", () => {
+test("8: a new leader appends an empty entry of its term and sends it to all followers", () => {
   const node = new LoneNode(THREE);
   node.raw.campaign();
   node.settle();
@@ -57,7 +57,7 @@ test("5.3: a leader appends a proposal to its log, sends it, and applies it once
   );
 });
 
-test("5.3: followers pass proposals to their leader, and drop them where they know none", () => {
+test("5.3: followers forward proposals to the leader, and drop them if they know no leader", () => {
   const node = new LoneNode(THREE);
   assert.deepEqual(node.raw.propose([bytes("x")]), { kind: "proposal-dropped" });
   node.receive({ type: "heartbeat", term: 1, from: 3 });
@@ -69,7 +69,7 @@ test("5.3: followers pass proposals to their leader, and drop them where they kn
   );
 });
 
-test("5.3: a follower refuses entries where its log lacks the one before them, and says where they may agree", () => {
+test("5.3: a follower rejects entries if it lacks the preceding one, and hints where the logs may match", () => {
   const cases = [
     { own: [1, 2], index: 3, logTerm: 2, isHeld: true },
     { own: [1, 2], index: 3, logTerm: 3, isHeld: false, hint: "3/2" },
@@ -117,7 +117,7 @@ test("5.3: a follower commits up to the leader's commit, but not beyond the last
   }
 });
 
-test("5.3: an acknowledgement leaves only after its entries are durable", () => {
+test("5.3: an acknowledgement is sent only after its entries are durable", () => {
   const node = new LoneNode({ ...THREE, config: { asyncStorageWrites: true } });
   node.receive({ type: "app", term: 1, index: 1, logTerm: 1, entries: entries({ after: 1, terms: [1] }) });
   const { messages, mustSync } = node.raw.ready();
@@ -132,7 +132,7 @@ test("5.3: an acknowledgement leaves only after its entries are durable", () => 
   );
 });
 
-test("5.3: a leader whose append is refused goes back until the logs agree, then sends the rest", () => {
+test("5.3: a leader whose append is rejected backs up until the logs match, then sends the rest", () => {
   const node = new LoneNode({ ...THREE, terms: [1, 3, 3], term: 3 }).lead([2]);
   node.receive({ type: "appResp", term: 4, from: 2, index: 4, reject: true, rejectHint: 4, logTerm: 2 });
   const [probe] = node.settle();
@@ -140,7 +140,7 @@ test("5.3: a leader whose append is refused goes back until the logs agree, then
   assert.equal(probe.entries.length, 3);
 });
 
-test("5.3: a leader sends everything from the next index on and notes what is acknowledged", () => {
+test("5.3: a leader sends everything from the next index on and records acknowledgements", () => {
   const node = new LoneNode(THREE).lead([2]);
   node.acknowledge(2, 2);
   node.settle();
@@ -223,7 +223,7 @@ test("figure 2: committed entries are applied once, in order", () => {
   );
 });
 
-test("7: a snapshot replaces a log that ends before it or contradicts it, and is kept for one that holds it", () => {
+test("7: a snapshot replaces a log that is shorter or conflicts with it, but not one that contains it", () => {
   const conf = { voters: [1, 2, 3], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
   const cases = [
     { own: [1], index: 5, term: 2, last: 5, stored: [] },
@@ -241,7 +241,7 @@ test("7: a snapshot replaces a log that ends before it or contradicts it, and is
   }
 });
 
-test("7: a snapshot of what is committed already changes nothing, and the sender learns how far this log is", () => {
+test("7: a snapshot of committed entries changes nothing, and the sender learns this log's position", () => {
   const conf = { voters: [1, 2, 3], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
   const node = new LoneNode({ ...THREE, terms: [1, 1, 1, 1], commit: 4 });
   node.settle();
@@ -256,7 +256,7 @@ test("7: a snapshot of what is committed already changes nothing, and the sender
   assert.deepEqual([node.raw.status().hard.commit, node.raw.status().lastIndex], [4, 5]);
 });
 
-test("7: a snapshot is sent with the membership of its index, whatever the membership is today", () => {
+test("7: a snapshot carries the membership at its index, not the current one", () => {
   const node = new LoneNode(THREE).lead([2]);
   node.acknowledge(2, 2);
   node.settle();
@@ -292,7 +292,7 @@ test("thesis 4.1: a second membership change waits until the first is applied", 
   assert.deepEqual(node.raw.status().conf.voters, [1, 2, 3, 4, 5]);
 });
 
-test("thesis 4.1: a change that no membership can take is refused before it enters the log", () => {
+test("thesis 4.1: an invalid membership change is rejected before it enters the log", () => {
   const node = new LoneNode({ voters: [1] }).lead([]);
   node.raw.proposeConfChange(change("removeNode", 1));
   node.settle();
@@ -301,7 +301,7 @@ test("thesis 4.1: a change that no membership can take is refused before it ente
   assert.equal(ignored?.reason, "removed all voters");
 });
 
-test("thesis 4.1: a member that has a committed change to apply does not campaign before", () => {
+test("thesis 4.1: a member does not campaign until it has applied a committed change", () => {
   const node = new LoneNode({ ...THREE, terms: [1] });
   const { type, data } = encodeConfChange(change("removeNode", 3), "batch");
   node.receive({ type: "app", term: 1, index: 2, logTerm: 1, entries: [{ term: 1, index: 3, type, data }], commit: 3 });
@@ -346,7 +346,7 @@ test("thesis 4.3: in a joint membership both majorities decide", () => {
   assert.equal(node.raw.status().hard.commit, 4);
 });
 
-test("thesis 6.4: a read is answered with the commit once a majority confirms the leader", () => {
+test("thesis 6.4: a read returns the commit index once a majority confirms the leader", () => {
   const node = new LoneNode(FIVE).lead([2, 3]);
   for (const from of [2, 3]) node.acknowledge(from, 2);
   node.settle();

@@ -29,7 +29,7 @@ test("5.1: a message of a lower term changes nothing", () => {
   assert.deepEqual(node.settle(), []);
 });
 
-test("5.1: with pre-votes a leader of a lower term is told the higher one", () => {
+test("5.1: with pre-votes, a leader of a lower term is sent the higher term", () => {
   const node = new LoneNode({ ...THREE, term: 5, config: { preVote: true } });
   node.receive({ type: "heartbeat", term: 4 });
   const sent = node.settle();
@@ -43,7 +43,7 @@ test("5.2: members start as followers", () => {
   assert.equal(new LoneNode(THREE).role, "follower");
 });
 
-test("5.2: a follower that hears nobody for an election timeout campaigns", () => {
+test("5.2: a follower campaigns after an election timeout without messages", () => {
   const node = new LoneNode(THREE);
   node.tick(9);
   assert.equal(node.role, "follower");
@@ -51,7 +51,7 @@ test("5.2: a follower that hears nobody for an election timeout campaigns", () =
   assert.equal(node.role, "candidate");
 });
 
-test("5.2: a follower that hears its leader, or gives its vote, waits anew", () => {
+test("5.2: a follower resets its timer when it hears from its leader or grants a vote", () => {
   const heard = new LoneNode(THREE);
   const voted = new LoneNode(THREE);
   heard.tick(9);
@@ -66,7 +66,7 @@ test("5.2: a follower that hears its leader, or gives its vote, waits anew", () 
   }
 });
 
-test("5.2: a follower that refuses its vote does not wait anew for it", () => {
+test("5.2: a follower does not reset its timer when it denies a vote", () => {
   const node = new LoneNode({ ...THREE, terms: [1, 1] });
   node.receive({ type: "vote", term: 1, index: 1, logTerm: 1 });
   node.tick(9);
@@ -75,7 +75,7 @@ test("5.2: a follower that refuses its vote does not wait anew for it", () => {
   assert.equal(node.role, "candidate");
 });
 
-test("5.2: a candidate raises its term, votes for itself and asks everybody else", () => {
+test("5.2: a candidate increments its term, votes for itself and requests all other votes", () => {
   const node = new LoneNode({ ...THREE, term: 4, terms: [3] });
   node.raw.campaign();
   const ready = node.work();
@@ -87,7 +87,7 @@ test("5.2: a candidate raises its term, votes for itself and asks everybody else
   );
 });
 
-test("5.2: a majority of votes makes a leader, less does not", () => {
+test("5.2: a candidate becomes leader with a majority of votes, and not with fewer", () => {
   const cases = [
     { node: new LoneNode({ voters: [1] }), votes: [], wins: true },
     { node: new LoneNode(THREE), votes: [], wins: false },
@@ -107,7 +107,7 @@ test("5.2: a majority of votes makes a leader, less does not", () => {
   }
 });
 
-test("5.2: a majority of refusals ends a candidacy in the same term", () => {
+test("5.2: a majority of rejections ends a candidacy in the same term", () => {
   const node = new LoneNode(FIVE);
   node.raw.campaign();
   node.settle();
@@ -118,7 +118,7 @@ test("5.2: a majority of refusals ends a candidacy in the same term", () => {
   assert.equal(node.term, 2);
 });
 
-test("5.2: the own vote counts only once it is durable", () => {
+test("5.2: a candidate's own vote counts only once it is durable", () => {
   const node = new LoneNode({ voters: [1, 2], config: { asyncStorageWrites: true } });
   node.raw.campaign();
   const { messages } = node.raw.ready();
@@ -128,7 +128,7 @@ test("5.2: the own vote counts only once it is durable", () => {
   assert.equal(node.role, "leader");
 });
 
-test("5.2: nobody leads by others' votes alone: the own term must be durable first", () => {
+test("5.2: others' votes do not elect a candidate until its own term is durable", () => {
   const node = new LoneNode({ ...THREE, config: { asyncStorageWrites: true } });
   node.raw.campaign();
   const { messages } = node.raw.ready();
@@ -138,7 +138,7 @@ test("5.2: nobody leads by others' votes alone: the own term must be durable fir
   assert.equal(node.role, "leader");
 });
 
-test("5.2: a candidate that hears a leader of its term follows it", () => {
+test("5.2: a candidate follows a leader of the same term", () => {
   for (const type of ["app", "heartbeat"] as const) {
     const node = new LoneNode(THREE);
     node.raw.campaign();
@@ -158,7 +158,7 @@ test("5.2: a candidate without an outcome campaigns again in a new term", () => 
   assert.equal(node.term, 3);
 });
 
-test("5.2: election timeouts are drawn anew from [n, 2n)", () => {
+test("5.2: each election timeout is drawn at random from [n, 2n)", () => {
   const seen = new Set<number>();
   let draw = 0;
   const node = new LoneNode({ ...THREE, config: { random: (below) => draw++ % below } });
@@ -186,7 +186,7 @@ test("5.2: a member votes once per term, first come first served, and repeats it
   assert.equal(ask(2), false);
 });
 
-test("5.2: a vote leaves only with the Ready that stores it", () => {
+test("5.2: a vote is sent only with the Ready that stores it", () => {
   const node = new LoneNode(THREE);
   node.receive({ type: "vote", term: 2, index: 1, logTerm: 1 });
   const ready = node.work();
@@ -248,7 +248,7 @@ test("thesis 9.6: a pre-vote changes neither term nor vote, and only its majorit
   assert.equal(node.term, 2);
 });
 
-test("thesis 9.6: who answers a pre-vote does not enter its term", () => {
+test("thesis 9.6: answering a pre-vote does not adopt its term", () => {
   const node = new LoneNode(THREE);
   node.receive({ type: "preVote", term: 7, index: 1, logTerm: 1 });
   assert.deepEqual(
@@ -259,7 +259,7 @@ test("thesis 9.6: who answers a pre-vote does not enter its term", () => {
   assert.equal(node.raw.status().hard.vote, 0);
 });
 
-test("thesis 4.2.3: while it hears a leader a member ignores votes, unless the leader hands over", () => {
+test("thesis 4.2.3: a member with a live leader ignores vote requests, except in a leadership transfer", () => {
   const node = new LoneNode({ ...THREE, config: { checkQuorum: true } });
   node.receive({ type: "heartbeat", term: 1 });
   node.settle();
@@ -272,7 +272,7 @@ test("thesis 4.2.3: while it hears a leader a member ignores votes, unless the l
   assert.equal(node.term, 5);
 });
 
-test("thesis 6.2: a leader that hears no quorum for an election timeout steps down", () => {
+test("thesis 6.2: a leader steps down after an election timeout without a quorum", () => {
   const node = new LoneNode({ ...FIVE, config: { checkQuorum: true } }).lead([2, 3]);
   node.tick(10);
   assert.equal(node.role, "follower", "nobody answered since the election");
@@ -286,7 +286,7 @@ test("thesis 6.2: a leader that hears no quorum for an election timeout steps do
   assert.equal(heard.role, "follower", "one of four is no quorum");
 });
 
-test("thesis 3.10: who is told to campaign at once does so, and says so", () => {
+test("thesis 3.10: a member told to campaign does so at once, and marks its requests as a transfer", () => {
   const node = new LoneNode({ ...THREE, config: { preVote: true } });
   node.receive({ type: "heartbeat", term: 1 });
   node.receive({ type: "timeoutNow", term: 1 });

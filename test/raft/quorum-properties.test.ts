@@ -75,7 +75,7 @@ test("a joint quorum commits what more than half of both halves hold, and nothin
   );
 });
 
-test("a vote is won, lost or open as every way the missing votes could go says", () => {
+test("a vote is won, lost or pending according to all possible outcomes of the missing votes", () => {
   fc.assert(
     fc.property(voters, votes, (set, said) => {
       assert.equal(majorityVote(set, said), voteByTrying(set, said, moreThanHalf(set)));
@@ -84,7 +84,7 @@ test("a vote is won, lost or open as every way the missing votes could go says",
   );
 });
 
-test("a joint vote is won only where both halves are, and lost as soon as one is", () => {
+test("a joint vote is won only if both halves are won, and lost as soon as one is lost", () => {
   fc.assert(
     fc.property(voters, voters, votes, (incoming, outgoing, said) => {
       const joint = new JointQuorum({ incoming, outgoing });
@@ -101,7 +101,7 @@ test("a joint vote is won only where both halves are, and lost as soon as one is
   );
 });
 
-test("two quorums of one membership share a voter, and so do those of a joint one with either half's", () => {
+test("any two quorums of a membership share a voter, as do a joint quorum and a quorum of either half", () => {
   fc.assert(
     fc.property(smallVoters, smallVoters, (incoming, outgoing) => {
       fc.pre(incoming.size > 0 && outgoing.size > 0);

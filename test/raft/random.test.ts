@@ -23,7 +23,7 @@ function run(seed: number): RandomGroup {
   return group;
 }
 
-test(`${seeds.length} random runs keep every promise and agree in the end`, () => {
+test(`${seeds.length} random runs keep every invariant and converge`, () => {
   let reads = 0;
   let elections = 0;
   for (const seed of seeds) {
@@ -34,7 +34,7 @@ test(`${seeds.length} random runs keep every promise and agree in the end`, () =
   assert.ok(only !== undefined || (reads > 0 && elections > seeds.length), `${reads} reads, ${elections} elections`);
 });
 
-test("a seed runs twice the same way", () => {
+test("the same seed gives the same run", () => {
   const [a, b] = [run(7), run(7)];
   assert.deepEqual(
     a.nodes.map((node) => node.raw.status()),

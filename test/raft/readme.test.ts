@@ -18,7 +18,7 @@ for (const isAsync of [false, true]) {
   });
 }
 
-test("the README shows the example as it runs", () => {
+test("the README shows the example that is tested", () => {
   const source = readFileSync(join(import.meta.dirname, "support/readme-example.ts"), "utf8");
   const code = source.slice(source.indexOf("import {"));
   assert.ok(readme.includes(code), "the block in manager/raft/README.md differs from support/readme-example.ts");

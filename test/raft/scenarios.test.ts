@@ -13,7 +13,7 @@ const FOLDER = join(import.meta.dirname, "scenarios");
 const isRewriting = process.env["RAFT_SCENARIOS_REWRITE"] === "1";
 
 for (const name of readdirSync(FOLDER).sort()) {
-  test(`scenario ${name} goes as written`, () => {
+  test(`scenario ${name} gives the expected output`, () => {
     const file = join(FOLDER, name);
     const scenario = new Scenario();
     if (isRewriting) {

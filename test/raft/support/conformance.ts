@@ -31,5 +31,5 @@ export function conformanceFiles(dir: string, { ending = ".txt", subset }: Selec
 /** Declares one test per file. */
 export function testEachFile(dir: string, run: (file: string) => void | Promise<void>, selection?: Selection): void {
   for (const file of conformanceFiles(dir, selection))
-    test(`${dir}/${basename(file)} comes out as expected`, () => run(file));
+    test(`${dir}/${basename(file)} gives the expected output`, () => run(file));
 }

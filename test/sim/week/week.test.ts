@@ -7,7 +7,7 @@ import { checkWeek } from "./checks.ts";
 import { withBusyWeek } from "./on-disk.ts";
 import { DAY_MS } from "./week.ts";
 
-test("a busy week stays within its disk and memory, and every minute of it is answered right", (t) =>
+test("a busy week stays within its disk and memory limits, and queries for every minute are correct", (t) =>
   withBusyWeek(async ({ cluster, diskMib, heldMib, record }) => {
     const within = (what: string, { mib, max }: { readonly mib: number; readonly max: number }): void => {
       t.diagnostic(`${what}: ${mib.toFixed(0)} MiB`);

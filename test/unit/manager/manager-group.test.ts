@@ -25,7 +25,7 @@ async function* streamOf<T>(all: readonly T[]): AsyncGenerator<T> {
   yield* all;
 }
 
-test("three managers become one group, and any of them takes writes and answers with the newest state", async () => {
+test("three managers form a group, and each accepts writes and returns the newest state", async () => {
   const group = await ManagerGroup.of(3, { seed: 1 });
   const { nodes } = await group.settle(collectPages(group.managerOf("m2").control.listNodes({ filters: [] }, LOCAL)));
   assert.deepEqual(
@@ -44,7 +44,7 @@ test("three managers become one group, and any of them takes writes and answers 
   await group.close();
 });
 
-test("a leader that is to stop hands over first, and a follower has nothing to hand over", async () => {
+test("a stopping leader hands over first, and a follower has nothing to hand over", async () => {
   const group = await ManagerGroup.of(3, { seed: 12 });
   const before = group.leading?.name;
   const [follower] = group.followers();
@@ -56,7 +56,7 @@ test("a leader that is to stop hands over first, and a follower has nothing to h
   await group.close();
 });
 
-test("a command spans the loss of the leader, and what was acknowledged is there", async () => {
+test("a command survives the loss of the leader, and acknowledged writes persist", async () => {
   const group = await ManagerGroup.of(3, { seed: 2 });
   const { service } = await group.settle(group.managerOf("m2").control.createService({ spec: webSpec() }, LOCAL));
   group.kill(group.machine("m1"));
@@ -85,7 +85,7 @@ test("a command spans the loss of the leader, and what was acknowledged is there
   await group.close();
 });
 
-test("without a quorum the answer says who can be reached and what to do, and comes within seconds", async () => {
+test("without a quorum, the error arrives within seconds and lists the reachable managers and the fix", async () => {
   const group = await ManagerGroup.of(3, { seed: 3 });
   group.kill(group.machine("m2"));
   group.kill(group.machine("m3"));
@@ -118,7 +118,7 @@ test("without a quorum the answer says who can be reached and what to do, and co
   await group.close();
 });
 
-test("a leader that was cut off answers nothing old, and its calls are taken by the new one once it is back", async () => {
+test("a partitioned leader returns no stale data, and its calls go to the new leader once it reconnects", async () => {
   const group = await ManagerGroup.of(3, { seed: 4 });
   const old = group.managerOf("m1");
   group.cutOff(group.machine("m1"));
@@ -182,7 +182,7 @@ test("the leader that is demoted hands leadership over first", async () => {
   await group.close();
 });
 
-test("a manager that leaves is out of the group, also the leader, and the last one is refused", async () => {
+test("a manager or leader that leaves is removed from the group, but the last one may not leave", async () => {
   const group = await ManagerGroup.of(3, { seed: 7 });
   await group.settle(group.managerOf("m3").leave(never), 60_000);
   assert.equal(group.leader().status().members.length, 2);
@@ -192,7 +192,7 @@ test("a manager that leaves is out of the group, also the leader, and the last o
   await group.close();
 });
 
-test("a manager whose disk was wiped joins anew under its node's name", async () => {
+test("a manager whose disk was wiped rejoins under its node's name", async () => {
   const group = await ManagerGroup.of(3, { seed: 8 });
   const machine = group.machine("m3");
   group.kill(machine);
@@ -204,7 +204,7 @@ test("a manager whose disk was wiped joins anew under its node's name", async ()
   await group.close();
 });
 
-test("one manager goes on alone by force, keeps what there was, and the lost ones become workers", async () => {
+test("forcing one manager to continue alone keeps the state and turns the lost managers into workers", async () => {
   const group = await ManagerGroup.of(3, { seed: 9 });
   const { service } = await group.settle(group.managerOf("m1").control.createService({ spec: webSpec() }, LOCAL));
   for (const { name } of [...group.machines]) group.kill(group.machine(name));
@@ -228,7 +228,7 @@ test("one manager goes on alone by force, keeps what there was, and the lost one
   await group.close();
 });
 
-test("a backup from a follower begins a cluster of one with everything in it", async () => {
+test("a backup from a follower restores to a single-manager cluster with all the state", async () => {
   const group = await ManagerGroup.of(3, { seed: 10 });
   await group.settle(group.managerOf("m1").control.createService({ spec: webSpec() }, LOCAL));
   const before = await group.settle(group.managerOf("m1").control.getCluster({}, LOCAL));
@@ -260,7 +260,7 @@ test("a backup from a follower begins a cluster of one with everything in it", a
   await again.close();
 });
 
-test("a follower's agents hear where the leader is", async () => {
+test("a follower's agents learn where the leader is", async () => {
   const group = await ManagerGroup.of(3, { seed: 12 });
   const follower = group.machine("m2");
   const context = group.asNode(group.machine("m3"));
@@ -276,7 +276,7 @@ test("a follower's agents hear where the leader is", async () => {
   await group.close();
 });
 
-test("a watch ends when who answers it no longer leads, and begins anew at the next one", async () => {
+test("a watch ends when its manager loses leadership, and restarts on the next leader", async () => {
   const group = await ManagerGroup.of(3, { seed: 13 });
   const control = group.managerOf("m2").control;
   const request = { kinds: ["service"], serviceId: "", includePresent: true };
@@ -299,7 +299,7 @@ test("a watch ends when who answers it no longer leads, and begins anew at the n
   await group.close();
 });
 
-test("a new leader leaves tasks alone and gives nodes time; who does not come back is down, and replaced", async () => {
+test("a new leader leaves tasks alone and gives nodes time, then marks missing ones down and replaces their tasks", async () => {
   const group = await ManagerGroup.of(3, { seed: 14 });
   const spec = { ...webSpec(), mode: { $case: "replicated" as const, value: { replicas: 1 } } };
   const { nodeId } = group.machine("m3");

@@ -15,7 +15,7 @@ import { collectPages } from "../../../proto/rpc/pages.ts";
 import { webSpec } from "../../support/cluster-state.ts";
 import { LOCAL, ManagerGroup, never } from "../../support/manager-group.ts";
 
-test("init makes a cluster with one manager and a certificate that says so", async () => {
+test("init creates a cluster with one manager and a manager certificate", async () => {
   const group = new ManagerGroup({ seed: 1 });
   const machine = await group.init();
   const { made } = group;
@@ -41,7 +41,7 @@ test("init makes a cluster with one manager and a certificate that says so", asy
   );
 });
 
-test("a service becomes tasks on the node that registered, and runs when its agent says so", async () => {
+test("a service gets tasks on the registered node, and is running when its agent reports that", async () => {
   const group = new ManagerGroup({ seed: 2 });
   const machine = await group.init();
   const manager = group.leader();
@@ -82,7 +82,7 @@ test("a service becomes tasks on the node that registered, and runs when its age
   await group.close();
 });
 
-test("what was acknowledged is there after the power is cut, and a new address is known", async () => {
+test("acknowledged writes survive a power cut, and a new address is recorded", async () => {
   const group = new ManagerGroup({ seed: 3 });
   const machine = await group.init();
   const { clusterId } = group;
@@ -101,7 +101,7 @@ test("what was acknowledged is there after the power is cut, and a new address i
   await assert.rejects(group.settle(control.removeService({ ref: "web" }, LOCAL)), { code: "Unavailable" });
 });
 
-test("a manager whose disk fails stops and says so", async () => {
+test("a manager whose disk fails stops and reports the error", async () => {
   const group = new ManagerGroup({ seed: 4 });
   const machine = await group.init();
   const manager = group.leader();

@@ -65,7 +65,7 @@ async function world(t: TestContext, answer: (id: string) => Answer): Promise<Wo
   };
 }
 
-test("the signature is that of the test vector of Standard Webhooks", () => {
+test("the signature matches the Standard Webhooks test vector", () => {
   const message = { id: "p5jXN8AQM9LWM0D4loKWxJek", body: '{"test": 2432232314}' };
   assert.deepEqual(signedHeaders(message, SECRET, 1_614_265_330_999), {
     "webhook-id": "msg_p5jXN8AQM9LWM0D4loKWxJek",
@@ -74,7 +74,7 @@ test("the signature is that of the test vector of Standard Webhooks", () => {
   });
 });
 
-test("the manual's example takes our messages, and none that is changed, old or unsigned", async () => {
+test("the manual's example accepts our messages and rejects modified, old or unsigned ones", async () => {
   const page = readFileSync(new URL("../../../../docs/guide/alerts.md", import.meta.url), "utf8");
   const code = encodeURIComponent(/```js\n(.*?)```/s.exec(page)?.[1] ?? "");
   const { verify } = (await import(`data:text/javascript,${code}`)) as { verify: (...args: unknown[]) => boolean };
@@ -85,7 +85,7 @@ test("the manual's example takes our messages, and none that is changed, old or 
   assert.ok(!verify(SECRET, {}, "é"));
 });
 
-test("messages go in order, not before Retry-After, and past one that is refused for good", async (t) => {
+test("delivers messages in order, honours Retry-After, and skips a permanently rejected one", async (t) => {
   const answers = [{ status: 429, retryAfterMs: 100_000 }, { status: 302 }, { status: 204 }, { status: 400 }];
   const { clock, queue, state, tried } = await world(t, () => answers.shift() ?? { status: 200 });
   await queue("a", ["1", "2", "3"]);
@@ -96,7 +96,7 @@ test("messages go in order, not before Retry-After, and past one that is refused
   assert.partialDeepStrictEqual(state(), { waiting: 0, delivered: 2, dropped: 1, counted: 1, error: "" });
 });
 
-test("an hour's wait ends with a new secret, a test that is delivered, or the manager", async (t) => {
+test("an hour's backoff ends on a new secret, a delivered test message, or manager shutdown", async (t) => {
   const { clock, deps, queue, tried } = await world(t, (id) => ({
     status: id === "1" ? 503 : 200,
     retryAfterMs: 3_600_000,
@@ -113,7 +113,7 @@ test("an hour's wait ends with a new secret, a test that is delivered, or the ma
   assert.equal(await attempts(), 3);
 });
 
-test("a silent webhook delays no other, and keeps the newest 100 messages", async (t) => {
+test("an unresponsive webhook delays no other, and keeps the newest 100 messages", async (t) => {
   const { clock, queue, state, tried } = await world(t, (id) => (id === "other" ? { status: 200 } : "silence"));
   await queue(
     "a",
@@ -127,7 +127,7 @@ test("a silent webhook delays no other, and keeps the newest 100 messages", asyn
   assert.partialDeepStrictEqual(state(), { waiting: 100, dropped: 5, counted: 5 });
 });
 
-test("a message is tried ever more rarely, and dropped after a day", async (t) => {
+test("retries a message with backoff and drops it after a day", async (t) => {
   const { clock, queue, state, tried } = await world(t, () => ({ status: 503 }));
   await queue("a", ["1"]);
   await clock.advance(86_000_000);
@@ -137,7 +137,7 @@ test("a message is tried ever more rarely, and dropped after a day", async (t) =
   assert.ok(tried.length > 288 && tried.length < 600);
 });
 
-test("an unsealed backup holds neither URL nor secret, and its webhook is mended by adding it again", async () => {
+test("an unencrypted backup omits a webhook's URL and secret, and adding it again repairs it", async () => {
   const [clock, random] = [new ManualClock(), seededRandom(1)];
   const [store, restored] = [memoryStore(clock), memoryStore(clock)];
   await setWebhook({ store, random }, { ...hookAt("a"), events: ["disk"] }, LOCAL);
@@ -149,7 +149,7 @@ test("an unsealed backup holds neither URL nor secret, and its webhook is mended
   assert.deepEqual(restored.view().webhooks.all(), store.view().webhooks.all());
 });
 
-test("a new leader sends what waited under its id; a lost quorum is told, after a restart too, and an election is not", async (t) => {
+test("a new leader sends pending messages with their ids; quorum loss alerts, even after a restart, and elections do not", async (t) => {
   const posts: (Body & { readonly id: string | undefined })[] = [];
   const group = new ManagerGroup({ seed: 1 });
   t.after(() => group.close());
@@ -183,7 +183,7 @@ test("a new leader sends what waited under its id; a lost quorum is told, after 
   assert.equal(quorum()[0]?.id, quorum()[1]?.id);
 });
 
-test("a lost quorum is resolved after --force-new-cluster, over restarts until that is delivered", async (t) => {
+test("quorum loss is resolved after --force-new-cluster, and the message survives restarts until delivered", async (t) => {
   const posts: Body[] = [];
   const group = new ManagerGroup({ seed: 2 });
   t.after(() => group.close());

@@ -38,7 +38,7 @@ function bodies(cluster: StackCluster, seconds: number): readonly Body[] {
 const told = (cluster: StackCluster, seconds: number): readonly string[] =>
   bodies(cluster, seconds).map(({ alerts, event, status }) => `${event} ${status} ${alerts.length}`);
 
-test("a node that flaps, under changing leaders, is one alert and one resolution", async () => {
+test("a node that flaps across leader changes causes one alert and one resolution", async () => {
   const cluster = await hooked();
   const all: Body[] = [];
   for (const state of [DOWN, READY, DOWN, UNKNOWN, UNKNOWN, DOWN, READY]) {
@@ -53,7 +53,7 @@ test("a node that flaps, under changing leaders, is one alert and one resolution
   assert.equal(cluster.fake.view.alerts.count(), 0);
 });
 
-test("100 nodes that go down within ten seconds are three messages to each of ten webhooks", async () => {
+test("100 nodes going down within ten seconds cause three messages to each of ten webhooks", async () => {
   const cluster = await hooked();
   for (const host of "bcdefghij") await cluster.control.setWebhook(hookAt(host), LOCAL);
   await assert.rejects(cluster.control.setWebhook(hookAt("k"), LOCAL), /has 10 webhooks/);
@@ -69,7 +69,7 @@ test("100 nodes that go down within ten seconds are three messages to each of te
   assert.match(all[10]?.text ?? "", /^(.*is down\n){10}and 40 more$/);
 });
 
-test("alerts are kept only while there is a webhook, and a node that left is none", async () => {
+test("alerts are stored only while a webhook exists, and a node that left raises none", async () => {
   const cluster = new StackCluster();
   const { control, fake } = cluster;
   fake.changeNode("n1", (node) => ({ ...node, status: { ...node.status, state: DOWN, message: LEFT_MESSAGE } }));
@@ -82,7 +82,7 @@ test("alerts are kept only while there is a webhook, and a node that left is non
   }
 });
 
-test("a webhook gets the alerts that it chose, with names that stay text", async () => {
+test("a webhook gets only the alerts that it selected, with names treated as plain text", async () => {
   const cluster = await hooked("disk");
   const full = { hostname: "`<!here>&@all", diskNearlyFull: true };
   cluster.fake.changeNode("n1", (node) => ({ ...node, description: { ...node.description, ...full } }));
@@ -93,7 +93,7 @@ test("a webhook gets the alerts that it chose, with names that stay text", async
   );
 });
 
-test("tasks that fail at once are a crash loop until their service goes", async () => {
+test("tasks that fail immediately are a crash loop until their service is removed", async () => {
   const cluster = await hooked();
   cluster.fake.createService("s", webSpec({ image: "crash:1" }));
   assert.deepEqual(told(cluster, 900), ["crash-loop firing 1"]);
@@ -101,7 +101,7 @@ test("tasks that fail at once are a crash loop until their service goes", async 
   assert.deepEqual(told(cluster, 70), ["crash-loop resolved 1"]);
 });
 
-test("three failures in ten minutes are a crash loop until tasks keep running; rarer ones are none", async () => {
+test("three failures in ten minutes are a crash loop until tasks stay up, and rarer failures are not", async () => {
   const cluster = await hooked();
   const { fake } = cluster;
   fake.createService("s", webSpec());
@@ -120,7 +120,7 @@ for (const [delayMs, wanted] of [
   [5_000, ["[FIRING] service `web` is in a crash loop: `it exits with code 0 right after starting`"]],
   [60_000, []],
 ] as const)
-  test(`a program that exits with 0 at once, every ${delayMs} ms, makes ${wanted.length} alerts`, async () => {
+  test(`a program that exits with 0 at once, every ${delayMs} ms, raises ${wanted.length} alerts`, async () => {
     const cluster = await hooked();
     const spec = webSpec({ image: "once:1" });
     cluster.fake.createService("s", { ...spec, task: { ...spec.task, restart: { ...spec.task.restart, delayMs } } });
@@ -130,7 +130,7 @@ for (const [delayMs, wanted] of [
     );
   });
 
-test("a pause by hand neither raises an alert nor ends one, and a rollback by hand ends it", async () => {
+test("a manual pause neither raises nor resolves an alert, and a manual rollback resolves it", async () => {
   const cluster = await hooked("update-failed");
   const { control, fake } = cluster;
   const steer = (action: keyof typeof SteerUpdateRequest_Action): Promise<unknown> =>
@@ -152,7 +152,7 @@ test("a pause by hand neither raises an alert nor ends one, and a rollback by ha
 });
 
 for (const action of ["PAUSE", "ROLLBACK"] as const)
-  test(`each update that ends in a ${action.toLowerCase()} is told, however soon it is mended; a canary is not`, async () => {
+  test(`each update that ends in a ${action.toLowerCase()} alerts, however soon it is fixed, and a canary does not`, async () => {
     const cluster = await hooked("update-failed");
     const { fake } = cluster;
     const update = UpdateConfig.create({ failureAction: UpdateConfig_FailureAction[action] });
@@ -171,7 +171,7 @@ for (const action of ["PAUSE", "ROLLBACK"] as const)
     assert.deepEqual(told(cluster, 200), ["update-failed firing 1", "update-failed resolved 1"]);
   });
 
-test("a stack's deploy that fails is told until one succeeds; one that is cancelled is not", async () => {
+test("a failed stack deploy alerts until one succeeds, and a cancelled one does not", async () => {
   const cluster = await hooked("update-failed");
   await cluster.send(shop(1));
   await cluster.control.cancelDeployment({ stack: "shop", requestId: "" }, LOCAL);

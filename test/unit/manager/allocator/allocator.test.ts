@@ -78,7 +78,7 @@ function newImage(fake: FakeCluster, service: string, image: string): void {
   }));
 }
 
-test("a cluster has an ingress network from its first node on, and every node an address there for life", () => {
+test("a cluster has an ingress network from the start, and every node keeps a permanent address on it", () => {
   const fake = cluster(3);
   fake.settle();
   const names = fake.view.networks.all().map((network) => network.spec.name);
@@ -99,7 +99,7 @@ test("a cluster has an ingress network from its first node on, and every node an
   );
 });
 
-test("the ingress network is beside what the nodes have routes to", () => {
+test("the ingress subnet avoids the nodes' routes", () => {
   const fake = new FakeCluster();
   fake.addNode("n1");
   fake.changeNode("n1", (node) => ({
@@ -113,7 +113,7 @@ test("the ingress network is beside what the nodes have routes to", () => {
   assert.equal(fake.view.networks.byName("ingress")[0]?.ipam[0]?.subnet, "10.254.0.0/16");
 });
 
-test("a service has a virtual address on each of its networks, and its tasks an address each", () => {
+test("a service gets a virtual IP on each of its networks, and each task an address", () => {
   const fake = cluster();
   fake.createNetwork("a", subnet("10.20.0.0/24"));
   fake.createNetwork("b", { ipv6: true });
@@ -133,7 +133,7 @@ test("a service has a virtual address on each of its networks, and its tasks an 
   assert.deepEqual(fake.service("s1").endpoint, kept);
 });
 
-test("a service of mode dnsrr has no virtual address, and gets one when it changes", () => {
+test("a dnsrr service has no virtual IP, and gets one when its mode changes", () => {
   const fake = cluster();
   fake.createNetwork("a");
   fake.createService("s1", spec("web", { networks: ["a"], mode: EndpointSpec_Mode.DNSRR }));
@@ -149,7 +149,7 @@ test("a service of mode dnsrr has no virtual address, and gets one when it chang
   );
 });
 
-test("a slot keeps its address over a restart, and both of a start-first pair have one of their own", () => {
+test("a slot keeps its address across a restart, and both tasks of a start-first pair have their own", () => {
   const fake = cluster();
   fake.createNetwork("a", subnet("10.20.0.0/28"));
   fake.createService("s1", spec("web", { replicas: 3, networks: ["a"], order: UpdateConfig_Order.START_FIRST }));
@@ -163,7 +163,7 @@ test("a slot keeps its address over a restart, and both of a start-first pair ha
   assert.equal(new Set([...before, ...addresses(fake, "s1", "a")]).size, 6);
 });
 
-test("a subnet that runs out holds tasks up with a sentence, and they go on when an address comes free", () => {
+test("an exhausted subnet blocks tasks with a message until an address is released", () => {
   const fake = cluster();
   fake.createNetwork("small", subnet("10.20.0.0/29"));
   fake.createService("s1", spec("web", { replicas: 6, networks: ["small"] }));
@@ -190,7 +190,7 @@ test("a subnet that runs out holds tasks up with a sentence, and they go on when
   assert.equal(fake.running("s2")[0]?.status.error, "");
 });
 
-test("the address of a task on a node that is down stays taken until the node is given up", () => {
+test("the address of a task on a down node stays allocated until the node is given up", () => {
   const fake = cluster(2);
   fake.createNetwork("small", subnet("10.20.0.0/29"));
   fake.createService("s1", spec("web", { replicas: 4, networks: ["small"] }));
@@ -205,7 +205,7 @@ test("the address of a task on a node that is down stays taken until the node is
   assert.equal(fake.running("s1").filter(({ nodeId }) => nodeId === "n2").length, 4);
 });
 
-test("addresses given to slots are theirs alone, and wait for the task before", () => {
+test("an address assigned to a slot is exclusive, and is reused only after the previous task", () => {
   const fake = cluster();
   fake.createNetwork("a", subnet("10.20.0.0/28"));
   fake.createService(
@@ -230,7 +230,7 @@ test("addresses given to slots are theirs alone, and wait for the task before", 
   assert.ok(addresses(fake, "s2", "a").includes("10.20.0.9/28"));
 });
 
-test("a task with an address of its own is stopped before the next one has it, in whichever order updates go", () => {
+test("a task with a static address stops before its replacement gets it, in either update order", () => {
   const fake = cluster(2);
   fake.createNetwork("a");
   fake.createService(
@@ -250,7 +250,7 @@ test("a task with an address of its own is stopped before the next one has it, i
   assert.deepEqual(after?.networks, before?.networks);
 });
 
-test("the address of a slot whose node is lost goes to its next task, and the task before has it no more", () => {
+test("the address of a slot on a lost node moves from the old task to its replacement", () => {
   const fake = cluster(2);
   fake.createNetwork("a");
   fake.createNetwork("b");
@@ -277,7 +277,7 @@ test("the address of a slot whose node is lost goes to its next task, and the ta
   assert.deepEqual(addresses(fake, "s1", "a"), ["10.0.0.9/16"]);
 });
 
-test("who waits for the address of its slot has it when the node of the task before is lost", () => {
+test("a task waiting for its slot's address gets it when the previous task's node is lost", () => {
   const fake = cluster(2);
   fake.createNetwork("a");
   fake.createService("s1", spec("db", { networks: [{ target: "a", addresses: ["10.0.0.9"] }] }));
@@ -295,7 +295,7 @@ test("who waits for the address of its slot has it when the node of the task bef
   assert.equal(fake.running("s1")[0]?.spec.container.image, "db:2");
 });
 
-test("ports that nobody chose are chosen once, and come free with their service", () => {
+test("unspecified ports are allocated once and released with their service", () => {
   const fake = cluster();
   fake.createService(
     "s1",
@@ -334,7 +334,7 @@ test("ports that nobody chose are chosen once, and come free with their service"
   assert.equal(fake.running("s3").length, 1);
 });
 
-test("a service that begins to publish has its tasks replaced by ones on the ingress network", () => {
+test("publishing a first port replaces a service's tasks with ones on the ingress network", () => {
   const fake = cluster();
   fake.createService("s1", spec("web", { replicas: 2 }));
   fake.settle();
@@ -362,7 +362,7 @@ function fillPool(subnets: readonly string[]): boolean {
   return Array.from({ length: 256 }).every((_, second) => subnets.some((subnet) => touches(subnet, second)));
 }
 
-test("subnets of networks overlap with nothing, and are of the pools", () => {
+test("network subnets come from the pools and do not overlap", () => {
   const range = fc.record({ second: fc.nat(255), prefix: fc.integer({ min: 9, max: 24 }) });
   const wholePool = [
     { second: 128, prefix: 9 },
@@ -422,7 +422,7 @@ const ASKED: Readonly<Record<string, Asked>> = {
   s3: { networks: ["wide", "small"], ports: [{ targetPort: 81 }], mode: EndpointSpec_Mode.DNSRR },
 };
 
-test("whatever happens, no two share an address or a port, and who waits for one gets it when there is room", () => {
+test("addresses and ports are always unique, and waiting objects get one when it becomes available", () => {
   fc.assert(
     fc.property(fc.array(op, { maxLength: 60 }), (ops) => {
       const fake = cluster();

@@ -130,7 +130,7 @@ test("each task is reached at its own target port in a canary, after a restart a
   assert.deepEqual(scene.mesh(), { "8080/tcp": thrice("web:1 80") });
 });
 
-test("a removed port leads to earlier tasks until they are gone, and an added one only to new tasks", () => {
+test("a removed port routes to old tasks until they are gone, and an added one only to new tasks", () => {
   const scene = new Scene({ ports: [port(8_080, 80)] });
   const next = { image: "web:2", ports: [{ ...port(8_080, 53), protocol: PortConfig_Protocol.UDP }] };
   scene.update(next, 1);
@@ -177,7 +177,7 @@ test("tasks that scaling adds during a canary have the ports of the earlier vers
   }
 });
 
-test("a change of ports alone restarts nothing, and is what the tasks keep in the next update", () => {
+test("a ports-only change restarts nothing, and tasks keep those ports during the next update", () => {
   const scene = new Scene({ ports: [port(8_080, 80)] });
   const ids = (): readonly string[] => scene.fake.running("web").map(({ id }) => id);
   const before = ids();
@@ -189,7 +189,7 @@ test("a change of ports alone restarts nothing, and is what the tasks keep in th
   assert.deepEqual(scene.mesh(), { "9090/tcp": ["web:1 81", "web:1 81", "web:2 82"] });
 });
 
-test("a chosen port keeps its number when the target changes, and is kept for a rollback while tasks have it", () => {
+test("an allocated port keeps its number when the target changes, and is held for a rollback while tasks use it", () => {
   const scene = new Scene({ ports: [port(0, 80)] });
   scene.update({ image: "web:2", ports: [port(0, 81)] });
   assert.deepEqual(scene.mesh(), { "30000/tcp": thrice("web:2 81") });
@@ -200,7 +200,7 @@ test("a chosen port keeps its number when the target changes, and is kept for a 
   assert.deepEqual(scene.mesh(), { "30000/tcp": thrice("web:2 81"), "30001/tcp": ["shop:1 80"] });
 });
 
-test("a port that another service has taken never leads to the earlier tasks of the first one", () => {
+test("a port taken by another service never routes to the first service's old tasks", () => {
   const scene = new Scene({ ports: [port(8_080, 80), port(9_090, 90)] });
   const { fake } = scene;
   const kept = { "9090/tcp": ["web:1 90", "web:1 90"] };
@@ -220,7 +220,7 @@ test("a port that another service has taken never leads to the earlier tasks of 
   assert.deepEqual(scene.mesh(), kept);
 });
 
-test("a node sends a port only to the service that publishes it, also before it hears that other tasks have lost the port", () => {
+test("a node routes a port only to the service that publishes it, even before it learns that other tasks lost it", () => {
   const scene = new Scene({ ports: [port(8_080, 80)] });
   scene.update({ image: "web:2" }, 1);
   const endpoints = new Map(scene.table.endpoints);
@@ -273,7 +273,7 @@ test("a service keeps its address and aliases on a network until its last task h
   assert.deepEqual([scene.virtualNetworks(), scene.resolve("web"), scene.resolve("old")], [["b"], ["b"], undefined]);
 });
 
-test("a client on both networks is never sent to one without a serving task, and leaves the old one before its last task does", () => {
+test("a client on both networks is never sent to one without a serving task, and leaves the old one before its last task", () => {
   for (const [from, to] of [
     ["a", "b"],
     ["b", "a"],
@@ -295,7 +295,7 @@ test("a client on both networks is never sent to one without a serving task, and
     }
 });
 
-test("a shared alias leads only to the services that have a serving task", () => {
+test("a shared alias resolves only to services that have a serving task", () => {
   const scene = new Scene({ places: [{ target: "b", aliases: ["www"] }] });
   scene.fake.fate = ({ serviceId, status }) =>
     serviceId === "next" && status.state === TaskState.STARTING ? status.state : undefined;

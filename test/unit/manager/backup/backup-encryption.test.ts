@@ -15,18 +15,18 @@ for await (const chunk of encryptBackup(plain, "s\u00E9same", seededRandom(1))) 
 const open = (chunks: readonly Uint8Array[], passphrase = "s\u00E9same"): Promise<Backup> =>
   decodeBackup(decryptBackup(Readable.from([Buffer.concat(chunks)]), passphrase));
 
-test("it shows nothing, and opens however the accents of its passphrase were saved", async () => {
+test("an encrypted backup reveals nothing, and opens with any Unicode normalization of its passphrase", async () => {
   assert.doesNotMatch(Buffer.concat(sealed).toString("latin1"), /hushhush|clusterId/);
   assert.ok(state.equals((await open(sealed, "se\u0301same")).state));
 });
 
-test("a passphrase that is missing, wrong or needless is named", async () => {
+test("reports a missing, wrong or unnecessary passphrase", async () => {
   await assert.rejects(open(sealed, ""), /it is encrypted; provide its passphrase/);
   await assert.rejects(open(sealed, "barley"), /the passphrase is wrong/);
   await assert.rejects(open(plain), /it is not encrypted/);
 });
 
-test("one that lacks a chunk is refused", async () => {
+test("rejects an encrypted backup with a missing chunk", async () => {
   await assert.rejects(open(sealed.slice(0, -1)), /is truncated/);
   await assert.rejects(open(sealed.toSpliced(2, 1)), /used: it is corrupt$/);
 });

@@ -16,7 +16,7 @@ function encoded(pieces: readonly Uint8Array[]): Buffer {
   return Buffer.concat([...encodeBackup(HEADER, pieces)]);
 }
 
-test("what was encoded comes back, whatever the pieces", async () => {
+test("a backup round-trips with any chunking", async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.array(fc.uint8Array({ maxLength: 2_000 }), { maxLength: 5 }),
@@ -31,12 +31,12 @@ test("what was encoded comes back, whatever the pieces", async () => {
   );
 });
 
-test("a large state is cut into chunks that any transport takes", () => {
+test("a large state is split into chunks small enough for any transport", () => {
   const parts = [...encodeBackup(HEADER, [new Uint8Array(1_000_000)])];
   assert.ok(parts.every((part) => part.byteLength <= 262_148));
 });
 
-test("no cut and no flipped bit makes another backup of a backup", async () => {
+test("truncation or a flipped bit never yields a different valid backup", async () => {
   const whole = encoded([Buffer.from("services"), Buffer.from("nodes")]);
   const refused = { code: "InvalidArgument", message: /^the backup cannot be used: / };
   for (let length = 0; length < whole.byteLength; length += 1)
@@ -49,7 +49,7 @@ test("no cut and no flipped bit makes another backup of a backup", async () => {
   await assert.rejects(decodeBackup(inPieces(Buffer.concat([whole, whole]), 64)), /has trailing data/);
 });
 
-test("what is no backup, and one of a later version, are told apart", async () => {
+test("distinguishes data that is not a backup from a backup of a later version", async () => {
   const tar = Buffer.alloc(1_000, "some other file ");
   await assert.rejects(decodeBackup(inPieces(tar, 100)), /it is not a tsswarm backup/);
   const later = Buffer.from(encoded([]).toString("latin1").replace('"version":1', '"version":2'), "latin1");

@@ -135,7 +135,7 @@ test("a changed task is kept through a change of leader, an empty slot starts, a
   assert.equal(restoreHoldOf(cluster.view), undefined);
 });
 
-test("further replicas, and a task on a node that the backup has drained, are kept", async () => {
+test("keeps extra replicas, and a task on a node that is drained in the backup", async () => {
   const cluster = await restored(spec("web"), spec("api"));
   const [web, api] = [saved(cluster, "web"), saved(cluster, "api")];
   cluster.setAvailability("n2", NodeSpec_Availability.DRAIN);
@@ -145,7 +145,7 @@ test("further replicas, and a task on a node that the backup has drained, are ke
   assert.equal(restoreStatus(cluster.view).differences.length, 2);
 });
 
-test("a service that was created again keeps its data and addresses from the one in the backup", async () => {
+test("a recreated service keeps its data and addresses from the one in the backup", async () => {
   const cluster = await restored(spec("db", DATA), spec("web"));
   const [own, virtual] = ["10.0.0.6/16", "10.0.0.7/16"];
   const renamed = { ...saved(cluster, "db"), id: "young", serviceId: "pg", serviceName: "pg", networks: at(own) };
@@ -194,7 +194,7 @@ test("an older node's unknown task holds back the slots that it may fill, and no
   assert.equal(cluster.view.tasks.get("young"), undefined);
 });
 
-test("updating a service to what runs adopts its kept task, and removing a service stops it", async () => {
+test("updating a service to match its retained task adopts the task, and removing the service stops it", async () => {
   const cluster = await restored(spec("web"), spec("api"));
   report(cluster, "n1", [younger(saved(cluster, "web"), "w", ["V=2"]), younger(saved(cluster, "api"), "a", ["V=2"])]);
   report(cluster, "n2", []);
@@ -205,7 +205,7 @@ test("updating a service to what runs adopts its kept task, and removing a servi
   assert.equal(restoreHoldOf(cluster.view), undefined);
 });
 
-test("a task that had no node in the backup may be running, and a backup of a hold begins a fresh one", async () => {
+test("a task without a node in the backup may be running, and a backup taken during a hold starts a new hold", async () => {
   const cluster = await restored();
   cluster.createService("web", { ...spec("web"), task: webSpec().task });
   cluster.settle();
@@ -258,7 +258,7 @@ for (const env of [[], ["V=2"]])
     assert.deepEqual(cluster.copies("data"), [`${before.nodeId}: stale`, `${moved}: db`].sort());
   });
 
-test("a machine that restores inherits the homes that it had under the same name and address", async () => {
+test("a restoring host inherits the homes that it had under the same name and address", async () => {
   const cluster = new VolumeCluster();
   const { nodeId } = cluster.start("db", [local("data")]);
   cluster.changeNode(nodeId, (node) => ({ ...node, status: { ...node.status, addr: "10.0.0.1" } }));

@@ -96,7 +96,7 @@ test("an older agent without tasks sends no status, and does not start a task of
   assert.deepEqual(assigned, [GONE]);
 });
 
-test("a newer agent's report is complete with its last page, and gives it no secrets", async (t) => {
+test("a newer agent's report is complete with its last page, and the agent gets no secrets", async (t) => {
   const { assigned, beat, send, store } = await connected(t, { reportsTasks: true });
   const task = (id: string): Task => Task.create({ id, serviceId: "s1", slot: 1, status: RUNS });
   await send({ report: { tasks: [task("a")], nodes: [], more: true } });

@@ -14,7 +14,7 @@ import { ManualClock } from "../../../support/manual-clock.ts";
 
 const { signal } = new AbortController();
 
-test("a node that is demoted while its certificate is signed gets no manager's certificate", async () => {
+test("a node demoted while its certificate is being signed gets no manager certificate", async () => {
   const ca = await makeClusterCa({ seed: 3 });
   const clock = new ManualClock(Date.now());
   const handlers = nodeCaHandlers({ store: ca.store, clock, random: seededRandom(5), logger: silentLogger });
@@ -38,7 +38,7 @@ test("a node that is demoted while its certificate is signed gets no manager's c
   assert.equal(issued.role, NodeRole.WORKER);
 });
 
-test("a manager that is to be a worker gets no certificate until it is one", async () => {
+test("a manager being demoted gets no certificate until it is a worker", async () => {
   const ca = await makeClusterCa({ seed: 4 });
   const clock = new ManualClock(Date.now());
   const handlers = nodeCaHandlers({ store: ca.store, clock, random: seededRandom(6), logger: silentLogger });

@@ -87,14 +87,14 @@ function refusedWith(code: string, message: RegExp): (error: unknown) => boolean
   return (error) => isSwarmError(error) && error.code === code && message.test(error.message);
 }
 
-test("TLS 1.3 is spoken and TLS 1.2 is refused", async () => {
+test("accepts TLS 1.3 and rejects TLS 1.2", async () => {
   await withServer(async (server) => {
     assert.equal((await handshake(server, { minVersion: "TLSv1.3" })).result, "TLSv1.3");
     assert.match((await handshake(server, { maxVersion: "TLSv1.2" })).result, /ALERT_PROTOCOL_VERSION/);
   });
 });
 
-test("a node is known by its certificate", async () => {
+test("identifies a node by its certificate", async () => {
   await withServer(async (server, ca) => {
     const identity = await ca.certify({ role: "worker", nodeId: "n".repeat(25) });
     // It has a certificate, but the cluster does not have the node: the sentence shows who the server took it for.
@@ -105,7 +105,7 @@ test("a node is known by its certificate", async () => {
   });
 });
 
-test("a caller without a certificate is nobody: it may fetch the root and not renew", async () => {
+test("a caller without a certificate is anonymous and may fetch the root but not renew", async () => {
   await withServer(async (server, ca) => {
     const security = anonymousCredentials({ caPem: ca.root.certPem });
     assert.equal(await fetchRoot(server, security), ca.root.certPem);
@@ -113,7 +113,7 @@ test("a caller without a certificate is nobody: it may fetch the root and not re
   });
 });
 
-test("a certificate of another cluster is refused, and not taken for nobody", async () => {
+test("rejects a certificate of another cluster instead of treating it as anonymous", async () => {
   await withServer(async (server, ca) => {
     const foreign = await (await makeClusterCa({ seed: 2 })).certify({ role: "manager" });
     const security = clientCredentials({ ...foreign, caPem: ca.root.certPem });
@@ -121,14 +121,14 @@ test("a certificate of another cluster is refused, and not taken for nobody", as
   });
 });
 
-test("an expired certificate is refused, and not taken for nobody", async () => {
+test("rejects an expired certificate instead of treating it as anonymous", async () => {
   await withServer(async (server, ca) => {
     const expired = await ca.certify({ role: "worker", expiryMs: -60_000 });
     await assert.rejects(fetchRoot(server, clientCredentials(expired)), refusedWith("Unauthenticated", /has expired/));
   });
 });
 
-test("an expired certificate may be renewed by the node that it was made for, as long as the cluster has that node", async () => {
+test("a node may renew its own expired certificate while it is still in the cluster", async () => {
   await withServer(async (server, ca) => {
     const nodeId = "w".repeat(25);
     const expired = await ca.certify({ role: "worker", nodeId, expiryMs: -60_000 });
@@ -143,7 +143,7 @@ test("an expired certificate may be renewed by the node that it was made for, as
   });
 });
 
-test("a manager signs for itself when nobody can be asked, and a former one does not", async () => {
+test("a manager signs its own certificate when no other is reachable, and a former manager does not", async () => {
   const ca = await makeClusterCa({ seed: 5 });
   const { csrPem } = await newKeyAndRequest();
   const of = { view: ca.store.view(), clock: systemClock, random: seededRandom(8) };
@@ -160,7 +160,7 @@ test("a manager signs for itself when nobody can be asked, and a former one does
   await assert.rejects(certifySelf(of, { csrPem, nodeId: worker }), { code: "PermissionDenied" });
 });
 
-test("a certificate that expires while its connection stands is refused from then on", async () => {
+test("rejects a certificate that expires on an open connection", async () => {
   const clock = new ManualClock(systemClock.now());
   await withServer(async (server, ca) => {
     const identity = await ca.certify({ role: "worker", expiryMs: 3_600_000 });
@@ -176,7 +176,7 @@ test("a certificate that expires while its connection stands is refused from the
   }, clock);
 });
 
-test("a client refuses a server of another cluster, and one that is no manager", async () => {
+test("a client rejects a server of another cluster, and one that is not a manager", async () => {
   await withServer(async (server, ca) => {
     const other = await makeClusterCa({ seed: 2 });
     await assert.rejects(
@@ -191,13 +191,13 @@ test("a client refuses a server of another cluster, and one that is no manager",
   });
 });
 
-test("an unchecked connection reaches any server, to ask which cluster it is of", async () => {
+test("an unverified connection reaches any server, to ask for its cluster", async () => {
   await withServer(async (server, ca) => {
     assert.equal(await fetchRoot(server, uncheckedCredentials()), ca.root.certPem);
   });
 });
 
-test("a self-made certificate with a manager's name is refused", async () => {
+test("rejects a self-signed certificate with a manager's name", async () => {
   await withServer(async (server, ca) => {
     const impostor = await makeClusterCa({ seed: 5 });
     const identity: TlsIdentity = await impostor.certify({ role: "manager" });
@@ -215,7 +215,7 @@ test("a self-made certificate with a manager's name is refused", async () => {
   });
 });
 
-test("after a renewal new connections see the new certificate and old ones go on", async () => {
+test("after a renewal, new connections see the new certificate and existing ones stay open", async () => {
   await withServer(async (server, ca) => {
     const channel = tlsChannel(server.address, anonymousCredentials({ caPem: ca.root.certPem }));
     try {

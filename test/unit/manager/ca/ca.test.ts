@@ -24,7 +24,7 @@ const subject = {
   expiryMs: 90 * 24 * HOUR_MS,
 } as const;
 
-test("a node's certificate says who it is, in which role and cluster, and is good for both ends of a connection", async () => {
+test("a node certificate names its node, role and cluster, and is valid for both client and server", async () => {
   const { keyPem, csrPem } = await newKeyAndRequest();
   const issued = await authority.issue(csrPem, subject);
   const certificate = new X509Certificate(issued.certPem);
@@ -56,7 +56,7 @@ test("a certificate does not outlive the root", async () => {
   assert.equal(new X509Certificate(certPem).validTo, new X509Certificate(root.certPem).validTo);
 });
 
-test("requests that are none, changed, too long or with another kind of key are refused", async () => {
+test("rejects signing requests that are invalid, modified, too long or of another key type", async () => {
   const { csrPem } = await newKeyAndRequest();
   const der = Buffer.from(x509.PemConverter.decodeFirst(csrPem));
   der.writeUInt8(der.readUInt8(der.length - 3) ^ 1, der.length - 3);
@@ -110,7 +110,7 @@ test("requests that are none, changed, too long or with another kind of key are 
   }
 });
 
-test("tokens give the role they were made for, until they are rotated", () => {
+test("join tokens grant their role until they are rotated", () => {
   const rootCa = rootCaObject(root, random);
   assert.equal(parseJoinToken(rootCa.joinTokenWorker).caDigest, root.caDigest);
   assert.equal(roleOfToken(rootCa.joinTokenWorker, rootCa), "worker");

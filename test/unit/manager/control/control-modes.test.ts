@@ -35,7 +35,7 @@ function globalJob(schedule?: Partial<CronSchedule>): Mode {
   return { $case: "globalJob", value: { schedule: schedule && CronSchedule.create(schedule) } };
 }
 
-test("every mode is let in, with what belongs to it", () => {
+test("accepts every mode with its own settings", () => {
   const { FORBID, REPLACE, ALLOW } = CronSchedule_Concurrency;
   const modes: readonly Mode[] = [
     GLOBAL,
@@ -49,7 +49,7 @@ test("every mode is let in, with what belongs to it", () => {
   for (const mode of modes) validateServiceSpec(withMode(mode));
 });
 
-test("what does not go with a mode is refused with the field and the reason", () => {
+test("rejects settings that do not fit the mode, naming the field and the reason", () => {
   const every = { expression: "* * * * *" };
   const placement = { ...normalizeServiceSpec(undefined).task.placement, maxReplicasPerNode: 1 };
   const perNode = { task: TaskSpec.create({ container: ContainerSpec.create({ image: "a" }), placement }) };

@@ -12,7 +12,7 @@ import { addCluster, addTask, memoryStore } from "../../../support/cluster-state
 import { ManualClock } from "../../../support/manual-clock.ts";
 import { LOCAL, set, refusal, spec, ipam, make, web, create } from "../../../support/network-control.ts";
 
-test("a network is whole as it is made: driver, subnet, gateway and identifier", async () => {
+test("a new network has its driver, subnet, gateway and identifier from the start", async () => {
   const { control } = await set();
   const { network } = await control.createNetwork({ spec: spec("app", { driver: "" }) }, LOCAL);
   assert.equal(network?.spec?.driver, "overlay");
@@ -32,7 +32,7 @@ test("a network is whole as it is made: driver, subnet, gateway and identifier",
   );
 });
 
-test("a subnet that a network or a node has is refused, with whose it is", async () => {
+test("rejects a subnet that a network or node uses, naming the owner", async () => {
   const { control } = await set();
   await make(control, "app", ipam("10.20.0.0/16"));
   await assert.rejects(
@@ -49,7 +49,7 @@ test("a subnet that a network or a node has is refused, with whose it is", async
   await assert.rejects(make(control, "db", ipam("10.255.3.0/24")), refusal("InvalidArgument", /of network ingress; /));
 });
 
-test("what a network cannot be is refused with the field, the value and what would be valid", () => {
+test("rejects an invalid network, naming the field, the value and the valid values", () => {
   const cases: readonly (readonly [change: Partial<NetworkSpec>, message: RegExp])[] = [
     [{ name: "" }, /^name is missing: a name must be provided$/],
     [{ name: "a b" }, /^name "a b" is not valid: /],
@@ -107,7 +107,7 @@ test("what a network cannot be is refused with the field, the value and what wou
     assert.throws(() => validateNetworkSpec(spec("app", change)), refusal("InvalidArgument", message));
 });
 
-test("a second ingress network is refused", async () => {
+test("rejects a second ingress network", async () => {
   const { control } = await set();
   await assert.rejects(
     make(control, "mine", { ingress: true }),
@@ -138,7 +138,7 @@ test("networks are listed by name and by Docker's filters", async () => {
   );
 });
 
-test("a network is removed when nobody uses it, and never one that every cluster has", async () => {
+test("removes only unused networks, and never a predefined one", async () => {
   const { store, control } = await set();
   const id = await make(control, "app");
   const service = await create(control, "web", { places: [{ target: "app" }] });
@@ -176,7 +176,7 @@ test("a network is removed when nobody uses it, and never one that every cluster
   await assert.rejects(gone(), refusal("NotFound", "network app not found"));
 });
 
-test("what is pruned is what nobody uses and the filters say", async () => {
+test("prunes only unused networks that match the filters", async () => {
   const { control } = await set();
   for (const name of ["a", "b", "c"]) await make(control, name, { labels: { [name]: "1" } });
   await create(control, "web", { places: [{ target: "a" }] });
@@ -188,7 +188,7 @@ test("what is pruned is what nobody uses and the filters say", async () => {
   await assert.rejects(prune("until", "soon"), refusal("InvalidArgument", /^invalid filter 'until=soon': /));
 });
 
-test("who looks at a network sees its services, its tasks and how full it is", async () => {
+test("inspecting a network shows its services, tasks and address usage", async () => {
   const { store, control } = await set();
   const id = await make(control, "small", ipam("10.20.0.0/29"));
   const service = await create(control, "web", { places: [{ target: "small" }] });
@@ -220,7 +220,7 @@ test("who looks at a network sees its services, its tasks and how full it is", a
   assert.deepEqual(warnings, details.warnings);
 });
 
-test("pools and the data path port are checked, and stay as they were given", async () => {
+test("validates address pools and the data path port, and stores them as given", async () => {
   const pools = (...given: readonly (readonly [string, number])[]): ClusterSpec => ({
     ...ClusterSpec.create(),
     addressPools: given.map(([base, size]) => ({ base, size })),
@@ -262,7 +262,7 @@ test("pools and the data path port are checked, and stay as they were given", as
   await change({ taskHistoryLimit: 3 });
 });
 
-test("identifiers are beyond those that Docker Swarm hands out, also beside networks that have one of them", async () => {
+test("network identifiers are above Docker Swarm's range, even if existing networks use that range", async () => {
   const store = memoryStore(new ManualClock());
   const meta = { version: 0, createdAtMs: 0, updatedAtMs: 0 };
   const vnis: number[] = [];
@@ -278,7 +278,7 @@ test("identifiers are beyond those that Docker Swarm hands out, also beside netw
   assert.equal(store.view().networks.get("old")?.vni, 4_097);
 });
 
-test("pools of the cluster's own are what subnets come from", async () => {
+test("allocates subnets from the cluster's custom pools", async () => {
   const store = memoryStore(new ManualClock());
   await addCluster(store, {
     addressPools: [

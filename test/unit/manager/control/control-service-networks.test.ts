@@ -13,7 +13,7 @@ import {
 } from "../../../../proto/gen/specs.ts";
 import { type Asked, LOCAL, set, refusal, make, web, create } from "../../../support/network-control.ts";
 
-test("a service names networks by name or id, and keeps their ids", async () => {
+test("a service refers to networks by name or id, and stores their ids", async () => {
   const { control } = await set();
   const id = await make(control, "app");
   for (const [index, target] of ["app", id, id.slice(0, 8)].entries()) {
@@ -66,7 +66,7 @@ test("a service names networks by name or id, and keeps their ids", async () => 
   );
 });
 
-test("settings of the network are refused on a node's own, save those that a service had before", async () => {
+test("rejects network settings on a node-local network, except those that the service already had", async () => {
   const { control, store } = await set();
   const sysctls = { "net.core.somaxconn": "1024", "kernel.shmmax": "1" };
   const onHost = { places: [{ target: "host" }] };
@@ -93,7 +93,7 @@ test("settings of the network are refused on a node's own, save those that a ser
   await assert.rejects(update({ sysctls }), refused);
 });
 
-test("who is only on internal networks has no port of its node, but one of every node", async () => {
+test("a service only on internal networks can publish a port on every node but not in host mode", async () => {
   const { control } = await set();
   await make(control, "in", { internal: true });
   await make(control, "out");
@@ -110,7 +110,7 @@ test("who is only on internal networks has no port of its node, but one of every
   await create(control, "both", { places: [{ target: "in" }, { target: "out" }], ports: [host] });
 });
 
-test("a plan names networks as people do, and tells at once what cannot be", async () => {
+test("a plan shows networks by name and reports invalid settings at once", async () => {
   const { control } = await set();
   await make(control, "app");
   const { id } = await create(control, "web", { ports: [{ targetPort: 80, publishedPort: 8_080 }] });
@@ -122,7 +122,7 @@ test("a plan names networks as people do, and tells at once what cannot be", asy
   );
 });
 
-test("an update that changes nothing changes nothing, though it names networks by name", async () => {
+test("an update without changes is a no-op, even if it refers to networks by name", async () => {
   const { control } = await set();
   await make(control, "app");
   const { id, meta, specVersion } = await create(control, "web", { places: [{ target: "app" }] });
@@ -134,7 +134,7 @@ test("an update that changes nothing changes nothing, though it names networks b
   assert.equal(service.meta?.version, meta?.version);
 });
 
-test("a change of the endpoint's mode is kept, and replaces no task", async () => {
+test("a change of endpoint mode is stored and replaces no task", async () => {
   const { control } = await set();
   await make(control, "app");
   const places = [{ target: "app" }];
@@ -145,7 +145,7 @@ test("a change of the endpoint's mode is kept, and replaces no task", async () =
   assert.equal(service.specVersion, specVersion);
 });
 
-test("the cluster's own ports are refused by name, and a service that has one already can still be changed", async () => {
+test("rejects the cluster's own ports by name, but a service that already has one can still be updated", async () => {
   const { control, store } = await set();
   const refused = (port: Partial<PortConfig>, message: RegExp): Promise<void> =>
     assert.rejects(create(control, "x", { ports: [{ targetPort: 80, ...port }] }), refusal("InvalidArgument", message));
@@ -177,7 +177,7 @@ test("the cluster's own ports are refused by name, and a service that has one al
   await control.updateService({ id, version: meta?.version ?? 0, spec }, LOCAL);
 });
 
-test("a published port is told at once when another service has it", async () => {
+test("immediately rejects a published port that another service uses", async () => {
   const { control } = await set();
   const port = { targetPort: 80, publishedPort: 8_080 };
   const { id } = await create(control, "web", { ports: [port] });
@@ -201,7 +201,7 @@ test("a published port is told at once when another service has it", async () =>
   await create(control, "shop", { ports: [port] });
 });
 
-test("names that would answer for each other do not meet on a network, and who has one already keeps it", async () => {
+test("rejects colliding DNS names on a network, but a service keeps one that it already has", async () => {
   const { control, store } = await set();
   for (const network of ["app", "back"]) await make(control, network);
   const on = (target: string): Asked => ({ places: [{ target }] });

@@ -113,7 +113,7 @@ test("exec says why a task cannot be reached", async () => {
     await assert.rejects(collect(control.exec(say(frame), LOCAL)), { code, message });
 });
 
-test("a client may send only input, its end and sizes, in bounded frames", async () => {
+test("an exec client may send only input, end of input and resizes, in frames of limited size", async () => {
   const { store, control } = set(async function* (_target, { input }) {
     yield* input;
   });
@@ -141,7 +141,7 @@ function texts(messages: readonly LogsMessage[]): string[] {
   ]);
 }
 
-test("logs of a service come from every task that was started, ended ones too", async () => {
+test("service logs include every started task, even exited ones", async () => {
   const opened: Opened[] = [];
   const { store, control } = set((target, { open }) => {
     opened.push({ nodeId: target.nodeId, open });
@@ -162,7 +162,7 @@ test("logs of a service come from every task that was started, ended ones too", 
   });
 });
 
-test("a node that cannot answer costs a warning and not the others' lines", async () => {
+test("an unreachable node causes a warning and does not affect other nodes' lines", async () => {
   const { store, control } = set((target, { open }) => {
     if (target.nodeId === "n2") throw new SwarmError("Unavailable", "node host-n2 did not open the stream");
     if (open.taskId === "t4") return say({ frame: { $case: "error", value: { code: "NotFound", message: "no log" } } });
@@ -187,7 +187,7 @@ test("a node that cannot answer costs a warning and not the others' lines", asyn
   ]);
 });
 
-test("followed logs take in tasks that start later and end when the service is gone", async () => {
+test("followed logs include tasks that start later, and end when the service is removed", async () => {
   const { store, control } = set(async function* (_target, { open }) {
     yield line(`${open.kind?.$case === "logs" ? (open.kind.value.tail ?? "all") : ""}`);
     await settled();
@@ -209,7 +209,7 @@ test("followed logs take in tasks that start later and end when the service is g
   assert.deepEqual(texts(await reading), ["t1: 10", "t2: all"]);
 });
 
-test("a reader of logs that goes away ends every stream", async () => {
+test("a log reader that disconnects closes every stream", async () => {
   let live = 0;
   const { store, control } = set(async function* (_target, _request, signal) {
     live += 1;

@@ -94,7 +94,7 @@ function refusal(code: Parameters<typeof isSwarmError>[1], message: RegExp): (er
   };
 }
 
-test("every change is a revision with who made it, wherever the call came in", async () => {
+test("every change is a revision with its author, wherever the call arrived", async () => {
   const made = await bench();
   const { store } = made;
   const hostname = store.view().nodes.get("n2")?.description.hostname ?? "";
@@ -111,7 +111,7 @@ test("every change is a revision with who made it, wherever the call came in", a
   ]);
 });
 
-test("the newest revisions are kept, and an update that changes nothing is none", async () => {
+test("keeps the newest revisions, and an update without changes adds none", async () => {
   const made = await bench();
   for (let image = 2; image <= DEFAULTS.revisionsMax + 3; image += 1) {
     await update(made, { spec: webSpec({ image: `web:${image}` }) });
@@ -134,7 +134,7 @@ test("the newest revisions are kept, and an update that changes nothing is none"
   );
 });
 
-test("a rollback asked for by a person says so, and its own way back is the spec that it left", async () => {
+test("a manual rollback is marked as such, and rolling back again returns to the spec that it replaced", async () => {
   const made = await bench();
   await assert.rejects(
     update(made, { rollbackTo: 0 }),
@@ -151,7 +151,7 @@ test("a rollback asked for by a person says so, and its own way back is the spec
   );
 });
 
-test("what comes in between and restarts nothing is not undone with the update that is under way", async () => {
+test("an intervening change that restarts nothing is not undone with the update in progress", async () => {
   const made = await bench();
   await update(made, { spec: webSpec({ image: "web:2" }) });
   await setStatus(made, { state: UPDATING });
@@ -162,7 +162,7 @@ test("what comes in between and restarts nothing is not undone with the update t
   assert.deepEqual(scaled.previousSpec.mode, mode);
 });
 
-test("a canary is for a change of the tasks by a new spec, and the name and the mode stay", async () => {
+test("a canary requires a new spec that changes the tasks, and the name and mode cannot change", async () => {
   const made = await bench();
   const fresh = await update(made, { spec: webSpec({ image: "web:2" }), canary: 2 });
   assert.deepEqual([fresh.updateStatus?.state, fresh.updateStatus?.canary], [UpdateStatus_State.UNKNOWN, 2]);
@@ -173,7 +173,7 @@ test("a canary is for a change of the tasks by a new spec, and the name and the 
   await assert.rejects(update(made, { rollbackTo: 1, canary: 1 }), refusal("InvalidArgument", /applies to all tasks/));
 });
 
-test("an update is paused, resumed and promoted where there is something to pause, to resume, to promote", async () => {
+test("pause, resume and promote work only on an update in the matching state", async () => {
   const made = await bench();
   const steer = async (action: SteerUpdateRequest_Action): Promise<UpdateStatus | undefined> =>
     (await made.control.steerUpdate({ ref: "web", action }, LOCAL)).updateStatus;
@@ -196,14 +196,14 @@ test("an update is paused, resumed and promoted where there is something to paus
   assert.deepEqual([promoted?.state, promoted?.canary], [UPDATING, 0]);
 });
 
-test("an update without a change lets a paused one go on, as docker's does", async () => {
+test("an update without changes resumes a paused one, as in Docker", async () => {
   const made = await bench();
   await setStatus(made, { state: PAUSED, message: "update paused by hand" });
   const { updateStatus } = await update(made, { spec: webSpec({ image: "web:1" }) });
   assert.deepEqual([updateStatus?.state, updateStatus?.message], [UPDATING, "update in progress"]);
 });
 
-test("other rules let a paused update go on by them; a scale, or rules of what is not under way, do not", async () => {
+test("a new update config resumes a paused update, but scaling or an unrelated config does not", async () => {
   const made = await bench();
   const base = webSpec({ image: "web:1" });
   const go = { ...UpdateConfig.create(), failureAction: UpdateConfig_FailureAction.CONTINUE };
@@ -218,7 +218,7 @@ test("other rules let a paused update go on by them; a scale, or rules of what i
   assert.equal(await after({ rollback: go }), PAUSED);
 });
 
-test("an image's digest stays with its name, whoever changes the service, and goes with it", async () => {
+test("an image's digest is kept while its name is unchanged, whichever client updates the service", async () => {
   const made = await bench();
   const [first, second] = ["ab", "cd"].map((hex) => `sha256:${hex.repeat(32)}`);
   const platforms = [{ os: "linux", architecture: "arm64" }];
@@ -257,7 +257,7 @@ test("an image's digest stays with its name, whoever changes the service, and go
   );
 });
 
-test("an update config that cannot be is refused with its path, its value and what would be valid", async () => {
+test("rejects an invalid update config, naming the path, the value and the valid values", async () => {
   const made = await bench();
   const refused = (part: "update" | "rollback", config: Partial<UpdateConfig>, words: RegExp): Promise<void> =>
     assert.rejects(

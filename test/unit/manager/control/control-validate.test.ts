@@ -203,7 +203,7 @@ const REFUSED: readonly (readonly [Change, string | RegExp])[] = [
 ];
 
 for (const [change, expected] of REFUSED) {
-  test(`a service is refused with ${String(expected)}`, () => {
+  test(`rejects a service with ${String(expected)}`, () => {
     assert.throws(
       () => check(change),
       (error: unknown) => {
@@ -231,12 +231,12 @@ test("a port is published once per protocol", () => {
   check({ spec: { endpoint: { ports: [ports[0], { ...ports[1], protocol: 1 }], mode: 0 } } });
 });
 
-test("a spec that is too large in all is refused", () => {
+test("rejects a spec whose total size is too large", () => {
   const env = Array.from({ length: 3 }, (_, index) => `A${index}=${"x".repeat(SPEC_BYTES_MAX / 3)}`);
   assert.throws(() => check({ container: { env } }), /the service spec is \d+ bytes/);
 });
 
-test("whatever a name holds, it is accepted or refused with a sentence", () => {
+test("any name is either accepted or rejected with a clear error", () => {
   fc.assert(
     fc.property(fc.string({ maxLength: 80 }), (name) => {
       try {
@@ -251,7 +251,7 @@ test("whatever a name holds, it is accepted or refused with a sentence", () => {
   );
 });
 
-test("a node's and the cluster's settings have ranges", () => {
+test("validates the ranges of node and cluster settings", () => {
   validateNodeSpec({ ...NodeSpec.create(), labels: { zone: "a" } });
   assert.throws(() => validateNodeSpec({ ...NodeSpec.create(), name: "a b" }), /name "a b" is not valid/);
   assert.throws(
@@ -267,7 +267,7 @@ test("a node's and the cluster's settings have ranges", () => {
   assert.throws(() => validateClusterSpec({ ...ClusterSpec.create(), nodeCertExpiryMs: 60_000 }), /from 1h0m0s/);
 });
 
-test("whatever an image says of its platforms, it can be a service's", () => {
+test("a service accepts any platforms that an image declares", () => {
   const imagePlatforms = ["x86-64", "AMD64", "arm64/v8"].map((architecture) => ({ os: "linux", architecture }));
   check({ task: { placement: { ...Placement.create(), imagePlatforms } } });
   const long = [{ os: "linux", architecture: "a".repeat(1_000) }];

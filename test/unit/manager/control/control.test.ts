@@ -63,7 +63,7 @@ const list = (key: string, ...values: string[]): { filters: { key: string; value
   filters: [{ key, values }],
 });
 
-test("a service is created once per name and found by name, id and part of an id", async () => {
+test("service names are unique, and a service is found by name, id or id prefix", async () => {
   const { control } = await set();
   const { service } = await control.createService({ spec: webSpec() }, LOCAL);
   assert.ok(service?.meta !== undefined && service.meta.version > 0);
@@ -86,7 +86,7 @@ test("two creations of one name at the same time give one service", async () => 
   assert.deepEqual(results.map((result) => result.status).sort(), ["fulfilled", "rejected"]);
 });
 
-test("a part of an id that several objects share is ambiguous", async () => {
+test("an id prefix that several objects share is ambiguous", async () => {
   const { store, control } = await set();
   await addService(store, "ab1", { spec: { ...webSpec(), name: "a" } });
   await addService(store, "ab2", { spec: { ...webSpec(), name: "b" } });
@@ -96,7 +96,7 @@ test("a part of an id that several objects share is ambiguous", async () => {
   );
 });
 
-test("an update needs the version it was made from, keeps the name, and raises spec_version only for what tasks are made of", async () => {
+test("an update needs the current version, keeps the name, and raises spec_version only for task changes", async () => {
   const { control } = await set();
   const { service } = await control.createService({ spec: webSpec() }, LOCAL);
   assert.ok(service?.meta !== undefined);
@@ -133,7 +133,7 @@ test("an update needs the version it was made from, keeps the name, and raises s
   );
 });
 
-test("of two updates from one version only one is made", async () => {
+test("only one of two updates from the same version succeeds", async () => {
   const { control } = await set();
   const { service } = await control.createService({ spec: webSpec() }, LOCAL);
   const request = { id: service?.id ?? "", version: service?.meta?.version ?? 0 };
@@ -147,7 +147,7 @@ test("of two updates from one version only one is made", async () => {
   assert.equal((await control.getService({ ref: "web" }, LOCAL)).spec?.task?.container?.image, "web:2");
 });
 
-test("a template whose maps are only in another order is the same template", async () => {
+test("templates that differ only in map order are equal", async () => {
   const { control } = await set();
   const { service } = await control.createService({ spec: webSpec({ labels: { a: "1", b: "2" } }) }, LOCAL);
   const updated = await control.updateService(
@@ -157,7 +157,7 @@ test("a template whose maps are only in another order is the same template", asy
   assert.equal(updated.service?.specVersion, 1);
 });
 
-test("a removed service is gone for people at once and its name is free", async () => {
+test("a removed service disappears for users at once and its name is free", async () => {
   const { store, control } = await set();
   const { service } = await control.createService({ spec: webSpec() }, LOCAL);
   const { id } = await control.removeService({ ref: "web" }, LOCAL);
@@ -168,7 +168,7 @@ test("a removed service is gone for people at once and its name is free", async 
   await control.createService({ spec: webSpec() }, LOCAL);
 });
 
-test("a list counts what runs and is wanted, on nodes that are there", async () => {
+test("a list counts running and desired tasks on available nodes", async () => {
   const { store, control } = await set();
   await addNode(store, "n1");
   await addNode(store, "n2", { status: { state: NodeStatus_State.DOWN, message: "", addr: "" } });
@@ -184,7 +184,7 @@ test("a list counts what runs and is wanted, on nodes that are there", async () 
   );
 });
 
-test("filters are Docker's, and an unknown one is refused with those there are", async () => {
+test("supports Docker's filters, and rejects an unknown one with the list of valid ones", async () => {
   const { store, control } = await set();
   await addNode(store, "n1", { spec: { ...NodeSpec.create(), labels: { zone: "a" }, role: NodeRole.MANAGER } });
   await addNode(store, "n2");
@@ -217,7 +217,7 @@ test("filters are Docker's, and an unknown one is refused with those there are",
   );
 });
 
-test("a slot's name means the task that runs in it", async () => {
+test("a slot name resolves to its running task", async () => {
   const { store, control } = await set();
   await addTask(store, "old", { state: TaskState.FAILED, desiredState: TaskState.SHUTDOWN });
   await addTask(store, "current");
@@ -259,7 +259,7 @@ async function demote(control: ClusterControl, id: string): Promise<Node> {
   return control.updateNode({ id, version: meta?.version ?? 0, spec: worker }, LOCAL);
 }
 
-test("a member of the group of managers is not removed, force or not, and the last manager not demoted", async () => {
+test("a member of the manager group cannot be removed even by force, and the last manager cannot be demoted", async () => {
   const { store, control } = await set([member("m1")]);
   await addNode(store, "m1", { spec: MANAGER, status: { state: NodeStatus_State.DOWN, message: "", addr: "" } });
   await assert.rejects(
@@ -275,7 +275,7 @@ test("a member of the group of managers is not removed, force or not, and the la
   );
 });
 
-test("a node is promoted and demoted, but never where the managers that stay would have no quorum", async () => {
+test("promotes and demotes a node, unless the remaining managers would have no quorum", async () => {
   const members = [member("m1", { isLeader: true }), member("m2"), member("m3", { isReachable: false })];
   const { store, control } = await set(members);
   for (const { nodeId } of members) await addNode(store, nodeId, { spec: MANAGER });
@@ -295,7 +295,7 @@ test("a node is promoted and demoted, but never where the managers that stay wou
   assert.equal(back.spec?.role, NodeRole.MANAGER);
 });
 
-test("nodes are shown with the leader and the reachability of this moment", async () => {
+test("nodes show the current leader and reachability", async () => {
   const { store, control } = await set([
     member("m1", { isLeader: true }),
     member("m2", { isReachable: false }),
@@ -320,7 +320,7 @@ test("nodes are shown with the leader and the reachability of this moment", asyn
   assert.deepEqual((await control.getNode({ ref: "m2" }, LOCAL)).managerStatus, nodes[1]?.managerStatus);
 });
 
-test("the CA's key never leaves, and join tokens only to those who may let nodes in", async () => {
+test("never returns the CA key, and returns join tokens only to callers who may admit nodes", async () => {
   const { control } = await set();
   const cluster = await control.getCluster({}, LOCAL);
   assert.equal(cluster.rootCa?.caKeyPem.length, 0);
@@ -330,7 +330,7 @@ test("the CA's key never leaves, and join tokens only to those who may let nodes
   assert.equal(seen.rootCa?.caKeyPem.length, 0);
 });
 
-test("a rotated token is a new one and the other stays", async () => {
+test("rotating one token replaces it and leaves the other unchanged", async () => {
   const { store, control } = await set();
   const { meta } = await control.getCluster({}, LOCAL);
   const request = { version: meta?.version ?? 0, spec: undefined, rotateManagerToken: false };
@@ -345,7 +345,7 @@ test("a rotated token is a new one and the other stays", async () => {
   );
 });
 
-test("a watcher gets the present, then what is committed, of what it wants", async () => {
+test("a watcher gets the current state, then commits, for the kinds that it requested", async () => {
   const { store, control } = await set();
   await addService(store, "s1");
   await addTask(store, "t1");
@@ -376,14 +376,14 @@ test("a watcher gets the present, then what is committed, of what it wants", asy
   await assert.rejects(last, refusal("Cancelled", "enough"));
 });
 
-test("a watcher that wants an unknown kind is told the kinds", async () => {
+test("watching an unknown kind fails with the list of valid kinds", async () => {
   const { control } = await set();
   const request = { kinds: ["pod"], serviceId: "", includePresent: false };
   const messages = control.watch(request, LOCAL)[Symbol.asyncIterator]();
   await assert.rejects(messages.next(), refusal("InvalidArgument", /one of cluster, node, network, .*service, task/));
 });
 
-test("a watcher that falls too far behind is cut off and nobody waits for it", async () => {
+test("a watcher that falls too far behind is disconnected and blocks nothing", async () => {
   const { store, control } = await set();
   const watched = control.watch({ kinds: [], serviceId: "", includePresent: true }, LOCAL)[Symbol.asyncIterator]();
   await watched.next();
@@ -408,7 +408,7 @@ test("a watcher that falls too far behind is cut off and nobody waits for it", a
   assert.ok(refusal("ResourceExhausted", /list and watch again/)(error));
 });
 
-test("the cluster keeps one login for each registry, the newest, and says no more of it than who it is", async () => {
+test("stores the newest credentials per registry and reveals only the user name", async () => {
   const { store, control } = await set();
   const login = { ...RegistryLogin.create(), registry: "reg.example:5000", username: "u", password: "first" };
   const { id } = await control.setRegistryLogin({ login }, LOCAL);
@@ -427,7 +427,7 @@ test("the cluster keeps one login for each registry, the newest, and says no mor
   );
 });
 
-test("a login that cannot be one is refused, and its secrets are in no message", async () => {
+test("rejects invalid credentials without showing their secrets in any message", async () => {
   const { control } = await set();
   const good = { ...RegistryLogin.create(), registry: "reg.example", username: "u", password: "hush" };
   const refuse = async (change: Partial<RegistryLogin>, why: RegExp): Promise<void> =>

@@ -101,12 +101,12 @@ function both(a: string, b: string): readonly Cut[] {
   ];
 }
 
-test("nodes that reach each other have nothing to be told of", () => {
+test("reports nothing for nodes that reach each other", () => {
   assert.deepEqual(told({}), []);
   assert.equal(pathsOf(measured({})).length, 6);
 });
 
-test("one direction that loses VXLAN alone is named with both ends, although no answer came either way", () => {
+test("names both ends of a direction that loses only VXLAN, although neither side got a reply", () => {
   const text = only({ tunnel: [{ from: "m1", to: "w1" }] });
   assert.match(
     text,
@@ -114,7 +114,7 @@ test("one direction that loses VXLAN alone is named with both ends, although no 
   );
 });
 
-test("a direction that loses everything is told from one that only loses the tunnel", () => {
+test("distinguishes total loss in one direction from loss of only the tunnel", () => {
   const cut = [{ from: "w2", to: "w1" }];
   assert.match(
     only({ direct: cut, tunnel: cut }),
@@ -122,7 +122,7 @@ test("a direction that loses everything is told from one that only loses the tun
   );
 });
 
-test("two directions between two nodes are one finding, and so are all ways of a node", () => {
+test("merges both directions between two nodes, and all paths of one node, into one finding", () => {
   const pair = both("w1", "w2");
   assert.match(
     only({ direct: pair, tunnel: pair }),
@@ -143,7 +143,7 @@ test("a firewall that lets only VXLAN through is a note", () => {
   );
 });
 
-test("large packets that get lost are a problem, those that are fragmented a note", () => {
+test("lost large packets are a problem, and fragmented ones a note", () => {
   const way = { from: "m1", to: "w1", mtu: 1_400 };
   assert.match(
     only({ small: [{ ...way, tunnelFull: false }] }),
@@ -155,7 +155,7 @@ test("large packets that get lost are a problem, those that are fragmented a not
   );
 });
 
-test("a silent node is named with the reason and with who hears its host, and the others are judged", () => {
+test("reports an unresponsive node with the reason and the nodes that reach its host, and checks the rest", () => {
   const silent = (answered: boolean): string =>
     only({
       change: ({ hosts, name }) =>
@@ -170,7 +170,7 @@ test("a silent node is named with the reason and with who hears its host, and th
   assert.match(silent(false), /Its host does not respond to m1 and w1 either/);
 });
 
-test("a manager's port that some cannot reach names them and the manager", () => {
+test("an unreachable manager port is reported with the manager and the affected nodes", () => {
   const text = only({
     change: ({ name }) =>
       name === "m1" ? {} : { hosts: [{ addr: "10.0.0.1:2377", error: "no answer within 3 s", answered: false }] },
@@ -181,14 +181,14 @@ test("a manager's port that some cannot reach names them and the manager", () =>
   );
 });
 
-test("of many nodes only the first are named", () => {
+test("names only the first few of many nodes", () => {
   const names = Array.from({ length: 12 }, (_, at) => `n${at + 1}`);
   const refused = [{ addr: "10.0.0.99:2377", error: "no answer within 3 s", answered: false }];
   const text = only({ names, change: () => ({ hosts: refused }) });
   assert.match(text, /cannot be reached from n1, n2, n3, n4, n5, n6, n7 and 5 others: no answer/);
 });
 
-test("clocks, host names, uplinks and repairs are told where they are off", () => {
+test("reports problems with clocks, hostnames, uplinks and repairs", () => {
   const one = (name: string, change: (node: MeasuredNode) => Partial<MeasuredNode>): string =>
     only({ change: (node) => (node.name === name ? change(node) : {}) });
   assert.match(
@@ -213,7 +213,7 @@ test("clocks, host names, uplinks and repairs are told where they are off", () =
   );
 });
 
-test("in a wide cluster each node tries some others, each way is tried both ways, and none itself", () => {
+test("in a large cluster each node probes a subset of the others, in both directions, and never itself", () => {
   const many = Array.from({ length: 300 }, (_, at) => `n${at}`);
   const plan = new Map(planPaths(measured({ names: many })));
   for (const [from, peers] of plan) {
@@ -287,7 +287,7 @@ async function examined(
   return { found: await answer, doctor, clock };
 }
 
-test("a port for images that is closed is a note with who found it closed, and no manager's", () => {
+test("a closed image port is a note that names the probing nodes, and is not reported as a manager port", () => {
   const gates: Trouble["change"] = ({ name, number }) => ({
     gate: `10.0.0.${number}:7946`,
     hosts: name === "w1" ? [] : [{ addr: "10.0.0.2:7946", error: "no answer within 2 s", answered: false }],
@@ -298,7 +298,7 @@ test("a port for images that is closed is a note with who found it closed, and n
   );
 });
 
-test("a node whose port for images is taken is a note with the reason", () => {
+test("a node whose image port is in use gets a note with the reason", () => {
   const change: Trouble["change"] = ({ name }) => (name === "w1" ? { gateProblem: "somebody has its port" } : {});
   assert.equal(
     only({ change }),
@@ -306,7 +306,7 @@ test("a node whose port for images is taken is a note with the reason", () => {
   );
 });
 
-test("a run asks every node, and a healthy cluster leaves nothing to say below its nodes", async () => {
+test("a run queries every node, and a healthy cluster has no findings", async () => {
   const { doctor, found } = await examined(agents({}));
   assert.equal(found.pathsTried, 6);
   assert.deepEqual([found.networkMtu, found.pathMtuNeeded, found.dataPathPort], [1_450, 1_500, 4_789]);
@@ -325,7 +325,7 @@ test("a run asks every node, and a healthy cluster leaves nothing to say below i
   assert.equal(doctor.warnings().length, 1);
 });
 
-test("nodes that are down, silent or leave in the middle are named, and the rest is told", async () => {
+test("names nodes that are down, unresponsive or leave during the run, and reports on the rest", async () => {
   const { clock, doctor, found } = await examined(agents({ silent: ["host-n2"] }), ["n3"]);
   const unreachable = found.findings.filter(({ kind }) => kind === "unreachable").map(({ text }) => text);
   assert.equal(unreachable.length, 2);

@@ -11,7 +11,7 @@ interface Item {
   readonly source: number;
 }
 
-test("what comes out is in order, whole, and of equal times in the order of the sources", async () => {
+test("the merged stream is ordered and complete, with ties in source order", async () => {
   const batches = fc.array(fc.array(fc.integer({ min: 0, max: 50 }), { maxLength: 5 }), { maxLength: 6 });
   const property = fc.asyncProperty(fc.array(batches, { maxLength: 5 }), async (given) => {
     const sources = given.map((source, index) => {
@@ -36,7 +36,7 @@ test("what comes out is in order, whole, and of equal times in the order of the 
   await fc.assert(property, { numRuns: 200 });
 });
 
-test("a reader that goes away ends the sources", async () => {
+test("a reader that stops closes the sources", async () => {
   let ended = 0;
   const endless = async function* (): AsyncGenerator<readonly number[], void, undefined> {
     try {

@@ -15,7 +15,7 @@ function node(hostname: string, engineVersion: string, role: NodeRole = NodeRole
   return normalizeNode(Node.create({ id: hostname, role, description: { hostname, engineVersion } }));
 }
 
-test("a mixed cluster is told with who runs what, what waits for it, and who is left out", () => {
+test("a mixed cluster reports each node's version, the blocked features and the excluded nodes", () => {
   const same = [node("m1", "0.2.0"), node("m2", "0.2.0"), node("new", "")];
   assert.deepEqual(mixedVersionWarnings(same, 0), []);
   const mixed = [...same, node("m3", "0.1.0"), node("w1", "0.1.0", NodeRole.WORKER)];
@@ -32,7 +32,7 @@ test("a mixed cluster is told with who runs what, what waits for it, and who is 
   ]);
 });
 
-test("what a leader of an older release would lose is not passed on to it", () => {
+test("does not forward a request that an older leader would lose data from", () => {
   const finder = new FeatureFinder([
     { level: 2, what: "service create --tty", otherwise: "refuse", fields: ["TaskSpec.container.tty"] },
   ]);
@@ -48,7 +48,7 @@ test("what a leader of an older release would lose is not passed on to it", () =
   });
 });
 
-test("a task that needs a newer program goes to no node that is yet to be upgraded", () => {
+test("a task that needs a newer version is not scheduled on an older node", () => {
   assert.equal(formatLevelFilter(1), undefined);
   const filter = formatLevelFilter(2);
   assert.ok(filter !== undefined);

@@ -81,7 +81,7 @@ class Bench {
   }
 }
 
-test("node and Archive give each line once, in the order of time", async () => {
+test("merges lines from a node and Redis in time order without duplicates", async () => {
   for (const [request, lines] of [
     [{}, "10 15 20 30 40 45 50 60"],
     [{ sinceMs: 20 }, "20 30 40 45 50 60"],
@@ -95,13 +95,13 @@ test("node and Archive give each line once, in the order of time", async () => {
     assert.equal(await new Bench().ask(request), lines, JSON.stringify(request));
 });
 
-test("the Archive goes on where a node breaks off", async () => {
+test("continues from Redis when a node's stream breaks", async () => {
   const bench = new Bench();
   bench.breaks = true;
   assert.match(await bench.ask(), /^10 15 20 30 \(logs of task web.1 .*: cut\) 40 45 \(nodes that/);
 });
 
-test("lines that reach the Archive during the call are not added to the answer", async () => {
+test("omits lines that reach Redis during the call", async () => {
   for (const [request, lines] of [
     [{ tail: 2 }, "50 60"],
     [{}, "10 15 20 30 40 45 50 60"],
@@ -118,7 +118,7 @@ test("a tail that the node has only part of has the right length while the task 
   assert.equal(await bench.ask({ tail: 5 }), "20 30 40 50 60");
 });
 
-test("in the Archive a line counts once, in parts, around the other stream or without a newline", async () => {
+test("a line in Redis counts once, even if it is split, interleaved with the other stream or unterminated", async () => {
   const bench = new Bench();
   const changes = [{}, { partial: true }, { stderr: true }, {}, { stderr: true, partial: true }];
   const lines = linesAt(1, 2, 3, 4, 5).map((line, index) => ({ ...line, ...changes[index] }));
@@ -127,7 +127,7 @@ test("in the Archive a line counts once, in parts, around the other stream or wi
   assert.deepEqual(tails, ["5", "2 4 5", "2 3 4 5", "1 2 3 4 5"]);
 });
 
-test("lost lines and a Redis that is away are told", async () => {
+test("reports lost lines and an unreachable Redis", async () => {
   const bench = new Bench();
   bench.archive.lost(listingSeries("web"), { records: 7, sinceMs: 1, untilMs: 2 });
   assert.match(await bench.ask(), /^\(7 lines of service web were dropped before they reached Redis\) 10 /);
@@ -135,7 +135,7 @@ test("lost lines and a Redis that is away are told", async () => {
   assert.equal(await bench.ask(), "(only the logs stored on nodes are shown: Redis does not answer) 30 40 50 60");
 });
 
-test("a removed service is found by its name, its slots and its tasks, in order however many it had", async () => {
+test("finds a removed service's logs by name, slot and task, in order for any number of tasks", async () => {
   const bench = new Bench();
   const times = Array.from({ length: 600 }, (_, slot) => [slot * 2, slot * 2 + 5]);
   for (const [slot, two] of times.entries()) bench.keep({ id: `t${slot}x`, serviceName: "a.b", slot }, linesAt(...two));
@@ -151,6 +151,6 @@ test("a removed service is found by its name, its slots and its tasks, in order 
   await assert.rejects(bench.ask({ serviceRef: "a" }), { code: "NotFound" });
 });
 
-test("tasks with the driver go only to nodes that know it", () => {
+test("tasks with the Redis log driver are scheduled only on nodes that support it", () => {
   assert.deepEqual([levelForTask(spec.task), levelForTask(webSpec({ logDriver: "local" }).task)], [2, 1]);
 });

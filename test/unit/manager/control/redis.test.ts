@@ -13,7 +13,7 @@ import { memoryStore } from "../../../support/cluster-state.ts";
 import { ManualClock } from "../../../support/manual-clock.ts";
 import { MemoryArchive } from "../../../support/memory-sink.ts";
 
-test("a Redis that fails its try changes nothing, what is not named stays, and older nodes are not told", async () => {
+test("a failed Redis check changes nothing, omitted settings are kept, and older nodes do not get the setting", async () => {
   const store = memoryStore(new ManualClock());
   const deps = { store, random: seededRandom(1), archive: new MemoryArchive() };
   const set = (request: Partial<SetRedisRequest>): Promise<unknown> =>

@@ -103,7 +103,7 @@ test("set replaces tasks one by one; after a rollback a service keeps its versio
   assert.deepEqual([site.texts(id), site.versions()], ["two,two,two", [1, 2]]);
 });
 
-test("a service that fails with the new version goes back by itself", async () => {
+test("a service that fails with the new version rolls back automatically", async () => {
   const site = await Site.open();
   const id = await site.serve({ update: UpdateConfig.create({ failureAction: UpdateConfig_FailureAction.ROLLBACK }) });
   site.fate = ({ spec }) => (spec.container.secrets[0]?.version === 2 ? TaskState.FAILED : undefined);
@@ -111,7 +111,7 @@ test("a service that fails with the new version goes back by itself", async () =
   assert.equal(site.texts(id), "one,one,one");
 });
 
-test("more services than a transaction holds are updated once each, though leaders change", async () => {
+test("more services than fit in a transaction are each updated once, across leader changes", async () => {
   const site = await Site.open();
   for (let n = 0; n < 120; n += 1)
     await site.serve({ name: `s${n}`, mode: { $case: "replicated", value: { replicas: 0 } } });
@@ -148,7 +148,7 @@ test("set neither runs a job again nor lets a canary's image spread", async () =
   assert.equal(site.texts(id), "one,one,three");
 });
 
-test("versions go when no service can go back to them, and all with their secret", async () => {
+test("versions are removed when no service can roll back to them, and all are removed with their secret", async () => {
   const site = await Site.open();
   await site.set("two");
   assert.deepEqual(site.versions(), [2]);
@@ -164,7 +164,7 @@ test("versions go when no service can go back to them, and all with their secret
   assert.equal(site.view.fileVersions.count(), 0);
 });
 
-test("one in use is not removed, and no service goes back to one that was", async () => {
+test("a secret in use cannot be removed, and no service rolls back to a removed one", async () => {
   const site = await Site.open();
   await site.serve();
   const other = await site.serve({ name: "api" });
@@ -180,7 +180,7 @@ test("one in use is not removed, and no service goes back to one that was", asyn
   await assert.rejects(site.change({ rollbackTo: 1 }), /secret not found: db/);
 });
 
-test("a node is given the files of tasks that it is to run and no others; one of the first release gets no such task", async () => {
+test("a node gets only the files of its own tasks, and a node of the first release gets no such task", async () => {
   const site = await Site.open();
   const id = await site.serve();
   assert.deepEqual(
@@ -197,7 +197,7 @@ test("a node is given the files of tasks that it is to run and no others; one of
   assert.throws(() => taskFiles(site.view, { nodeId: "n1", taskId }), denied);
 });
 
-test("a state saved without secrets holds configs, and a task is told what is missing", async () => {
+test("a state saved without secrets keeps configs, and a task reports what is missing", async () => {
   const site = await Site.open();
   await site.set("hush");
   const taskId = site.running(await site.serve())[0]?.id ?? "";
@@ -214,7 +214,7 @@ test("a state saved without secrets holds configs, and a task is told what is mi
   );
 });
 
-test("lists and snapshots come in pieces of one large config; a secret's content is in no list", async () => {
+test("lists and snapshots are chunked to the size of one large config, and lists omit secret contents", async () => {
   const site = await Site.open();
   for (const name of ["a", "b", "c"]) await site.add({ name }, "x".repeat(1_024_000), FileKind.CONFIG);
   const sizes = (kind: FileKind): number[][] =>
@@ -226,7 +226,7 @@ test("lists and snapshots come in pieces of one large config; a secret's content
   assert.ok([...site.store.save()].every(({ length }) => length < 1_048_576));
 });
 
-test("Docker's update changes labels alone", async () => {
+test("Docker's update changes only labels", async () => {
   const site = await Site.open();
   const version = getFile(site.view, DB).file?.meta?.version ?? 0;
   const request = {
@@ -240,7 +240,7 @@ test("Docker's update changes labels alone", async () => {
   await assert.rejects(updateFile(site.deps, request), /out of sequence/);
 });
 
-test("what cannot be is refused with the reason", async () => {
+test("rejects invalid requests with the reason", async () => {
   const site = await Site.open();
   await assert.rejects(site.add({ name: "DB" }, "x"), refusal("AlreadyExists", "secret DB already exists"));
   await assert.rejects(site.add({ name: "a/b" }, "x"), /secret name "a\/b" is not valid/);

@@ -133,7 +133,7 @@ function bytesOfJson(value: unknown): unknown {
 }
 
 for (const caller of [OPERATOR, WORKER]) {
-  test(`no call tells ${caller.kind === "local" ? "an operator" : "a worker"} a secret that is not for it`, async () => {
+  test(`no call reveals to ${caller.kind === "local" ? "an operator" : "a worker"} a secret that it may not see`, async () => {
     const clock = new ManualClock();
     const store = memoryStore(clock);
     await store.update((tx) => {

@@ -14,7 +14,7 @@ import { ManualClock } from "../../../support/manual-clock.ts";
 const LOCAL: CallContext = { caller: { kind: "local" }, signal: new AbortController().signal };
 const digest = `sha256:${"a".repeat(64)}`;
 
-test("each node gets a right for as long as it takes, and one that fails does not stop the others", async () => {
+test("each node has access for the duration of its transfer, and one failure does not stop the others", async () => {
   const store = memoryStore(new ManualClock());
   for (const id of ["n1", "n2"]) await addNode(store, id);
   await addNode(store, "n3", { status: { ...NodeStatus.create(), state: NodeStatus_State.DOWN } });

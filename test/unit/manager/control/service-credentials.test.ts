@@ -98,7 +98,7 @@ class Logins extends StackCluster {
   }
 }
 
-test("a service's login serves that service first, and others behind the cluster's once its tasks run", async () => {
+test("a service's credentials come first for it, and after the cluster's for other services once its tasks run", async () => {
   const cluster = new Logins();
   await cluster.logIn("admin");
   await cluster.create(specOf("web"), "job1");
@@ -116,7 +116,7 @@ test("a service's login serves that service first, and others behind the cluster
   assert.deepEqual(await cluster.listed(), ["admin"]);
 });
 
-test("a deploy that succeeds with a wrong login leaves the earlier ones behind it, up to a limit", async () => {
+test("a deploy that succeeds with wrong credentials keeps the earlier ones as fallbacks, up to a limit", async () => {
   const cluster = new Logins();
   await cluster.create(specOf("web"), "good");
   cluster.wait();
@@ -137,7 +137,7 @@ test("a deploy that succeeds with a wrong login leaves the earlier ones behind i
   ]);
 });
 
-test("the login of an unfinished deploy stays behind the next one, and does not become a fallback", async () => {
+test("the credentials of an unfinished deploy rank after the next ones, and do not become a fallback", async () => {
   const cluster = new Logins();
   await cluster.create(specOf("web", { tag: "bad" }), "good");
   cluster.wait();
@@ -146,7 +146,7 @@ test("the login of an unfinished deploy stays behind the next one, and does not 
   assert.deepEqual([cluster.order("web"), cluster.order()], [["wrong", "good"], ["wrong"]]);
 });
 
-test("a refused or failed change replaces no login, and failed ones do not pile up", async () => {
+test("a rejected or failed change replaces no credentials, and failed ones do not accumulate", async () => {
   const cluster = new Logins();
   await cluster.create(specOf("web"), "good");
   cluster.wait();
@@ -161,7 +161,7 @@ test("a refused or failed change replaces no login, and failed ones do not pile 
   }
 });
 
-test("a stack's login reaches its services before their tasks, and is the fallback only if the whole deploy succeeds", async () => {
+test("a stack's credentials reach its services before their tasks, and become the fallback only if the deploy succeeds", async () => {
   const cluster = new Logins();
   cluster.fake.afterRun = (view) => {
     for (const { serviceId } of view.tasks.all())
@@ -190,7 +190,7 @@ test("a stack's login reaches its services before their tasks, and is the fallba
   assert.equal(cluster.fake.view.registryCredentials.count(), 0);
 });
 
-test("the fallback is listed, passes on when its service is removed, and ends with a logout", async () => {
+test("the fallback is listed, is handed on when its service is removed, and is deleted by a logout", async () => {
   const cluster = new Logins();
   for (const name of ["web", "api"]) {
     await cluster.create(specOf(name), name);
@@ -204,7 +204,7 @@ test("the fallback is listed, passes on when its service is removed, and ends wi
   assert.deepEqual([await cluster.listed(), cluster.order(), cluster.order("web")], [[], [], ["web"]]);
 });
 
-test("a node gets the logins of its own services and the fallbacks, and none without a task of that registry", async () => {
+test("a node gets its own services' credentials and the fallbacks, only for registries that its tasks use", async () => {
   const cluster = new Logins();
   await cluster.create(specOf("db"), "db");
   cluster.wait();
@@ -218,7 +218,7 @@ test("a node gets the logins of its own services and the fallbacks, and none wit
   );
 });
 
-test("an older node gets one login: the service's and the cluster's in turn while its tasks fail", async () => {
+test("an older node gets one set of credentials, alternating between the service's and the cluster's while tasks fail", async () => {
   const cluster = new Logins();
   cluster.downgrade("n1", NodeRole.WORKER);
   await cluster.logIn("admin");
@@ -233,7 +233,7 @@ test("an older node gets one login: the service's and the cluster's in turn whil
   }
 });
 
-test("with an older manager a login is stored only for a registry that has none", async () => {
+test("with an older manager, credentials are stored only for a registry that has none", async () => {
   const cluster = new Logins();
   cluster.downgrade("n1", NodeRole.WORKER);
   assert.equal((await offerCredentials(cluster.control, [loginOf("job")], LOCAL)).logins.length, 1);
@@ -244,7 +244,7 @@ test("with an older manager a login is stored only for a registry that has none"
   assert.match(warnings.join(), /were not stored.*tsswarm login --cluster registry\.example/);
 });
 
-test("services, events, history and watches show nothing of these logins", async () => {
+test("services, events, history and watches do not reveal these credentials", async () => {
   const cluster = new Logins();
   const said: unknown[] = [];
   cluster.fake.store.subscribe((commit) => {

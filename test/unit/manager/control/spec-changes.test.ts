@@ -47,7 +47,7 @@ test("every field of the service specification is changed under traffic, or cann
   assert.deepEqual(missing, [], `add a change of ${missing.join(", ")} to test/network/support/spec-changes.ts`);
 });
 
-test("each change gives its field another value, and is valid unless it is listed as refused", () => {
+test("each change gives its field another value, and is valid unless it is listed as rejected", () => {
   for (const { after, before, isRefused, path } of steps) {
     assert.notDeepEqual(valueAt(after, path), valueAt(before, path), path);
     const update = (): void => {

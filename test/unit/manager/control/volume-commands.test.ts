@@ -53,7 +53,7 @@ test("use moves the home of every service that has or needs one, or of one servi
   await assert.rejects(use(store, { nodeRef: "n1", serviceRef: "web" }), /service web needs no home for volume data/);
 });
 
-test("use refuses a copy that is unknown, missing or shared; --force vouches only for an older node", async () => {
+test("use rejects an unknown, missing or shared copy, and --force vouches only for an older node", async () => {
   const store = await twoCopies();
   await assert.rejects(use(store, { nodeRef: "n2", name: "other", force: true }), /node host-n2 has no volume other/);
   await putCopy(store, "n2.other");
@@ -67,7 +67,7 @@ test("use refuses a copy that is unknown, missing or shared; --force vouches onl
   assert.equal(copiesOf(store)["old.data"], "db hasData");
 });
 
-test("forget is refused while the task runs on a node that is up, and leaves every copy stale", async () => {
+test("forget is rejected while the task runs on a live node, and marks every copy stale", async () => {
   const store = await twoCopies();
   await addTask(store, "t1", { serviceName: "db", spec: mounting("db", "data").task });
   await assert.rejects(forget(store), /task db\.1 is running on volume data on node host-n1: .*scale db=0/);
@@ -126,7 +126,7 @@ async function list(store: Store, ...filters: readonly Filter[]): Promise<readon
   return filters.length === 0 ? [...rows, ...warnings.map((warning) => warning.replace(/:.*/, ""))] : rows;
 }
 
-test("ls --cluster joins records and answers, and says which nodes could not answer", async () => {
+test("ls --cluster joins records with the nodes' replies, and lists the nodes that did not reply", async () => {
   const store = await twoCopies();
   await addService(store, "s2", { spec: mounting("web", "data", { readOnly: true, replicas: 0 }) });
   await putCopy(store, "n1.lost", { homeOf: ["gone"], missing: true });

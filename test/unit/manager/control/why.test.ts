@@ -43,7 +43,7 @@ async function reasonOf(fake: FakeCluster, ref: string): Promise<string> {
   return first?.reason ?? "";
 }
 
-test("every filter that refuses a node says so in figures, and the nearest nodes say what would help", async () => {
+test("every filter that rejects a node gives the numbers, and the closest nodes show what would help", async () => {
   const fake = cluster("n1", "n2", "n3");
   fake.changeNode("n1", (found) => ({
     ...found,
@@ -91,7 +91,7 @@ test("every filter that refuses a node says so in figures, and the nearest nodes
   );
 });
 
-test("the limit of replicas names the figure that would do", async () => {
+test("the replica limit explanation names a limit that would suffice", async () => {
   const fake = cluster("n1");
   fake.createService("s1", spec({ maxReplicasPerNode: 2 }, 3));
   fake.settle();
@@ -107,7 +107,7 @@ test("the limit of replicas names the figure that would do", async () => {
   );
 });
 
-test("a task that waits says for what: its delay, the task before it, a node that is silent", async () => {
+test("a waiting task names the cause: its delay, the previous task or an unresponsive node", async () => {
   const fake = cluster("n1", "n2");
   fake.createService("s1", spec());
   fake.settle();
@@ -153,7 +153,7 @@ async function plan(fake: FakeCluster, id: string, wanted: NormalizedServiceSpec
   );
 }
 
-test("a plan of a create says where tasks would go and writes nothing", async () => {
+test("a plan for a create shows where tasks would go and writes nothing", async () => {
   const fake = cluster("n1", "n2", "n3");
   const log = fake.proposer.log.length;
   const planned = await plan(fake, "", spec({ maxReplicasPerNode: 1 }, 4));
@@ -174,7 +174,7 @@ test("a plan of a create says where tasks would go and writes nothing", async ()
   await assert.rejects(plan(fake, "", spec()), { code: "AlreadyExists" });
 });
 
-test("a plan of an update tells what is kept, replaced, made and removed, as the update then does it", async () => {
+test("a plan for an update predicts the tasks that it keeps, replaces, creates and removes", async () => {
   const fake = cluster("n1", "n2", "n3");
   fake.createService("s1", spec({}, 3));
   fake.settle();

@@ -38,21 +38,21 @@ class World {
   }
 }
 
-test("silent hosts are gone after half a second, and back when they answer", async () => {
+test("unresponsive hosts count as gone after half a second, and as back when they reply", async () => {
   const w = new World(["m1", "m2", "w1", "w2"], ["m1", "w1"]);
   assert.deepEqual(await w.goneAfter(500), ["m1", "w1"]);
   w.silent.delete("m1");
   assert.deepEqual(await w.goneAfter(1_000), ["w1"]);
 });
 
-test("where no worker answers, as behind a firewall, workers have ten seconds to register", async () => {
+test("if no worker replies, as behind a firewall, workers have ten seconds to register", async () => {
   const w = new World(["m1", "m2", "w1", "w2"], ["m1", "w1", "w2"]);
   assert.deepEqual(await w.goneAfter(8_000), ["m1"]);
   w.absent.delete("w1");
   assert.deepEqual(await w.goneAfter(2_000), ["m1", "w2"]);
 });
 
-test("many hosts are asked by turns, managers first, until all have registered", async () => {
+test("many hosts are probed in turns, managers first, until all have registered", async () => {
   const w = new World([...Array.from({ length: 199 }, (_, index) => `w${index}`), "m1"], []);
   await w.clock.advance(1_900);
   assert.deepEqual([w.asked[0], w.asked.length, new Set(w.asked).size], ["m1", 200, 200]);

@@ -45,7 +45,7 @@ test("containers and services share a network's addresses, also under the next l
   await spinUntil(() => store.view().attachments.count() === 4);
 });
 
-test("an attachment is its node's alone, keeps its network, and goes with its node", async () => {
+test("an attachment belongs to its node, keeps its network in use, and is removed with the node", async () => {
   const { control, store } = await set();
   lead(store);
   const ref = await make(control, "app", { attachable: true });

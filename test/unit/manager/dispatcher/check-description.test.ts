@@ -16,7 +16,7 @@ import { checkUpdates } from "../../../../manager/dispatcher/status-reports.ts";
 /** As far as it matters; the rest is as in an empty message. */
 type Said = object;
 
-test("each field of a node's description has its bounds, and the one that is wrong is named", () => {
+test("validates each field of a node description and names the invalid one", () => {
   const good: Said = {
     ...{ hostname: "w1", engineVersion: "0.2.0", kernelVersion: "6.1.0-amd64", engineLabels: { disk: "ssd" } },
     platform: { os: "linux", architecture: "amd64" },
@@ -55,7 +55,7 @@ test("each field of a node's description has its bounds, and the one that is wro
     });
 });
 
-test("what one node says of its paths neither narrows the networks of all nor takes their subnets", () => {
+test("one node's reported paths neither shrink the cluster's networks nor claim their subnets", () => {
   const node = (id: string, dataPath: object): ReturnType<typeof normalizeNode> =>
     normalizeNode(Node.create({ id, description: { hostname: id, dataPath }, status: { addr: "10.9.0.1" } }));
   // As a manager of the first release has stored it.
@@ -74,7 +74,7 @@ test("what one node says of its paths neither narrows the networks of all nor ta
   );
 });
 
-test("a status has real addresses and ports, and its error nothing that a terminal obeys", () => {
+test("a status must have valid addresses and ports, and its error no terminal control characters", () => {
   const report = (said: Said): readonly { readonly status: TaskStatus }[] => {
     const task = { id: "t", nodeId: "n", status: TaskStatus.create() } as never;
     const status = TaskStatus.create({ state: TaskState.FAILED, ...said } as never);

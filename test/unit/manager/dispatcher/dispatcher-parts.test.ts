@@ -26,7 +26,7 @@ function task(id: string, state: TaskState, change: Partial<Task> = {}): Normali
   );
 }
 
-test("the first batches after a quiet time go at once and later ones wait for a window", async () => {
+test("the first batches after an idle period are sent at once, and later ones wait for a window", async () => {
   const clock = new ManualClock();
   const window = new BatchWindow({ clock, windowMs: 100, burst: 2 });
   const { signal } = new AbortController();
@@ -43,7 +43,7 @@ test("the first batches after a quiet time go at once and later ones wait for a 
   assert.equal(window.waitMs(), 0);
 });
 
-test("a key may do only so much in one window", async () => {
+test("limits the rate of each key per window", async () => {
   const clock = new ManualClock();
   const limit = new RateLimit({ clock, max: 3, windowMs: 8_000 });
   assert.deepEqual(
@@ -55,7 +55,7 @@ test("a key may do only so much in one window", async () => {
   assert.equal(limit.admit("n1"), true);
 });
 
-test("a node that misses three beats is given up once, and beating keeps it", async () => {
+test("a node expires once after three missed heartbeats, and heartbeats keep it alive", async () => {
   const clock = new ManualClock();
   const silent: string[] = [];
   const heartbeats = new Heartbeats({
@@ -81,7 +81,7 @@ test("a node that misses three beats is given up once, and beating keeps it", as
   assert.equal(clock.pending, 0);
 });
 
-test("the first set holds the node's assigned tasks, ended ones too, and no others", () => {
+test("the first set holds exactly the node's assigned tasks, including exited ones", () => {
   const set = new AssignmentSet("n1");
   const message = set.complete([
     task("pending", TaskState.PENDING),
@@ -96,7 +96,7 @@ test("the first set holds the node's assigned tasks, ended ones too, and no othe
   );
 });
 
-test("a difference says only what managers decided, in sequence", () => {
+test("diffs contain only manager decisions, in sequence", () => {
   const set = new AssignmentSet("n1");
   const first = task("a", TaskState.ASSIGNED);
   const complete = set.complete([first]);
@@ -127,7 +127,7 @@ test("a difference says only what managers decided, in sequence", () => {
   );
 });
 
-test("a difference that grows too large leaves the rest for the next message", () => {
+test("an oversized diff leaves the rest for the next message", () => {
   const set = new AssignmentSet("n1");
   set.complete([]);
   const big = task("x", TaskState.ASSIGNED);
@@ -144,7 +144,7 @@ test("a difference that grows too large leaves the rest for the next message", (
   );
 });
 
-test("a manager that was held up itself gives nodes their time again before it counts them as silent", () => {
+test("a stalled manager restarts the nodes' heartbeat timeouts before it expires them", () => {
   let nowMs = 0;
   let timers: { readonly atMs: number; readonly action: () => void }[] = [];
   const clock: Clock = {

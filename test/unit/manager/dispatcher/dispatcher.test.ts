@@ -128,7 +128,7 @@ function summary(message: AssignmentsMessage): unknown[] {
   ]);
 }
 
-test("a node that registers is ready, described, and keeps so while it beats", async () => {
+test("a registered node is ready and described, and stays so while it sends heartbeats", async () => {
   const w = await world();
   assert.equal(stateOf(w), NodeStatus_State.UNKNOWN);
   const { first } = await register(w);
@@ -144,7 +144,7 @@ test("a node that registers is ready, described, and keeps so while it beats", a
   await w.finish();
 });
 
-test("a node that leaves is down at once, and nobody waits for its tasks", async () => {
+test("a node that leaves is down at once, and its tasks are not waited for", async () => {
   const w = await world(async (store) => {
     await addNode(store, "n1");
     await addTask(store, "t1");
@@ -162,7 +162,7 @@ test("a node that leaves is down at once, and nobody waits for its tasks", async
   await w.finish();
 });
 
-test("a silent node is down after three periods and its session is over", async () => {
+test("a node is down and its session ends after three missed heartbeats", async () => {
   const w = await world();
   const { session, first } = await register(w);
   await w.clock.advance(13_400);
@@ -182,7 +182,7 @@ test("a silent node is down after three periods and its session is over", async 
   await w.finish();
 });
 
-test("after a manager's start nodes are unknown and have twice the time to come back", async () => {
+test("after a manager starts, nodes are unknown and have twice the timeout to return", async () => {
   const w = await world();
   await w.clock.advance(26_900);
   assert.equal(stateOf(w), NodeStatus_State.UNKNOWN);
@@ -192,7 +192,7 @@ test("after a manager's start nodes are unknown and have twice the time to come 
   await w.finish();
 });
 
-test("the cluster's heartbeat period is the one that counts", async () => {
+test("uses the cluster's heartbeat period", async () => {
   const w = await world(async (store) => {
     await addNode(store, "n1");
     await store.update((tx) => {
@@ -206,7 +206,7 @@ test("the cluster's heartbeat period is the one that counts", async () => {
   await w.finish();
 });
 
-test("a newer session takes the place of the one before, and an agent may go on with its own", async () => {
+test("a newer session replaces the previous one, and an agent may resume its own", async () => {
   const w = await world();
   const one = await register(w);
   const two = await register(w);
@@ -226,7 +226,7 @@ test("a node that registers too often has to wait", async () => {
   await w.finish();
 });
 
-test("the session tells of the node's object, the managers and the streams wanted, each when it changes", async () => {
+test("the session reports changes to the node object, the managers and the requested streams", async () => {
   const w = await world();
   const { session, first } = await register(w);
   assert.deepEqual(first.managers, []);
@@ -255,7 +255,7 @@ test("the session tells of the node's object, the managers and the streams wante
   await w.finish();
 });
 
-test("a node that is removed is told so, on its streams and when it comes again, and its tasks are given up", async () => {
+test("a removed node is notified on its streams and when it reconnects, and its tasks are given up", async () => {
   const w = await world(async (store) => {
     await addNode(store, "n1");
     await addTask(store, "t1");
@@ -276,7 +276,7 @@ test("a node that is removed is told so, on its streams and when it comes again,
   await w.finish();
 });
 
-test("assignments are complete first, then differences of this node alone", async () => {
+test("assignments start with a complete set, followed by diffs for this node only", async () => {
   const w = await world(async (store) => {
     await addNode(store, "n1");
     await addTask(store, "t1", { state: TaskState.ASSIGNED });
@@ -299,7 +299,7 @@ test("assignments are complete first, then differences of this node alone", asyn
   await w.finish();
 });
 
-test("what an agent reports does not come back to it", async () => {
+test("an agent's own reports are not sent back to it", async () => {
   const w = await world(async (store) => {
     await addNode(store, "n1");
     await addTask(store, "t1", { state: TaskState.ASSIGNED });
@@ -329,7 +329,7 @@ test("many changes under load come in one message per window", async () => {
   await w.finish();
 });
 
-test("a task's state only rises, and a node speaks of its own tasks alone", async () => {
+test("a task's state only advances, and a node may report only its own tasks", async () => {
   const w = await world(async (store) => {
     await addNode(store, "n1");
     await addTask(store, "t1");
@@ -406,7 +406,7 @@ test("tasks that their service waits for are not given up after a day, but when 
   await w.finish();
 });
 
-test("a machine's description is checked before the node is taken in", async () => {
+test("validates a node's description before accepting the node", async () => {
   const w = await world();
   const attempt = (description: NodeDescription | undefined): Promise<unknown> =>
     new Reader(w.dispatcher.handlers.session({ description, sessionId: "" }, as("n1"))).next();
@@ -443,7 +443,7 @@ const imageOf = (image: string): Parameters<typeof addTask>[2] => ({
   state: TaskState.ASSIGNED,
 });
 
-test("a node has the cluster's login to a registry while a task there may need it, and at once a new one", async () => {
+test("a node has a registry's credentials while one of its tasks may need them, and gets new ones at once", async () => {
   const w = await world(async (store) => {
     await addNode(store, "n1");
     await addTask(store, "t1", { state: TaskState.ASSIGNED });
@@ -469,7 +469,7 @@ test("a node has the cluster's login to a registry while a task there may need i
   await w.finish();
 });
 
-test("a node of the first release is told of no logins", async () => {
+test("a node of the first release gets no credentials", async () => {
   const w = await world(async (store) => {
     await addNode(store, "n1");
     await addTask(store, "t1", imageOf("reg.example/shop:1"));
@@ -485,7 +485,7 @@ test("a node of the first release is told of no logins", async () => {
   await w.finish();
 });
 
-test("a full disk that the store had to leave out is written as soon as it may be", async () => {
+test("a full disk that the store had to omit is written as soon as that is allowed", async () => {
   let refusal: string | undefined = "a manager is too old";
   const { clock, dispatcher, finish, store } = await world(undefined, { refusal: () => refusal });
   const request = { description: { ...DESCRIPTION, diskNearlyFull: true }, sessionId: "" };

@@ -127,7 +127,7 @@ test("a node whose host lost power is down within six seconds, with the reason, 
   await w.finish();
 });
 
-test("a dead daemon on a host that answers keeps its three heartbeats, for its containers go on", async () => {
+test("a dead daemon on a live host gets the full three heartbeats, because its containers keep running", async () => {
   const w = new World();
   await w.start();
   await w.clock.advance(5_000);
@@ -139,7 +139,7 @@ test("a dead daemon on a host that answers keeps its three heartbeats, for its c
   await w.finish();
 });
 
-test("a stall or a loose cable of three seconds makes no node down", async () => {
+test("a three-second stall or link loss marks no node down", async () => {
   const w = new World();
   await w.start();
   await w.clock.advance(5_000);
@@ -154,7 +154,7 @@ test("a stall or a loose cable of three seconds makes no node down", async () =>
   await w.finish();
 });
 
-test("a manager that is cut off from all nodes keeps to the heartbeats, and never asks its own host", async () => {
+test("a manager cut off from all nodes relies on heartbeats, and never probes its own host", async () => {
   const w = new World();
   await w.start();
   await w.clock.advance(5_000);

@@ -20,7 +20,7 @@ const FACTS: EndpointState = {
   announced: false,
 };
 
-test("templates are filled in, and one that results in no host name is left out", () => {
+test("expands hostname templates, and omits one that gives an invalid hostname", () => {
   const names = {
     "": "",
     Rabbit1: "Rabbit1",
@@ -35,7 +35,7 @@ test("templates are filled in, and one that results in no host name is left out"
   }
 });
 
-test("a task is starting only while it is wanted now, on a node that is up, and does not serve yet", () => {
+test("a task is starting only if it is desired now, is on a live node, and does not serve yet", () => {
   const state = TaskState.STARTING;
   assert.equal(endpointEntry(makeTask("t1", { state }), FACTS).starting, true);
   for (const fields of [{ state: TaskState.RUNNING }, { desired: TaskState.READY }, { desired: TaskState.SHUTDOWN }])

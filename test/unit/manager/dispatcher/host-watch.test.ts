@@ -57,7 +57,7 @@ async function until(clock: ManualClock, condition: () => boolean): Promise<numb
   return ms;
 }
 
-test("a host that falls silent is dead after 4.5 seconds of silence, found within one more", async () => {
+test("a host is dead after 4.5 seconds without a reply, which is detected within another second", async () => {
   const w = world(["a", "b", "c"]);
   await w.clock.advance(3_000);
   w.alive.delete("b");
@@ -67,7 +67,7 @@ test("a host that falls silent is dead after 4.5 seconds of silence, found withi
   await w.finish();
 });
 
-test("each host is asked about once a second", async () => {
+test("probes each host about once a second", async () => {
   const w = world(["a", "b", "c", "d"]);
   await w.clock.advance(10_000);
   for (const host of ["a", "b", "c", "d"]) {
@@ -77,7 +77,7 @@ test("each host is asked about once a second", async () => {
   await w.finish();
 });
 
-test("a host that comes is asked at once: its silence means something from then on", async () => {
+test("probes a new host at once, so that its later silence is meaningful", async () => {
   const w = world(["a", "b"]);
   await w.clock.advance(5_300);
   w.alive.add("c");
@@ -89,7 +89,7 @@ test("a host that comes is asked at once: its silence means something from then 
   await w.finish();
 });
 
-test("five thousand hosts cost no more than a hundred questions a second", async () => {
+test("five thousand hosts need at most a hundred probes a second", async () => {
   const w = world(Array.from({ length: 5_000 }, (_, index) => `host-${index}`));
   // One of all that came at once.
   assert.equal(w.asked.splice(0).length, 1);
@@ -99,7 +99,7 @@ test("five thousand hosts cost no more than a hundred questions a second", async
   await w.finish();
 });
 
-test("a host that never answered is not given up for its silence", async () => {
+test("a host that never replied is not declared dead", async () => {
   const w = world(["a", "b"]);
   w.watch.follow("walled", "walled");
   await w.clock.advance(60_000);
@@ -108,7 +108,7 @@ test("a host that never answered is not given up for its silence", async () => {
   await w.finish();
 });
 
-test("a silence of three seconds is no death, whenever it begins", async () => {
+test("three seconds without a reply never count as death, whenever they begin", async () => {
   const w = world(["a", "b", "c"]);
   await w.clock.advance(2_000);
   for (let begin = 0; begin < 20; begin += 1) {
@@ -121,7 +121,7 @@ test("a silence of three seconds is no death, whenever it begins", async () => {
   await w.finish();
 });
 
-test("when every host is silent, nobody is given up: it is the asking one that is cut off", async () => {
+test("declares no host dead when all are silent, because the prober itself is cut off", async () => {
   const w = world(["a", "b", "c"]);
   await w.clock.advance(2_000);
   w.alive.clear();
@@ -133,7 +133,7 @@ test("when every host is silent, nobody is given up: it is the asking one that i
   await w.finish();
 });
 
-test("a node that beats is there, whatever its host says to questions", async () => {
+test("a node that sends heartbeats is alive regardless of probes", async () => {
   const w = world(["a", "b"]);
   await w.clock.advance(2_000);
   w.alive.delete("b");
@@ -147,7 +147,7 @@ test("a node that beats is there, whatever its host says to questions", async ()
   await w.finish();
 });
 
-test("a node whose connection ended is asked at once, and one that is overdue soon", async () => {
+test("probes a disconnected node at once, and an overdue one soon", async () => {
   const hosts = Array.from({ length: 1_000 }, (_, index) => `host-${index}`);
   const w = world(hosts);
   await w.clock.advance(10_100);
@@ -161,7 +161,7 @@ test("a node whose connection ended is asked at once, and one that is overdue so
   await w.finish();
 });
 
-test("a great many silent hosts are asked with a bound, and heartbeats decide on the rest", async () => {
+test("limits the probes of many silent hosts, and leaves the rest to heartbeats", async () => {
   const hosts = Array.from({ length: 600 }, (_, index) => `host-${index}`);
   const w = world(hosts);
   await w.clock.advance(6_100);
@@ -205,7 +205,7 @@ function heldUpWorld(): {
   return { clock, dead, state, finish };
 }
 
-test("an asking manager that was held up draws no conclusion from it", async () => {
+test("a stalled manager declares no host dead because of its own stall", async () => {
   const { clock, dead, state, finish } = heldUpWorld();
   await clock.advance(3_000);
   state.isHeldUp = true;
@@ -214,7 +214,7 @@ test("an asking manager that was held up draws no conclusion from it", async () 
   await finish();
 });
 
-test("a manager that is held up while it asks a silent host goes on with what it had counted", async () => {
+test("a manager that stalls while probing a silent host keeps its count", async () => {
   const { clock, dead, state, finish } = heldUpWorld();
   await clock.advance(3_000);
   state.isSilent = true;
@@ -230,7 +230,7 @@ test("a manager that is held up while it asks a silent host goes on with what it
   await finish();
 });
 
-test("a node that is forgotten is asked no more", async () => {
+test("stops probing a removed node", async () => {
   const w = world(["a", "b"]);
   await w.clock.advance(2_000);
   w.alive.delete("b");

@@ -54,7 +54,7 @@ async function find(sources: ImageSources, nodeId: string, failed: readonly stri
   return found.sources.map((source) => source.nodeId);
 }
 
-test("the first is sent to the registry, the next ones to nodes that came before them, a few to each", async () => {
+test("the first node pulls from the registry, and later ones from earlier nodes with a limited fan-out", async () => {
   const { sources } = await cluster(10);
   const first = new Map<string, string | undefined>();
   for (let at = 1; at <= 10; at += 1) first.set(`n${at}`, (await find(sources, `n${at}`))[0]);
@@ -65,7 +65,7 @@ test("the first is sent to the registry, the next ones to nodes that came before
   );
 });
 
-test("who has the whole image comes before those that are fetching it", async () => {
+test("prefers nodes with the complete image to nodes that are still fetching it", async () => {
   const { sources } = await cluster(4);
   await find(sources, "n1");
   await tell(sources, "n2", { has: [IMAGE] });
@@ -74,7 +74,7 @@ test("who has the whole image comes before those that are fetching it", async ()
   assert.deepEqual(found[0], { nodeId: "n2", nodeName: "host-n2", addr: "10.0.0.2:7946" });
 });
 
-test("when the one at the registry fails, the next one that asks goes there, and the others to that one", async () => {
+test("when the registry pull fails, the next requester goes to the registry and the others to that node", async () => {
   const { sources } = await cluster(4);
   await find(sources, "n1");
   await find(sources, "n2");
@@ -87,7 +87,7 @@ test("when the one at the registry fails, the next one that asks goes there, and
   assert.deepEqual(await find(sources, "n4", ["n1", "n2"]), ["n3"]);
 });
 
-test("an image that nobody can get makes its askers wait for a few others only", async () => {
+test("requesters of an unavailable image wait for only a few other nodes", async () => {
   const { sources } = await cluster(8);
   for (let at = 1; at <= 8; at += 1) await find(sources, `n${at}`);
   for (const id of ["n1", "n2"]) await tell(sources, id, { gone: [IMAGE] });
@@ -98,7 +98,7 @@ test("an image that nobody can get makes its askers wait for a few others only",
   assert.deepEqual((await find(sources, "n8"))[0], "n4");
 });
 
-test("nobody gets, or may read, what none of his tasks names, and a removed node nothing at all", async () => {
+test("a node may fetch or read only the images of its tasks, and a removed node none", async () => {
   const { sources, store } = await cluster(2);
   await nodeAt(store, "n3");
   await tell(sources, "n1", { has: [IMAGE] });
@@ -122,7 +122,7 @@ test("nobody gets, or may read, what none of his tasks names, and a removed node
   await assert.rejects(find(sources, "n1"), { code: "PermissionDenied", message: /was removed from the cluster/ });
 });
 
-test("a task that has the digest in the name of its image may have it too", async () => {
+test("a task with the digest in its image name also gets access", async () => {
   const { sources, store } = await cluster(1);
   await tell(sources, "n1", { has: [IMAGE] });
   await nodeAt(store, "n2");
@@ -131,7 +131,7 @@ test("a task that has the digest in the name of its image may have it too", asyn
   assert.deepEqual(await find(sources, "n2"), ["n1"]);
 });
 
-test("nodes that are down, that give nothing, or that have another processor are not asked first", async () => {
+test("nodes that are down, do not share images or have another architecture are not tried first", async () => {
   const { sources, store } = await cluster(5);
   for (const id of ["n1", "n2", "n3", "n4"]) await tell(sources, id, { has: [IMAGE] });
   await store.update((tx) => {
@@ -146,7 +146,7 @@ test("nodes that are down, that give nothing, or that have another processor are
   assert.deepEqual([...sources.problems()], [["n2", "port 7946 is in use"]]);
 });
 
-test("what a node says is bounded and checked, and what is complete takes the place of the rest", async () => {
+test("node reports are limited and validated, and a complete report replaces earlier ones", async () => {
   const { sources } = await cluster(2);
   await tell(sources, "n1", { has: [IMAGE] });
   await tell(sources, "n1", { complete: true, has: [OTHER] });
@@ -157,7 +157,7 @@ test("what a node says is bounded and checked, and what is complete takes the pl
   await assert.rejects(tell(sources, "n1", { port: 70_000 }), { code: "InvalidArgument" });
 });
 
-test("whatever nodes say and ask, no two of them wait for each other", () => {
+test("no two nodes ever wait for each other, whatever they report and request", () => {
   const node: fc.Arbitrary<string> = fc.constantFrom("n1", "n2", "n3", "n4", "n5", "n6");
   const step = fc.record({
     node,

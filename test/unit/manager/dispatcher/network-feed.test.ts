@@ -84,7 +84,7 @@ const steps: fc.Arbitrary<Step> = fc.oneof(
   }),
 );
 
-test("a node that followed every change has the table that a newcomer is given", async () => {
+test("a node that applied every change has the same table as a new subscriber", async () => {
   const property = fc.asyncProperty(fc.array(fc.tuple(steps, nodeId, taskId), { maxLength: 80 }), async (run) => {
     const { store } = await prepared();
     for (const id of ["t1", "t2", "t3", "t4", "t5"]) await addTask(store, id, { state: TaskState.NEW, nodeId: "" });
@@ -114,7 +114,7 @@ test("a node that followed every change has the table that a newcomer is given",
   await fc.assert(property, { numRuns: 150 });
 });
 
-test("a node is told of the networks that its tasks are on, of all nodes, and of the ingress network", async () => {
+test("a node receives its tasks' networks, all nodes and the ingress network", async () => {
   const { store } = await prepared();
   await addTask(store, "t1", { nodeId: "n1", networks: [{ networkId: "front", addresses: ["10.0.0.2/24"] }] });
   await addTask(store, "t2", { nodeId: "n2", networks: [{ networkId: "front", addresses: ["10.0.0.3/24"] }] });
@@ -128,7 +128,7 @@ test("a node is told of the networks that its tasks are on, of all nodes, and of
   assert.equal(table.networks.get("front")?.mtu, 1_450);
 });
 
-test("a table that does not fit one message is taken as one", () => {
+test("a table that spans several messages is applied atomically", () => {
   const table = new NetworkTableCopy();
   const node = (id: string): NetworkTableMessage["changes"][number] => ({
     action: 0,
@@ -146,7 +146,7 @@ test("a table that does not fit one message is taken as one", () => {
   });
 });
 
-test("a task is withdrawn when every node that is here has confirmed, and the one that has not is named", async () => {
+test("a task is withdrawn once every connected node confirms, and a node that has not is named", async () => {
   const { store, clock } = await prepared();
   const networks = [{ networkId: "front", addresses: ["10.0.0.2/24"] }];
   await addTask(store, "t1", { nodeId: "n1", networks });
@@ -214,7 +214,7 @@ test("a stop waits 20 s for a slow node while other tasks run, but not twice, an
   await Promise.allSettled([reader]);
 });
 
-test("a task counts as running when every node that answers has confirmed that it is led to", async () => {
+test("a task counts as running once every responsive node confirms that it routes to the task", async () => {
   const { store, clock } = await prepared();
   const networks = [{ networkId: "front", addresses: ["10.0.0.2/24"] }];
   for (const [index, id] of NODES.entries())

@@ -111,7 +111,7 @@ async function* input(...frames: StreamFrame[]): AsyncGenerator<StreamFrame, voi
   yield* frames;
 }
 
-test("a megabyte of input goes through to the task and comes back whole", async () => {
+test("a megabyte of input reaches the task and comes back intact", async () => {
   const chunk = Buffer.alloc(65_536, "x");
   const echo: Serve = async function* (_open, frames) {
     for await (const { frame } of frames) {
@@ -134,7 +134,7 @@ test("a megabyte of input goes through to the task and comes back whole", async 
   });
 });
 
-test("an agent that goes away in the middle is an error with the node's name", async () => {
+test("an agent that disconnects mid-stream causes an error that names the node", async () => {
   const hang: Serve = async function* (_open, _input, signal) {
     yield { frame: { $case: "stdout", value: Buffer.from("x") } };
     await abortable(new Promise<never>(() => undefined), signal);
@@ -148,7 +148,7 @@ test("an agent that goes away in the middle is an error with the node's name", a
   });
 });
 
-test("a client that goes away ends what the agent does for it", async () => {
+test("a client that disconnects cancels the agent's work", async () => {
   const over = Promise.withResolvers<string>();
   const hang: Serve = async function* (_open, _input, signal) {
     yield { frame: { $case: "stdout", value: Buffer.from("x") } };
@@ -165,7 +165,7 @@ test("a client that goes away ends what the agent does for it", async () => {
   });
 });
 
-test("what the agent refuses arrives as its error frame", async () => {
+test("an agent's rejection arrives as its error frame", async () => {
   const refuse: Serve = () => {
     throw new SwarmError("NotFound", "there is no task t1 here");
   };

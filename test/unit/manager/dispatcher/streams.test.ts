@@ -50,7 +50,7 @@ function announcedId(broker: StreamBroker, nodeId = "n1"): string {
   return request.streamId;
 }
 
-test("both ends hear each other and the last frame ends both", async () => {
+test("frames pass in both directions, and the last frame closes both ends", async () => {
   const { broker } = set();
   const input = new Queue<StreamFrame>(4);
   const fromAgent = new Queue<StreamFrame>(4);
@@ -106,7 +106,7 @@ test("only the node that a stream was announced to may accept it, and only once"
   await agent;
 });
 
-test("a stream must begin by accepting", async () => {
+test("a stream must begin with an accept frame", async () => {
   const { broker } = set();
   const frames = async function* (): AsyncGenerator<StreamFrame, void, undefined> {
     await Promise.resolve();
@@ -115,7 +115,7 @@ test("a stream must begin by accepting", async () => {
   await assert.rejects(collect(broker.accept("n1", frames(), never)), { code: "InvalidArgument" });
 });
 
-test("an agent that goes away in the middle leaves the client a clear error", async () => {
+test("an agent that disconnects mid-stream gives the client a clear error", async () => {
   const { broker } = set();
   for (const how of ["ends", "breaks", "is cancelled"]) {
     const gone = new AbortController();
@@ -137,7 +137,7 @@ test("an agent that goes away in the middle leaves the client a clear error", as
   }
 });
 
-test("a client that goes away ends the agent's stream", async () => {
+test("a client that disconnects closes the agent's stream", async () => {
   const { broker } = set();
   const fromAgent = new Queue<StreamFrame>(4);
   const client = broker.connect(TARGET, { open: OPEN, input: new Queue<StreamFrame>(1) }, never);
@@ -175,7 +175,7 @@ test("the slower end sets the pace", async () => {
   await agent;
 });
 
-test("a node has a bound on its streams", async () => {
+test("limits the number of streams per node", async () => {
   const { broker } = set();
   const stop = new AbortController();
   const open = (): Promise<unknown> =>

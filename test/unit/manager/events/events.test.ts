@@ -55,7 +55,7 @@ for (const [failureAction, expected] of [
   });
 }
 
-test("a service is removed once, and a node that goes down is an update as Docker's", () => {
+test("a service removal is one event, and a node going down is an update event as in Docker", () => {
   const { cluster, of, actions } = watched();
   cluster.removeService("s1");
   cluster.settle();
@@ -70,7 +70,7 @@ test("a service is removed once, and a node that goes down is an update as Docke
   });
 });
 
-test("calls at the same time each have their author, and what the passes make of them has none", async () => {
+test("concurrent calls each keep their author, and the resulting changes by passes have none", async () => {
   const group = await ManagerGroup.of(2, { seed: 1 });
   const users = { ann: group.managerOf("m1"), bob: group.managerOf("m2") };
   const calls = Object.entries(users).map(async ([user, { control }]) => {

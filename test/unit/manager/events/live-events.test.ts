@@ -44,7 +44,7 @@ test("listeners share one reader, and one that is late or falls far behind misse
   for (const seen of await Promise.all(listeners)) assert.deepEqual(seen, all);
 });
 
-test("nothing is read once the last listener has gone, and the next one begins anew", async (t) => {
+test("reading stops after the last listener leaves, and restarts with the next one", async (t) => {
   const log = new RecordedStore();
   const { history } = await log.open({ store: log.store });
   const commits = t.mock.method(history, "commits").mock;

@@ -55,7 +55,7 @@ async function openBench(): Promise<Bench> {
   };
 }
 
-test("each event arrives once over a new leader whose clock is behind, a lost answer and an emptied Redis", async (t) => {
+test("each event arrives once despite a new leader with a slow clock, a lost reply and an emptied Redis", async (t) => {
   using bench = await openBench();
   const { archive } = bench;
   await bench.add("az");
@@ -89,7 +89,7 @@ for (const index of [2, 900])
     await bench.expect("xab");
   });
 
-test("the Archive fills what history lacks, with the events of containers in between", async () => {
+test("Redis fills gaps in the history, interleaved with container events", async () => {
   using bench = await openBench();
   const { archive } = bench;
   await bench.add("abcdefg");

@@ -11,7 +11,7 @@ import { LOSSES } from "../../../support/sim-disk.ts";
 const never = new AbortController().signal;
 const KEYS = "/state/manager/history/v1/keys.json";
 
-test("after a crash at any call to the disk, the replay of the log makes the history whole", async () => {
+test("replaying the log completes the history after a crash at any disk call", async () => {
   const log = new RecordedStore();
   await log.change(2, { minutes: 60 });
   for (let call = 1, hasCrashed = true; hasCrashed; call++) {
@@ -68,7 +68,7 @@ for (const [name, harm] of Object.entries(HARMS)) {
   });
 }
 
-test("files whose keys are damaged, or that are of another log, make way for a new beginning", async () => {
+test("starts afresh if the files have damaged keys or belong to another log", async () => {
   for (const raftId of [1, 2]) {
     const log = new RecordedStore();
     const { disk, keeper } = await log.open({ store: log.store });
@@ -88,7 +88,7 @@ test("files whose keys are damaged, or that are of another log, make way for a n
   }
 });
 
-test("recording goes on when the files are deleted under it", async () => {
+test("recording continues after the files are deleted", async () => {
   const log = new RecordedStore();
   const { disk, history, keeper } = await log.open({ store: log.store });
   await log.change(5);
@@ -102,7 +102,7 @@ test("recording goes on when the files are deleted under it", async () => {
   assert.deepEqual(await indexesIn((await log.open({ disk, store: log.store })).history), [7]);
 });
 
-test("on a full disk entries are answered from memory, and beyond its bound become a gap", async () => {
+test("on a full disk, entries are served from memory and become a gap beyond its limit", async () => {
   const log = new RecordedStore();
   const own = await log.open({ store: log.store });
   const full = { call: 1, kind: "ENOSPC", only: "write", forever: true } as const;
@@ -123,7 +123,7 @@ test("on a full disk entries are answered from memory, and beyond its bound beco
   assert.deepEqual(await indexesIn(own.history, { from: { afterIndex: 80 } }), [81, 82]);
 });
 
-test("a busy hour is cut into several segments", async () => {
+test("a busy hour is split into several segments", async () => {
   const log = new RecordedStore();
   const { disk, keeper } = await log.open({ store: log.store });
   await log.change(24, { minutes: 0, text: "x".repeat(1_000_000) });
@@ -131,7 +131,7 @@ test("a busy hour is cut into several segments", async () => {
   assert.equal(segmentPaths(disk).length, 2);
 });
 
-test("the oldest segments and their keys go after seven days, or for room", async () => {
+test("the oldest segments and their keys are deleted after seven days, or to free space", async () => {
   const log = new RecordedStore();
   const own = await log.open({ store: log.store });
   const small = await log.open({ keepBytes: 2_000 });
@@ -147,7 +147,7 @@ test("the oldest segments and their keys go after seven days, or for room", asyn
   assert.equal(small.history.reach().diskBytes, sizeBytes);
 });
 
-test("history gives way to the log on a disk that is nearly full, and is fetched again when there is room", async () => {
+test("history yields space to the log on a nearly full disk, and is fetched again when space is free", async () => {
   const log = new RecordedStore();
   const other = await log.open({ store: log.store });
   const own = await log.open({ keepBytes: 8_000 });
@@ -174,7 +174,7 @@ test("history gives way to the log on a disk that is nearly full, and is fetched
   await log.assertWhole(own);
 });
 
-test("a small history outlasts a disk that something else fills", async () => {
+test("a small history survives when something else fills the disk", async () => {
   const log = new RecordedStore();
   const own = await log.open({ store: log.store });
   await log.change(10);
@@ -185,7 +185,7 @@ test("a small history outlasts a disk that something else fills", async () => {
   await log.assertWhole(own);
 });
 
-test("a clock that is a year ahead erases nothing, also over a restart, until it has stayed so for a day", async () => {
+test("a clock that is a year ahead deletes nothing, even across a restart, until it has stayed so for a day", async () => {
   const log = new RecordedStore();
   const clock: Clock = {
     now: () => log.clock.now() + log.wrongByMs,

@@ -20,7 +20,7 @@ async function createServices(group: ManagerGroup, count: number): Promise<void>
   await group.settle(Promise.all(Array.from({ length: count }, create)));
 }
 
-test("a new manager fetches what came before it once another serves it, and keeps it when it goes on alone", async () => {
+test("a new manager fetches earlier history once another serves it, and keeps it when it continues alone", async () => {
   const group = await ManagerGroup.of(1, { seed: 1 });
   await createServices(group, 3);
   const first = group.machine("m1");
@@ -46,7 +46,7 @@ test("a new manager fetches what came before it once another serves it, and keep
   await alone.close();
 });
 
-test("entries that a crash kept from the files come from the log, also from before its snapshot", async () => {
+test("entries missing from the files after a crash are recovered from the log, even from before its snapshot", async () => {
   const group = await ManagerGroup.of(1, { seed: 2 });
   const machine = group.machine("m1");
   await group.clock.advance(2_000);
@@ -99,7 +99,7 @@ test("entries without changes before a snapshot leave no gap", async () => {
   await log.assertWhole(own);
 });
 
-test("history begins with a restore, also where files of the cluster before are left", async () => {
+test("history begins at a restore, even if files of the previous cluster remain", async () => {
   const group = await ManagerGroup.of(1, { seed: 3 });
   const machine = group.machine("m1");
   await createServices(group, 1);

@@ -36,12 +36,12 @@ async function inTurn(cluster: FastCluster, lines: readonly string[]): Promise<v
 
 const timeless = (text: string): string => text.replace(/\d{4}-\d\d-\d\dT[\d:]{8}(Z|[+-]\d\d:\d\d)/g, "TIME");
 
-test("a week of a small cluster is answered right, and what is older has expired", async () => {
+test("queries over a week of a small cluster are correct, and older history has expired", async () => {
   const cluster = await FastCluster.open();
   await checkWeek(cluster, await liveWeek(cluster, { nodes: 4, services: 3, replicas: 4, stepMs: 30 * MINUTE_MS }));
 });
 
-test("with --at every verb prints what it printed then, also of what is gone", async () => {
+test("with --at every subcommand prints what it printed at that time, including removed objects", async () => {
   const cluster = await small();
   for (const noun of ["secret", "config"])
     await cluster.command(`${noun} create old -`, { stdin: Readable.from(Buffer.from("content")) });
@@ -65,7 +65,7 @@ test("with --at every verb prints what it printed then, also of what is gone", a
   }
 });
 
-test("the leader is who was elected last before that moment, also hours before", async () => {
+test("the leader at a time is the last one elected before it, even hours earlier", async () => {
   const cluster = await FastCluster.open();
   for (const id of ["a", "b"]) await addNode(cluster.store, id, { managerStatus: ManagerStatus.create() });
   for (const [term, nodeId] of ["a", "b"].entries()) {
@@ -78,7 +78,7 @@ test("the leader is who was elected last before that moment, also hours before",
   assert.equal(await must(cluster, "node ls --at 1m --format {{.ManagerStatus}}"), "Unreachable\nLeader\n");
 });
 
-test("diff tells what differs, what came and went meanwhile, and who did it", async () => {
+test("diff shows the differences, the objects created and removed in between, and the authors", async () => {
   const cluster = await small();
   await cluster.command("secret create key -", { stdin: Readable.from(Buffer.from("first")) });
   await inTurn(cluster, [
@@ -161,7 +161,7 @@ async function damaged(): Promise<FastCluster> {
   return cluster;
 }
 
-test("events tell of a gap once, also the reader that comes upon it", async () => {
+test("events report a gap once, also to a reader that runs into it", async () => {
   const { keeper, store } = await damaged();
   const reader = new EventReader({ history: keeper.history, index: store.version, changedAtMs: 0 });
   for (const turn of ["first", "second"]) {
@@ -179,7 +179,7 @@ test("diff across a gap has every difference, and says that edits are missing", 
   assert.match((await cluster.command("diff --since 90m")).err, /has a gap between/);
 });
 
-test("diff tells of Redis, webhooks and logins, without their secrets", async () => {
+test("diff shows Redis, webhooks and credentials without their secrets", async () => {
   const cluster = await small();
   const meta = Meta.create();
   const login = (password: string): Objects["registryCredential"] =>
@@ -221,7 +221,7 @@ webhook https://chat.example: added
   );
 });
 
-test("moments that cannot be answered are refused, and nothing of the present is printed", async () => {
+test("rejects times that cannot be answered, without printing the current state", async () => {
   const cluster = await small();
   for (const [line, reason] of [
     ["service ls --at=", /invalid value for "at"/],

@@ -10,7 +10,7 @@ import { RecordedStore, indexesIn, segmentPaths } from "../../../support/recorde
 
 const never = new AbortController().signal;
 
-test("every commit and moment is answered before and after it is written, and idle days take no file", async () => {
+test("every commit and time can be queried before and after it is written, and idle days need no file", async () => {
   const log = new RecordedStore();
   const own = await log.open({ store: log.store });
   await log.change(8);
@@ -30,7 +30,7 @@ test("every commit and moment is answered before and after it is written, and id
   );
 });
 
-test("a reader that falls behind reads on from the files, and ends when its time has come", async () => {
+test("a reader that falls behind continues from the files, and stops at its end time", async () => {
   const log = new RecordedStore();
   const { history, keeper } = await log.open({ store: log.store });
   await log.change(2);
@@ -51,7 +51,7 @@ test("a reader that falls behind reads on from the files, and ends when its time
   assert.deepEqual(seen, [3, 4, 5, 6, 7, 8, 9]);
 });
 
-test("a leader's clock that is a year wrong for a while loses no commit and spoils no other time", async () => {
+test("a leader clock that is briefly wrong by a year loses no commit and affects no other time", async () => {
   for (const years of [1, -1]) {
     const log = new RecordedStore();
     const { history, keeper } = await log.open({ store: log.store });
@@ -68,7 +68,7 @@ test("a leader's clock that is a year wrong for a while loses no commit and spoi
   }
 });
 
-test("who led is known in segments after that of the election", async () => {
+test("the leader is known in segments after that of its election", async () => {
   const log = new RecordedStore();
   const { history } = await log.open({ store: log.store });
   for (const nodeId of ["a", "b"]) {
@@ -79,7 +79,7 @@ test("who led is known in segments after that of the election", async () => {
   for (const index of [9, 16]) assert.equal((await history.stateAt(log.timeOf(index), never)).leaderId, "b");
 });
 
-test("a secret's content is in no entry, state or answer, and no block is on the disk unsealed", async () => {
+test("secret contents are in no entry, state or response, and every block on disk is encrypted", async () => {
   const log = new RecordedStore();
   const { disk, history, keeper } = await log.open({ store: log.store });
   const version = normalizeFileVersion(FileVersion.create({ id: "password.1", data: Buffer.from("hunter2") }));
@@ -94,7 +94,7 @@ test("a secret's content is in no entry, state or answer, and no block is on the
   }
 });
 
-test("readers that stall are bounded, and keep out only their like", async () => {
+test("stalled readers are limited in number and block only readers of their kind", async () => {
   const log = new RecordedStore();
   const own = await log.open({ store: log.store });
   const { history } = own;

@@ -170,7 +170,7 @@ test("an image is not copied if it came from the registry that the service names
   assert.deepEqual(await leader.sentWithin(30), ["w1"]);
 });
 
-test("a failed copy is tried on other nodes, less and less often", async (t) => {
+test("retries a failed copy on other nodes with backoff", async (t) => {
   const leader = new Leader(t);
   await leader.join("m1", "m2", "w1");
   leader.failing = ["m2", "w1"];
@@ -194,7 +194,7 @@ test("a new leader waits for the nodes' reports, but not for a node that is too 
   assert.deepEqual(await leader.sentWithin(10), ["w1"]);
 });
 
-test("a node that finds no source hears who has the image, also if that node was down before this leader's time", async (t) => {
+test("a node that finds no source learns which node has the image, even one that went down under an earlier leader", async (t) => {
   const leader = new Leader(t);
   const { task: spec } = webSpec({ imageDigest: NEW });
   const reason = async (): Promise<string> =>
@@ -215,7 +215,7 @@ test("a node that finds no source hears who has the image, also if that node was
   assert.equal(await reason(), "", "the registry is to blame");
 });
 
-test("a rollback is refused only when its image is certainly out of reach", async (t) => {
+test("a rollback is rejected only if its image is certainly unreachable", async (t) => {
   const leader = new Leader(t);
   const { sources, store } = leader;
   const previousSpec = webSpec({ imageDigest: OLD });
@@ -255,7 +255,7 @@ test("a rollback is refused only when its image is certainly out of reach", asyn
   assert.equal(store.view().services.get("s1")?.spec.task.container.imageDigest, OLD);
 });
 
-test("inventories and questions are bounded", async (t) => {
+test("limits the size of inventories and queries", async (t) => {
   const leader = new Leader(t);
   await leader.join("w1");
   const refused = { code: "InvalidArgument" };
@@ -265,7 +265,7 @@ test("inventories and questions are bounded", async (t) => {
   await assert.rejects(leader.sources.handlers.needed({ images: [] }, as("stranger")), { code: "PermissionDenied" });
 });
 
-test("managers learn each other's tags, and workers have no part in it", async (t) => {
+test("managers learn each other's tags, and workers are excluded", async (t) => {
   const leader = new Leader(t);
   await leader.add("m1", "m2", "w1");
   const { findTag, tell } = leader.sources.handlers;

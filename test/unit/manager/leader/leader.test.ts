@@ -58,7 +58,7 @@ function states(store: Store): readonly TaskState[] {
     .map((task) => task.status.state);
 }
 
-test("a service is placed two commits after it was asked for", async () => {
+test("a service is placed two commits after it is requested", async () => {
   await leading(async ({ store, proposer, settled }) => {
     await addNode(store, "n1");
     await addService(store, "s1");
@@ -68,7 +68,7 @@ test("a service is placed two commits after it was asked for", async () => {
   });
 });
 
-test("what happens while a run is on its way to the log is not missed", async () => {
+test("changes made while a run is being committed are not missed", async () => {
   await leading(async ({ store, proposer, settled }) => {
     await addNode(store, "n1");
     await settled();
@@ -100,7 +100,7 @@ test("what happens while a run is on its way to the log is not missed", async ()
   });
 });
 
-test("the leader wakes for the end of a restart's delay", async () => {
+test("the leader wakes when a restart delay ends", async () => {
   await leading(async ({ store, clock, settled }) => {
     await addNode(store, "n1");
     await addService(store, "s1");
@@ -123,7 +123,7 @@ test("the leader wakes for the end of a restart's delay", async () => {
   });
 });
 
-test("a run that the log drops is done again", async () => {
+test("a run that the log drops is repeated", async () => {
   await leading(async ({ store, proposer, clock, settled }) => {
     await addNode(store, "n1");
     await settled();
@@ -142,7 +142,7 @@ test("a run that the log drops is done again", async () => {
   });
 });
 
-test("a new leader takes up what it finds", async () => {
+test("a new leader resumes from the stored state", async () => {
   const clock = new ManualClock();
   const store = new Store({ now: () => clock.now() });
   store.attach(new FakeProposer());
@@ -163,7 +163,7 @@ function passNamed(name: string, run: Pass["run"]): Pass & { readonly seen: stri
   return { name, seen, observe: (event) => void seen.push(`${event.action} ${event.object.id}`), run };
 }
 
-test("a pass that fails loses its own changes only, and is shown everything again later", async () => {
+test("a failing pass loses only its own changes, and gets a full resync later", async () => {
   const store = new Store({ now: () => 0 });
   store.attach(new FakeProposer());
   const bad = passNamed("bad", (tx) => {

@@ -71,7 +71,7 @@ async function refusesToJoin(group: LogGroup, { self }: GroupMember): Promise<vo
   });
 }
 
-test("what an older manager does not know is refused by name until it is upgraded, and everything else goes on", async () => {
+test("a feature that an older manager lacks is rejected by name until it is upgraded, and everything else works", async () => {
   const { group, lead, old } = await mixedGroup(1);
   const node = normalizeNode(
     Node.create({ id: old.self.nodeId, description: { hostname: "m2", engineVersion: "0.1.0" } }),
@@ -92,7 +92,7 @@ test("what an older manager does not know is refused by name until it is upgrade
   await group.close();
 });
 
-test("what is left out at first is stored, and closes the way back, once every manager knows it", async () => {
+test("initially omitted data is stored, and prevents a downgrade, once every manager supports it", async () => {
   const { group, lead, old } = await mixedGroup(5, [IMAGE]);
   const { task } = service("", "").spec;
   const withImage = (id: string): ReturnType<typeof normalizeService> =>
@@ -111,7 +111,7 @@ test("what is left out at first is stored, and closes the way back, once every m
   await group.close();
 });
 
-test("no older manager joins while a restore is held, though the way back stays open", async () => {
+test("no older manager can join while a restore is held, although a downgrade stays possible", async () => {
   const { group, lead, old } = await mixedGroup(7, [RESTORE_HOLD]);
   const { log, store } = lead;
   const held = store
@@ -141,7 +141,7 @@ test("no older manager joins while a restore is held, though the way back stays 
   await group.close();
 });
 
-test("a kind of object that an older manager does not know is refused until that one is upgraded", async () => {
+test("an object kind that an older manager does not know is rejected until that manager is upgraded", async () => {
   const { group, lead, old } = await mixedGroup(6, [REGISTRY_CREDENTIALS]);
   const keep = (store: Store): Promise<void> =>
     group.settle(
@@ -157,7 +157,7 @@ test("a kind of object that an older manager does not know is refused until that
   await group.close();
 });
 
-test("a new leader takes an absent manager for what the store says of it, and one that nothing is known of for the first release", async () => {
+test("a new leader uses an absent manager's stored version, and assumes the first release if there is none", async () => {
   const { group, lead, old } = await mixedGroup(2);
   group.kill(old.self.raftId);
   await group.settle(lead.log.transferLeadership(undefined, group.never));
@@ -170,7 +170,7 @@ test("a new leader takes an absent manager for what the store says of it, and on
   await group.close();
 });
 
-test("a manager that is taken back after something new was stored follows nobody, and takes part again once it is upgraded", async () => {
+test("a manager downgraded after new data was stored follows no leader until it is upgraded again", async () => {
   const { group, old } = await mixedGroup(3);
   const absent = group.kill((await group.restart(group.kill(old.self.raftId))).self.raftId);
   await group.settle(add(group.lead().store, "new", "h"));
@@ -188,7 +188,7 @@ test("a manager that is taken back after something new was stored follows nobody
   await group.close();
 });
 
-test("two managers that are taken back while something new is on its way go on without it", async () => {
+test("two managers downgraded while new data is in flight continue without it", async () => {
   const { group, lead, old } = await mixedGroup(4);
   await group.restart(group.kill(old.self.raftId));
   await group.until("all are heard", () => lead.log.members().every((member) => member.reachable));
@@ -207,7 +207,7 @@ test("two managers that are taken back while something new is on its way go on w
   await group.close();
 });
 
-test("what needs no newer program is written as the first release reads it; what does, it takes for no change at all", () => {
+test("the first release can read changes that need no newer version, and treats the others as empty", () => {
   const changes: StoreChanges = {
     atMs: 5,
     needsLevel: 0,

@@ -23,7 +23,7 @@ async function filled(): Promise<Store> {
   return store;
 }
 
-test("everything is shown once, in pieces, and the tasks of a service follow it", async () => {
+test("a resync delivers every object once, in batches, with a service's tasks after the service", async () => {
   const view = (await filled()).view();
   const showing = new Resync(view);
   const ids: string[] = [];
@@ -41,7 +41,7 @@ test("everything is shown once, in pieces, and the tasks of a service follow it"
   assert.deepEqual(new Set(ids.slice(ids.indexOf("a") + 1, ids.indexOf("a") + 5)), new Set(["t0", "t3", "t6", "t9"]));
 });
 
-test("an object that comes while a showing goes on is shown where its turn has not come", async () => {
+test("an object created during a resync is included if its turn is still to come", async () => {
   const store = await filled();
   const showing = new Resync(store.view());
   showing.next(store.view(), 1);
@@ -50,7 +50,7 @@ test("an object that comes while a showing goes on is shown where its turn has n
   assert.ok(ids.includes("late"));
 });
 
-test("all passes together look at a bounded number of objects in one run, and each at some", async () => {
+test("one run examines a limited number of objects over all passes, and each pass gets some", async () => {
   const store = await filled();
   const looked: number[] = [];
   const dirty = Array.from({ length: 20 }, () => new Set(Array.from({ length: 10_000 }, (_, index) => `${index}`)));
@@ -68,7 +68,7 @@ test("all passes together look at a bounded number of objects in one run, and ea
   assert.ok(Math.min(...looked) >= 10);
 });
 
-test("a new leader's runs go on until all was shown", async () => {
+test("a new leader keeps running until the resync is complete", async () => {
   const store = await filled();
   for (let batch = 0; batch < 5; batch += 1)
     await store.update((tx) => {

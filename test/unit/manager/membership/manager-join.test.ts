@@ -10,7 +10,7 @@ import { collectPages } from "../../../../proto/rpc/pages.ts";
 import { webSpec } from "../../../support/cluster-state.ts";
 import { LOCAL, ManagerGroup, never } from "../../../support/manager-group.ts";
 
-test("a join that fails at any call of the disk is done again", async () => {
+test("a join that fails at any disk call is repeated", async () => {
   const group = await ManagerGroup.of(1, { seed: 31 });
   const cluster = await group.settle(group.leader().control.getCluster({}, LOCAL));
   let isThrough = false;
@@ -43,7 +43,7 @@ test("a join that fails at any call of the disk is done again", async () => {
   await group.close();
 });
 
-test("only a manager's certificate of a node that is to be a manager joins, at an address that answers", async () => {
+test("joining needs a manager certificate, a node that should be a manager, and a reachable address", async () => {
   const group = await ManagerGroup.of(1, { seed: 32 });
   const membership = group.handlers(group.machine("m1"), RaftMembershipService);
   const stranger = group.asNode({ nodeId: "x".repeat(25), addr: "10.0.0.9:2377" });
@@ -71,7 +71,7 @@ test("only a manager's certificate of a node that is to be a manager joins, at a
   await group.close();
 });
 
-test("a manager joins through any other one, and gets the state that there was before it", async () => {
+test("a manager joins through any other one and receives the existing state", async () => {
   const group = await ManagerGroup.of(2, { seed: 33 });
   for (let number = 0; number < 40; number += 1) {
     const spec = { ...webSpec(), name: `s${number}`, mode: { $case: "replicated" as const, value: { replicas: 0 } } };

@@ -40,7 +40,7 @@ function member(nodeId: string, raftId: number, change: Partial<MemberView> = {}
 const self = member("m1", 1, { isSelf: true, isLeader: true });
 const me = node("m1", { wants: MANAGER, is: MANAGER, addr: "m1:2377" });
 
-test("a node that is to be a manager gets its role, joins by itself, counts once it has caught up, and is written down", () => {
+test("a promoted node gets its role, joins, becomes a voter once it has caught up, and is recorded", () => {
   const steps: readonly (readonly [NormalizedNode, MemberView | undefined, unknown])[] = [
     [node("n", { wants: MANAGER, is: WORKER }), undefined, [{ kind: "makeManager", nodeId: "n" }]],
     [node("n", { wants: MANAGER, is: MANAGER }), undefined, []],
@@ -69,7 +69,7 @@ test("a node that is to be a manager gets its role, joins by itself, counts once
   }
 });
 
-test("a node that is to be a worker is first taken out of the group, the leader by another one", () => {
+test("a demoted node is first removed from the group, and the leader by another manager", () => {
   const leaving = node("n", { wants: WORKER, is: MANAGER, addr: "n:2377" });
   const forgotten = node("n", { wants: WORKER, is: MANAGER });
   const both = [self, member("n", 2)];
@@ -96,7 +96,7 @@ test("a node that is to be a worker is first taken out of the group, the leader 
   assert.deepEqual(roleActions({ nodes: [leader], members: [self], joining: none }), [{ kind: "stay", nodeId: "m1" }]);
 });
 
-test("a manager that the group lost becomes a worker, a member without a node goes, and a node that joins is left alone", () => {
+test("demotes a manager that left the group, removes a member without a node, and leaves a joining node alone", () => {
   const lost = node("n", { wants: MANAGER, is: MANAGER, addr: "n:2377" });
   assert.deepEqual(roleActions({ nodes: [me, lost], members: [self], joining: none }), [
     { kind: "makeWorker", nodeId: "n", lost: true },
@@ -107,7 +107,7 @@ test("a manager that the group lost becomes a worker, a member without a node go
   ]);
 });
 
-test("of several changes of the membership one is made at a time: more that count first, the leader last", () => {
+test("membership changes are made one at a time, with new voters first and the leader last", () => {
   const nodes = [
     node("m1", { wants: WORKER, is: MANAGER, addr: "m1:2377" }),
     node("a", { wants: WORKER, is: MANAGER }),

@@ -69,7 +69,7 @@ test("a manager that is demoted and at once promoted again is a manager in the e
   await group.close();
 });
 
-test("a node that was to be a manager and gave up leaves nothing behind, one that was here stays as a worker", async () => {
+test("a prospective manager that gave up leaves nothing behind, or stays a worker if it was one", async () => {
   const group = await ManagerGroup.of(1, { seed: 42 });
   const cluster = await group.settle(group.leader().control.getCluster({}, LOCAL));
   const membership = group.handlers(group.machine("m1"), RaftMembershipService);
@@ -91,7 +91,7 @@ test("a node that was to be a manager and gave up leaves nothing behind, one tha
   await group.close();
 });
 
-test("a new leader never shows the one that it replaces as reachable, and a manager that is silent for a second neither", async () => {
+test("a new leader shows neither its predecessor nor a manager that is silent for a second as reachable", async () => {
   const shown = (group: ManagerGroup, { nodeId }: Machine): boolean | undefined =>
     group
       .leader()

@@ -62,7 +62,7 @@ test("tasks of a node that is down are replaced at once, unless their service sa
   assert.equal(lostTasks(fake, "after").length, 1);
 });
 
-test("what is to be replaced after some time is replaced then and not before, also by a new leader", () => {
+test("a delayed replacement happens on time and not earlier, even under a new leader", () => {
   for (const isNew of [false, true]) {
     const fake = start("after");
     fake.setState("n1", DOWN);
@@ -78,7 +78,7 @@ test("what is to be replaced after some time is replaced then and not before, al
   }
 });
 
-test("kept tasks are waited for without end and go on when their node is back", () => {
+test("kept tasks are waited for indefinitely and continue when their node returns", () => {
   const fake = start("keep");
   const before = idsOf(fake.running("keep"));
   fake.setState("n1", DOWN);
@@ -92,7 +92,7 @@ test("kept tasks are waited for without end and go on when their node is back", 
   assert.equal(fake.tasksOf("keep").length, 3);
 });
 
-test("a node that comes back stops what was replaced meanwhile, and nothing else", () => {
+test("a returning node stops only the tasks that were replaced", () => {
   const fake = start("replace", "after");
   const gone = fake.running("replace").find(({ nodeId }) => nodeId === "n1");
   const waited = fake.running("after").find(({ nodeId }) => nodeId === "n1");
@@ -109,7 +109,7 @@ test("a node that comes back stops what was replaced meanwhile, and nothing else
   assert.equal(fake.tasksOf("after").length, 3);
 });
 
-test("a person who drains a lost node, or removes it, gives its kept tasks up", () => {
+test("draining or removing a lost node gives up its kept tasks", () => {
   for (const give of [
     (fake: FakeCluster): void => fake.setAvailability("n1", NodeSpec_Availability.DRAIN),
     (fake: FakeCluster): void => fake.removeNode("n1"),
@@ -124,7 +124,7 @@ test("a person who drains a lost node, or removes it, gives its kept tasks up", 
   }
 });
 
-test("a policy that is changed while a node is down holds from then on", () => {
+test("a policy change takes effect while a node is down", () => {
   const fake = start("keep");
   fake.setState("n1", DOWN);
   fake.settle();
@@ -188,7 +188,7 @@ function play(fake: FakeCluster, each: Op): void {
   }
 }
 
-test("whatever happens, no task is replaced before its service allows it, and each is once it does", () => {
+test("in random runs, every task is replaced once its service allows it and never earlier", () => {
   fc.assert(
     fc.property(fc.array(op, { maxLength: 80 }), (ops) => {
       const fake = start("replace", "keep", "after");
@@ -241,7 +241,7 @@ test("a node that is not down, or known to be so since no time, is clear", () =>
   assert.equal(disconnectDeadline(specOf("keep"), node(DOWN)), Infinity);
 });
 
-test("a policy that cannot be is refused with its field and what would be valid", () => {
+test("rejects an invalid policy, naming the field and the valid values", () => {
   const refusal = (change: Partial<NormalizedServiceSpec>): string => {
     const base = specOf("web");
     const container = { ...base.task.container, image: "web:1" };

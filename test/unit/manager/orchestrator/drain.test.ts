@@ -57,7 +57,7 @@ function left(fake: FakeCluster, node: string): number {
   return fake.view.tasks.byNode(node).filter((task) => !isTerminal(task.status.state)).length;
 }
 
-test("a drained node is empty when its tasks run elsewhere, and none is missed meanwhile", () => {
+test("a drained node is empty once its tasks run elsewhere, with no loss of replicas in between", () => {
   const fake = cluster(3, spec(6));
   const fewest = watched(fake);
   const before = fake.running("s1").filter((task) => task.nodeId !== "n1");
@@ -73,7 +73,7 @@ test("a drained node is empty when its tasks run elsewhere, and none is missed m
     );
 });
 
-test("what has no room elsewhere stays, and its successor says why", () => {
+test("a task that fits nowhere else stays, and its replacement reports why", () => {
   const fake = cluster(2, spec(2, { cpus: 5 }));
   fake.setAvailability("n1", DRAIN);
   fake.settle();
@@ -99,7 +99,7 @@ test("a new leader that has not heard from the drained node stops nothing there"
   assert.equal(fewest(), 2);
 });
 
-test("a drain that is called off leaves every task where it was", () => {
+test("a cancelled drain leaves every task in place", () => {
   const fake = cluster(2, spec(2, { cpus: 5 }));
   const before = fake.running("s1").map((task) => task.id);
   fake.setAvailability("n1", DRAIN);
@@ -120,7 +120,7 @@ test("a forced drain stops at once", () => {
   assert.equal(fake.running("s1").length, 1);
 });
 
-test("a drain is forced while it waits, and a node that is lost in the middle waits for nobody", () => {
+test("a waiting drain can be forced, and a node lost during a drain is not waited for", () => {
   for (const act of [
     (fake: FakeCluster): void => fake.setAvailability("n1", DRAIN, { force: true }),
     (fake: FakeCluster): void => fake.setState("n1", NodeStatus_State.DOWN),
@@ -135,7 +135,7 @@ test("a drain is forced while it waits, and a node that is lost in the middle wa
   }
 });
 
-test("a service that asks to stop first keeps as many as it says, and all but one batch when it says nothing", () => {
+test("a stop-first service keeps its configured minimum running, or all but one batch by default", () => {
   for (const [minAvailable, parallelism, expected] of [
     [undefined, 1, 5],
     [undefined, 2, 4],
@@ -152,7 +152,7 @@ test("a service that asks to stop first keeps as many as it says, and all but on
   }
 });
 
-test("a successor that fails is followed by another, and the task before runs on meanwhile", () => {
+test("a failed replacement is retried while the old task keeps running", () => {
   const fake = cluster(2, spec(2));
   const fewest = watched(fake);
   let failures = 0;
@@ -167,7 +167,7 @@ test("a successor that fails is followed by another, and the task before runs on
   assert.equal(fewest(), 2);
 });
 
-test("a new leader goes on with a drain where it was", () => {
+test("a new leader resumes a drain", () => {
   const fake = cluster(3, spec(6));
   const fewest = watched(fake);
   fake.setAvailability("n1", DRAIN);
@@ -179,7 +179,7 @@ test("a new leader goes on with a drain where it was", () => {
   assert.equal(fewest(), 6);
 });
 
-test("whatever is drained when, a start-first service never has fewer tasks than it has room for, and no more nodes are used than are there", () => {
+test("under random drains, a start-first service runs as many tasks as fit, and uses only existing nodes", () => {
   const op = fc.record({
     node: fc.constantFrom("n1", "n2", "n3", "n4"),
     availability: fc.constantFrom(ACTIVE, DRAIN),
@@ -210,7 +210,7 @@ test("whatever is drained when, a start-first service never has fewer tasks than
   fc.assert(property, { numRuns: 150 });
 });
 
-test("a successor that runs moves on though nobody has stopped the task before it yet, which is done", async () => {
+test("a running replacement moves again even if the task that it replaced has not been stopped yet", async () => {
   const store = new Store({ now: () => 0 });
   store.attach(new FakeProposer());
   const running = { state: TaskState.RUNNING };

@@ -112,7 +112,7 @@ const slotTasks = fc
   );
 const boundsOf = fc.record({ tasksMax: fc.nat(8), bytesMax: fc.nat(4_000), ageMaxMs: fc.nat(1_200) });
 
-test("what is remembered of a slot keeps every bound, and what is forgotten breaks one", () => {
+test("a slot's retained tasks meet every limit, and each pruned task would exceed one", () => {
   fc.assert(
     fc.property(slotTasks, boundsOf, fc.integer({ min: 1, max: 4 }), fc.nat(2_000), (tasks, bounds, slots, now) => {
       const { forgotten, next } = expiredTasks(tasks, { bounds, slots, now });
@@ -140,7 +140,7 @@ test("what is remembered of a slot keeps every bound, and what is forgotten brea
   );
 });
 
-test("the slots of a service share its bytes by its spec", () => {
+test("a service's slots share its byte budget according to its spec", () => {
   const service = (mode: ServiceSpec["mode"]): ReturnType<typeof normalizeService> =>
     normalizeService(Service.create({ spec: ServiceSpec.create({ mode }) }));
   assert.equal(slotsSharing(service({ $case: "replicated", value: { replicas: 4 } }), 9), 4);
@@ -148,7 +148,7 @@ test("the slots of a service share its bytes by its spec", () => {
   assert.equal(slotsSharing(service({ $case: "global", value: {} }), 9), 9);
 });
 
-test("a service's history stays within its bytes, whoever fails", () => {
+test("a service's history stays within its byte budget, whichever tasks fail", () => {
   const bytes = 4_000;
   const fake = cluster({ taskHistoryLimit: 100, taskHistoryBytes: bytes });
   fail(fake, 1, 30);
@@ -160,7 +160,7 @@ test("a service's history stays within its bytes, whoever fails", () => {
   assert.equal(ended(fake).length, 0);
 });
 
-test("what ended too long ago is forgotten though nothing else happens, also under a new leader", () => {
+test("old finished tasks are pruned in an idle cluster, even under a new leader", () => {
   for (const isNew of [false, true]) {
     const fake = cluster({ taskHistoryAgeMs: 10 * DAY_MS });
     fail(fake, 1, 2);
@@ -181,7 +181,7 @@ test("what ended too long ago is forgotten though nothing else happens, also und
   }
 });
 
-test("the newest task of a slot stays however old it is, for it says that the slot had its run", () => {
+test("a slot's newest task is kept at any age, because it records that the slot has run", () => {
   const base = specOf(1);
   const restart = RestartPolicy.create({ condition: 2 });
   const fake = cluster({ taskHistoryAgeMs: DAY_MS }, { ...base, task: { ...base.task, restart } });
@@ -216,7 +216,7 @@ test("a timetable wakes each key at its time or a little later, and never before
   );
 });
 
-test("a worker that is down for so long is forgotten, and its tasks run elsewhere", () => {
+test("a worker that is down for the configured time is removed, and its tasks run elsewhere", () => {
   const fake = cluster({ nodePruneAfterMs: DAY_MS });
   fake.setState("n1", NodeStatus_State.DOWN);
   quiet(fake);
@@ -231,7 +231,7 @@ test("a worker that is down for so long is forgotten, and its tasks run elsewher
   assert.ok(fake.tasksOf("s1").every(({ nodeId, desiredState }) => nodeId === "n2" || !wantsToRun(desiredState)));
 });
 
-test("without a time nobody is forgotten, and a time that is set later holds for those who are down", () => {
+test("no node is removed without a timeout, and a timeout set later applies to nodes that are already down", () => {
   const fake = cluster({});
   fake.setState("n1", NodeStatus_State.DOWN);
   fake.nowMs += 365 * DAY_MS;
@@ -242,7 +242,7 @@ test("without a time nobody is forgotten, and a time that is set later holds for
   assert.equal(fake.view.nodes.get("n1"), undefined);
 });
 
-test("managers are never forgotten, nor nodes that come back, nor such as a service waits for", () => {
+test("never removes managers, nodes that return, or nodes that a service waits for", () => {
   const kept = specOf(2, { onDisconnect: { action: DisconnectPolicy_Action.KEEP, replaceAfterMs: 0 } });
   const fake = cluster({ nodePruneAfterMs: DAY_MS }, kept);
   for (const id of ["m1", "back"]) fake.addNode(id);
@@ -264,7 +264,7 @@ test("managers are never forgotten, nor nodes that come back, nor such as a serv
   assert.ok(fake.view.nodes.get("m1") !== undefined);
 });
 
-test("a node that got a certificate and never came is forgotten after ten minutes, unless it is a manager", () => {
+test("a node that got a certificate but never registered is removed after ten minutes, unless it is a manager", () => {
   const fake = cluster({});
   for (const id of ["ghost", "late", "m1"]) {
     fake.addNode(id);
@@ -287,7 +287,7 @@ test("a node that got a certificate and never came is forgotten after ten minute
   assert.deepEqual(there(), ["late", "m1"]);
 });
 
-test("whatever comes and goes, only workers that were down long enough are forgotten", () => {
+test("in random runs, only workers that were down long enough are removed", () => {
   const ids = ["n1", "n2", "m1"] as const;
   const step = fc.oneof(
     fc.record({
@@ -325,7 +325,7 @@ test("whatever comes and goes, only workers that were down long enough are forgo
   );
 });
 
-test("settings that cannot be are refused with their field", () => {
+test("rejects invalid settings, naming the field", () => {
   const refusal = (settings: Partial<ClusterSpec>): string => {
     try {
       validateClusterSpec({ ...ClusterSpec.create(), ...settings });
@@ -343,7 +343,7 @@ test("settings that cannot be are refused with their field", () => {
   assert.match(refusal({ taskHistoryAgeMs: -1 }), /^task_history_age -1ms is not valid/);
 });
 
-test("of many keys that are due at once a bounded number is taken, and the others stay due", () => {
+test("takes a limited number of simultaneously due keys, and the others stay due", () => {
   const table = new TimerBuckets();
   for (let key = 0; key < 25; key += 1) table.add(`${key}`, { at: key % 2, grainMs: 1 });
   const taken = [table.take(1, 10), table.take(1, 10)];

@@ -131,7 +131,7 @@ function ofRun(fake: FakeCluster, id: string): readonly NormalizedTask[] {
   return fake.tasksOf(id).filter((task) => task.jobIteration === iteration);
 }
 
-test("in the end each node has its tasks, and each job is done as often as it was asked for", () => {
+test("eventually each node has its tasks, and each job completes as often as requested", () => {
   fc.assert(
     fc.property(fc.array(op, { maxLength: 60 }), (ops) => {
       const fake = start(MODES);
@@ -166,7 +166,7 @@ test("in the end each node has its tasks, and each job is done as often as it wa
   );
 });
 
-test("as long as no node is lost, no more tasks of a job run at once than may, those that are stopping included", () => {
+test("unless a node is lost, a job never exceeds its concurrency, counting tasks that are stopping", () => {
   const ops = fc.array(
     fc.oneof(
       { weight: 8, arbitrary: harmless },
@@ -192,7 +192,7 @@ test("as long as no node is lost, no more tasks of a job run at once than may, t
   );
 });
 
-test("a schedule comes to the same whoever leads, and each run that is due begins or is counted", () => {
+test("a schedule has the same result under any leader, and each due run starts or is counted", () => {
   const minutes = fc.array(
     fc.record({ waitMs: fc.integer({ min: 1_000, max: 90_000 }), steps: fc.nat(12), end: fc.boolean() }),
     { minLength: 1, maxLength: 12 },

@@ -60,7 +60,7 @@ function states(fake: FakeCluster, state: TaskState): number {
   return fake.tasksOf("s1").filter((task) => task.status.state === state).length;
 }
 
-test("a global service has one task on each node, also on those that come", () => {
+test("a global service has one task on each node, including nodes that join later", () => {
   const fake = cluster(GLOBAL);
   fake.settle();
   assert.deepEqual(runningOn(fake), ["n1", "n2", "n3"]);
@@ -95,7 +95,7 @@ test("a task that its drained node stopped is not brought back by an update, wha
   assert.deepEqual(runningOn(fake), ["n1", "n2", "n3"]);
 });
 
-test("a paused node keeps its task and a paused newcomer gets none", () => {
+test("a paused node keeps its task, and a new paused node gets none", () => {
   const fake = cluster(GLOBAL);
   fake.settle();
   fake.setAvailability("n2", NodeSpec_Availability.PAUSE);
@@ -106,7 +106,7 @@ test("a paused node keeps its task and a paused newcomer gets none", () => {
   assert.equal(fake.tasksOf("s1").length, 3, "none waits for the newcomer either");
 });
 
-test("a node that is down keeps its task, which goes on when the node is back", () => {
+test("a down node keeps its task, which continues when the node returns", () => {
   const fake = cluster(GLOBAL);
   fake.settle();
   const before = fake.wanted("s1").map(({ id }) => id);
@@ -120,7 +120,7 @@ test("a node that is down keeps its task, which goes on when the node is back", 
   );
 });
 
-test("a task that was lost with its node is followed by another when the node is back", () => {
+test("a task that was lost with its node is replaced when the node returns", () => {
   const fake = cluster(GLOBAL);
   fake.settle();
   fake.setState("n2", NodeStatus_State.DOWN);
@@ -132,7 +132,7 @@ test("a task that was lost with its node is followed by another when the node is
   assert.deepEqual(runningOn(fake), ["n1", "n2", "n3"]);
 });
 
-test("constraints say which nodes have a task, and a label that changes brings and takes it", () => {
+test("constraints select the nodes, and a label change adds or removes the task", () => {
   const fake = new FakeCluster();
   for (const id of ["n1", "n2"]) fake.addNode(id);
   const base = spec(GLOBAL);
@@ -187,7 +187,7 @@ test("an update of a global service replaces the task of every node", () => {
   assert.ok(fake.running("s1").every((task) => task.spec.container.image === "web:2"));
 });
 
-test("a job runs so many tasks at once until enough have ended well, and keeps them as what was done", () => {
+test("a job runs at its concurrency until enough tasks succeed, and keeps them as a record", () => {
   const fake = cluster(job(5, 2));
   let most = 0;
   fake.afterRun = () => {
@@ -203,7 +203,7 @@ test("a job runs so many tasks at once until enough have ended well, and keeps t
   assert.ok(tasks.every(({ status, jobIteration }) => status.state === TaskState.COMPLETE && jobIteration === 1));
 });
 
-test("a job whose policy says any tries again only what failed, as often as it may", () => {
+test("a job with restart condition any retries only failed tasks, up to its limit", () => {
   const fake = cluster(job(2), { maxAttempts: 2 });
   fake.jobEnd = (task) => (task.slot === 1 ? TaskState.COMPLETE : TaskState.FAILED);
   fake.settle();
@@ -213,7 +213,7 @@ test("a job whose policy says any tries again only what failed, as often as it m
   assert.equal(fake.wanted("s1").length, 0);
 });
 
-test("a job that may not try again leaves a failed task as it is", () => {
+test("a job without retries leaves a failed task as it is", () => {
   const fake = cluster(job(2), { condition: RestartPolicy_Condition.NONE });
   fake.jobEnd = () => TaskState.FAILED;
   fake.settle();
@@ -230,7 +230,7 @@ test("a job is scaled in the middle of its run", () => {
   assert.equal(fake.service("s1").jobStatus?.iteration, 1);
 });
 
-test("an update of a job begins another run, and what is left of the one before goes", () => {
+test("updating a job starts a new run and removes the rest of the previous one", () => {
   const fake = cluster(job(2, 1));
   fake.jobEnd = () => undefined;
   fake.settle();
@@ -253,7 +253,7 @@ test("an update of a job begins another run, and what is left of the one before 
   );
 });
 
-test("a task of a job whose node is drained begins anew on another", () => {
+test("a job's task on a drained node restarts on another node", () => {
   const fake = cluster(job(1));
   fake.jobEnd = () => undefined;
   fake.settle();
@@ -265,7 +265,7 @@ test("a task of a job whose node is drained begins anew on another", () => {
   assert.equal(second?.jobIteration, 1);
 });
 
-test("a global job runs once on each node, also on one that comes, and again when forced", () => {
+test("a global job runs once on each node, including new ones, and again when forced", () => {
   const fake = cluster({ $case: "globalJob", value: { schedule: undefined } });
   fake.settle();
   assert.equal(states(fake, TaskState.COMPLETE), 3);
@@ -290,7 +290,7 @@ test("a global job runs once on each node, also on one that comes, and again whe
 
 const FIVE = 300_000;
 
-test("a schedule runs nothing at creation and then at its times", () => {
+test("a schedule does not run at creation, only at its scheduled times", () => {
   const fake = cluster(cron(CronSchedule_Concurrency.FORBID));
   work(fake);
   assert.equal(fake.tasksOf("s1").length, 0);
@@ -305,7 +305,7 @@ test("a schedule runs nothing at creation and then at its times", () => {
   assert.equal(fake.service("s1").jobStatus?.nextRunAtMs, due + 2 * FIVE);
 });
 
-test("a node that comes long after the run of a scheduled global job waits for the next run", () => {
+test("a node that joins long after a scheduled global job's run waits for the next run", () => {
   const schedule = CronSchedule.create({ expression: "*/5 * * * *" });
   const fake = cluster({ $case: "globalJob", value: { schedule } });
   work(fake);
@@ -326,7 +326,7 @@ test("a node that comes long after the run of a scheduled global job waits for t
   assert.equal(states(fake, TaskState.COMPLETE), 9);
 });
 
-test("a run that is due while the one before it goes on is skipped, takes its place, or runs beside it", () => {
+test("a run that is due during the previous one is skipped, replaces it, or runs alongside it", () => {
   const outcomes = Object.values(CronSchedule_Concurrency).map((concurrency) => {
     const fake = cluster(cron(concurrency, 2));
     fake.jobEnd = () => undefined;
@@ -351,7 +351,7 @@ test("a run that is due while the one before it goes on is skipped, takes its pl
   assert.deepEqual(allow, { ...allow, concurrency: CronSchedule_Concurrency.ALLOW, running: 6, iteration: 3 });
 });
 
-test("runs that nobody began in time are counted; the last of them still begins when it is not long ago", () => {
+test("missed runs are counted, and the last one still starts if it is recent", () => {
   for (const [lateMs, begins] of [
     [90_000, true],
     [200_000, false],
@@ -370,7 +370,7 @@ test("runs that nobody began in time are counted; the last of them still begins 
   }
 });
 
-test("who forces a job with a schedule gets a run at once; another spec waits for the next", () => {
+test("forcing a scheduled job runs it at once, and a spec change waits for the next run", () => {
   const fake = cluster(cron(CronSchedule_Concurrency.FORBID));
   work(fake);
   force(fake);
@@ -390,7 +390,7 @@ test("who forces a job with a schedule gets a run at once; another spec waits fo
   );
 });
 
-test("another schedule moves the next run, and none makes the job run", () => {
+test("changing the schedule moves the next run, and removing it runs the job", () => {
   const fake = cluster(cron(CronSchedule_Concurrency.FORBID));
   work(fake);
   const schedule = CronSchedule.create({ expression: "0 0 1 1 *" });
@@ -406,7 +406,7 @@ test("another schedule moves the next run, and none makes the job run", () => {
   assert.equal(states(fake, TaskState.COMPLETE), 1);
 });
 
-test("a job that is removed goes with all its tasks", () => {
+test("removing a job removes all its tasks", () => {
   const fake = cluster(cron(CronSchedule_Concurrency.FORBID));
   fake.jobEnd = () => undefined;
   work(fake);

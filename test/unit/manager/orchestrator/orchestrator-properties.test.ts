@@ -152,7 +152,7 @@ function heal(fake: FakeCluster): void {
   }
 }
 
-test("whatever happens, the cluster comes to rest as specified, and then rests", () => {
+test("in random runs, the cluster converges to its specs and stays settled", () => {
   fc.assert(
     fc.property(fc.array(op, { maxLength: 60 }), (ops) => {
       const fake = start();
@@ -183,7 +183,7 @@ test("whatever happens, the cluster comes to rest as specified, and then rests",
   );
 });
 
-test("a drained or lost node ends without wanted tasks, and others have no more than they may", () => {
+test("a drained or lost node ends up without desired tasks, and the others stay within their limits", () => {
   fc.assert(
     fc.property(fc.array(op, { maxLength: 40 }), node, fc.boolean(), (ops, lost, drained) => {
       const fake = start();

@@ -41,7 +41,7 @@ function web(nodes: number, asked: NormalizedServiceSpec): FakeCluster {
   return fake;
 }
 
-test("a new service's tasks are made, addressed and placed in one transaction", () => {
+test("a new service's tasks are created, given addresses and placed in one transaction", () => {
   const fake = cluster(3);
   fake.createService("s1", spec(3));
   const before = fake.proposer.log.length;
@@ -54,7 +54,7 @@ test("a new service's tasks are made, addressed and placed in one transaction", 
   assert.equal(new Set(fake.tasksOf("s1").map((task) => task.nodeId)).size, 3);
 });
 
-test("a settled cluster proposes nothing, also under a leader that saw nothing of it", () => {
+test("a settled cluster proposes nothing, even under a new leader", () => {
   const fake = web(3, spec(5));
   const before = fake.proposer.log.length;
   fake.run();
@@ -79,7 +79,7 @@ test("scaling up fills the lowest free slots and scaling down leaves the nodes e
   );
 });
 
-test("a slot without a running task is given up before one that runs", () => {
+test("scaling down removes a slot without a running task first", () => {
   const fake = web(2, spec(3));
   const first = fake.running("s1")[0];
   assert.ok(first);
@@ -93,7 +93,7 @@ test("a slot without a running task is given up before one that runs", () => {
   );
 });
 
-test("a task that ends is followed by another after the delay of the policy", () => {
+test("an exited task is replaced after the policy's delay", () => {
   const fake = web(1, spec(1, { delayMs: 7_000 }));
   const [first] = fake.running("s1");
   assert.ok(first);
@@ -131,12 +131,12 @@ function attemptsInAMinute(policy: Partial<RestartPolicy>): number {
   return attempts;
 }
 
-test("a task that cannot be prepared is tried once per delay, although it is prepared ahead of it", () => {
+test("a task that cannot be prepared is tried once per delay, although preparation starts early", () => {
   const attempts = attemptsInAMinute({ delayMs: 5_000, maxDelayMs: 5_000 });
   assert.ok(attempts >= 11 && attempts <= 14, `${attempts} attempts in a minute`);
 });
 
-test("a task that fails again and again is tried less and less often, by whatever leader", () => {
+test("a repeatedly failing task is retried with backoff, across leaders", () => {
   // At once, and then 5, 10 and 20 s after the one before; each is prepared ahead of its time.
   const attempts = attemptsInAMinute({ delayMs: 5_000 });
   assert.ok(attempts >= 4 && attempts <= 5, `${attempts} attempts in a minute`);
@@ -154,7 +154,7 @@ test("a new leader starts a task that waits for its delay, though the clock was 
   assert.equal(fake.running("s1").length, 1);
 });
 
-test("the restart condition decides whether a task that ended is followed", () => {
+test("the restart condition decides whether an exited task is replaced", () => {
   const cases = [
     { condition: RestartPolicy_Condition.NONE, state: TaskState.FAILED, again: false },
     { condition: RestartPolicy_Condition.ON_FAILURE, state: TaskState.COMPLETE, again: false },
@@ -174,7 +174,7 @@ test("the restart condition decides whether a task that ended is followed", () =
   }
 });
 
-test("a task is restarted at most as often as the policy allows, over leaders", () => {
+test("a task is restarted at most as often as the policy allows, across leaders", () => {
   const fake = web(1, spec(1, { maxAttempts: 2, delayMs: 0 }));
   for (let round = 0; round < 6; round += 1) {
     const [task] = fake.running("s1");
@@ -207,7 +207,7 @@ test("attempts before the window are forgotten", () => {
   assert.equal(fake.running("s1").length, 0);
 });
 
-test("history is bounded per slot and the limit counts the task that runs", () => {
+test("history is limited per slot, and the limit includes the running task", () => {
   const fake = web(1, spec(2, { delayMs: 0 }));
   for (let round = 0; round < 9; round += 1) {
     const task = fake.running("s1").find(({ slot }) => slot === 1);
@@ -277,7 +277,7 @@ test("a forced update restarts all tasks and a changed host port does too", () =
   assert.ok(fake.running("s1").every((task) => task.ports.length === 1 && !second.has(task.id)));
 });
 
-test("an update waits at the slot whose new task finds no place, and says why", () => {
+test("an update waits at a slot whose new task cannot be placed, and reports why", () => {
   const fake = web(3, spec(3));
   const good = fake.running("s1").map((task) => task.id);
   const reserve = (nanoCpus: number) => (before: NormalizedServiceSpec) => ({
@@ -305,7 +305,7 @@ test("a drained node ends empty, its tasks replaced elsewhere at once", () => {
   assert.ok(fake.view.tasks.byNode("n1").every((task) => isTerminal(task.status.state)));
 });
 
-test("a replacement is not started before the task on the drained node has stopped, but for a time only", () => {
+test("a replacement waits a limited time for the task on the drained node to stop", () => {
   const fake = web(2, spec(1));
   const [old] = fake.running("s1");
   assert.ok(old);
@@ -367,7 +367,7 @@ test("tasks leave a node that no longer meets the constraints", () => {
   assert.equal(fake.running("s1").length, 4);
 });
 
-test("a removed service's tasks are stopped and forgotten, then the service", () => {
+test("a removed service's tasks are stopped and deleted, then the service", () => {
   const fake = web(3, spec(5));
   fake.removeService("s1");
   fake.createService("s2", spec(2));
@@ -377,7 +377,7 @@ test("a removed service's tasks are stopped and forgotten, then the service", ()
   assert.equal(fake.running("s2").length, 2);
 });
 
-test("a large service is made in transactions of at most 200 changes", () => {
+test("a large service is created in transactions of at most 200 changes", () => {
   const fake = web(10, spec(700));
   assert.equal(fake.running("s1").length, 700);
   assert.ok(fake.proposer.log.every((entry) => entry.changes.length <= 200));

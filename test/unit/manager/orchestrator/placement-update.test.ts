@@ -56,7 +56,7 @@ function runningIn(view: ReadTx): number {
   return view.tasks.byService("s1").filter(({ status }) => status.state === TaskState.RUNNING).length;
 }
 
-test("a constraint that no node meets costs no task", () => {
+test("a constraint that no node meets stops no task", () => {
   const fake = web(replicated(3));
   fake.updateService("s1", constrained("node.labels.zone==x"));
   for (let round = 0; round < 20; round += 1) if (!fake.run()) fake.step();
@@ -70,7 +70,7 @@ test("a constraint that no node meets costs no task", () => {
   assert.equal(fake.running("s1").length, 3);
 });
 
-test("tasks move to where the new constraint lets them in the update's order, and those that are there stay", () => {
+test("tasks move to satisfy a new constraint in the update's order, and those that satisfy it stay", () => {
   for (const order of [UpdateConfig_Order.STOP_FIRST, UpdateConfig_Order.START_FIRST]) {
     const fake = web(replicated(4), { order });
     const stay = fake.running("s1").filter(({ nodeId }) => nodeId < "n3");
@@ -85,7 +85,7 @@ test("tasks move to where the new constraint lets them in the update's order, an
   }
 });
 
-test("a node that changes is left at once by what may not run there, also while an update is paused", () => {
+test("a node change evicts ineligible tasks at once, even while an update is paused", () => {
   const fake = web(replicated(4));
   fake.updateService("s1", constrained("node.labels.zone==a"));
   fake.settle();

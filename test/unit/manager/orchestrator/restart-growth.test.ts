@@ -33,7 +33,7 @@ function countAfter(task: NormalizedTask): number {
   return afterRestart(task, { policy: DOCKERS, now: task.endedAtMs }).quickFailures;
 }
 
-test("the first restart waits for Docker's five seconds, whatever is drawn", () => {
+test("the first restart waits Docker's five seconds, regardless of jitter", () => {
   assert.equal(restartDelayMs(DOCKERS, { quickFailures: 1, draw: 0.99 }), 5_000);
   assert.equal(restartDelayMs(DOCKERS, { quickFailures: 0, draw: 0.99 }), 5_000);
 });
@@ -60,7 +60,7 @@ test("no delay is shorter than the first, longer than the longest, or moved by j
   );
 });
 
-test("a task that got no image uses up no attempt, whatever the policy, and is tried less and less often", () => {
+test("a failed image pull uses no restart attempt under any policy, and is retried with backoff", () => {
   const { status, ...task } = ended(null, { quickFailures: 3, state: TaskState.REJECTED });
   const policies = [
     { maxAttempts: 1 },
@@ -89,7 +89,7 @@ test("a task that never ran or failed soon counts as one more quick failure", ()
   assert.equal(countAfter(ended(200, { quickFailures: 3 })), 4);
 });
 
-test("a task that ran for as long as it had waited, and ten seconds at least, makes the count begin anew", () => {
+test("the failure count resets after a task runs for as long as its delay, and at least ten seconds", () => {
   assert.equal(countAfter(ended(9_999, { quickFailures: 1 })), 2);
   assert.equal(countAfter(ended(10_000, { quickFailures: 1 })), 1);
   assert.equal(countAfter(ended(159_999, { quickFailures: 6 })), 7);
@@ -100,7 +100,7 @@ test("a task that completed leaves no failures to count", () => {
   assert.equal(countAfter(ended(100, { quickFailures: 5, state: TaskState.COMPLETE })), 0);
 });
 
-test("attempts are used up though growing delays outlast their window, and come back when the program has run well", () => {
+test("attempts run out even if growing delays exceed their window, and reset after a stable run", () => {
   const fake = new FakeCluster();
   fake.addNode("n1");
   const base = normalizeServiceSpec(ServiceSpec.create({ name: "web" }));
@@ -128,7 +128,7 @@ test("attempts are used up though growing delays outlast their window, and come 
   }
 });
 
-test("an image that cannot be had is tried less and less often, also where a program would be started again at once", () => {
+test("an unavailable image is retried with backoff, even if the policy restarts at once", () => {
   const fake = new FakeCluster();
   fake.addNode("n1");
   const base = normalizeServiceSpec(ServiceSpec.create({ name: "web" }));

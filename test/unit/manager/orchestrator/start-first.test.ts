@@ -37,7 +37,7 @@ function now(fake: FakeCluster, id: string): NormalizedTask {
   return task;
 }
 
-test("the task before runs until its successor does, and then stops", () => {
+test("the old task runs until its replacement is running, and then stops", () => {
   const fake = web();
   const { old, id } = replaceFirst(fake);
   let overlapped = false;
@@ -53,7 +53,7 @@ test("the task before runs until its successor does, and then stops", () => {
   assert.equal(fake.running("s1").length, 2);
 });
 
-test("a successor that fails is followed by another, and the task before runs on meanwhile", () => {
+test("a failed replacement is retried while the old task keeps running", () => {
   const fake = web();
   const { old, id } = replaceFirst(fake);
   fake.run();
@@ -68,7 +68,7 @@ test("a successor that fails is followed by another, and the task before runs on
   assert.equal(fake.running("s1").length, 2);
 });
 
-test("a successor that may not be tried again leaves the slot to the task before", () => {
+test("a replacement with no attempts left leaves the slot to the old task", () => {
   const fake = web(RestartPolicy_Condition.NONE);
   const { old, id } = replaceFirst(fake);
   fake.run();
@@ -78,7 +78,7 @@ test("a successor that may not be tried again leaves the slot to the task before
   assert.equal(fake.running("s1").length, 2);
 });
 
-test("a task that ends while its successor comes up is not waited for", () => {
+test("a task that exits while its replacement starts is not waited for", () => {
   const fake = web();
   const { old, id } = replaceFirst(fake);
   fake.run();

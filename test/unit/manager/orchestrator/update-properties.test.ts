@@ -142,7 +142,7 @@ function inWork(fake: FakeCluster): number {
     .filter(({ spec, status }) => spec.container.image === NEW && status.state !== TaskState.RUNNING).length;
 }
 
-test("an update that meets no failure keeps to its parallelism, its order and its canary, and completes", () => {
+test("an update without failures respects its parallelism, order and canary, and completes", () => {
   fc.assert(
     fc.property(cases(fc.constant("runs")), (each) => {
       const fake = start(each);
@@ -166,7 +166,7 @@ test("an update that meets no failure keeps to its parallelism, its order and it
   );
 });
 
-test("an update ends whatever fails, start-first never takes down what runs, and a rollback leaves nothing of the new spec", () => {
+test("an update ends under any failure, start-first causes no downtime, and a rollback leaves nothing of the new spec", () => {
   fc.assert(
     fc.property(cases(anyFate), (each) => {
       const fake = start(each);
@@ -196,7 +196,7 @@ test("an update ends whatever fails, start-first never takes down what runs, and
   );
 });
 
-test("a new leader at any step, or at every one, comes to the same end", () => {
+test("a leader change at any step, or at every step, gives the same result", () => {
   const end = (fake: FakeCluster): unknown => {
     const { updateStatus, spec } = fake.service("s1");
     return {

@@ -261,7 +261,7 @@ test("scaling down keeps the slot whose old task still serves", async () => {
   assert.equal(cluster.images(), "good:1");
 });
 
-test("a standby in its predecessor's room does not start beside it when the order changes to start-first", async () => {
+test("a standby that uses its predecessor's capacity does not start alongside it when the order becomes start-first", async () => {
   const cluster = await running(reserving(5e9));
   const { fate } = cluster.fake;
   cluster.fake.fate = ({ status }) => (status.state === TaskState.PREPARING ? status.state : undefined);

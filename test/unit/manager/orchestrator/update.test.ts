@@ -77,7 +77,7 @@ function play(fake: FakeCluster, bad: string): void {
   assert.fail("it does not come to rest");
 }
 
-test("parallelism says how many slots are in work, and 0 that all are", () => {
+test("parallelism limits the slots in progress, and 0 means all", () => {
   for (const [parallelism, atOnce] of [
     [1, 1],
     [3, 3],
@@ -96,7 +96,7 @@ test("parallelism says how many slots are in work, and 0 that all are", () => {
   }
 });
 
-test("each worker waits the delay after its slot runs", () => {
+test("each update worker waits for the delay after its slot is running", () => {
   const fake = web({ replicas: 4, update: { parallelism: 2, delayMs: 10_000 } });
   const startedMs = fake.nowMs;
   fake.updateService("s1", image("web:2"));
@@ -127,7 +127,7 @@ test("start-first never has fewer tasks running than replicas", () => {
   assert.equal(fake.wanted("s1").length, 3);
 });
 
-test("a task that fails before it runs pauses the update, in Docker's words", () => {
+test("a task that fails before it runs pauses the update with Docker's message", () => {
   const fake = web();
   fake.updateService("s1", image("web:2"));
   play(fake, "web:2");
@@ -199,7 +199,7 @@ test("a lost container that the restart policy does not replace fails the update
   assert.equal(status(fake).state, UpdateStatus_State.PAUSED);
 });
 
-test("a task that was told to stop is no failure", () => {
+test("a task that was told to stop does not count as a failure", () => {
   const fake = web({ replicas: 3, update: { monitorMs: 60_000 } });
   fake.updateService("s1", image("web:2"));
   for (let step = 0; step < 12; step += 1) if (!fake.run()) fake.step();
@@ -210,7 +210,7 @@ test("a task that was told to stop is no failure", () => {
   assert.equal(images(fake).join(" "), "web:3 web:3");
 });
 
-test("failures up to the ratio of all slots are borne", () => {
+test("tolerates failures up to the configured ratio of all slots", () => {
   for (const [maxFailureRatio, state] of [
     [0.25, UpdateStatus_State.COMPLETED],
     [0.24, UpdateStatus_State.PAUSED],
@@ -240,7 +240,7 @@ test("with the action continue every slot is tried once and the update ends", ()
   }
 });
 
-test("an automatic rollback brings the spec before back, keeps what still runs by it, and is a revision", () => {
+test("an automatic rollback restores the previous spec, keeps tasks that still run it, and is a revision", () => {
   const fake = web({ update: { failureAction: ROLLBACK } });
   const before = new Map(fake.running("s1").map((task) => [task.slot, task.id]));
   fake.updateService("s1", image("web:2"));
@@ -281,7 +281,7 @@ test("a rollback never rolls back: one that fails is paused", () => {
   assert.equal(fake.running("s1").length, 3, "the others were never touched");
 });
 
-test("without a spec before, a failure that asks for a rollback pauses and says so", () => {
+test("without a previous spec, a failure that calls for a rollback pauses and reports why", () => {
   const fake = web({ update: { failureAction: ROLLBACK } });
   fake.updateService("s1", image("web:2"));
   fake.commit((tx) => tx.services.update({ ...fake.service("s1"), previousSpec: undefined }));
@@ -302,7 +302,7 @@ test("a rollback of a start-first update drops the successor and keeps the task 
   );
 });
 
-test("an update that finds no room beside the old tasks goes on in their place when it is told to stop first", () => {
+test("an update without capacity alongside the old tasks continues when it is changed to stop-first", () => {
   const fake = web({ replicas: 3, update: { order: START_FIRST, parallelism: 2 } });
   const full = (spec: NormalizedServiceSpec): NormalizedServiceSpec => {
     const { task } = image("web:2")(spec);
@@ -322,7 +322,7 @@ test("an update that finds no room beside the old tasks goes on in their place w
   assert.equal(images(fake).join(" "), "web:3 web:3 web:3");
 });
 
-test("a rollback ends when all that it had to do was to drop successors that no node took", () => {
+test("a rollback completes when it only had to drop unscheduled replacements", () => {
   const update = { order: START_FIRST, parallelism: 0, failureAction: ROLLBACK, progressDeadlineMs: 1_000 };
   const fake = web({ update });
   fake.updateService("s1", (spec) => {
@@ -350,7 +350,7 @@ test("a slot whose new task does not run in time fails the update, and the messa
   );
 });
 
-test("an image that takes long is no failure while more of it comes", () => {
+test("a slow image pull is not a failure while it makes progress", () => {
   const fake = web({ replicas: 1, update: { progressDeadlineMs: 60_000 } });
   fake.updateService("s1", image("web:2"));
   const pull = (done: number): void => {
@@ -374,7 +374,7 @@ test("an image that takes long is no failure while more of it comes", () => {
   assert.match(status(fake).message, /has made no progress for 1m0s: it is pulling the image: 7MB of 9MB$/);
 });
 
-test("without a progress deadline an update waits for ever", () => {
+test("without a progress deadline an update waits indefinitely", () => {
   const fake = web({ update: { progressDeadlineMs: 0 } });
   fake.updateService("s1", (before) => ({
     ...before,
@@ -407,7 +407,7 @@ test("a canary gets the new spec and the others wait until it is promoted", () =
   assert.equal(status(fake).message, "update completed");
 });
 
-test("neither a canary nor a paused update goes on by a crash: who follows is what it was", () => {
+test("a crash advances neither a canary nor a paused update, because the replacement keeps the same version", () => {
   const fake = web();
   fake.updateService("s1", image("web:2"), 1);
   fake.settle();
@@ -416,7 +416,7 @@ test("neither a canary nor a paused update goes on by a crash: who follows is wh
   assert.equal(images(fake).join(" "), "web:1 web:1 web:1 web:2");
 });
 
-test("what failed before an update was resumed neither counts again nor is tried again", () => {
+test("failures from before a resume are neither counted again nor retried", () => {
   const fake = web({ restart: RestartPolicy_Condition.NONE, update: { order: START_FIRST } });
   fake.updateService("s1", image("web:2"));
   play(fake, "web:2");
@@ -451,7 +451,7 @@ test("scaling during an update neither stops it nor is undone by its rollback", 
   assert.equal(status(fake).message, "update completed");
 });
 
-test("a newer spec takes over, slots that serve nobody first", () => {
+test("a newer spec takes over, starting with slots that are not serving", () => {
   const fake = web({ replicas: 5, update: { parallelism: 2 } });
   fake.updateService("s1", image("web:2"));
   for (let step = 0; step < 4; step += 1) if (!fake.run()) fake.step();

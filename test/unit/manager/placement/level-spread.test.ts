@@ -43,7 +43,7 @@ async function placed(ssds: number): Promise<{ readonly perNode: Map<string, num
 }
 
 for (const ssds of [1, 7, 60, 180])
-  test(`tasks for ${ssds} of ${NODES} nodes are spread over all of these, and the others are asked once`, async () => {
+  test(`tasks for ${ssds} of ${NODES} nodes are spread over all of these, and the others are checked once`, async () => {
     const { perNode, looks } = await placed(ssds);
     const counts = [...perNode.values()];
     assert.equal(perNode.size, Math.min(ssds, TASKS));

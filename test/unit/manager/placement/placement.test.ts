@@ -113,7 +113,7 @@ test("tasks are spread evenly over the values of a label, and nodes without it a
   );
 });
 
-test("a second preference divides each part of the first, and a full part leaves its share to the others", () => {
+test("a second preference subdivides each group of the first, and a full group passes its share to the others", () => {
   const fake = new FakeCluster();
   const racks = [
     ["n1", "a", "1"],
@@ -224,7 +224,7 @@ test("binpack takes the node with the larger reserved share", () => {
   assert.deepEqual(counts(fake, "s1", byNode), { n1: 2, n2: 3, n3: 0 });
 });
 
-test("named resources are given to one task at a time, numbers are never exceeded, and what is freed is given again", () => {
+test("named resources go to one task at a time, counts are never exceeded, and freed resources are reused", () => {
   const replicas = fc.array(fc.nat(6), { minLength: 1, maxLength: 6 });
   fc.assert(
     fc.property(replicas, fc.integer({ min: 1, max: 2 }), (steps, count) => {
@@ -255,7 +255,7 @@ test("named resources are given to one task at a time, numbers are never exceede
   );
 });
 
-test("a task goes beside the services that it wants and away from those it does not, in the same run and whoever comes first", () => {
+test("affinity and anti-affinity hold within one run, whichever service is placed first", () => {
   const fake = new FakeCluster();
   for (const id of ["n1", "n2", "n3"]) fake.addNode(id);
   const apart = { affinities: ["service!=web"] };
@@ -276,7 +276,7 @@ test("a task goes beside the services that it wants and away from those it does 
   assert.equal(fake.running("s5")[0]?.nodeId, "n2");
 });
 
-test("who wants no neighbour of a name keeps it away when it comes later", () => {
+test("anti-affinity also keeps away a service that is created later", () => {
   const fake = new FakeCluster();
   for (const id of ["n1", "n2"]) fake.addNode(id);
   fake.createService("s1", spec({ name: "quiet", placement: { affinities: ["service!=loud"] } }));
@@ -288,7 +288,7 @@ test("who wants no neighbour of a name keeps it away when it comes later", () =>
   assert.ok(fake.running("s2").every(({ nodeId }) => nodeId !== quiet?.nodeId));
 });
 
-test("platforms are any of those given, and what one leaves open is not asked for", () => {
+test("a node may match any listed platform, and unspecified platform fields match anything", () => {
   const fake = new FakeCluster();
   const platforms = { n1: ["linux", "amd64"], n2: ["linux", "aarch64"], n3: ["windows", "amd64"] } as const;
   for (const [id, [os, architecture]] of Object.entries(platforms)) {
@@ -375,7 +375,7 @@ function pending(fake: FakeCluster, service: string): NormalizedTask | undefined
   });
 }
 
-test("a node that gives no reason against a task is one the scheduler takes, and a task waits only where all give one", () => {
+test("the scheduler accepts any node with no reason against it, and a task waits only if every node has one", () => {
   fc.assert(
     fc.property(made, ({ fake, asked }) => {
       fake.createService("s1", spec(asked));
@@ -400,7 +400,7 @@ test("a node that gives no reason against a task is one the scheduler takes, and
   );
 });
 
-test("where one task would go is where the next one goes, and asking changes nothing", () => {
+test("the predicted node is where the next task goes, and predicting changes nothing", () => {
   fc.assert(
     fc.property(made, ({ fake, asked }) => {
       fake.createService("s1", spec({ ...asked, replicas: 1 }));

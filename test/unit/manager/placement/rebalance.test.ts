@@ -68,7 +68,7 @@ function watched(fake: FakeCluster, id: string): { fewest: number; most: number 
   return seen;
 }
 
-test("tasks are spread evenly by as many moves as were allowed, one at a time, and none is missed", () => {
+test("spreads tasks evenly within the allowed moves, one at a time and with no loss of replicas", () => {
   const fake = crowded(3, [6]);
   const seen = watched(fake, "s1");
   allow(fake, "s1", 100);
@@ -78,7 +78,7 @@ test("tasks are spread evenly by as many moves as were allowed, one at a time, a
   assert.equal(fake.service("s1").movesLeft, 0, "what is not needed is given back");
 });
 
-test("no more tasks are moved than was allowed, and none that nobody asked for", () => {
+test("moves no more tasks than allowed, and none without a request", () => {
   const fake = crowded(3, [6]);
   fake.settle();
   assert.deepEqual(counts(fake, "s1"), [6, 0, 0]);
@@ -87,7 +87,7 @@ test("no more tasks are moved than was allowed, and none that nobody asked for",
   assert.deepEqual(counts(fake, "s1"), [4, 1, 1]);
 });
 
-test("people are told the moves before they are made, and why a service is not moved", async () => {
+test("reports the moves in advance, and why a service is not moved", async () => {
   const fake = crowded(2, [4]);
   const deps = { store: fake.store, clock: new ManualClock() };
   const context = { caller: { kind: "local" }, signal: new AbortController().signal } as const;
@@ -122,7 +122,7 @@ test("services of one task each are spread over the nodes too", () => {
   assert.deepEqual([...loads].sort(), [2, 2, 2]);
 });
 
-test("a service that wants it is evened out by itself, so many moves a minute", () => {
+test("a service that opts in is rebalanced automatically, at its configured moves per minute", () => {
   const fake = crowded(2, [6], { automatic: true, movesPerMinute: 2 });
   const startedMs = fake.nowMs;
   fake.settle();
@@ -130,7 +130,7 @@ test("a service that wants it is evened out by itself, so many moves a minute", 
   assert.ok(fake.nowMs - startedMs >= 60_000, "three moves at two a minute take a minute");
 });
 
-test("a move whose task does not come up is given up, and what ran runs on", () => {
+test("abandons a move whose task does not start, and the old task keeps running", () => {
   const fake = crowded(2, [4]);
   const before = fake.running("s1").map((task) => task.id);
   fake.fate = (task) =>
@@ -144,7 +144,7 @@ test("a move whose task does not come up is given up, and what ran runs on", () 
   assert.equal(fake.service("s1").movesLeft, 0);
 });
 
-test("the last move that was asked for is given up too, also by a new leader, and holds no other service up", () => {
+test("the last requested move is also abandoned, even by a new leader, and blocks no other service", () => {
   for (const isNew of [false, true]) {
     const fake = crowded(2, [4, 4]);
     fake.fate = (task) =>
@@ -162,7 +162,7 @@ test("the last move that was asked for is given up too, also by a new leader, an
   }
 });
 
-test("a move is not given up while more of its image comes", () => {
+test("a move is not abandoned while its image pull makes progress", () => {
   const fake = crowded(2, [4]);
   fake.fate = (task) =>
     task.cause === "rebalance" && task.status.state === TaskState.ASSIGNED ? task.status.state : undefined;
@@ -187,7 +187,7 @@ test("a move is not given up while more of its image comes", () => {
   assert.equal(moved(), undefined, "nothing more came for a minute");
 });
 
-test("the plan ends, keeps to its number, and no move of it makes nodes less even", () => {
+test("a plan terminates, respects its move limit, and never makes the nodes less balanced", () => {
   const property = fc.property(
     fc.array(fc.integer({ min: 1, max: 9 }), { minLength: 1, maxLength: 4 }),
     fc.integer({ min: 2, max: 5 }),

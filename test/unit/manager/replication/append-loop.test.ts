@@ -71,7 +71,7 @@ const following = message({
   responses: [message({ type: "storageAppendResp" })],
 });
 
-test("a snapshot that does not fit the disk is tried again until it does", async () => {
+test("retries a snapshot that does not fit on the disk until it fits", async () => {
   const disk = new Disk([false, false]);
   disk.loop.push(installing);
   await disk.clock.advance(0);
@@ -83,7 +83,7 @@ test("a snapshot that does not fit the disk is tried again until it does", async
   assert.deepEqual([disk.said, disk.failures], [["appResp"], []]);
 });
 
-test("a snapshot that is in place is not put there again for entries after it that did not fit", async () => {
+test("does not reinstall a snapshot when the entries after it did not fit", async () => {
   // The first write holds the others up, so that the snapshot and what follows it are one.
   const disk = new Disk([true, true, false, false]);
   disk.loop.push(message({ type: "storageAppend", term: 2, vote: 2, commit: 0 }));
@@ -98,7 +98,7 @@ test("a snapshot that is in place is not put there again for entries after it th
   assert.deepEqual([disk.full.at(-1), disk.failures], [undefined, []]);
 });
 
-test("a vote is on the disk before it is given, also in a term that is there already; a commit alone holds nobody up", async () => {
+test("a vote is durable before it is sent, even in an existing term, and a commit index alone blocks nothing", async () => {
   const disk = new Disk([false]);
   const answer = message({ type: "voteResp" });
   disk.loop.push(message({ type: "storageAppend", term: 1, vote: 2, commit: 0, responses: [answer] }));
@@ -111,7 +111,7 @@ test("a vote is on the disk before it is given, also in a term that is there alr
   assert.deepEqual(disk.calls, ["append 1/2/0", "append 1/2/0"]);
 });
 
-test("commits that move during a write are not written by themselves, but with the next entries or when they are flushed", async () => {
+test("a commit index that advances during a write is written with the next entries or on flush", async () => {
   const disk = new Disk([]);
   const committed = (commit: number): Message =>
     message({ type: "storageAppend", term: 1, vote: 0, commit, responses: [message({ type: "appResp" })] });

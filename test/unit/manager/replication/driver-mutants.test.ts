@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { editedFiles } from "../../../mutants/apply.ts";
 import { DRIVER_MUTANTS } from "../../../mutants/driver-mutants.ts";
 
-test("every mutant of the driver's list fits the code and changes it", () => {
+test("every listed driver mutant applies to the code and changes it", () => {
   const folder = join(import.meta.dirname, "../../../../manager");
   for (const mutant of DRIVER_MUTANTS) assert.ok(editedFiles(mutant, folder).size > 0);
   assert.equal(new Set(DRIVER_MUTANTS.map(({ it }) => it)).size, DRIVER_MUTANTS.length);

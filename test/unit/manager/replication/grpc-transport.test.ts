@@ -14,7 +14,7 @@ import { NO_MEMBERSHIP } from "../../../../manager/replication/membership.ts";
 import { spinUntil } from "../../../support/spin-until.ts";
 import { heartbeat, isTaken, turn, untilConnected, withPair } from "../../../support/raft-endpoints.ts";
 
-test("messages arrive in their order, and the receiver knows who and where the sender is", async () => {
+test("messages arrive in order, with the sender's identity and address", async () => {
   await withPair(async ({ a, b }) => {
     a.transport?.setPeers([b.member]);
     await untilConnected(a, b);
@@ -30,7 +30,7 @@ test("messages arrive in their order, and the receiver knows who and where the s
   });
 });
 
-test("a stream is opened again when the peer is back, and what was lost is told", async () => {
+test("reopens a stream when the peer returns, and reports lost messages", async () => {
   await withPair(async ({ a, b }) => {
     a.transport?.setPeers([b.member]);
     await untilConnected(a, b);
@@ -46,7 +46,7 @@ test("a stream is opened again when the peer is back, and what was lost is told"
   });
 });
 
-test("a removed member is told so, and no message of it is taken", async () => {
+test("a removed member is notified, and its messages are rejected", async () => {
   await withPair(async ({ a, b }) => {
     a.transport?.setPeers([b.member]);
     await untilConnected(a, b);
@@ -59,7 +59,7 @@ test("a removed member is told so, and no message of it is taken", async () => {
   });
 });
 
-test("a node that is no manager any more is not heard, whatever number it takes, and is not told that a member was removed", async () => {
+test("ignores a former manager under any Raft id, and does not tell it that a member was removed", async () => {
   await withPair(async ({ a, b }) => {
     const certified: unknown[] = [];
     a.transport?.setPeers([b.member]);
@@ -81,7 +81,7 @@ for (const [what, options] of Object.entries({
   "a worker": { role: "worker" } as const,
   "a manager of another cluster": { clusterId: "another" },
 })) {
-  test(`${what} cannot send messages of Raft`, async () => {
+  test(`${what} cannot send Raft messages`, async () => {
     await withPair(async ({ a, b }) => {
       a.transport?.setPeers([b.member]);
       await spinUntil(() => {
@@ -94,7 +94,7 @@ for (const [what, options] of Object.entries({
   });
 }
 
-test("a node cannot speak as a member that another node is", async () => {
+test("a node cannot send as another node's member", async () => {
   await withPair(async ({ a, b }) => {
     b.transport?.setPeers([{ ...a.member, nodeId: "somebody-else" }]);
     a.transport?.setPeers([b.member]);
@@ -108,7 +108,7 @@ test("a node cannot speak as a member that another node is", async () => {
 const SNAP_REF = { index: 77, term: 3, conf: NO_MEMBERSHIP.conf, data: new Uint8Array(0) };
 const SNAP = message({ type: "snap", from: 1, to: 2, term: 3, snapshot: SNAP_REF });
 
-test("a snapshot arrives whole with its place in the log, and one that fails midway is told as lost", async () => {
+test("a snapshot arrives complete with its log position, and one that fails midway is reported as lost", async () => {
   await withPair(async ({ a, b }) => {
     a.transport?.setPeers([b.member]);
     const pieces = Array.from({ length: 20 }, (_, index) => new Uint8Array(262_144).fill(index + 1));
@@ -128,7 +128,7 @@ test("a snapshot arrives whole with its place in the log, and one that fails mid
   });
 });
 
-test("a snapshot that is given up midway is lost at both ends, and no faster than it is taken is it read", async () => {
+test("an aborted snapshot is lost at both ends, and is read no faster than it is received", async () => {
   await withPair(async ({ a, b }) => {
     a.transport?.setPeers([b.member]);
     const giveUp = new AbortController();
@@ -149,7 +149,7 @@ test("a snapshot that is given up midway is lost at both ends, and no faster tha
   });
 });
 
-test("a part of a snapshot is not taken for all of it, though every chunk of the part has arrived", async () => {
+test("a partial snapshot is not mistaken for a complete one, even if all its chunks arrived", async () => {
   await withPair(async ({ a, b }) => {
     a.transport?.setPeers([b.member]);
     const giveUp = new AbortController();
@@ -166,7 +166,7 @@ test("a part of a snapshot is not taken for all of it, though every chunk of the
   });
 });
 
-test("a snapshot for a member that was here before is not taken, and one that nobody can be dialled for is told as lost", async () => {
+test("rejects a snapshot for a previous member at this address, and reports one without a peer address as lost", async () => {
   await withPair(async ({ a, b }) => {
     const chunks = async function* (): AsyncGenerator<Uint8Array, void, undefined> {
       yield await Promise.resolve(new Uint8Array(9));
@@ -188,7 +188,7 @@ test("a snapshot for a member that was here before is not taken, and one that no
   });
 });
 
-test("a peer that takes nothing costs a bounded amount of memory, and what is beyond is told as lost", async () => {
+test("a peer that reads nothing uses limited memory, and the overflow is reported as lost", async () => {
   await withPair(async ({ a, b }) => {
     await b.stopListening();
     await b.open(2, {
@@ -214,7 +214,7 @@ test("a peer that takes nothing costs a bounded amount of memory, and what is be
   });
 });
 
-test("a listener that stops ends its quiet streams at once, and does not wait for their next frame", async () => {
+test("a stopping listener closes its idle streams without waiting for their next frame", async () => {
   await withPair(async ({ a, b }) => {
     a.transport?.setPeers([b.member]);
     await untilConnected(a, b);
@@ -226,7 +226,7 @@ test("a listener that stops ends its quiet streams at once, and does not wait fo
   });
 });
 
-test("a frame that cannot be read ends its stream and nothing else", async () => {
+test("an unreadable frame closes only its own stream", async () => {
   await withPair(async ({ a, b }) => {
     const { signal } = new AbortController();
     const channel = a.channelTo(b.member);
@@ -248,7 +248,7 @@ test("a frame that cannot be read ends its stream and nothing else", async () =>
   });
 });
 
-test("a message in another member's name is dropped, and the others of its frame are taken", async () => {
+test("drops a message sent in another member's name, and accepts the rest of its frame", async () => {
   await withPair(async ({ a, b }) => {
     a.transport?.setPeers([b.member]);
     await untilConnected(a, b);
@@ -258,7 +258,7 @@ test("a message in another member's name is dropped, and the others of its frame
   });
 });
 
-test("a stream for a member that is at this address no longer is refused", async () => {
+test("rejects a stream for a member that is no longer at this address", async () => {
   await withPair(async ({ a, b }) => {
     a.transport?.setPeers([{ ...b.member, raftId: 5 }]);
     await spinUntil(() => a.lost.length > 1);
@@ -266,7 +266,7 @@ test("a stream for a member that is at this address no longer is refused", async
   });
 });
 
-test("a stream that cannot even be dialled is tried again, until it can", async () => {
+test("retries a stream that cannot be dialled until it connects", async () => {
   await withPair(async ({ a, b }) => {
     a.cannotDial = true;
     a.transport?.setPeers([b.member]);
@@ -280,7 +280,7 @@ test("a stream that cannot even be dialled is tried again, until it can", async 
   });
 });
 
-test("an append without entries gives way to a later one that tells at least as much, and to nothing else", () => {
+test("an empty append is superseded only by a later one with at least as much information", () => {
   const bare = message({ type: "app", from: 1, to: 2, term: 3, index: 5, commit: 4 });
   const kept = (next: Message): readonly Message[] => {
     const outbox = new Outbox();
@@ -296,7 +296,7 @@ test("an append without entries gives way to a later one that tells at least as 
     assert.deepEqual(kept(other), [bare, other]);
 });
 
-test("each end learns what the other runs, and one that says nothing is of the first release", async () => {
+test("each end learns the other's version, and assumes the first release if none is sent", async () => {
   await withPair(async ({ a, b }) => {
     a.transport?.setPeers([b.member]);
     while (!(await isTaken(a, heartbeat(0)))) await turn();
@@ -313,7 +313,7 @@ test("each end learns what the other runs, and one that says nothing is of the f
   });
 });
 
-test("a manager that is too old for what is stored is refused with the reason, and never told that it was removed", async () => {
+test("a manager too old for the stored data is rejected with the reason, and never told that it was removed", async () => {
   await withPair(async ({ a, b, ca }) => {
     b.needsLevel = 2;
     const client = createClient(RaftService, a.channelTo(b.member));

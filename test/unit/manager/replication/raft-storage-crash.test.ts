@@ -67,7 +67,7 @@ test("a crash at every call of the recovery from a crash loses nothing either", 
   }
 });
 
-test("lives that end one after the other go on from each other, and no nonce seals two payloads", async () => {
+test("successive restarts continue from each other, and no nonce encrypts two payloads", async () => {
   for (const loss of LOSSES) {
     for (let seed = 1; seed <= 12 / STEP; seed += 1) {
       const random = seededRandom(seed);
@@ -86,7 +86,7 @@ test("lives that end one after the other go on from each other, and no nonce sea
 
 for (const kind of ["EIO", "ENOSPC"] as const) {
   for (const forever of [false, true]) {
-    test(`${kind} ${forever ? "from any call on" : "at any one call"} costs nothing that was acknowledged`, async () => {
+    test(`${kind} ${forever ? "from any call on" : "at any one call"} loses nothing that was acknowledged`, async () => {
       const calls = await countCalls();
       for (let call = 2; call <= calls; call += STEP) {
         try {

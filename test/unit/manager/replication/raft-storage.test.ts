@@ -63,7 +63,7 @@ async function* streamed(...pieces: readonly string[]): AsyncGenerator<Uint8Arra
   for (const piece of pieces) yield await Promise.resolve(Buffer.from(piece));
 }
 
-test("a folder without a log opens as none, and a log is begun once", async () => {
+test("a directory without a log opens as no log, and a log can be created only once", async () => {
   const disk = new SimDisk();
   assert.equal(await RaftStorage.open(optionsFor(disk), signal), undefined);
   const first = { meta: META, hard: ZERO, entries: entries(1, 1, "a", "b") };
@@ -75,7 +75,7 @@ test("a folder without a log opens as none, and a log is begun once", async () =
   await assert.rejects(RaftStorage.create(optionsFor(disk), first, signal), /a manager's log already exists/);
 });
 
-test("entries, replaced suffixes and the hard state come back over restarts and new segments", async () => {
+test("entries, replaced suffixes and the hard state survive restarts and new segments", async () => {
   const disk = new SimDisk();
   let storage = await begin(disk);
   for (let n = 1; n <= 40; n += 1) {
@@ -103,7 +103,7 @@ test("entries, replaced suffixes and the hard state come back over restarts and 
   await storage.close();
 });
 
-test("work that the disk had no room for in its midst is given again, and the log opens afterwards", async () => {
+test("a write that ran out of disk space midway can be repeated, and the log opens afterwards", async () => {
   const work = {
     hard: { term: 1, vote: META.raftId, commit: 12 },
     entries: entries(1, 1, ...Array.from({ length: 12 }, (_, n) => `${n} ${"x".repeat(400)}`)),
@@ -126,7 +126,7 @@ test("work that the disk had no room for in its midst is given again, and the lo
   assert.ok(cuts > 0, "some of it was written before the disk was full");
 });
 
-test("own snapshots drop what the older of two holds, and keep entries for those that lag", async () => {
+test("local snapshots compact up to the older of two, and keep entries for lagging members", async () => {
   const disk = new SimDisk();
   let storage = await begin(disk);
   for (let n = 1; n <= 60; n += 1) {
@@ -155,7 +155,7 @@ test("own snapshots drop what the older of two holds, and keep entries for those
   await storage.close();
 });
 
-test("a received snapshot counts once it is installed, and then takes the place of the log", async () => {
+test("a received snapshot takes effect once it is installed, and then replaces the log", async () => {
   const disk = new SimDisk();
   let storage = await begin(disk);
   await storage.append({ hard: null, entries: entries(1, 1, "a", "b", "c") });
@@ -186,7 +186,7 @@ test("a received snapshot counts once it is installed, and then takes the place 
   await storage.close();
 });
 
-test("a snapshot that was cut short or flipped is left out where the one before it and the log make up for it", async () => {
+test("skips a truncated or corrupt snapshot if the previous one and the log can replace it", async () => {
   const disk = new SimDisk();
   const storage = await begin(disk);
   for (let n = 1; n <= 40; n += 1) {
@@ -231,7 +231,7 @@ test("a snapshot whose chunks stop or that is aborted leaves nothing", async () 
   await storage.close();
 });
 
-test("a sealed record that was changed and its checksum with it is refused, as is another key", async () => {
+test("rejects an encrypted record that was modified along with its checksum, and a wrong key", async () => {
   const disk = new SimDisk();
   const storage = await begin(disk);
   await storage.append({ hard: null, entries: entries(1, 1, "one", "two") });
@@ -274,7 +274,7 @@ test("a sealed record that was changed and its checksum with it is refused, as i
   await (await reopen(disk)).close();
 });
 
-test("any flip or cut in a log gives the whole log, one without its last record, or a refusal", async () => {
+test("any bit flip or truncation gives the complete log, the log without its last record, or an error", async () => {
   const disk = new SimDisk();
   const storage = await begin(disk);
   for (let n = 1; n <= 5; n += 1)
@@ -303,14 +303,14 @@ test("any flip or cut in a log gives the whole log, one without its last record,
   );
 });
 
-test("lost keys are refused", async () => {
+test("rejects a log whose keys are lost", async () => {
   const disk = new SimDisk();
   await (await begin(disk)).close();
   await disk.remove(`${DIR}/keys.json`);
   assert.match(await refusal(reopen(disk)), /it is encrypted with key 1, but \/state\/manager\/keys.json is missing/);
 });
 
-test("a log that a full or failing disk does not open is refused with what to do", async () => {
+test("a log that cannot be opened on a full or failing disk gives an error with the fix", async () => {
   const disk = new SimDisk();
   await (await begin(disk)).close();
   for (const [kind, message] of [

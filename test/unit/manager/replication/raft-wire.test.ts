@@ -78,7 +78,7 @@ test("every message for peers arrives as it was sent", () => {
   );
 });
 
-test("a snapshot's message brings its place in the log and the membership there", () => {
+test("a snapshot message carries its log position and the membership at that position", () => {
   fc.assert(
     fc.property(fc.record(common), membership, place, (fields, members, index) => {
       const snapshot = { index, term: fields.term, conf: members.conf, data: new Uint8Array(0) };
@@ -91,12 +91,12 @@ test("a snapshot's message brings its place in the log and the membership there"
   );
 });
 
-test("what the core says to its own storage has no form on the wire", () => {
+test("the core's messages to its own storage have no wire encoding", () => {
   for (const type of ["storageAppend", "storageAppendResp", "storageApply", "hup", "beat", "snapStatus"] as const)
     assert.equal(messageToWire(message({ type, from: 1, to: 2 })), undefined);
 });
 
-test("bytes of any kind are read or refused, and what is read is within bounds", () => {
+test("arbitrary bytes are decoded or rejected, and decoded messages are within limits", () => {
   const wire = (m: Message): Uint8Array => RaftMessage.encode(messageToWire(m) ?? assert.fail()).finish();
   const damaged = fc.tuple(plain, fc.nat(), fc.integer({ min: 0, max: 255 })).map(([m, at, value]) => {
     const bytes = Uint8Array.from(wire(m));
@@ -125,7 +125,7 @@ test("bytes of any kind are read or refused, and what is read is within bounds",
   assert.ok(read > 50, `${read} of the damaged ones were still messages`);
 });
 
-test("a message is refused that is of no known kind, names no member, or is larger than any real one", () => {
+test("rejects a message of unknown type, without a member, or larger than any real one", () => {
   const good = messageToWire(message({ type: "app", from: 1, to: 2, term: 3 })) ?? assert.fail();
   const [entries, context] = [[{ term: 1, index: 1, type: 0, data: new Uint8Array(0) }], new Uint8Array(1_025)];
   assert.ok(messageFromWire({ ...good, entries }) !== undefined);
@@ -147,7 +147,7 @@ test("a message is refused that is of no known kind, names no member, or is larg
     assert.equal(messageFromWire({ ...good, ...fields } as RaftMessage), undefined, what);
 });
 
-test("a snapshot is refused whose membership names what cannot be a member", () => {
+test("rejects a snapshot whose membership contains an invalid member", () => {
   const { conf } = NO_MEMBERSHIP;
   const member = { raftId: 1, nodeId: "n", addr: "a:1" };
   const at = (members: Membership): ReturnType<typeof messageFromWire> => {

@@ -30,7 +30,7 @@ function converged(group: LogGroup): boolean {
   return group.leader !== undefined && new Set(applied).size === 1;
 }
 
-test("a follower that was away for long catches up by a snapshot", () =>
+test("a follower catches up from a snapshot after a long absence", () =>
   withGroup({ members: 3, seed: 11 }, async (group) => {
     const [away] = group.followers;
     assert.ok(away !== undefined);
@@ -44,7 +44,7 @@ test("a follower that was away for long catches up by a snapshot", () =>
     assert.equal(away.log.members().length, 3);
   }));
 
-test("a snapshot that a full disk cannot take is refused with what to do, and sent again", async (t) => {
+test("a snapshot that does not fit on a full disk is rejected with the fix, and sent again", async (t) => {
   const info = t.mock.fn(silentLogger.info.bind(silentLogger));
   const group = await LogGroup.of(3, { seed: 11, logger: { ...silentLogger, info } });
   t.after(() => group.close());
@@ -62,7 +62,7 @@ test("a snapshot that a full disk cannot take is refused with what to do, and se
   );
 });
 
-test("a new member gets a snapshot that was cut after it was added, and becomes a voter", () =>
+test("a new member gets a snapshot taken after it was added, and becomes a voter", () =>
   withGroup({ members: 1, seed: 12 }, async (group) => {
     await writeMany(group, 120);
     const learner = await group.joinAsLearner(2);
@@ -76,7 +76,7 @@ test("a new member gets a snapshot that was cut after it was added, and becomes 
     assert.equal(await group.write(group.lead()), "committed");
   }));
 
-test("a few large entries make a snapshot as many small ones do", () =>
+test("a few large entries trigger a snapshot as many small ones do", () =>
   withGroup({ members: 1, seed: 15 }, async (group) => {
     const { storage, store } = group.lead();
     const labels = { large: "x".repeat(1_048_576) };
@@ -105,7 +105,7 @@ test("a learner that has received nothing is not promoted", () =>
     );
   }));
 
-test("a learner that is gone by the time it would count is not promoted: it would cost the quorum", () =>
+test("a learner that is gone before its promotion is not promoted, because that would lose the quorum", () =>
   withGroup({ members: 1, seed: 31 }, async (group) => {
     const { log } = group.lead();
     const { raftId } = (await group.joinAsLearner(2)).self;
@@ -120,7 +120,7 @@ test("a learner that is gone by the time it would count is not promoted: it woul
     assert.equal(await group.write(group.lead()), "committed");
   }));
 
-test("a removed member is told so, and the others go on without it", () =>
+test("a removed member is notified, and the others continue without it", () =>
   withGroup({ members: 3, seed: 14 }, async (group) => {
     const [gone] = group.followers;
     assert.ok(gone !== undefined);
@@ -137,7 +137,7 @@ test("a removed member is told so, and the others go on without it", () =>
     await assert.rejects(gone.log.readBarrier(group.never), /was removed from the cluster's managers/);
   }));
 
-test("a leader may remove itself: another one leads, and it answers no reads", () =>
+test("a leader may remove itself, after which another member leads and it serves no reads", () =>
   withGroup({ members: 3, seed: 15 }, async (group) => {
     const former = group.lead();
     await group.settle(former.log.removeMember(former.self.raftId, group.never));
@@ -187,7 +187,7 @@ test("a member's new address is known to all", () =>
     assert.equal(moved.log.self.addr, addr);
   }));
 
-test("leadership goes to the member that is named, or to the one that holds the most", () =>
+test("leadership goes to the named member, or to the most up-to-date one", () =>
   withGroup({ members: 3, seed: 19 }, async (group) => {
     const [one] = group.followers;
     assert.ok(one !== undefined);
@@ -215,7 +215,7 @@ test("leadership is not handed to a member that does not answer", () =>
     assert.equal(await group.write(group.lead()), "committed");
   }));
 
-test("members that all restart find what was committed", () =>
+test("committed entries survive a restart of all members", () =>
   withGroup({ members: 3, seed: 21 }, async (group) => {
     await writeMany(group, 70);
     const count = group.lead().store.view().services.all().length;
@@ -227,7 +227,7 @@ test("members that all restart find what was committed", () =>
     assert.equal(await group.write(group.lead()), "committed");
   }));
 
-test("a new cluster is made by force of what one member holds", () =>
+test("a new cluster can be forced from one member's data", () =>
   withGroup({ members: 3, seed: 22 }, async (group) => {
     await writeMany(group, 5);
     const [survivor, lost] = group.followers;
@@ -253,7 +253,7 @@ test("a new cluster is made by force of what one member holds", () =>
     assert.equal(group.lead().log.members().length, 2);
   }));
 
-test("a full disk drops what is proposed, and another member leads", () =>
+test("a full disk drops proposals, and another member becomes leader", () =>
   withGroup({ members: 3, seed: 23 }, async (group) => {
     const former = group.lead();
     former.storage.fault = "full";
@@ -265,7 +265,7 @@ test("a full disk drops what is proposed, and another member leads", () =>
     await group.until("all agree", () => converged(group));
   }));
 
-test("a disk that is slow makes another member lead", () =>
+test("a slow disk makes another member the leader", () =>
   withGroup({ members: 3, seed: 24 }, async (group) => {
     const former = group.lead();
     former.storage.delayMs = 2_000;
@@ -278,7 +278,7 @@ test("a disk that is slow makes another member lead", () =>
     assert.deepEqual(counts, [2, 2, 2], "what was ambiguous was made");
   }));
 
-test("a disk that fails ends the run with its error, and what was on its way is ambiguous", () =>
+test("a failing disk ends the run with its error, and in-flight proposals are ambiguous", () =>
   withGroup({ members: 3, seed: 25 }, async (group) => {
     const former = group.lead();
     group.network.isolate(former.self.raftId, group.others(former.self.raftId));
@@ -299,7 +299,7 @@ test("a listener that throws ends the run with its error", () =>
     assert.match(String(await ended), /a listener's mistake/);
   }));
 
-test("a log that is closed settles what waits, and closes its storage", () =>
+test("closing a log settles pending calls and closes its storage", () =>
   withGroup({ members: 3, seed: 27 }, async (group) => {
     const leader = group.lead();
     group.network.isolate(leader.self.raftId, group.others(leader.self.raftId));
@@ -314,7 +314,7 @@ test("a log that is closed settles what waits, and closes its storage", () =>
     assert.ok(leader.storage.isClosed);
   }));
 
-test("proposals that no majority stores are given up in time, and nothing is taken until their fate is known", () =>
+test("proposals that no majority stores time out, and new ones are rejected until their outcome is known", () =>
   withGroup({ members: 3, seed: 28 }, async (group) => {
     const leader = group.lead();
     // The others answer heartbeats, but their disks do not come to an end.
@@ -330,7 +330,7 @@ test("proposals that no majority stores are given up in time, and nothing is tak
     assert.equal(await group.write(group.lead()), "committed");
   }));
 
-test("a new member whose leader dies before it has sent anything hears the next one", () =>
+test("a new member whose leader dies before sending anything follows the next leader", () =>
   withGroup({ members: 3, seed: 16 }, async (group) => {
     const first = group.lead().self.raftId;
     const learner = await group.joinAsLearner(4);

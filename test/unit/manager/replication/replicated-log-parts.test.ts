@@ -18,7 +18,7 @@ import { ManualClock } from "../../../support/manual-clock.ts";
 
 const CHANGES: StoreChanges = { changes: [], atMs: 7, needsLevel: 0 };
 
-test("ticks come at their pace", async () => {
+test("ticks fire at their interval", async () => {
   const clock = new ManualClock();
   const late: number[] = [];
   const ticker = new Ticker({ clock, onTick: (lateMs) => late.push(lateMs) });
@@ -29,7 +29,7 @@ test("ticks come at their pace", async () => {
   assert.equal(clock.pending, 0);
 });
 
-test("a late wake-up is one tick, and it comes after what waited in the sockets", () => {
+test("a late wake-up is one tick, which fires after pending socket data is handled", () => {
   let nowMs = 0;
   const timers: (() => void)[] = [];
   const late: number[] = [];
@@ -57,7 +57,7 @@ test("a late wake-up is one tick, and it comes after what waited in the sockets"
   ticker.stop();
 });
 
-test("a leader hands over for a slow loop, a slow or a full disk, and not again at once", async () => {
+test("a leader hands over on a slow event loop or a slow or full disk, but not again at once", async () => {
   const clock = new ManualClock();
   const well: LeaderHealth = { loopDelayMs: 5, appendSinceMs: undefined, full: undefined };
   const judge = new LeaderHealthCheck(clock);
@@ -97,7 +97,7 @@ function proposalsOver(outcomes: Submitted[]): { readonly proposals: Proposals; 
   return { proposals, clock };
 }
 
-test("proposals of one turn enter the log as one batch and are told in its order", async () => {
+test("proposals of one turn enter the log as one batch and are reported in order", async () => {
   const { proposals } = proposalsOver([{ kind: "taken", firstIndex: 5, term: 2 }]);
   const order: string[] = [];
   const results = [1, 2, 3].map((number) =>
@@ -113,7 +113,7 @@ test("proposals of one turn enter the log as one batch and are told in its order
   assert.deepEqual(order.slice(3), ["1 is committed", "2 is committed", "3 is committed"]);
 });
 
-test("another's entry in the place of a proposal makes all that are in flight ambiguous", async () => {
+test("another leader's entry at a proposal's index makes all in-flight proposals ambiguous", async () => {
   const { proposals } = proposalsOver([{ kind: "taken", firstIndex: 5, term: 2 }]);
   const mine = proposals.propose(CHANGES, () => assert.fail("it is not committed"));
   proposals.flush();
@@ -121,7 +121,7 @@ test("another's entry in the place of a proposal makes all that are in flight am
   assert.equal((await mine).kind, "ambiguous");
 });
 
-test("what is proposed before a dropped proposal's maker can know is dropped too", async () => {
+test("proposals made before the caller can know of a dropped one are dropped too", async () => {
   const taken: Submitted = { kind: "taken", firstIndex: 9, term: 2 };
   const { proposals } = proposalsOver([{ kind: "dropped", reason: "it was refused" }, taken]);
   const first = proposals.propose(CHANGES, () => undefined);
@@ -136,7 +136,7 @@ test("what is proposed before a dropped proposal's maker can know is dropped too
   assert.equal((await third).kind, "committed");
 });
 
-test("after proposals were given up in a term that goes on, nothing is taken until they are applied", async () => {
+test("after proposals time out in a continuing term, new ones are rejected until those are applied", async () => {
   const { proposals, clock } = proposalsOver([{ kind: "taken", firstIndex: 5, term: 2 }]);
   const late = proposals.propose(CHANGES, () => assert.fail("it was given up"));
   proposals.flush();
@@ -153,7 +153,7 @@ test("after proposals were given up in a term that goes on, nothing is taken unt
   proposals.flush();
 });
 
-test("proposals wait for those that have arrived with them, then for the end of a write of the own disk, but not for a slow one", async () => {
+test("proposals wait for others that arrived with them, then for a local disk write unless it is slow", async () => {
   const clock = new ManualClock();
   let sinceMs: number | undefined;
   let turns = 0;
@@ -179,7 +179,7 @@ test("proposals wait for those that have arrived with them, then for the end of 
   assert.equal(turns, 3, "nothing is left behind");
 });
 
-test("proposals wait whole milliseconds: clocks that round would bring up the same fraction for ever", () => {
+test("proposals wait whole milliseconds, because a rounding clock would repeat the same fraction forever", () => {
   const clock = new ManualClock();
   const waits: number[] = [];
   const after: Clock["after"] = (ms, action) => {
@@ -194,7 +194,7 @@ test("proposals wait whole milliseconds: clocks that round would bring up the sa
   assert.deepEqual(waits, [0, 1]);
 });
 
-test("raft ids are drawn from the whole range and never drawn again", () => {
+test("Raft ids are drawn from the whole range and never reused", () => {
   const random = seededRandom(5);
   const first = newRaftId(random, NO_MEMBERSHIP);
   assert.ok(first > 2 ** 40, "a small one would be a rare draw");

@@ -102,7 +102,7 @@ test("a leader without a majority leaves its proposals ambiguous and drops later
   }
 });
 
-test("a read barrier asked for at a leader that the others have left fails", async () => {
+test("a read barrier fails on a deposed leader", async () => {
   const group = await LogGroup.of(3, { seed: 6 });
   try {
     group.network.isolate(1, group.others(1));

@@ -30,7 +30,7 @@ const entries = fc
   );
 const batch = fc.record({ hard: fc.option(hardState), entries }, { noNullPrototype: true });
 
-test("heads, batches and places come back as they were written, and random bytes are none of them", () => {
+test("headers, batches and positions round-trip, and random bytes decode as none of them", () => {
   fc.assert(
     fc.property(
       batch,
@@ -58,7 +58,7 @@ test("heads, batches and places come back as they were written, and random bytes
   );
 });
 
-test("no bit flip and no cut makes another record of a record", () => {
+test("a bit flip or truncation never yields a different valid record", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), fc.nat(), fc.boolean(), (payload, where, isCut) => {
       const { bytes } = encodeRecord({ type: 2, keyId: 0, sequence: 3, syncedSequence: 2, previousCrc: 99, payload });
@@ -106,7 +106,7 @@ async function lastIndex(disk: SimDisk): Promise<number | "refused"> {
   }
 }
 
-test("a missing, empty or foreign segment is refused", async () => {
+test("rejects a missing, empty or foreign segment", async () => {
   const { disk, segments } = await written();
   assert.ok(segments.length >= 4);
   for (const path of segments.slice(0, -1)) {
@@ -122,7 +122,7 @@ test("a missing, empty or foreign segment is refused", async () => {
   assert.equal(await lastIndex(disk), 40);
 });
 
-test("damage before the last record is refused, and a record of a later version is not skipped", async () => {
+test("rejects damage before the last record, and does not skip a record of a later version", async () => {
   const { disk, segments } = await written();
   for (const [number, path] of segments.entries()) {
     const whole = disk.peek(path);

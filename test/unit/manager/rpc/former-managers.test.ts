@@ -29,7 +29,7 @@ test("streams of a manager end when it is demoted", async () => {
   await group.close();
 });
 
-test("whoever is no member is not heard while somebody leads", async () => {
+test("ignores a non-member while there is a leader", async () => {
   const group = await LogGroup.of(3, { seed: 62 });
   const [follower] = group.followers;
   assert.ok(follower !== undefined);
@@ -49,7 +49,7 @@ test("whoever is no member is not heard while somebody leads", async () => {
   await group.close();
 });
 
-test("a certificate of a former manager counts for nothing, one that was made since for what it says", async () => {
+test("a former manager's certificate grants nothing, and one issued since grants its stated role", async () => {
   const HOUR_MS = 3_600_000;
   const clock = { nowMs: 1_000 * HOUR_MS };
   const store = new Store({ now: () => clock.nowMs });

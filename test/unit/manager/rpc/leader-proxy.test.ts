@@ -22,7 +22,7 @@ import { webSpec } from "../../../support/cluster-state.ts";
 import { ManualClock } from "../../../support/manual-clock.ts";
 import { LOCAL, ManagerGroup, never } from "../../../support/manager-group.ts";
 
-test("a write whose answer was lost is reported as one that may have been made, and a read is made again", async () => {
+test("a write whose reply was lost is reported as possibly applied, and a read is retried", async () => {
   const group = await ManagerGroup.of(3, { seed: 21 });
   const { control } = group.managerOf("m2");
   const write = control.createService({ spec: webSpec() }, LOCAL);
@@ -39,7 +39,7 @@ test("a write whose answer was lost is reported as one that may have been made, 
   await group.close();
 });
 
-test("a call that one manager passed on is not passed on again", async () => {
+test("a forwarded call is not forwarded again", async () => {
   const group = await ManagerGroup.of(3, { seed: 22 });
   const follower = group.handlers(group.machine("m3"), ControlService);
   const forwarded = { ...LOCAL, forwardedBy: group.machine("m2").nodeId };
@@ -51,7 +51,7 @@ test("a call that one manager passed on is not passed on again", async () => {
   await group.close();
 });
 
-test("the leader answers for the caller, not for the manager that passed the call on", async () => {
+test("the leader handles a forwarded call as the original caller, not as the forwarding manager", async () => {
   const group = await ManagerGroup.of(3, { seed: 23 });
   const ca = group.handlers(group.machine("m2"), NodeCaService);
   const nobody = { caller: { kind: "anonymous", addr: "10.0.0.99:1" } as const, signal: never };
@@ -62,7 +62,7 @@ test("the leader answers for the caller, not for the manager that passed the cal
   await group.close();
 });
 
-test("a node that is no manager any more neither commands nor speaks for others, whatever its certificate says", async () => {
+test("a former manager can neither send commands nor forward calls, whatever its certificate says", async () => {
   const group = await ManagerGroup.of(2, { seed: 24 });
   const { nodeId } = group.machine("m2");
   const removed = group.managerOf("m2").removed;
@@ -87,7 +87,7 @@ test("a node that is no manager any more neither commands nor speaks for others,
   await group.close();
 });
 
-test("what a node does by itself cannot be passed on in its name: Raft, and the agents' door", async () => {
+test("Raft and dispatcher calls cannot be forwarded in a node's name", async () => {
   const group = await ManagerGroup.of(1, { seed: 25 });
   const machine = group.machine("m1");
   const context = { ...group.asNode(machine), forwardedBy: machine.nodeId };
@@ -122,7 +122,7 @@ test("what a node does by itself cannot be passed on in its name: Raft, and the 
   await group.close();
 });
 
-test("a leader that is there and takes nothing is told apart from none", async () => {
+test("distinguishes a leader that accepts nothing from having no leader", async () => {
   const clock = new ManualClock();
   const leader = { raftId: 1, nodeId: "m1", addr: "10.0.0.1:2377" };
   const log = {
@@ -150,7 +150,7 @@ test("a leader that is there and takes nothing is told apart from none", async (
   await outcome;
 });
 
-test("who cannot be reached is named, and a group that is about to elect is told apart from one that cannot", () => {
+test("names unreachable managers, and distinguishes a pending election from a lost quorum", () => {
   const view = (nodeId: string, reachable: boolean): Parameters<typeof noLeaderError>[0][number] => {
     const common = {
       addr: `${nodeId}:2377`,

@@ -27,7 +27,7 @@ function serviceOver(log: { readonly readBarrier: (at: { version: number }) => P
   return { ask: () => service.renew(null, LOCAL), calls: () => calls };
 }
 
-test("a refusal over an old state is taken back once the newest is here", async () => {
+test("a rejection based on stale state is withdrawn once the newest state arrives", async () => {
   const late = serviceOver({
     readBarrier: (store) => {
       store.version = 2;
@@ -38,7 +38,7 @@ test("a refusal over an old state is taken back once the newest is here", async 
   assert.equal(late.calls(), 2);
 });
 
-test("a refusal over the newest state stands, and without a majority nothing is refused for good", async () => {
+test("a rejection based on the newest state stands, and without a majority no rejection is final", async () => {
   const newest = serviceOver({ readBarrier: () => Promise.resolve() });
   await assert.rejects(newest.ask(), { code: "PermissionDenied" });
   assert.equal(newest.calls(), 1);
@@ -48,7 +48,7 @@ test("a refusal over the newest state stands, and without a majority nothing is 
   await assert.rejects(alone.ask(), (error) => isNotApplied(error) && /no leader/.test(error.message));
 });
 
-test("every list is asked for again when the leader changes before it has answered", () => {
+test("every list is retried if the leader changes before it replies", () => {
   const lists = Object.keys(ControlService).filter((name) => name.startsWith("list") || name.startsWith("get"));
   assert.deepEqual(
     lists.filter((name) => !CONTROL_READS.some((read) => read === name)),

@@ -8,7 +8,7 @@ import { ControlService } from "../../../../proto/gen/control.ts";
 import { DispatcherService } from "../../../../proto/gen/dispatcher.ts";
 import { RaftMembershipService, RaftService } from "../../../../proto/gen/raft.ts";
 
-test("every method has a row, and no row is without a method", () => {
+test("every method has an access rule, and every rule has a method", () => {
   assert.deepEqual(Object.keys(ACCESS.control).sort(), Object.keys(ControlService).sort());
   assert.deepEqual(Object.keys(ACCESS.dispatcher).sort(), Object.keys(DispatcherService).sort());
   assert.deepEqual(Object.keys(ACCESS.nodeCa).sort(), Object.keys(NodeCaService).sort());
@@ -16,7 +16,7 @@ test("every method has a row, and no row is without a method", () => {
   assert.deepEqual(Object.keys(ACCESS.raftMembership).sort(), Object.keys(RaftMembershipService).sort());
 });
 
-test("workers and strangers never reach the cluster's API, and strangers only the certificate authority", () => {
+test("workers and anonymous callers never reach the control API, and anonymous callers reach only the CA", () => {
   for (const kinds of Object.values(ACCESS.control)) assert.deepEqual([...kinds].sort(), ["local", "manager"]);
   for (const kinds of Object.values(ACCESS.dispatcher)) assert.deepEqual([...kinds].sort(), ["manager", "worker"]);
   for (const kinds of Object.values(ACCESS.nodeCa)) assert.ok(!kinds.includes("local"));

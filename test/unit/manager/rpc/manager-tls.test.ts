@@ -57,7 +57,7 @@ async function listen(addr: string, identity: TlsIdentity): Promise<RpcServer> {
   return server;
 }
 
-test("a second manager joins over TLS, passes calls on, and refuses those who may not make them", async () => {
+test("a second manager joins over TLS, forwards calls, and rejects unauthorized callers", async () => {
   const dir = await mkdtemp(join(tmpdir(), "tsswarm-managers-"));
   const ends: (() => Promise<unknown>)[] = [() => rm(dir, { recursive: true })];
   try {

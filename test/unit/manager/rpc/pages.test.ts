@@ -56,7 +56,7 @@ async function withControl(
 /** Bytes of so many letters. */
 const letters = { encode: (text: string) => ({ finish: () => Buffer.from(text) }) };
 
-test("a page has at most 200 items and a mebibyte, but one item always", () => {
+test("a page has at most 200 items and one mebibyte, but always at least one item", () => {
   const small = Array.from({ length: 450 }, () => "x");
   assert.deepEqual(
     [...batchesOf(small, letters)].map((page) => page.length),
@@ -71,7 +71,7 @@ test("a page has at most 200 items and a mebibyte, but one item always", () => {
   assert.deepEqual([...paginate([], letters)], [[]]);
 });
 
-test("lists that no message could hold arrive whole and in order, of one state", async () => {
+test("lists too large for one message arrive complete, in order and from one state", async () => {
   await withControl(async ({ store, control }) => {
     await addNode(store, "n1");
     const ids = Array.from({ length: 60 }, (_, index) => `s${String(index).padStart(2, "0")}`);
@@ -105,7 +105,7 @@ test("lists that no message could hold arrive whole and in order, of one state",
   });
 });
 
-test("a list of nothing is a page, and what a filter refuses is refused before any", async () => {
+test("an empty list is one page, and an invalid filter is rejected before any page", async () => {
   await withControl(async ({ control }) => {
     assert.deepEqual(await collectPages(control.listTasks(list, { signal: never })), { tasks: [] });
     assert.deepEqual(await collectPages(control.listNodes(list, { signal: never })), {
@@ -120,7 +120,7 @@ test("a list of nothing is a page, and what a filter refuses is refused before a
   });
 });
 
-test("tasks of a service and of a node are found by those filters together", async () => {
+test("service and node filters combine when listing tasks", async () => {
   await withControl(async ({ store, control }) => {
     for (const id of ["n1", "n2"]) await addNode(store, id);
     for (const id of ["s1", "s2"]) {

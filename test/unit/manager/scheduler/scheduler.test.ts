@@ -63,7 +63,7 @@ function pendingReasons(fake: FakeCluster, service: string): readonly string[] {
   return [...new Set(pending.map((task) => task.status.error))];
 }
 
-test("tasks go to the node with the fewest of the service, then to the one with the fewest in all, then by id", () => {
+test("tasks go to the node with the fewest tasks of the service, then the fewest in total, then by id", () => {
   const fake = cluster(3);
   fake.createService("other", spec({ replicas: 2, placement: { constraints: ["node.id==n1"] } }));
   fake.settle();
@@ -75,7 +75,7 @@ test("tasks go to the node with the fewest of the service, then to the one with 
   assert.deepEqual(perNode(fake, "s2"), { n3: 1 });
 });
 
-test("a cluster without nodes says that there is no suitable one, and a new node is taken", () => {
+test("a cluster without nodes reports no suitable node, and uses a new node", () => {
   const fake = cluster(0);
   fake.createService("s1", spec({ replicas: 2 }));
   fake.settle();
@@ -86,7 +86,7 @@ test("a cluster without nodes says that there is no suitable one, and a new node
   assert.equal(fake.running("s1")[0]?.status.error, "", "the reason goes with what it was about");
 });
 
-test("each reason is counted, in Docker's words, the most frequent first", () => {
+test("counts each reason with Docker's message, the most frequent first", () => {
   const fake = cluster(5);
   for (const id of ["n1", "n2", "n3"]) label(fake, id, { disk: "hdd" });
   fake.setAvailability("n4", NodeSpec_Availability.PAUSE);
@@ -108,7 +108,7 @@ test("nodes that are down, paused, drained or unknown get no new tasks", () => {
   assert.deepEqual(perNode(fake, "s1"), { n5: 3 });
 });
 
-test("reservations of CPU and memory are never exceeded, and what is freed is taken", () => {
+test("CPU and memory reservations are never exceeded, and freed capacity is reused", () => {
   const fake = new FakeCluster();
   fake.addNode("n1", { nanoCpus: 2e9, memoryBytes: 1_000 });
   fake.addNode("n2", { nanoCpus: 2e9, memoryBytes: 400 });
@@ -126,7 +126,7 @@ test("reservations of CPU and memory are never exceeded, and what is freed is ta
   assert.equal(fake.running("s1").length, 5);
 });
 
-test("a fixed port in mode host is given to one task of a node and protocol, until that task has stopped", () => {
+test("a fixed host-mode port goes to one task per node and protocol, until that task has stopped", () => {
   const fake = cluster(2);
   fake.createService("s1", spec({ replicas: 3, ports: [{ publishedPort: 8080 }] }));
   fake.settle();
@@ -147,7 +147,7 @@ test("a fixed port in mode host is given to one task of a node and protocol, unt
   assert.equal(fake.running("s2").length, 1);
 });
 
-test("a task that only waits for the one before it to free the port makes no complaint", () => {
+test("a task that only waits for its predecessor to free the port reports no error", () => {
   const fake = cluster(2);
   fake.createService("s1", spec({ replicas: 2, ports: [{ publishedPort: 8080 }] }));
   fake.settle();
@@ -171,7 +171,7 @@ test("no node gets more replicas than the placement allows", () => {
   assert.equal(fake.running("s1").length, 8);
 });
 
-test("a change of the placement is enough for tasks that wait", () => {
+test("a placement change is enough to schedule pending tasks", () => {
   const fake = cluster(1);
   fake.createService("s1", spec({ placement: { constraints: ["node.hostname==elsewhere"] } }));
   fake.settle();
@@ -210,7 +210,7 @@ test("a thousand tasks are spread evenly over a hundred nodes", () => {
   assert.deepEqual([...new Set(counts)], [10]);
 });
 
-test("constraints speak of ids, host names, roles, platforms and labels, without regard to the case of values", () => {
+test("constraints match ids, hostnames, roles, platforms and labels, with case-insensitive values", () => {
   const fake = cluster(1);
   fake.changeNode("n1", (found) => ({
     ...found,
@@ -251,7 +251,7 @@ test("constraints speak of ids, host names, roles, platforms and labels, without
   }
 });
 
-test("a constraint that cannot be read is refused by name", () => {
+test("rejects an unparsable constraint by name", () => {
   const bad = [
     "",
     "node.role",

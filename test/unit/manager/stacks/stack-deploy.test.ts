@@ -29,7 +29,7 @@ function assertRuns({ fake }: StackCluster, release: number): void {
   }
 }
 
-test("services begin when what they depend on runs and the migration is complete, independent ones in one commit", async () => {
+test("services start once their dependencies run and the migration completes, and independent ones in one commit", async () => {
   const cluster = new StackCluster();
   const { fake } = cluster;
   const stages: string[][] = [];
@@ -81,7 +81,7 @@ test("a first deploy that fails leaves nothing", async () => {
   }
 });
 
-test("another leader after every commit, and a node lost half way, change no outcome", async () => {
+test("a leader change after every commit and a node lost halfway do not change the outcome", async () => {
   const cluster = await deployed();
   cluster.fake.afterRun = () => cluster.fake.newLeader();
   assert.equal((await cluster.deploy(shop(2, { report: "sick" }))).state, DeploymentState.ROLLED_BACK);
@@ -112,7 +112,7 @@ test("a node that is lost while its task of a global service is replaced holds u
   assert.equal(cluster.running()["shop_agent"]?.length, 3);
 });
 
-test("the same stack again restarts nothing; a new password restarts its users, and runs the migration", async () => {
+test("redeploying the same stack restarts nothing, and a new password restarts its users and runs the migration", async () => {
   const cluster = await deployed();
   const before = cluster.running();
   const runs = (): number | undefined => cluster.service("shop_migrate").jobStatus?.iteration;
@@ -125,7 +125,7 @@ test("the same stack again restarts nothing; a new password restarts its users, 
   assert.equal(runs(), 3);
 });
 
-test("of two deploys at once one is refused; a repeated call begins nothing; a cancelled one is rolled back", async () => {
+test("one of two concurrent deploys is rejected, a repeated call starts nothing, and a cancelled one is rolled back", async () => {
   const cluster = await deployed();
   const both = await Promise.allSettled(["a", "b"].map((requestId) => cluster.send(shop(2), { requestId })));
   assert.deepEqual(
@@ -142,7 +142,7 @@ test("of two deploys at once one is refused; a repeated call begins nothing; a c
   await assert.rejects(cluster.control.cancelDeployment(NEWEST, LOCAL), /no deploy that can be cancelled/);
 });
 
-test("a service that is scaled meanwhile is waited for as it is; one that is removed fails the deploy", async () => {
+test("a deploy waits for a service that is scaled meanwhile at its new size, and fails if one is removed", async () => {
   const cluster = await deployed();
   await cluster.send(shop(2));
   cluster.fake.run();
@@ -158,7 +158,7 @@ test("a service that is scaled meanwhile is waited for as it is; one that is rem
   assert.equal(cluster.service("shop_db").spec.task.container.image, "good:2");
 });
 
-test("a removal ends a deploy and leaves nothing; what it did is forgotten in a week", async () => {
+test("a removal ends a deploy and leaves nothing behind, and its record expires after a week", async () => {
   const cluster = await deployed();
   const { fake } = cluster;
   await cluster.send(shop(2));
@@ -173,7 +173,7 @@ test("a removal ends a deploy and leaves nothing; what it did is forgotten in a 
   );
 });
 
-test("a network that a lost node holds goes when the node is back; one that another service uses stays", async () => {
+test("a network held by a lost node is removed when the node returns, and one that another service uses stays", async () => {
   const cluster = await deployed();
   cluster.fake.setState("n1", NodeStatus_State.DOWN);
   assert.equal((await cluster.remove()).state, DeploymentState.COMPLETE);

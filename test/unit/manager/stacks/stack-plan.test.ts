@@ -59,7 +59,7 @@ const file = (name: string, data: Uint8Array): StackSpec["secrets"][number] => (
 });
 const BROKEN = (after: string): StackService => service("broken", { image: "sick:1", after });
 
-test("what cannot be is refused by name, and nothing is written", async () => {
+test("rejects an invalid stack by name and writes nothing", async () => {
   const cluster = new StackCluster();
   await cluster.control.createService(service("taken", { port: 99 }), LOCAL);
   await make(cluster.control, "theirs");
@@ -97,7 +97,7 @@ test("what cannot be is refused by name, and nothing is written", async () => {
   assert.equal(cluster.fake.view.version, version);
 });
 
-test("services that only bear the stack's label are taken over, and pruned only when asked and after success", async () => {
+test("services that only have the stack's label are adopted, and pruned only on request and after success", async () => {
   const cluster = new StackCluster();
   for (const name of ["a", "b"])
     await cluster.control.createService(
@@ -133,7 +133,7 @@ test("published ports move between services, and back", async () => {
   assert.deepEqual(ports(), ["a:81", "b:80", "new:82"]);
 });
 
-test("a renamed service never runs beside the one whose data it has, forward or back", async () => {
+test("a renamed service never runs alongside the one whose data it uses, during deploy or rollback", async () => {
   const cluster = new StackCluster();
   cluster.fake.afterRun = (view) => {
     assert.ok(
@@ -152,7 +152,7 @@ test("a renamed service never runs beside the one whose data it has, forward or 
   assert.deepEqual(Object.keys(cluster.running()), ["postgres"]);
 });
 
-test("a secret that nobody uses is rolled back too, and users outside the stack follow a new content", async () => {
+test("an unused secret is rolled back too, and services outside the stack get its new content", async () => {
   const cluster = new StackCluster();
   const secrets = (text: string): StackSpec["secrets"] => [file("key", Buffer.from(text))];
   await cluster.deploy({ ...stack(), secrets: secrets("one") });
@@ -176,7 +176,7 @@ test("a service that does its work and exits is deployed, and updated", async ()
   }
 });
 
-test("whatever a service does when its update fails, the stack goes back", async () => {
+test("the stack rolls back regardless of a service's own failure action", async () => {
   for (const failureAction of Object.values(UpdateConfig_FailureAction)) {
     const cluster = new StackCluster();
     await cluster.deploy(stack(service("a"), service("b")));
@@ -189,13 +189,13 @@ test("whatever a service does when its update fails, the stack goes back", async
   }
 });
 
-test("a service that keeps failing is noticed where the cluster keeps no ended tasks", async () => {
+test("detects a repeatedly failing service even if the cluster keeps no finished tasks", async () => {
   const cluster = new StackCluster();
   await addCluster(cluster.fake.store, { taskHistoryLimit: 1 });
   assert.match((await cluster.deploy(stack(service("a", { image: "crash:1" })))).reason, /^service a: task a.1/);
 });
 
-test("without rollback what failed stays, holds up no other service, and can be mended", async () => {
+test("without rollback, a failed service stays, blocks no other service, and can be repaired", async () => {
   const cluster = new StackCluster();
   assert.equal(
     (await cluster.deploy(stack(service("a"), BROKEN("a")), { noRollback: true })).state,
@@ -207,7 +207,7 @@ test("without rollback what failed stays, holds up no other service, and can be 
   assert.equal((await cluster.deploy(stack(service("broken")))).state, DeploymentState.COMPLETE);
 });
 
-test("a stack that fits in no log entry and no message is deployed and removed", async () => {
+test("deploys and removes a stack that is larger than any log entry or message", async () => {
   const cluster = new StackCluster();
   const configs = Array.from({ length: 6 }, (_, index) => file(`c${index}`, Buffer.alloc(1_024_000, index)));
   const services = Array.from({ length: 210 }, (_, index) => service(`s${index}`));
@@ -217,7 +217,7 @@ test("a stack that fits in no log entry and no message is deployed and removed",
   assert.deepEqual([cluster.running(), cluster.fake.view.configs.count()], [{}, 0]);
 });
 
-test("a deploy that was stored by half changes nothing, and is in nobody's way", async () => {
+test("a partly stored deploy changes nothing and blocks nothing", async () => {
   const cluster = new StackCluster();
   const { fake } = cluster;
   const configs = ["a", "b"].map((name) => file(name, Buffer.alloc(1_000_000)));
@@ -250,7 +250,7 @@ test("a new server may fail for as long as another new service is coming up, and
   assert.match((await new StackCluster().deploy(both)).reason, /^service .: task/);
 });
 
-test("managers that come back after the deadline begin nothing more", async () => {
+test("managers that return after the deadline start nothing more", async () => {
   const cluster = new StackCluster();
   await cluster.deploy(stack(service("web")));
   await cluster.send(stack(service("web", { image: "good:2" })));
@@ -259,7 +259,7 @@ test("managers that come back after the deadline begin nothing more", async () =
   assert.equal(cluster.service("web").specVersion, 1);
 });
 
-test("the times that a file gives a task to start and to stop are added to the deadline", async () => {
+test("a task's start and stop periods from the stack file are added to the deadline", async () => {
   const cluster = new StackCluster();
   const container = { stopGraceMs: 3_600_000, healthcheck: { startPeriodMs: 900_000 } };
   const minutes = async (image: string): Promise<number> => {
@@ -269,7 +269,7 @@ test("the times that a file gives a task to start and to stop are added to the d
   assert.deepEqual([await minutes("good:1"), await minutes("good:2")], [25, 85]);
 });
 
-test("a digest in an image's name is the same as one beside it", async () => {
+test("a digest in the image name is equivalent to a separate digest field", async () => {
   const cluster = new StackCluster();
   const digest = (digit: string): string => `sha256:${digit.repeat(64)}`;
   const container = { image: "good:1", imageDigest: digest("a") };

@@ -49,7 +49,7 @@ function contents(view: ReadTx): unknown {
   return [view.networks.all().toSorted(byId), view.services.all().toSorted(byId), view.tasks.all().toSorted(byId)];
 }
 
-test("what is committed carries its version and times, and is frozen all the way down", async () => {
+test("committed objects carry their version and timestamps, and are deeply frozen", async () => {
   const { store } = makeStore();
   await store.update((tx) => tx.services.create(service("s1", "web")));
   await store.update((tx) => rename(tx, { id: "s1", to: "web2" }));
@@ -94,7 +94,7 @@ test("indexes follow every change", async () => {
   assert.equal(view.services.byName("shop")[0]?.id, "s1");
 });
 
-test("a transaction that throws leaves nothing behind, and one nested in another only the outer's writes", async () => {
+test("a transaction that throws leaves nothing behind, and a nested one leaves only the outer writes", async () => {
   const { store, proposer } = makeStore();
   await assert.rejects(
     store.update((tx) => {
@@ -124,7 +124,7 @@ test("a transaction that throws leaves nothing behind, and one nested in another
   assert.equal(proposer.log.length, 1);
 });
 
-test("unknown and taken ids are refused, and a task's states never fall", async () => {
+test("rejects unknown and duplicate ids, and a task's states never go backwards", async () => {
   const { store } = makeStore();
   await store.update((tx) => tx.tasks.create(task("t1", { desiredState: TaskState.SHUTDOWN })));
   const code = (expected: string) => (error: unknown) => isSwarmError(error) && error.code === expected;
@@ -170,7 +170,7 @@ test("a transaction is at most 200 objects and 1.5 MiB", async () => {
   });
 });
 
-test("transactions build on earlier ones that are on their way, and commit in order", async () => {
+test("transactions build on earlier in-flight ones, and commit in order", async () => {
   const { store, proposer } = makeStore();
   proposer.hold = true;
   const first = store.update((tx) => tx.services.create(service("s1", "one")));
@@ -186,7 +186,7 @@ test("transactions build on earlier ones that are on their way, and commit in or
   assert.equal(store.view().services.get("s1")?.meta.version, 2);
 });
 
-test("what a later transaction on its way removed does not come back with the commit of an earlier one", async () => {
+test("an object removed by a later in-flight transaction does not reappear when an earlier one commits", async () => {
   const { store, proposer } = makeStore();
   proposer.hold = true;
   const made = store.update((tx) => tx.services.create(service("s1")));
@@ -199,7 +199,7 @@ test("what a later transaction on its way removed does not come back with the co
   assert.equal(await seen, undefined);
 });
 
-test("of two updates that name the same version the later is refused, also while the first is on its way", async () => {
+test("the later of two updates to the same version is rejected, even while the first is in flight", async () => {
   const { store, proposer } = makeStore();
   await store.update((tx) => tx.services.create(service("s1", "one")));
   const version = store.view().services.get("s1")?.meta.version;
@@ -218,7 +218,7 @@ test("of two updates that name the same version the later is refused, also while
   assert.equal(store.view().services.get("s1")?.spec.name, "two");
 });
 
-test("what is dropped takes everything built on it with it, and can be tried again", async () => {
+test("a dropped transaction drops all that build on it, and can be retried", async () => {
   const { store, proposer } = makeStore();
   await store.update((tx) => tx.services.create(service("s1", "one")));
   const before = contents(store.view());
@@ -276,7 +276,7 @@ test("watchers get every commit once, in order, with old and new", async () => {
   assert.equal(removed.object.nodeId, "n1", "watchers learn where a removed task was");
 });
 
-test("a state restored in mid-life reaches watchers as the difference, and readers keep their view", async () => {
+test("a state restored while running reaches watchers as a diff, and readers keep their view", async () => {
   const { store: leader } = makeStore();
   const { store: follower, proposer } = makeStore();
   await leader.update((tx) => ["kept", "changed", "removed"].forEach((id) => tx.services.create(service(id))));
@@ -306,7 +306,7 @@ test("a state restored in mid-life reaches watchers as the difference, and reade
   assert.deepEqual([commits.length, follower.version], [1, 9], "a state without a difference tells nobody");
 });
 
-test("a store without a log takes no changes", async () => {
+test("a store without a log accepts no changes", async () => {
   const store = new Store({ now: () => NOW });
   await assert.rejects(
     store.update((tx) => tx.services.create(service("s1"))),
@@ -314,7 +314,7 @@ test("a store without a log takes no changes", async () => {
   );
 });
 
-test("more updates than the log keeps up with wait their turn, and too many are refused", async () => {
+test("updates queue when the log falls behind, and are rejected when the queue is full", async () => {
   const { store, proposer } = makeStore();
   proposer.hold = true;
   const updates = Array.from({ length: 600 }, (_, each) => store.update((tx) => tx.tasks.create(task(`t${each}`))));
@@ -381,7 +381,7 @@ function checkIndexes(view: ReadTx): void {
   }
 }
 
-test("whatever is written, committed and dropped, the log, a snapshot and the store tell the same", async () => {
+test("the log, a snapshot and the store agree after any sequence of writes, commits and drops", async () => {
   const round = fc.record({
     updates: fc.array(actions, { minLength: 1, maxLength: 5 }),
     commits: fc.nat(5),
@@ -414,7 +414,7 @@ test("whatever is written, committed and dropped, the log, a snapshot and the st
 });
 
 for (const fate of ["dropped", "ambiguous"] as const) {
-  test(`nothing is said on the word of a change on its way that is ${fate}`, async () => {
+  test(`no result relies on an in-flight change that is ${fate}`, async () => {
     const { store, proposer } = makeStore();
     await store.update((tx) => tx.services.create(service("s1")));
     proposer.hold = true;

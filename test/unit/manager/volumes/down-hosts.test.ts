@@ -6,7 +6,7 @@ import { DownHosts } from "../../../../manager/dispatcher/liveness/down-hosts.ts
 import { type HostAnswer, PROBE_MS, HOST_DEAD_MS } from "../../../../manager/dispatcher/liveness/host-watch.ts";
 import { ManualClock } from "../../../support/manual-clock.ts";
 
-test("a host is silent only after an unbroken silence, and is then no longer probed", async () => {
+test("a host counts as silent only after an uninterrupted silence, and is then no longer probed", async () => {
   const clock = new ManualClock();
   const host = { answer: "answered" as HostAnswer, probes: 0, isSilent: false };
   const hosts = new DownHosts({

@@ -210,7 +210,7 @@ test("a node that rejected the first task does not become the home", () => {
   assert.deepEqual(cluster.copies("data"), ["c: db"]);
 });
 
-test("nor does one that reported the empty volume before it rejected the task", () => {
+test("a node that reported the empty volume before rejecting the task does not become the home", () => {
   const cluster = new VolumeCluster();
   cluster.addCopy("data", "a", { hasData: false });
   cluster.fate = ({ nodeId, status }) =>

@@ -115,7 +115,7 @@ const event = fc.record({
   rounds: fc.integer({ min: 0, max: 10 }),
 });
 
-test("whatever happens, tasks start on their data, one at a time, and run again when the nodes are well", () => {
+test("in random runs, tasks start on their data, one at a time, and run again when the nodes recover", () => {
   fc.assert(
     fc.property(fc.array(event, { minLength: 5, maxLength: 25 }), (events) => {
       const history = new History();

@@ -34,7 +34,7 @@ const SETTING_WAIT: Readonly<Record<string, Change>> = {
 };
 
 for (const [name, setWait] of Object.entries(SETTING_WAIT))
-  test(`setting wait on the ${name} calls off a move to an empty volume that has not started`, () => {
+  test(`setting wait on the ${name} cancels a move to an empty volume that has not started`, () => {
     const cluster = new VolumeCluster("upgraded");
     const task = cluster.start("db", [DATA]);
     cluster.fate = ({ desiredState, status }) =>

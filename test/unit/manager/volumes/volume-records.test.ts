@@ -16,7 +16,7 @@ function report(store: Store, ...volumes: readonly Partial<VolumeReport>[]): Pro
   return reportVolumes(store, { sessionId: "", volumes: reports, complete: { after: "", through: "" } }, () => "n1");
 }
 
-test("a report that says nothing new writes nothing, and a volume that was emptied still has data", async () => {
+test("an unchanged report writes nothing, and a volume that was emptied still has data", async () => {
   const store = await volumeStore();
   await report(store, { hasData: true });
   const { version } = store;
@@ -33,7 +33,7 @@ test("a shared copy is neither a home nor stale", async () => {
   assert.deepEqual(copiesOf(store), { "n1.data": "hasData shared", "n1.older": "hasData shared" });
 });
 
-test("a home that the node has yet to create is not missing, and an empty namesake does not replace a lost one", async () => {
+test("a home that the node has yet to create is not missing, and an empty volume of that name does not replace a lost one", async () => {
   const store = await volumeStore();
   await putCopy(store, "n1.data", { homeOf: ["db"] });
   await putCopy(store, "n1.new", { homeOf: ["queue"], reported: false, hasData: false });
@@ -42,7 +42,7 @@ test("a home that the node has yet to create is not missing, and an empty namesa
   assert.deepEqual(copiesOf(store), { "n1.data": "db hasData missing", "n1.new": "queue" });
 });
 
-test("removing a copy that is no home leaves the others as they are", async () => {
+test("removing a copy that is not a home leaves the others unchanged", async () => {
   const store = await volumeStore();
   await putCopy(store, "n1.data");
   await putCopy(store, "n2.data");
@@ -50,7 +50,7 @@ test("removing a copy that is no home leaves the others as they are", async () =
   assert.deepEqual(copiesOf(store), { "n2.data": "hasData" });
 });
 
-test("a removal with more namesakes than one transaction holds makes all of them stale", async () => {
+test("a removal marks all same-named copies stale, even more than fit in one transaction", async () => {
   const store = await volumeStore();
   await putCopy(store, "n1.data", { homeOf: ["db"] });
   for (let at = 0; at < 250; at += 1) {

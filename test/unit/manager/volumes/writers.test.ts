@@ -21,7 +21,7 @@ const bind = (source: string, readOnly = false): Mount =>
   Mount.create({ type: Mount_Type.BIND, source, target: "/x", readOnly });
 const START_FIRST = { update: UpdateConfig.create({ order: UpdateConfig_Order.START_FIRST }) };
 
-test("writable volumes and binds are data; sockets, the time zone, memory and per-task folders are not", () => {
+test("writable volumes and binds are data, but sockets, the time zone, memory and per-task directories are not", () => {
   const isData = (mount: Mount): boolean => hasExclusiveData(specOf("db", [mount]));
   for (const mount of [local("data"), NFS, { ...NFS, source: "" }, bind("/srv/db"), bind("/srv/socks")])
     assert.ok(isData(mount), mount.source);
@@ -58,7 +58,7 @@ for (const [name, mount] of Object.entries({ "a file server": NFS, "a bind mount
     assert.notEqual(cluster.first("db").nodeId, task.nodeId);
   });
 
-test("a pinned database runs on through a drain and an update, also with an explicit stop-first", () => {
+test("a pinned database keeps running through a drain and an update, even with an explicit stop-first", () => {
   const cluster = new VolumeCluster("upgraded");
   const update = UpdateConfig.create({ order: UpdateConfig_Order.STOP_FIRST });
   const task = cluster.start("db", [NFS], { constraints: ["node.id==a"], update });
@@ -84,7 +84,7 @@ test("a drain does not stop a pinned database that is still starting", () => {
   assert.equal(cluster.first("db").id, task?.id);
 });
 
-test("a task with an address of its own is drained too, and runs on while no node would take it", () => {
+test("a task with a static address is drained too, and keeps running while no node can take it", () => {
   const cluster = new VolumeCluster();
   cluster.createNetwork("net", { ipam: [{ subnet: "10.9.0.0/24", ipRange: "", gateway: "" }] });
   const networks = [{ ...NetworkAttachmentConfig.create({ target: "net" }), addresses: ["10.9.0.9"] }];
@@ -136,7 +136,7 @@ test("a successor that was made while two tasks could overlap does not start bes
 });
 
 for (const mount of [local("data"), NFS])
-  test(`a service that is created again waits for the removed one's task to leave volume ${mount.source}`, () => {
+  test(`a recreated service waits for the removed one's task to leave volume ${mount.source}`, () => {
     const cluster = new VolumeCluster("upgraded");
     cluster.start("db", [mount]);
     cluster.stubborn.add("db");
