@@ -2,6 +2,8 @@
 
 import { invalid } from "./errors.ts";
 
+export const UINT32_MAX = 4_294_967_295;
+
 export interface IntegerRange {
   readonly min: number;
   readonly max: number;

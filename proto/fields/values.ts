@@ -1,7 +1,7 @@
 // The value types of the field table: how each is parsed from the text of a flag or a stack file, and how it is printed.
 
 import { invalid } from "../base/errors.ts";
-import { type IntegerRange, parseInteger } from "../base/integer.ts";
+import { type IntegerRange, UINT32_MAX, parseInteger } from "../base/integer.ts";
 import { parseBytes, parseCpus, parseDuration, printBytes, printCpus, printDuration } from "../base/units.ts";
 import {
   CronSchedule_Concurrency as Concurrency,
@@ -78,7 +78,6 @@ export interface ValueType<Item = unknown> {
   print(value: Item): string;
 }
 
-const UINT32_MAX = 4_294_967_295;
 const YEAR_MS = 365 * 86_400_000;
 
 /** Without a range of its own, an integer is an unsigned 32-bit number and a duration is up to a year. */

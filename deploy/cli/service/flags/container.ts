@@ -3,7 +3,7 @@
 
 import { type Command, Option } from "commander";
 import { SwarmError } from "../../../../proto/base/errors.ts";
-import { parseInteger } from "../../../../proto/base/integer.ts";
+import { UINT32_MAX, parseInteger } from "../../../../proto/base/integer.ts";
 import { parseBytes } from "../../../../proto/base/units.ts";
 import { CONTAINER } from "../../../../proto/fields/container.ts";
 import { HEALTH } from "../../../../proto/fields/health.ts";
@@ -57,12 +57,12 @@ export const MEMORY_SWAPPINESS: Flag = {
   },
 };
 
-/** -1 is unlimited too, as in Docker. */
+/** -1 is unlimited too, as in Docker. The managers enforce the limit, so a count above it exits with 1 rather than 125. */
 export const LIMIT_PIDS: Flag = {
   flag: "--limit-pids <int>",
   help: "Limit maximum number of processes (default 0 = unlimited)",
   set: (spec, value) => {
-    const pids = parseInteger(value, "--limit-pids", { ...rangeOf(LIMITS.rows.pids), min: -1 });
+    const pids = parseInteger(value, "--limit-pids", { min: -1, max: UINT32_MAX });
     return LIMITS.set(spec, { pids: Math.max(0, pids) });
   },
 };

@@ -79,11 +79,11 @@ const VALUE_FLAGS = FLAGS.filter((flag) => "flag" in flag);
 export const LIST_FLAGS: readonly ListFlag[] = FLAGS.filter((flag) => "parse" in flag);
 
 export function addFlags(command: Command, verb: FlagCommand): Command {
-  for (const { choices, flag, help, set } of VALUE_FLAGS) {
+  for (const { choices, flag, help, isCheckedLate = false, set } of VALUE_FLAGS) {
     const option = new Option(flag, verb === "create" ? help : withoutDefault(help));
     if (choices !== undefined) option.choices(choices);
     if (option.isBoolean()) addSwitch(command, { flag, help });
-    else command.addOption(option.argParser((value) => checked(value, set)));
+    else command.addOption(option.argParser((value) => (isCheckedLate ? value : checked(value, set))));
   }
   return addContainerFlags(command);
 }

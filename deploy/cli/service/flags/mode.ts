@@ -1,9 +1,7 @@
 // The flags --mode and --replicas. The mode is chosen at create and cannot be changed.
 
 import { SwarmError } from "../../../../proto/base/errors.ts";
-import { parseInteger } from "../../../../proto/base/integer.ts";
-import { MODE } from "../../../../proto/fields/mode.ts";
-import { rangeOf } from "../../../../proto/fields/values.ts";
+import { UINT32_MAX, parseInteger } from "../../../../proto/base/integer.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { SERVICE_MODES } from "../../../../proto/model/service/mode.ts";
 import type { Flag } from "./types.ts";
@@ -39,11 +37,12 @@ export function withReplicas(mode: Mode, replicas: number, refusal: string): Mod
   throw new SwarmError("FailedPrecondition", refusal);
 }
 
+/** The managers enforce the limit, so a count above it exits with 1 rather than 125. */
 export const REPLICAS: Flag = {
   flag: "--replicas <uint>",
   help: "Number of tasks",
   set: (spec, value) => {
-    const replicas = parseInteger(value, "--replicas", rangeOf(MODE.rows.replicas));
+    const replicas = parseInteger(value, "--replicas", { min: 0, max: UINT32_MAX });
     const refusal = "replicas can only be used with replicated or replicated-job mode";
     return { ...spec, mode: withReplicas(spec.mode, replicas, refusal) };
   },

@@ -1,9 +1,18 @@
 // Builds the flags that the field table (proto/fields) describes completely.
 
 import { Option } from "commander";
+import { UINT32_MAX } from "../../../../proto/base/integer.ts";
 import { type Setting, settings } from "../../../../proto/fields/sections.ts";
 import { fromItems, itemsOf, typeOf } from "../../../../proto/fields/values.ts";
 import type { Flag, ListFlag } from "./types.ts";
+
+// A bad flag value normally exits with 125. These flags were released exiting with 1 for some values, which scripts may
+// rely on: counts above the managers' limit but within these ranges, and any unknown concurrency policy.
+const WIDER_RANGES: Readonly<Record<string, readonly [min: number, max: number]>> = {
+  "--max-concurrent": [0, UINT32_MAX],
+  "--min-available": [0, 1_000_000],
+};
+const CHECKED_LATE = "--concurrency-policy";
 
 export const PLAIN_FLAGS: readonly (Flag | ListFlag)[] = settings("flag").map((setting) =>
   typeOf(setting.row).isList === true ? listFlag(setting) : valueFlag(setting),
@@ -12,11 +21,14 @@ export const PLAIN_FLAGS: readonly (Flag | ListFlag)[] = settings("flag").map((s
 function valueFlag({ name: flag, row, set }: Setting): Flag {
   const type = typeOf(row);
   const { long = flag } = new Option(flag);
+  const range = WIDER_RANGES[long];
+  const options = range === undefined ? row : { ...row, range };
   return {
     flag,
     help: "help" in row ? row.help : "",
     choices: type.words && Object.keys(type.words),
-    set: (spec, text) => set(spec, type.parse(text, long, row), long),
+    isCheckedLate: long === CHECKED_LATE,
+    set: (spec, text) => set(spec, type.parse(text, long, options), long),
   };
 }
 
@@ -24,7 +36,8 @@ function listFlag({ name: flag, row, get, set }: Setting): ListFlag {
   const type = typeOf(row);
   const { long = flag, short } = new Option(flag);
   const { help = "", item = "an item" } = "help" in row ? row : {};
-  const withoutSpaces = (text: string): string => text.replace(/\s+/g, "");
+  // An affinity rule has several spellings, so the value of its -rm flag is parsed too.
+  const keyOf = (text: string): unknown => (row.type === "affinities" ? type.parse(text, long, row) : text);
   return {
     name: long.slice("--".length),
     short,
@@ -37,7 +50,7 @@ function listFlag({ name: flag, row, get, set }: Setting): ListFlag {
       ? { removedBy: "its key", key: ([key]: readonly [string, string]) => key }
       : {
           key: (each) => type.print(each),
-          matches: (each, text) => withoutSpaces(type.print(each)) === withoutSpaces(text),
+          matches: (each, text) => type.print(each) === keyOf(text),
         }),
   };
 }

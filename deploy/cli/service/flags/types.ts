@@ -16,6 +16,8 @@ export interface Flag {
   readonly help: string;
   /** The values offered by shell completion. */
   readonly choices?: readonly string[] | undefined;
+  /** A bad value fails the command (exit status 1) instead of the flag parser (125). */
+  readonly isCheckedLate?: boolean;
   readonly set: (spec: NormalizedServiceSpec, value: string) => NormalizedServiceSpec;
 }
 

@@ -312,3 +312,14 @@ test("a command line splits as a shell would", () => {
   assert.deepEqual(splitWords("  "), []);
   assert.throws(() => splitWords('a "b'), { message: /a quote is not closed/ });
 });
+
+test("--affinity-rm takes any spelling of a valid rule, and other -rm flags take the exact item", () => {
+  const before = spec({ affinity: ["service==db", "service.labels.tier==a b"], group: ["webadmins"] });
+  const { task } = updatedSpec(
+    before,
+    { affinityRm: ["service == db", "service.labels.tier==ab"], groupRm: ["web admins"] },
+    {},
+  );
+  assert.deepEqual([task.placement.affinities, task.container.groups], [["service.labels.tier==a b"], ["webadmins"]]);
+  assert.throws(() => updatedSpec(before, { affinityRm: ["service=db"] }, {}), { code: "InvalidArgument" });
+});
