@@ -23,12 +23,12 @@ const FORMS: Partial<Record<TypeName, (row: TypedRow) => readonly object[]>> = {
   duration: () => [matching(DURATION), { const: 0 }],
   bytes: () => [{ type: "integer", minimum: 0 }, matching(String.raw`[\d.]+ ?[kmgtpKMGTP]?i?[bB]?`)],
   cpus: () => [{ type: "number", minimum: 0 }, matching(String.raw`[\d.]+`)],
-  cron: () => [matching(String.raw`|@\w+|\S+(\s+\S+){4}`)],
+  cron: () => [matching(String.raw`|\s*(@\w+|\S+(\s+\S+){4})\s*`)],
   timeZone: () => [{ type: "string" }],
   affinities: () => [matching(String.raw`service(\.labels\.\S+?)?\s*[=!]=.*`)],
   platforms: () => [matching("[a-z0-9]+(/[a-z0-9_]+)?")],
   disconnectPolicy: () => [{ enum: ["replace", "keep"] }, matching(`replace-after[ =]${DURATION}`)],
-  rebalancePolicy: () => [{ enum: ["off", "auto"] }, matching(String.raw`auto=\d{1,4}`)],
+  rebalancePolicy: () => [{ enum: ["off", "auto"] }, matching(String.raw`auto=([1-9]\d{0,2}|1000)`)],
 };
 
 function oneOrList(forms: readonly object[]): object {

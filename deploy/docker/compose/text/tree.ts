@@ -25,10 +25,10 @@ const MERGED_KEYS_MAX = 1_000_000;
 const NULL: Value = { kind: "null", text: "", written: "" };
 
 /**
- * Artifacts of pasting from web pages. Most can be legitimate inside a string, so they are reported only if the file
- * does not parse.
+ * Artifacts of pasting from web pages and crontabs. Most can be legitimate inside a string, so they are reported only
+ * if the file does not parse.
  */
-const PASTED = [
+const COMMON_MISTAKES = [
   {
     pattern: /^ *\u00A0[ \u00A0]*[\w.-]+:$/m,
     cause: "the line is indented with a no-break space: use regular spaces",
@@ -40,6 +40,7 @@ const PASTED = [
     isCertain: false,
   },
   { pattern: /^```/m, cause: "``` is Markdown, not YAML: remove that line", isCertain: false },
+  { pattern: /^ *schedule: +(@|\*[ /])/m, cause: "invalid YAML: put the schedule in quotes", isCertain: false },
 ];
 
 export interface YamlDocument {
@@ -54,7 +55,7 @@ export function documentsOf({ file, text }: { readonly file: string; readonly te
   const parsed = parseLeniently(text);
   const placeAt = (offset: number): SourceLocation => ({ file, line: parsed.lineOf(offset) });
   const isBroken = parsed.documents.some(({ errors }) => errors.length > 0);
-  for (const { pattern, cause, isCertain } of PASTED) {
+  for (const { pattern, cause, isCertain } of COMMON_MISTAKES) {
     const offset = isBroken || isCertain ? text.search(pattern) : -1;
     if (offset >= 0) throw errorAt({ file, line: text.slice(0, offset).split("\n").length }, cause);
   }

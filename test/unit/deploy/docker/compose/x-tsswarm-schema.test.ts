@@ -40,6 +40,7 @@ test("the schema and tsswarm agree about these files", () => {
     "{min_available: '2', rebalance: off, affinity: service==db, x-note: a}",
     "{min_available: $N, platform: ['linux/${ARCH}']}",
     "{schedule: '@daily', restart_max_delay: 1m30s, on_disconnect: keep}",
+    String.raw`{schedule: "0 3 * * *\n", rebalance: auto=1000}`,
     "{network_addresses: {default: 10.0.0.9, back: [10.0.1.9, 'fd00::9']}}",
   ];
   for (const file of good.map((value) => web(`x-tsswarm: ${value}`))) {
@@ -57,6 +58,8 @@ test("the schema and tsswarm agree about these files", () => {
     "{schedule: daily}",
     "{on_disconnect: replace-after=soon}",
     "{rebalance: true}",
+    "{rebalance: auto=0}",
+    "{rebalance: auto=1001}",
     "{affinity: [service=db]}",
     "{platform: linux/arm64/v8}",
     "{network_addresses: [10.0.0.9]}",
