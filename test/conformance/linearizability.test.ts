@@ -68,7 +68,7 @@ test("parses the alternative notations in Jepsen logs", () => {
   ]);
 });
 
-/** Tries every order of the calls, and every choice of those that nobody saw end. */
+/** Tries every order of the calls, and every subset of those that never returned. */
 function hasOrder(left: readonly RegisterOperation[], state: typeof registerModel.initial | number): boolean {
   if (left.every(({ returned }) => returned === undefined)) return true;
   const until = Math.min(...left.map(({ returned }) => returned?.at ?? Infinity));
@@ -91,7 +91,7 @@ test("matches brute force on short histories", () => {
     const random = new SeededRandom(seed);
     const shape = { clients: 2 + random.below(3), calls: 3 + random.below(5), values: 2 + random.below(2) };
     const honest = randomHistory({ seed, ...shape, unseenPercent: random.below(40) });
-    // One read in a while says what it did not see.
+    // Occasionally falsify a read.
     const history = honest.map((call) => {
       const isLie = call.input.kind === "read" && call.returned !== undefined && random.chance(40);
       return isLie ? { ...call, returned: { at: call.returned.at, output: { value: random.below(3) } } } : call;
@@ -103,7 +103,7 @@ test("matches brute force on short histories", () => {
   assert.ok(verdicts.linearizable > 500 && verdicts["not-linearizable"] > 500, JSON.stringify(verdicts));
 });
 
-/** Calls one after the other, after everything else. */
+/** Builds sequential calls that come after all others. */
 function sequence(calls: readonly (readonly [RegisterCall, RegisterAnswer?])[]): readonly RegisterOperation[] {
   const after = 1_000_000;
   return calls.map(([input, output], i) => {
@@ -114,7 +114,7 @@ function sequence(calls: readonly (readonly [RegisterCall, RegisterAnswer?])[]):
 
 test("decides long histories with many calls that never returned", () => {
   const read = (value: number): readonly [RegisterCall, RegisterAnswer] => [{ kind: "read" }, { value }];
-  // A write that nobody saw end explains one change to its value, not two.
+  // A write that never returned explains one change to its value, but not two.
   const once = sequence([[{ kind: "write", value: 77 }], read(77), [{ kind: "write", value: 1 }, { swapped: true }]]);
   const twice = [
     ...once,

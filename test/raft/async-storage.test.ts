@@ -8,7 +8,7 @@ import { LoneNode, entries } from "./support/single-node.ts";
 const ASYNC = { voters: [1, 2, 3], config: { asyncStorageWrites: true } };
 const NO_BYTES = new Uint8Array(0);
 
-/** The storage work in the next Ready, and what leaves at once. */
+/** Returns the storage work in the next Ready, and the messages that can be sent at once. */
 function nextWork(node: LoneNode): { append?: Message; apply?: Message; sent: readonly Message[] } {
   const { messages } = node.raw.ready();
   const append = messages.find((m) => m.type === "storageAppend");
@@ -17,7 +17,7 @@ function nextWork(node: LoneNode): { append?: Message; apply?: Message; sent: re
   return { ...(append && { append }), ...(apply && { apply }), sent };
 }
 
-/** Does an append's work and tells the core. Returns what may be sent now. */
+/** Performs an append and notifies the core. Returns the messages that may now be sent. */
 function store(node: LoneNode, work: Message | undefined): readonly Message[] {
   assert.ok(work !== undefined, "there is work for the append thread");
   const { term, vote, commit, snapshot } = work;
@@ -39,7 +39,7 @@ test("ignores a storage response from an earlier term for an entry that was repl
   append(2, 4, [2, 4]);
   store(node, first);
   store(node, second);
-  // Storage holds entry 2 of term 3 for the moment; the log has it of term 2, from memory.
+  // Storage briefly has entry 2 with term 3, while the in-memory log has it with term 2.
   assert.deepEqual(node.terms, [3]);
   node.receive({ type: "app", term: 4, index: 2, logTerm: 2, entries: [] });
   const answers = nextWork(node).append?.responses.filter((m) => m.type === "appResp");
@@ -77,7 +77,7 @@ test("a membership change overtaken by a snapshot before it is applied has no ef
   store(node, nextWork(node).append);
   const { apply } = nextWork(node);
   assert.ok(apply !== undefined);
-  // At index 9 member 3 is back, and 4 learns.
+  // At index 9, member 3 is back and member 4 is a learner.
   const conf: ConfState = { voters: [1, 2, 3], learners: [4], votersOutgoing: [], learnersNext: [], autoLeave: false };
   node.receive({ type: "snap", term: 1, snapshot: { index: 9, term: 1, conf, data: NO_BYTES } });
   const late = decodeConfChange(2, apply.entries[0]?.data ?? NO_BYTES);

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { BinaryWriter } from "@bufbuild/protobuf/wire";
 import { type Entry, entryBytes } from "raft-ts";
 
-/** A record of raftpb with every field that is never left out. */
+/** Encodes a raftpb record with every field that is never omitted. */
 function encoded({ type, term, index, data }: Entry): Uint8Array {
   const writer = new BinaryWriter().uint32(8).uint64(type).uint32(16).uint64(term).uint32(24).uint64(index);
   if (data.length > 0) writer.uint32(34).bytes(data);

@@ -38,7 +38,7 @@ const context = fc.oneof(
   fc.nat(3).map((round) => new Uint8Array([0, 0, 0, 0, 0, 0, 0, round])),
 );
 
-/** Entries that mostly follow the message's index, as checked messages have them. */
+/** Entries mostly follow the message's index, as they do in validated messages. */
 const hostile: fc.Arbitrary<Partial<Message> & { readonly type: MessageType }> = fc
   .record(
     {

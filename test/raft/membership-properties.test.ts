@@ -43,7 +43,7 @@ const change: fc.Arbitrary<ConfChange> = fc.record(
   PLAIN,
 );
 
-/** A tracker with a membership that random changes made, each where it was taken. */
+/** Returns a tracker after a series of random changes, skipping rejected ones. */
 function trackerAfter(history: readonly ConfChange[]): ProgressTracker {
   const tracker = new ProgressTracker({ maxMessages: 10, maxBytes: 0 });
   adopt(tracker, changedSimply({ tracker, lastIndex: 1 }, [{ type: "addNode", nodeId: 1 }]));
@@ -92,7 +92,8 @@ test("simple and joint changes give the same members and progress", () => {
       const left = leaveJoint(base);
       assert.equal(left.kind, "ok");
       adopt(tracker, left);
-      // Who is removed and added again in one breath begins anew in one step, and is kept by the outgoing half.
+      // A member that one change removes and adds again is reset by a simple change, but kept by a joint one's outgoing
+      // half.
       const renewed = changes.filter(({ type }) => type === "removeNode").map(({ nodeId }) => nodeId);
       assert.deepEqual(
         words({ membership: tracker, without: renewed }),

@@ -10,7 +10,7 @@ const IDS = [1, 2, 3, 4, 5, 6, 7];
 const voters = fc.subarray(IDS).map((ids) => new Set(ids));
 const smallVoters = fc.subarray(IDS.slice(0, 5), { maxLength: 4 }).map((ids) => new Set(ids));
 const index = fc.oneof(fc.nat(4), fc.nat(1000));
-/** What each id acknowledged, voter or not; some said nothing. */
+/** The index that each id acknowledged, if any, whether or not it is a voter. */
 const acks = fc.array(fc.option(index), { minLength: IDS.length, maxLength: IDS.length });
 const votes = fc
   .array(fc.option(fc.boolean()), { minLength: IDS.length, maxLength: IDS.length })
@@ -29,7 +29,7 @@ const both =
   (holders) =>
     moreThanHalf(a)(holders) && moreThanHalf(b)(holders);
 
-/** The largest index whose holders are enough; Infinity where nobody is needed. */
+/** The largest index that enough members hold, or Infinity if no member is needed. */
 function committedByTrying(acked: (id: number) => number, agrees: Agrees): number {
   if (agrees(new Set())) return Infinity;
   const candidates = [0, ...IDS.map(acked)].sort((a, b) => b - a);
@@ -38,7 +38,7 @@ function committedByTrying(acked: (id: number) => number, agrees: Agrees): numbe
   return found;
 }
 
-/** Every way the missing votes could go. */
+/** Tries every possible outcome of the missing votes. */
 function voteByTrying(set: ReadonlySet<number>, said: Votes, agrees: Agrees): VoteResult {
   const missing = [...set].filter((id) => !said.has(id));
   const outcomes = new Set<boolean>();
@@ -94,7 +94,7 @@ test("a joint vote is won only if both halves are won, and lost as soon as one i
       assert.equal(result, new JointQuorum({ incoming: outgoing, outgoing: incoming }).voteResult(said));
       assert.equal(result === "won", a === "won" && b === "won");
       assert.equal(result === "lost", a === "lost" || b === "lost");
-      // Trying every way finds out no less: with both halves open the outcome is never fixed.
+      // Brute force knows no more: while both halves are pending, the outcome is never fixed.
       assert.equal(result, tried);
     }),
     { numRuns: 1000 },

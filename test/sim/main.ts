@@ -110,7 +110,7 @@ async function replay(seed: number, workload: Workload): Promise<boolean> {
   const outcome = await simulate({ seed, workload, onTrace: (line) => console.log(line) });
   const { violation, ...rest } = outcome;
   console.log(JSON.stringify(rest));
-  console.log(violation === undefined ? `seed ${seed}: everything held` : `seed ${seed} FAILED: ${violation}`);
+  console.log(violation === undefined ? `seed ${seed}: all checks passed` : `seed ${seed} FAILED: ${violation}`);
   return violation === undefined;
 }
 
@@ -119,7 +119,7 @@ async function show({ seed, outcome }: Report, workload: Workload): Promise<void
   await simulate({ seed, workload, onTrace: (line) => lines.push(line) });
   console.log(`seed ${seed} FAILED: ${outcome.violation ?? ""}`);
   console.log(lines.slice(-LINES_SHOWN).join("\n"));
-  console.log(`all of it: npm run sim -- ${workload === undefined ? "" : `--${workload} `}${seed}`);
+  console.log(`full trace: npm run sim -- ${workload === undefined ? "" : `--${workload} `}${seed}`);
 }
 
 /** Runs in a thread with the daemon's heap settings. */

@@ -168,13 +168,13 @@ function shown({ name, count, cpuMs, wallMs, holdMaxMs, collectedMaxMs }: Figure
   return (
     `${name.padEnd(38)} ${String(count).padStart(7)} ${String(rate).padStart(8)}/s ${each.padStart(8)} us each` +
     ` ${(wallMs / 1_000).toFixed(1).padStart(6)} s   longest hold ${holdMaxMs.toFixed(1).padStart(5)} ms,` +
-    ` with the collector ${collectedMaxMs.toFixed(1)}`
+    ` with GC ${collectedMaxMs.toFixed(1)}`
   );
 }
 
 /** Prints the measurements. Returns true if all limits are met. */
 export async function runScale(): Promise<boolean> {
-  console.log(`${NODES} nodes, ${NODES * TASKS_PER_NODE} tasks; rates by processor time, the least of ${REPEATS} runs`);
+  console.log(`${NODES} nodes, ${NODES * TASKS_PER_NODE} tasks; rates by CPU time, best of ${REPEATS} runs`);
   const show = (figures: readonly Figures[]): Figures => {
     for (const each of figures) console.log(shown(each));
     return figures.reduce((worst, each) => (each.holdMaxMs > worst.holdMaxMs ? each : worst));

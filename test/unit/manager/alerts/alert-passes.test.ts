@@ -23,7 +23,7 @@ async function hooked(...events: string[]): Promise<StackCluster> {
   return cluster;
 }
 
-/** The messages of the next seconds. */
+/** Returns the messages sent during the next seconds. */
 function bodies(cluster: StackCluster, seconds: number): readonly Body[] {
   const endMs = cluster.fake.nowMs + seconds * 1_000;
   cluster.until(() => cluster.fake.nowMs >= endMs);
@@ -82,7 +82,7 @@ test("alerts are stored only while a webhook exists, and a node that left raises
   }
 });
 
-test("a webhook gets only the alerts that it selected, with names treated as plain text", async () => {
+test("a webhook gets only the alerts that it selected, with names escaped", async () => {
   const cluster = await hooked("disk");
   const full = { hostname: "`<!here>&@all", diskNearlyFull: true };
   cluster.fake.changeNode("n1", (node) => ({ ...node, description: { ...node.description, ...full } }));

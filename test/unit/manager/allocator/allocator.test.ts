@@ -353,7 +353,7 @@ test("publishing a first port replaces a service's tasks with ones on the ingres
   );
 });
 
-/** Has each /16 of 10.0.0.0/8 a part in one of these? */
+/** Whether each /16 of 10.0.0.0/8 overlaps one of these subnets. */
 function fillPool(subnets: readonly string[]): boolean {
   const touches = (subnet: string, second: number): boolean => {
     const shift = Math.max(0, 16 - Number(subnet.split("/")[1]));
@@ -385,7 +385,7 @@ test("network subnets come from the pools and do not overlap", () => {
       for (let index = 0; index < count; index += 1) {
         const made = allocateSubnets(view, NetworkSpec.create({ name: `x${index}` }), DEFAULTS.addressPools);
         const ofNetworks = networks.flatMap(({ ipam }) => ipam.map((each) => each.subnet));
-        // Routes of a node may have all that is left of the pool: they do not count then.
+        // Node routes are ignored if they cover the rest of the pool.
         const isFull = fillPool([...hosts, ...ofNetworks]);
         const ranges = [...(isFull ? [] : hosts), ...ofNetworks].map(parseCidr);
         const chosen = parseCidr(made.ipam[0]?.subnet ?? "");

@@ -69,7 +69,7 @@ class Scene {
     return this.#table;
   }
 
-  /** By published port: the image and the target port of each task that it leads to. */
+  /** For each published port, the image and target port of each task that it routes to. */
   mesh(): Readonly<Record<string, readonly string[]>> {
     const ports = planMesh(this.table, "n1")?.ports ?? [];
     return Object.fromEntries(
@@ -80,7 +80,7 @@ class Scene {
     );
   }
 
-  /** What the client is told: "a" for a virtual address on that network, the image for the address of a task. */
+  /** Resolves a name for the client: "a" stands for a virtual IP on that network, and an image for a task's address. */
   resolve(name: string): readonly string[] | undefined {
     const names = namesOf(this.table, "n1");
     const record = findName(

@@ -84,7 +84,7 @@ function bare({ id, status }: NormalizedTask): Task {
   return { ...Task.create({ id }), status };
 }
 
-/** The ids of the tasks of a service that nodes have and that have not ended. */
+/** Returns the ids of a service's tasks that are on a node and have not exited. */
 function live(cluster: FakeCluster, service: string): readonly string[] {
   const tasks = cluster.tasksOf(service);
   return tasks
@@ -145,7 +145,7 @@ test("keeps extra replicas, and a task on a node that is drained in the backup",
   assert.equal(restoreStatus(cluster.view).differences.length, 2);
 });
 
-test("a recreated service keeps its data and addresses from the one in the backup", async () => {
+test("the backup's services get neither the data nor the addresses of a service that was recreated since", async () => {
   const cluster = await restored(spec("db", DATA), spec("web"));
   const [own, virtual] = ["10.0.0.6/16", "10.0.0.7/16"];
   const renamed = { ...saved(cluster, "db"), id: "young", serviceId: "pg", serviceName: "pg", networks: at(own) };

@@ -85,7 +85,7 @@ test("an older agent's report is complete after a heartbeat interval without sta
   assert.deepEqual(assigned, []);
   assert.ok((await beat()) > 4_000);
   assert.deepEqual(assigned, [GONE, kept("a"), kept("b")]);
-  // It repeats the state that it was sent, and must not lose its session for that.
+  // The agent repeats the state that it was sent, which must not end its session.
   await send({ updates: [{ taskId: "saved", status: { ...RUNS, state: TaskState.ORPHANED } }] });
 });
 

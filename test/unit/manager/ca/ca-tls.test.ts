@@ -41,7 +41,7 @@ async function withServer(
   }
 }
 
-/** A renewal, which needs a certificate: answers the node's id, or throws. */
+/** Requests a renewal, which needs a certificate. Returns the node's id or throws. */
 async function renew(server: CaServer, security: ClientSecurity): Promise<string> {
   const channel = tlsChannel(server.address, security);
   try {
@@ -97,7 +97,7 @@ test("accepts TLS 1.3 and rejects TLS 1.2", async () => {
 test("identifies a node by its certificate", async () => {
   await withServer(async (server, ca) => {
     const identity = await ca.certify({ role: "worker", nodeId: "n".repeat(25) });
-    // It has a certificate, but the cluster does not have the node: the sentence shows who the server took it for.
+    // The certificate is valid but the node is unknown, so the error shows whom the server identified.
     await assert.rejects(
       renew(server, clientCredentials(identity)),
       refusedWith("PermissionDenied", /node n{25} is not, or is no longer, a member/),
@@ -136,7 +136,7 @@ test("a node may renew its own expired certificate while it is still in the clus
     await assert.rejects(renew(server, clientCredentials(expired)), removed);
     await ca.store.update((tx) => tx.nodes.create(normalizeNode(Node.create({ id: nodeId }))));
     assert.equal(await renew(server, clientCredentials(expired)), nodeId);
-    // Somebody else's authority, which says that it is for the same node.
+    // A foreign CA issues a certificate for the same node.
     const foreign = await (await makeClusterCa({ seed: 2 })).certify({ role: "worker", nodeId, expiryMs: -60_000 });
     const forged = clientCredentials({ ...foreign, caPem: ca.root.certPem });
     await assert.rejects(renew(server, forged), (error) => isSwarmError(error, "Unauthenticated"));

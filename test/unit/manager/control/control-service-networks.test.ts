@@ -75,7 +75,7 @@ test("rejects network settings on a node-local network, except those that the se
   const service = await create(control, "old", { ...onHost, sysctls: { "kernel.shmmax": "1" } });
   await make(control, "app");
   await create(control, "elsewhere", { places: [{ target: "app" }], sysctls });
-  // As an earlier release has stored it.
+  // Store it as an earlier release did.
   await store.update((tx) => {
     const stored = defined(tx.services.get(service.id), "the service");
     const container = { ...stored.spec.task.container, sysctls };
@@ -166,7 +166,7 @@ test("rejects the cluster's own ports by name, but a service that already has on
   );
   await create(control, "free", { ports: [{ targetPort: 80, publishedPort: 4_789 }] });
   const { id, meta } = await create(control, "old", { ports: [{ targetPort: 80, publishedPort: 2_400 }] });
-  // Where a manager listens elsewhere, that is taken too.
+  // A manager's custom listen port is reserved too.
   await store.update((tx) => {
     const [node] = tx.nodes.all();
     assert.ok(node !== undefined);
@@ -220,7 +220,7 @@ test("rejects colliding DNS names on a network, but a service keeps one that it 
   await assert.rejects(create(control, "tasks.foo", on("app")), refusal("InvalidArgument", ofTasks));
   await create(control, "tasks.foo", {});
   await create(control, "Tasks.foo", on("host"));
-  // As an earlier version accepted it.
+  // Store a spec that an earlier version accepted.
   await store.update((tx) => {
     const service = tx.services.get(apart.id) ?? assert.fail();
     tx.services.update({ ...service, spec: { ...service.spec, task: foo.spec?.task as typeof service.spec.task } });

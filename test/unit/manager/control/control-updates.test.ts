@@ -162,7 +162,7 @@ test("an intervening change that restarts nothing is not undone with the update 
   assert.deepEqual(scaled.previousSpec.mode, mode);
 });
 
-test("a canary requires a new spec that changes the tasks, and the name and mode cannot change", async () => {
+test("an update stores its canary size, and rejects a size of 0 or a canary on a rollback", async () => {
   const made = await bench();
   const fresh = await update(made, { spec: webSpec({ image: "web:2" }), canary: 2 });
   assert.deepEqual([fresh.updateStatus?.state, fresh.updateStatus?.canary], [UpdateStatus_State.UNKNOWN, 2]);
@@ -231,12 +231,12 @@ test("an image's digest is kept while its name is unchanged, whichever client up
     return [now.task.container.imageDigest, now.task.placement.imagePlatforms.length, specVersion];
   };
   assert.deepEqual(await after({ spec: spec({ imageDigest: first }, platforms) }), [first, 1, 2]);
-  // An older client drops what it does not know.
+  // An older client drops unknown fields.
   assert.deepEqual(await after({ spec: spec({}) }), [first, 1, 2], "nothing is different, and no task restarts");
   assert.deepEqual(await after({ spec: spec({ env: ["A=1"] }) }), [first, 1, 3]);
   assert.deepEqual(await after({ spec: spec({ image: "web:2" }) }), [undefined, 0, 4], "it was of another name");
   assert.deepEqual(await after({ rollbackTo: 0 }), [first, 1, 5]);
-  // Others keep it, and hand it back with whatever they change.
+  // Other clients keep the digest and send it back with any change.
   const renamed = spec({ env: ["A=1"], image: "web:2", imageDigest: first }, platforms);
   assert.deepEqual(await after({ spec: renamed }), [undefined, 0, 6], "it was of another name");
   assert.deepEqual(await after({ rollbackTo: 0 }), [first, 1, 7]);

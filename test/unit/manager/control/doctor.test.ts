@@ -22,16 +22,16 @@ interface Cut {
 }
 
 interface Trouble {
-  /** Directions that lose what is named. */
+  /** Directions that lose this kind of traffic. */
   readonly direct?: readonly Cut[];
   readonly tunnel?: readonly Cut[];
-  /** Bytes that get through. */
+  /** Directions with a limited packet size, in bytes. */
   readonly small?: readonly (Cut & { readonly mtu: number; readonly tunnelFull: boolean })[];
   readonly change?: (node: MeasuredNode) => Partial<MeasuredNode>;
   readonly names?: readonly string[];
 }
 
-/** Nodes that measured each other, with what was in the way. */
+/** Builds the nodes' measurements of each other under the given faults. */
 function measured({ change, direct = [], names = NAMES, small = [], tunnel = [] }: Trouble): readonly MeasuredNode[] {
   const loses = (cuts: readonly Cut[], way: Cut): boolean =>
     cuts.some(({ from, to }) => from === way.from && to === way.to);
@@ -87,7 +87,7 @@ function told(trouble: Trouble): readonly string[] {
   );
 }
 
-/** The only finding there is. */
+/** Returns the only finding. */
 function only(trouble: Trouble): string {
   const all = told(trouble);
   assert.equal(all.length, 1, all.join("\n"));
@@ -223,7 +223,7 @@ test("in a large cluster each node probes a subset of the others, in both direct
   }
 });
 
-/** Agents that answer as the manager asks; those in `silent` say nothing at all, those in `leaving` go after they got their targets. */
+/** Fake agents. Those in `silent` never reply, and those in `leaving` disconnect after receiving their targets. */
 function agents({
   silent = [],
   leaving = [],
@@ -339,6 +339,6 @@ test("names nodes that are down, unresponsive or leave during the run, and repor
     left.found.findings.find(({ kind }) => kind === "unreachable")?.text ?? "",
     /^node host-n3 did not respond \(the node closed the probe stream early\): its results are missing/,
   );
-  // What the others tried and heard of it before it went still counts.
+  // The other nodes' probes from before it left still count.
   assert.equal(left.found.pathsTried, 6);
 });

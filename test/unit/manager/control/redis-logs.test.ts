@@ -28,13 +28,16 @@ function linesAt(...times: readonly number[]): LogLine[] {
 
 const LIVE = linesAt(10, 20, 30, 40, 50, 60, 70);
 
-/** Of task "live" the Archive has lines 1 to 4, some twice, and its node 3 to 6, later 7. The store has forgotten "old". */
+/**
+ * For task "live", Redis has lines 1 to 4, some twice, and its node has 3 to 6 and later 7. Task "old" is no longer in
+ * the store.
+ */
 class Bench {
   readonly archive = new MemoryArchive();
   breaks = false;
-  /** The task writes line 7 once the node has been asked. */
+  /** If set, the task writes line 7 once the node has been queried. */
   isWriting = false;
-  /** Called when the node has given its last line. */
+  /** Called when the node has sent its last line. */
   onAnswered = (): void => undefined;
 
   constructor() {

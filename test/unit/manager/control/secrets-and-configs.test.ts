@@ -29,7 +29,7 @@ const DB = { kind: FileKind.SECRET, ref: "db" };
 const using = (...references: readonly Partial<FileReference>[]): NormalizedServiceSpec =>
   webSpec({ secrets: references.map((reference) => FileReference.create({ name: "db", ...reference })) });
 
-/** With the secret db, which holds "one", a node n1 of this release and a node of the first. */
+/** A cluster with the secret db, which holds "one", a node n1 of this release, and a node of the first release. */
 class Site extends FakeCluster {
   readonly deps: ServiceDeps = { store: this.store, random: seededRandom(1), members: () => [] };
 
@@ -71,7 +71,7 @@ class Site extends FakeCluster {
     this.settle();
   }
 
-  /** What the nodes are given for the tasks that run. */
+  /** The file contents that nodes receive for the running tasks. */
   texts(serviceId: string): string {
     const given = ({ id, nodeId }: NormalizedTask): string[] =>
       [...taskFiles(this.view, { nodeId, taskId: id })].map(({ data }) => Buffer.from(data).toString());

@@ -31,14 +31,14 @@ const marks = (kind: Kind): readonly Mark[] =>
     toOperators: rule === "shown to operators",
   }));
 
-/** The value with the text at the end of the way, as the field has it: text or bytes. */
+/** Returns the value with the marker set at the path, as text or bytes according to the field. */
 function marked(value: unknown, [step, ...rest]: readonly string[], text: string): unknown {
   if (step === undefined) return typeof value === "string" ? text : Buffer.from(text);
   assert.ok(typeof value === "object" && value !== null && step in value, `there is a field ${step}`);
   return { ...value, [step]: marked((value as Readonly<Record<string, unknown>>)[step], rest, text) };
 }
 
-/** An object of the kind with all its secrets, under the id that is the kind's name. */
+/** Builds an object of the kind with all its secrets set. Its id is the kind's name. */
 function secretive(kind: Kind): { readonly id: string } {
   const whole = KINDS[kind].whole(KINDS[kind].message.create({ id: kind }) as never);
   return marks(kind).reduce<unknown>(
@@ -113,7 +113,7 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   exec: (async function* () {})(),
 };
 
-/** Everything that the call says: its answer, the messages of its stream until it waits, or its error. */
+/** Collects a call's entire output: its response, its stream's messages until it blocks, or its error. */
 async function said(answer: Promise<unknown> | AsyncIterable<unknown>): Promise<string> {
   const heard: unknown[] = [];
   const read = async (): Promise<void> => {
@@ -126,7 +126,7 @@ async function said(answer: Promise<unknown> | AsyncIterable<unknown>): Promise<
   );
 }
 
-/** Buffers have turned themselves into this before they are asked for. */
+/** Buffers are converted by toJSON before the replacer sees them. */
 function bytesOfJson(value: unknown): unknown {
   if (typeof value !== "object" || value === null || !("data" in value) || !Array.isArray(value.data)) return value;
   return Buffer.from(value.data as number[]).toString();
@@ -154,7 +154,7 @@ for (const caller of [OPERATOR, WORKER]) {
     assert.ok(hidden.length > 0);
     const stop = new AbortController();
     const calls = Object.keys(REQUESTS) as (keyof ClusterControl)[];
-    // Watching first: it is to see all that the others do.
+    // Start the watch first, so that it sees the effects of all other calls.
     const answers = [...new Set(["watch" as const, ...calls])].map(async (name) => {
       const call = control[name] as (request: unknown, context: unknown) => Promise<unknown> | AsyncIterable<unknown>;
       return { name, text: await said(call(REQUESTS[name], { caller, signal: stop.signal })) };

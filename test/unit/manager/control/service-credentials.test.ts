@@ -22,7 +22,7 @@ import { StackCluster } from "../../../support/stack-cluster.ts";
 const registry = "registry.example";
 const loginOf = (username: string): RegistryLogin => RegistryLogin.create({ registry, username, password: "hush" });
 
-/** One task on `node`. Nodes reject the tag "bad". */
+/** A service with one task on `node`. Nodes reject the tag "bad". */
 function specOf(name: string, { node = "n1", tag = "1" } = {}): NormalizedServiceSpec {
   const spec = webSpec({ image: `${registry}/${name}:${tag}` });
   return {
@@ -65,7 +65,7 @@ class Logins extends StackCluster {
     this.until(() => this.fake.nowMs >= endMs);
   }
 
-  /** The users that a pull tries, for a service or for any other. */
+  /** Returns the user names that a pull tries in order, for the named service or for any other. */
   order(name?: string): readonly string[] {
     const serviceId = name === undefined ? "" : this.service(name).id;
     return credentialsForPull(this.fake.view.registryCredentials.all(), { registry, serviceId }).map(

@@ -24,7 +24,7 @@ const steps = stepsOf(
   }),
 );
 
-/** The paths of all fields that are not messages with fields of their own. */
+/** Returns the paths of all leaf fields. */
 function leavesOf(message: string, prefix = ""): readonly string[] {
   return (messages.get(message) ?? []).flatMap((field) => {
     const path = prefix + field.steps.join(".").replace("?", "");
@@ -33,7 +33,7 @@ function leavesOf(message: string, prefix = ""): readonly string[] {
   });
 }
 
-/** Without the indexes of lists, and with the name of the mode. */
+/** Returns the path without list indexes and with the mode's name. */
 function fieldOf({ after, path }: Step): string {
   return path.replace(/\.\d+/g, "").replace(/^mode(\.value)?/, `mode.${after.mode.$case}`);
 }

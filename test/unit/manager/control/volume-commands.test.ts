@@ -103,7 +103,7 @@ test("a missing home that was forgotten is not derived again from the tasks that
   assert.deepEqual(await list(store, { key: "name", values: ["data"] }), ["data host-n2 ? db stale"]);
 });
 
-/** n1 has "data" and the unrecorded "fresh"; n2 breaks off before it has measured. */
+/** n1 has "data" and the unrecorded "fresh". n2 disconnects before it reports sizes. */
 const streams: TaskStreams = {
   async *connect({ nodeId }) {
     await Promise.resolve();

@@ -13,7 +13,7 @@ import type { Store } from "../../../../manager/store/store.ts";
 import { spinUntil } from "../../../support/spin-until.ts";
 import { LOCAL, create, ipam, make, refusal, set } from "../../../support/network-control.ts";
 
-/** Runs a new allocator after each commit, until the answer is called. */
+/** Runs a new allocator after each commit, until the returned function is called. */
 function lead(store: Store): () => void {
   const pass = new AllocatePass(() => assert.fail("the cluster has its networks"));
   return store.subscribe(({ events }) => {

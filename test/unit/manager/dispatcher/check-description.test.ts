@@ -13,7 +13,7 @@ import { checkDescription } from "../../../../manager/dispatcher/check-descripti
 import { pathMtu } from "../../../../manager/dispatcher/network/entries.ts";
 import { checkUpdates } from "../../../../manager/dispatcher/status-reports.ts";
 
-/** As far as it matters; the rest is as in an empty message. */
+/** Only the relevant fields. The others have their defaults. */
 type Said = object;
 
 test("validates each field of a node description and names the invalid one", () => {
@@ -58,7 +58,7 @@ test("validates each field of a node description and names the invalid one", () 
 test("one node's reported paths neither shrink the cluster's networks nor claim their subnets", () => {
   const node = (id: string, dataPath: object): ReturnType<typeof normalizeNode> =>
     normalizeNode(Node.create({ id, description: { hostname: id, dataPath }, status: { addr: "10.9.0.1" } }));
-  // As a manager of the first release has stored it.
+  // A manager of the first release could have stored this.
   assert.equal(pathMtu([node("a", { mtu: 1_500 }), node("b", { mtu: 1 })]).bare, 1_280);
   const halves = ["0.0.0.0/1", "128.0.0.0/1", "10.0.0.0/9", "10.128.0.0/9"];
   const nodes = [node("a", { subnets: halves })];

@@ -68,7 +68,7 @@ function as(nodeId: string, signal: AbortSignal = new AbortController().signal):
   return { caller: { kind: "node", nodeId, role: "worker", clusterId: "c1", addr: "10.0.0.5:40000" }, signal };
 }
 
-/** Reads a stream one message at a time; `next` fails when nothing comes. */
+/** Reads a stream one message at a time. `next` fails if no message arrives. */
 class Reader<T> {
   readonly #source: AsyncIterator<T>;
   #waiting: Promise<IteratorResult<T>> | undefined;
@@ -462,7 +462,7 @@ test("a node has a registry's credentials while one of its tasks may need them, 
   const renewed = (await assignments.next()).changes[0]?.item;
   assert.ok(renewed?.$case === "registryCredential");
   assert.equal(renewed.value.spec?.password, "new");
-  // The last task that may need it has ended: the agent hears of that, though of the task itself it knows more.
+  // The last task that needed the credentials has exited. The agent is notified, although it reported the exit itself.
   await w.dispatcher.handlers.updateTaskStatus({ sessionId, updates: [report("t2", TaskState.FAILED)] }, as("n1"));
   assert.deepEqual(summary(await assignments.next()), [["remove", "r1"]]);
   assert.ok(await assignments.idle());

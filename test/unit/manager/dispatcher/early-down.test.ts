@@ -22,7 +22,7 @@ class World {
   readonly asked = new Set<string>();
   /** Hosts without power, by address. */
   readonly dark = new Set<string>();
-  /** Nodes whose daemon says nothing. */
+  /** Nodes whose daemon sends nothing. */
   readonly mute = new Set<string>();
   readonly #stop = new AbortController();
   readonly #sessions = new Map<string, AbortController>();
@@ -56,7 +56,7 @@ class World {
     messages.next().catch(() => undefined);
   }
 
-  /** The connection of the node's session ends. */
+  /** Closes the connection of the node's session. */
   async disconnect(nodeId: string): Promise<void> {
     this.#sessions.get(nodeId)?.abort(new SwarmError("Cancelled", "the connection ended"));
     await settled();
@@ -66,7 +66,7 @@ class World {
     return this.store.view().nodes.get(nodeId)?.status.state;
   }
 
-  /** How long until the node is down (ms). */
+  /** Returns the milliseconds until the node is down. */
   async untilDown(nodeId: string): Promise<number> {
     for (let ms = 0; ms < 30_000; ms += 100) {
       if (this.state(nodeId) === NodeStatus_State.DOWN) return ms;

@@ -50,7 +50,7 @@ function world(hosts: readonly string[]): World {
   return { clock, watch, alive, dead, asked, atOnceMax: () => atOnceMax, finish };
 }
 
-/** Moves time on in small steps until the condition holds; answers how long it took (ms). */
+/** Advances time in small steps until the condition holds. Returns the elapsed milliseconds. */
 async function until(clock: ManualClock, condition: () => boolean): Promise<number> {
   let ms = 0;
   for (; !condition() && ms < 60_000; ms += 50) await clock.advance(50);
@@ -91,7 +91,7 @@ test("probes a new host at once, so that its later silence is meaningful", async
 
 test("five thousand hosts need at most a hundred probes a second", async () => {
   const w = world(Array.from({ length: 5_000 }, (_, index) => `host-${index}`));
-  // One of all that came at once.
+  // Only one of the hosts that were added together is probed.
   assert.equal(w.asked.splice(0).length, 1);
   await w.clock.advance(1_000);
   assert.ok(w.asked.length >= 95 && w.asked.length <= 100, `${w.asked.length}`);
@@ -174,7 +174,7 @@ test("limits the probes of many silent hosts, and leaves the rest to heartbeats"
   await w.finish();
 });
 
-/** Hosts "a" and "b", of which "b" falls silent when told, asked by a process that stands still when told. */
+/** Hosts "a" and "b" and a probing process. The test can silence "b" and stall the process. */
 function heldUpWorld(): {
   readonly clock: ManualClock;
   readonly dead: string[];
@@ -186,7 +186,7 @@ function heldUpWorld(): {
   const state = { isSilent: false, isHeldUp: false };
   const watch = new HostWatch({
     clock,
-    // Where the whole process stands still while it waits, every answer comes seconds late.
+    // If the process stalls while it waits, every reply arrives seconds late.
     probe: async (addr, { timeoutMs, signal }) => {
       const isSilent = state.isHeldUp || (state.isSilent && addr === "b");
       await clock.sleep(state.isHeldUp ? 3_000 : isSilent ? timeoutMs : 1, signal);

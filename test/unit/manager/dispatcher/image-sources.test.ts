@@ -28,7 +28,7 @@ async function nodeAt(store: Store, id: string, architecture = "x86_64"): Promis
   await addNode(store, id, { description, status });
 }
 
-/** Nodes n1 to nN, each with a task that has the image, and each told where it gives images. */
+/** Nodes n1 to nN, each with a task that uses the image and an address at which it serves images. */
 async function cluster(count: number): Promise<{ readonly store: Store; readonly sources: ImageSources }> {
   const store = memoryStore(new ManualClock());
   const sources = new ImageSources({ store });
@@ -82,7 +82,7 @@ test("when the registry pull fails, the next requester goes to the registry and 
   await tell(sources, "n1", { gone: [IMAGE] });
   assert.deepEqual(await find(sources, "n3", ["n1"]), ["n2"]);
   assert.deepEqual(await find(sources, "n2", ["n1"]), []);
-  // It may not even have said that it failed.
+  // The node may not even have reported its failure.
   await find(sources, "n1");
   assert.deepEqual(await find(sources, "n4", ["n1", "n2"]), ["n3"]);
 });
@@ -167,7 +167,10 @@ test("no two nodes ever wait for each other, whatever they report and request", 
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const directory = new ImageDirectory();
-      /** Where each that is fetching may be: nodes that were fetching too when it was sent to them. */
+      /**
+       * The nodes that each fetching node may be waiting for: those that were still fetching when it was directed to
+       * them.
+       */
       const waitsFor = new Map<string, readonly string[]>();
       for (const { act, failed, node: id } of steps) {
         const none = { complete: false, has: [], fetching: [], gone: [] };
@@ -177,7 +180,7 @@ test("no two nodes ever wait for each other, whatever they report and request", 
           waitsFor.set(id, found);
         } else {
           if (act !== "begin") waitsFor.delete(id);
-          // Who waits for a fetch hears of its end, also when it begins anew (BlobServer).
+          // A node that waits for a fetch is notified when it ends, even if it restarts (BlobServer).
           for (const [each, found] of act === "begin" ? [] : waitsFor) {
             waitsFor.set(
               each,

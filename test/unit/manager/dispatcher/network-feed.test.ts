@@ -39,7 +39,7 @@ async function addNetwork(store: Store, id: string): Promise<void> {
   await store.update((tx) => tx.networks.create(normalizeNetwork({ ...Network.create(), id, spec })));
 }
 
-/** Takes all that there is to hear. */
+/** Reads all pending messages. */
 function follow(subscription: NetworkSubscription, table: NetworkTableCopy): void {
   for (let message = subscription.next(); message !== undefined; message = subscription.next())
     table.take(NetworkTableMessage.decode(NetworkTableMessage.encode(message).finish()));
@@ -242,7 +242,7 @@ test("a task counts as running once every responsive node confirms that it route
   assert.equal(done, 0, "n2 has not confirmed");
   confirm("n2");
   await first;
-  // That it runs is written now: there is nothing new to tell, and nothing to wait for.
+  // Storing the running state causes no new message and no wait.
   const before = heard.get("n1")?.resultsIn;
   await store.update((tx) => {
     const task = tx.tasks.get("t1") ?? assert.fail();

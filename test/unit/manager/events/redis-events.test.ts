@@ -23,7 +23,7 @@ const never = new AbortController().signal;
 interface Bench extends Disposable {
   readonly archive: MemoryArchive;
   readonly history: History;
-  /** A node for each letter, "a" at 10 s, "b" at 11 s. */
+  /** Adds a node for each letter: "a" at 10 s, "b" at 11 s. */
   add(letters: string): Promise<void>;
   expect(letters: string): Promise<void>;
   elect(): void;

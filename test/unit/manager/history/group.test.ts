@@ -25,7 +25,7 @@ test("a new manager fetches earlier history once another serves it, and keeps it
   await createServices(group, 3);
   const first = group.machine("m1");
   const { history } = group.leader();
-  // As a release without history.
+  // Behave like a release without history.
   const served = new Map(first.served);
   first.served.delete(HistorySegmentsService);
   const second = await group.addManager();

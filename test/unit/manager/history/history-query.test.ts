@@ -25,7 +25,7 @@ async function small(disk = new SimDisk()): Promise<FastCluster> {
   return cluster;
 }
 
-/** Each a minute after what came before. */
+/** Runs the commands one minute apart. */
 async function inTurn(cluster: FastCluster, lines: readonly string[]): Promise<void> {
   await cluster.live(MINUTE_MS);
   for (const line of lines) {
@@ -91,7 +91,7 @@ test("diff shows the differences, the objects created and removed in between, an
     "network rm brief",
     "network create -d overlay back",
   ]);
-  // As after each election, which is no news.
+  // This happens after each election and must not show up as a change.
   for (const { id } of cluster.store.view().nodes.all()) await cluster.setNodeState(id, NodeStatus_State.UNKNOWN);
   await cluster.command("secret set key -", { stdin: Readable.from(Buffer.from("second")) });
   await cluster.fail(
@@ -149,7 +149,7 @@ test("diff keeps the last ten edits of an object, and begins where history does"
   assert.match(err, /WARNING: history does not reach back to/);
 });
 
-/** Four edits, an hour apart. Nobody has noticed yet that the file with the third is empty. */
+/** Four edits, an hour apart. The file with the third is empty, which has not been detected yet. */
 async function damaged(): Promise<FastCluster> {
   const disk = new SimDisk();
   const cluster = await small(disk);

@@ -94,7 +94,7 @@ test("secret contents are in no entry, state or response, and every block on dis
   }
 });
 
-test("stalled readers are limited in number and block only readers of their kind", async () => {
+test("stalled readers are limited in number and block only other readers that may stall", async () => {
   const log = new RecordedStore();
   const own = await log.open({ store: log.store });
   const { history } = own;

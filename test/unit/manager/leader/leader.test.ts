@@ -20,11 +20,11 @@ interface Lab {
   readonly store: Store;
   readonly proposer: FakeProposer;
   readonly clock: ManualClock;
-  /** Everything that is due now is done. */
+  /** Resolves once all work that is due has been done. */
   readonly settled: () => Promise<void>;
 }
 
-/** Leads a store for as long as the test runs. */
+/** Runs a leader on a store for the duration of the action. */
 async function leading(action: (lab: Lab) => Promise<void>): Promise<void> {
   const clock = new ManualClock();
   const store = new Store({ now: () => clock.now() });

@@ -20,16 +20,16 @@ import type { Store } from "../../../../manager/store/store.ts";
 import { type GroupMember, LogGroup } from "../../../support/log-group.ts";
 
 const EMPTY = RegistryCredential.create();
-/** It says nothing of itself. */
+/** The first release reports no version information. */
 const OLD = releaseInfoOrFirst(undefined);
 
-/** Stands for a field that came with this level: the first release knows it, which no code here asks. */
+/** A stand-in for a field added at this level. The first release does know it, but no code here depends on that. */
 const HOSTNAME: Feature = {
   ...{ level: 2, what: "service create --hostname", otherwise: "refuse" },
   fields: ["TaskSpec.container.hostname"],
 };
 const REASON: Feature = { level: 2, what: "a node's reason", otherwise: "leave out", fields: ["Node.status.message"] };
-/** Of every service that is made here. */
+/** A feature that every service in these tests uses. */
 const IMAGE: Feature = {
   ...{ level: 2, what: "an image", otherwise: "leave out at first" },
   fields: ["TaskSpec.container.image"],
@@ -57,7 +57,7 @@ function add(store: Store, id: string, hostname: string): Promise<void> {
   return store.update((tx) => tx.services.create(service(id, hostname)));
 }
 
-/** Asks the leader in the words of the first release. */
+/** Sends the leader a join request as the first release would. */
 async function refusesToJoin(group: LogGroup, { self }: GroupMember): Promise<void> {
   const { clock } = group;
   const { log, store } = group.lead();
@@ -174,7 +174,7 @@ test("a manager downgraded after new data was stored follows no leader until it 
   const { group, old } = await mixedGroup(3);
   const absent = group.kill((await group.restart(group.kill(old.self.raftId))).self.raftId);
   await group.settle(add(group.lead().store, "new", "h"));
-  // Also by a snapshot: the log behind it is gone.
+  // Compact the log, so that the manager would have to catch up from a snapshot.
   for (let count = 0; count < 120; count += 1) assert.equal(await group.write(group.lead()), "committed");
   await refusesToJoin(group, absent);
   const back = await group.restart(absent, OLD);

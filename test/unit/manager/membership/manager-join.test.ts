@@ -32,7 +32,7 @@ test("a join that fails at any disk call is repeated", async () => {
     assert.equal(opened, undefined, "a log that received nothing counts for none");
     await group.join(machine);
     await group.untilVoter(machine);
-    // Back to one, so that the group stays able to decide.
+    // Go back to one manager, so that the group keeps its quorum.
     await group.settle(collectPages(group.leader().control.listNodes({ filters: [] }, LOCAL)));
     await group.setRole(group.leader(), { nodeId: machine.nodeId, role: NodeRole.WORKER });
     await group.until("it is out", () => group.leader().status().members.length === 1);

@@ -12,7 +12,7 @@ import { collectPages } from "../../../../proto/rpc/pages.ts";
 import { LOCAL, type Machine, ManagerGroup } from "../../../support/manager-group.ts";
 import { SimDisk } from "../../../support/sim-disk.ts";
 
-/** Moves the clock by single milliseconds, so that a call ends where it ends and not up to 20 ms later. */
+/** Advances the clock one millisecond at a time, so that a call does not end up to 20 ms late. */
 async function finely<T>(group: ManagerGroup, promise: Promise<T>): Promise<T> {
   let isOver = false;
   const watched = promise.finally(() => {
@@ -26,7 +26,7 @@ async function finely<T>(group: ManagerGroup, promise: Promise<T>): Promise<T> {
   return watched;
 }
 
-/** Asks for a role for the node as it was last seen; answers it as it is then. */
+/** Requests a role for the node at its last seen version, and returns the updated node. */
 async function ask(group: ManagerGroup, seen: Node, role: NodeRole): Promise<Node> {
   const { id, meta, spec } = seen;
   assert.ok(spec !== undefined);
@@ -34,7 +34,7 @@ async function ask(group: ManagerGroup, seen: Node, role: NodeRole): Promise<Nod
   return finely(group, group.leader().control.updateNode(change, LOCAL));
 }
 
-/** What the daemon does when the group has taken its manager out while the node is to be one. */
+/** Rejoins as the daemon does when its manager was removed from the group but the node should still be a manager. */
 async function joinAgain(group: ManagerGroup, machine: Machine): Promise<void> {
   group.kill(machine);
   Object.assign(machine, { disk: new SimDisk() });
@@ -52,7 +52,7 @@ test("a manager that is demoted and at once promoted again is a manager in the e
     try {
       await ask(group, demoted, NodeRole.MANAGER);
     } catch (error) {
-      // The cluster wrote the node meanwhile: the command looks and asks again.
+      // The node was updated in the meantime, so the command reads it again and retries.
       assert.ok(isSwarmError(error, "OutOfSequence"));
       await ask(group, await find(), NodeRole.MANAGER);
     }

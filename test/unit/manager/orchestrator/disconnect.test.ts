@@ -46,7 +46,7 @@ function start(...services: readonly string[]): FakeCluster {
   return fake;
 }
 
-/** Tasks that are to run on nodes that are down. */
+/** Returns the desired tasks on down nodes. */
 function lostTasks(fake: FakeCluster, serviceId: string): readonly NormalizedTask[] {
   return fake.wanted(serviceId).filter(({ nodeId }) => fake.view.nodes.get(nodeId)?.status.state === DOWN);
 }
@@ -167,7 +167,7 @@ function play(fake: FakeCluster, each: Op): void {
       fake.newLeader();
       break;
     case "state":
-      // One that is down stays so since when it was.
+      // A node that is already down keeps its original timestamp.
       if (fake.view.nodes.get(each.node)?.status.state !== each.to) fake.setState(each.node, each.to);
       break;
     case "wait":
@@ -229,7 +229,7 @@ test("in random runs, every task is replaced once its service allows it and neve
   );
 });
 
-test("a node that is not down, or known to be so since no time, is clear", () => {
+test("the disconnect deadline follows the policy, also for a ready node or one without a down timestamp", () => {
   const node = (state: NodeStatus_State, downAtMs?: number): Parameters<typeof disconnectDeadline>[1] =>
     normalizeNode(
       Node.create({ status: NodeStatus.create({ state, ...(downAtMs === undefined ? {} : { downAtMs }) }) }),

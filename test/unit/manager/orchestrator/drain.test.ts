@@ -46,7 +46,7 @@ function cluster(nodes: number, service: NormalizedServiceSpec): FakeCluster {
   return fake;
 }
 
-/** The fewest that served after any run of the passes. */
+/** Tracks the minimum number of serving tasks after any run of the passes. */
 function watched(fake: FakeCluster): () => number {
   let fewest = fake.running("s1").length;
   fake.afterRun = () => (fewest = Math.min(fewest, fake.running("s1").length));
@@ -179,7 +179,7 @@ test("a new leader resumes a drain", () => {
   assert.equal(fewest(), 6);
 });
 
-test("under random drains, a start-first service runs as many tasks as fit, and uses only existing nodes", () => {
+test("under random drains, a start-first service never loses a replica, and a node empties once the others have room", () => {
   const op = fc.record({
     node: fc.constantFrom("n1", "n2", "n3", "n4"),
     availability: fc.constantFrom(ACTIVE, DRAIN),

@@ -64,12 +64,12 @@ function change(fake: FakeCluster, settings: Partial<ClusterSpec>): void {
   });
 }
 
-/** Until nothing is left to do at this time. */
+/** Runs until nothing is left to do at the current time. */
 function quiet(fake: FakeCluster): void {
   while (fake.run() || fake.step());
 }
 
-/** The task of a slot fails so often. */
+/** Fails a slot's task the given number of times. */
 function fail(fake: FakeCluster, slot: number, times: number): void {
   for (let time = 0; time < times; time += 1) {
     const task = fake.running("s1").find((each) => each.slot === slot);
@@ -82,7 +82,7 @@ function fail(fake: FakeCluster, slot: number, times: number): void {
 const ended = (fake: FakeCluster): readonly NormalizedTask[] =>
   fake.tasksOf("s1").filter(({ status }) => isTerminal(status.state));
 
-/** A slot's tasks: how each is, and when it ended. */
+/** A slot's tasks, each with its state and end time. */
 const slotTasks = fc
   .array(
     fc.record({
@@ -257,7 +257,7 @@ test("never removes managers, nodes that return, or nodes that a service waits f
   fake.nowMs += 30 * DAY_MS;
   fake.settle();
   for (const id of ["n1", "m1", "back"]) assert.ok(fake.view.nodes.get(id) !== undefined, id);
-  // Once nobody waits for its task any more, it goes.
+  // The node is removed once no service waits for its task.
   fake.updateService("s1", (spec) => ({ ...spec, onDisconnect: { action: 0, replaceAfterMs: 0 } }));
   fake.settle();
   assert.equal(fake.view.nodes.get("n1"), undefined);
@@ -276,7 +276,7 @@ test("a node that got a certificate but never registered is removed after ten mi
   const there = (): readonly string[] => ["ghost", "late", "m1"].filter((id) => fake.view.nodes.get(id) !== undefined);
   fake.run();
   fake.nowMs += 599_000;
-  // Its being down is no new beginning.
+  // Being marked down does not restart the timeout.
   fake.setState("ghost", NodeStatus_State.DOWN);
   fake.run();
   assert.deepEqual(there(), ["ghost", "late", "m1"]);

@@ -217,7 +217,7 @@ test("a schedule has the same result under any leader, and each due run starts o
           fake.run();
           const after = fake.service("cron").jobStatus;
           assert.ok(after !== undefined && before !== undefined);
-          // A run that begins sets the count back; what was missed right before it is in the message.
+          // Starting a run resets the count, and the message gives the runs missed just before it.
           const missed = /^(\d+) runs? w/.exec(after.message)?.[1] ?? "0";
           if (after.iteration > before.iteration) skipped += Number(missed);
           else skipped += after.skipped - before.skipped;

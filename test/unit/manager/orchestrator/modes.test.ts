@@ -50,7 +50,7 @@ function force(fake: FakeCluster): void {
   fake.updateService("s1", (found) => ({ ...found, task: { ...found.task, forceUpdate: found.task.forceUpdate + 1 } }));
 }
 
-/** Until nothing changes; the time stays. */
+/** Runs until nothing changes, without advancing time. */
 function work(fake: FakeCluster): void {
   for (let round = 0; round < 300; round += 1) if (!fake.run() && !fake.step()) return;
   assert.fail("the cluster does not come to rest");

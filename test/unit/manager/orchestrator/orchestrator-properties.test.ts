@@ -60,11 +60,11 @@ const op: fc.Arbitrary<Op> = fc.oneof(
   fc.record({ kind: fc.constant("leader" as const) }),
 );
 
-/** s1 is plain; s2 reserves, has a fixed port and at most one task a node; s3 keeps to a zone. */
+/** s1 is plain. s2 has reservations, a fixed port and at most one task per node. s3 is constrained to a zone. */
 function specOf(id: string): NormalizedServiceSpec {
   const base = normalizeServiceSpec(ServiceSpec.create({ name: id }));
   const { task } = base;
-  // An update that paused would be at rest without being as specified.
+  // A paused update would be settled without matching its spec.
   const update = { ...base.update, failureAction: UpdateConfig_FailureAction.CONTINUE };
   const spec: NormalizedServiceSpec = { ...base, update, mode: { $case: "replicated", value: { replicas: 3 } } };
   const port = PortConfig.create({ targetPort: 80, publishedPort: 8080, publishMode: PortConfig_PublishMode.HOST });
@@ -74,7 +74,7 @@ function specOf(id: string): NormalizedServiceSpec {
     return { ...spec, endpoint: { mode: 0, ports: [port] }, task: { ...task, reservations, placement } };
   }
   if (id === "s3") {
-    // Four of them on the only node of the zone leave room for one of s2 there: nobody moves them for it.
+    // Four of these on the zone's only node must leave room for one task of s2, because they are never moved for it.
     const reservations = { ...Resources.create(), nanoCpus: 1e9 };
     return {
       ...spec,
@@ -142,7 +142,7 @@ function start(): FakeCluster {
   return fake;
 }
 
-/** All nodes are back, as they were at the beginning. */
+/** Restores all nodes to their initial state. */
 function heal(fake: FakeCluster): void {
   for (const id of NODES) {
     if (fake.view.nodes.get(id) === undefined) fake.addNode(id, { nanoCpus: 8e9, memoryBytes: 150 });
@@ -158,7 +158,7 @@ test("in random runs, the cluster converges to its specs and stays settled", () 
       const fake = start();
       for (const each of ops) play(fake, each);
       heal(fake);
-      // What does not fit into the healed cluster would wait for ever, and an update behind it.
+      // Tasks that do not fit in the healed cluster would wait forever and block updates.
       for (const id of SERVICES) fake.scale(id, Math.min(4, fake.replicas(id)));
       fake.settle();
       for (const { id, spec, pendingDelete, updateStatus } of fake.view.services.all()) {
@@ -194,7 +194,7 @@ test("a drained or lost node ends up without desired tasks, and the others stay 
       else fake.setState(lost, NodeStatus_State.DOWN);
       fake.settle();
       const left = fake.view.tasks.byNode(lost).filter((task) => wantsToRun(task.desiredState));
-      // A drain takes nothing away for which there is no room elsewhere.
+      // A drain does not stop tasks that fit nowhere else.
       const blocked = left.filter((task) => drained && fake.follower(task)?.status.error !== "");
       assert.deepEqual(left, blocked);
       if (drained)

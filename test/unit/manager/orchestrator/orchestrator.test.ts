@@ -125,7 +125,7 @@ function attemptsInAMinute(policy: Partial<RestartPolicy>): number {
       attempts += 1;
     }
     if (!fake.run()) fake.nowMs += 100;
-    // The count of failures is in the tasks.
+    // The failure count is stored in the tasks.
     fake.newLeader();
   }
   return attempts;
@@ -137,7 +137,7 @@ test("a task that cannot be prepared is tried once per delay, although preparati
 });
 
 test("a repeatedly failing task is retried with backoff, across leaders", () => {
-  // At once, and then 5, 10 and 20 s after the one before; each is prepared ahead of its time.
+  // The attempts come at once, and then after 5, 10 and 20 s. Each is prepared in advance.
   const attempts = attemptsInAMinute({ delayMs: 5_000 });
   assert.ok(attempts >= 4 && attempts <= 5, `${attempts} attempts in a minute`);
 });

@@ -20,7 +20,7 @@ function web(condition: RestartPolicy_Condition = RestartPolicy_Condition.ANY): 
   return fake;
 }
 
-/** Replaces the task of slot 1; answers it and its successor. */
+/** Replaces the task of slot 1. Returns the old task and its replacement. */
 function replaceFirst(fake: FakeCluster): { readonly old: NormalizedTask; readonly id: string } {
   const [old] = fake.running("s1");
   assert.ok(old !== undefined);

@@ -23,7 +23,7 @@ import { currentPlan, isPaused, isUpdateInProgress } from "../../../../proto/mod
 import { FakeCluster } from "../../../support/fake-cluster.ts";
 
 const NEW = "web:2";
-/** Of a slot's tasks of the new image. */
+/** The outcome for a slot's tasks with the new image. */
 type Fate = "runs" | "is rejected" | "ends after 1 s" | "ends after 8 s" | "never runs";
 
 interface Case {
@@ -69,7 +69,7 @@ function withImage(name: string): (spec: NormalizedServiceSpec) => NormalizedSer
   return (before) => ({ ...before, task: { ...before.task, container: { ...before.task.container, image: name } } });
 }
 
-/** The service runs at web:1 and has just been asked to be web:2. */
+/** The service runs web:1 and has just been updated to web:2. */
 function start({ replicas, update, rollback, restart, fates, canary }: Case): FakeCluster {
   const fake = new FakeCluster();
   for (const id of ["n1", "n2", "n3"]) fake.addNode(id);
@@ -108,7 +108,7 @@ function fateOf(task: NormalizedTask, fate: Fate, nowMs: number): State | undefi
 
 const LONGEST_MS = 20 * 60_000;
 
-/** Until the update is over, time moving while nobody has anything to do; `beforeRun` is told how many runs there were. */
+/** Runs until the update ends, advancing time when idle. `beforeRun` receives the number of runs so far. */
 function play(fake: FakeCluster, beforeRun: (run: number) => void = () => undefined): void {
   const startedMs = fake.nowMs;
   for (let run = 0; fake.nowMs - startedMs < LONGEST_MS; run += 1) {

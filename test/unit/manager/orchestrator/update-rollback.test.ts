@@ -231,7 +231,7 @@ test("a second canary replaces the first instead of joining it", async () => {
   assert.equal(cluster.images(), "good:1 good:1 good:3");
 });
 
-test("a canary is refused when the version for the other tasks has lost its network", async () => {
+test("a canary is rejected when the version for the other tasks has lost its network", async () => {
   const cluster = await running(on("old"));
   for (const change of [replicas(0), on("new")]) {
     await cluster.update([change]);

@@ -66,7 +66,7 @@ function images(fake: FakeCluster): readonly string[] {
   return fake.running("s1").map(imageOf).sort();
 }
 
-/** Tasks of an image are rejected as they start; runs until nothing changes any more at this time. */
+/** Runs until nothing changes at the current time, rejecting tasks of the `bad` image as they start. */
 function play(fake: FakeCluster, bad: string): void {
   for (let round = 0; round < 500; round += 1) {
     for (const task of fake.wanted("s1"))
@@ -270,7 +270,7 @@ test("an automatic rollback restores the previous spec, keeps tasks that still r
 test("a rollback never rolls back: one that fails is paused", () => {
   const fake = web({ update: { failureAction: ROLLBACK }, rollback: { failureAction: ROLLBACK } });
   fake.updateService("s1", image("web:2"));
-  // What was good before is not any more.
+  // The previously good image now fails too.
   for (let round = 0; round < 200; round += 1) {
     for (const task of fake.wanted("s1"))
       if (task.status.state === TaskState.STARTING) fake.report(task, TaskState.FAILED, "exit 1");

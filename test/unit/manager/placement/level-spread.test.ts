@@ -15,7 +15,7 @@ import { FakeProposer } from "../../../support/fake-proposer.ts";
 const NODES = 180;
 const TASKS = 60;
 
-/** Where `TASKS` tasks go that may only go where the label says, and how many nodes were looked at. */
+/** Places `TASKS` tasks with a label constraint. Returns their nodes and the number of nodes examined. */
 async function placed(ssds: number): Promise<{ readonly perNode: Map<string, number>; readonly looks: number }> {
   const store = new Store({ now: () => 0 });
   store.attach(new FakeProposer());

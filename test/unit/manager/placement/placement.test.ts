@@ -66,7 +66,7 @@ function declare(fake: FakeCluster, node: string, ...texts: readonly string[]): 
   });
 }
 
-/** Tasks of a service on the nodes for which `keyOf` gives the same. */
+/** Counts a service's tasks, grouping nodes by `keyOf`. */
 function counts(
   fake: FakeCluster,
   service: string,
@@ -325,7 +325,7 @@ interface Made {
   readonly asked: Asked;
 }
 
-/** A cluster with something on it, and a service that is to be placed. */
+/** A cluster with existing load, and a service to place. */
 const made: fc.Arbitrary<Made> = fc
   .record({
     nodes: fc.array(

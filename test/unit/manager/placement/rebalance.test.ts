@@ -28,7 +28,7 @@ function spec(name: string, replicas: number, rebalance?: RebalancePolicy): Norm
   });
 }
 
-/** Services whose tasks are all on the first node; the others then come back. */
+/** Puts all tasks of the services on the first node, then brings the other nodes back. */
 function crowded(nodes: number, replicas: readonly number[], policy?: RebalancePolicy): FakeCluster {
   const fake = new FakeCluster();
   for (let node = 1; node <= nodes; node += 1) fake.addNode(`n${node}`);
@@ -55,7 +55,7 @@ function counts(fake: FakeCluster, id: string): readonly number[] {
   return nodes.map((node) => fake.running(id).filter((task) => task.nodeId === node).length);
 }
 
-/** The fewest tasks of a service that served after any run of the passes, and the most that were coming up at once. */
+/** Tracks the minimum of serving tasks and the maximum of starting tasks after any run of the passes. */
 function watched(fake: FakeCluster, id: string): { fewest: number; most: number } {
   const seen = { fewest: fake.running(id).length, most: 0 };
   fake.afterRun = () => {

@@ -14,7 +14,7 @@ interface Work {
   readonly entries: readonly Entry[];
 }
 
-/** A storage that has room for what `room` says, call by call; afterwards for everything. */
+/** A storage whose calls have space or not as `room` lists. Later calls always have space. */
 class Disk {
   readonly clock = new ManualClock();
   readonly calls: string[] = [];
@@ -84,7 +84,7 @@ test("retries a snapshot that does not fit on the disk until it fits", async () 
 });
 
 test("does not reinstall a snapshot when the entries after it did not fit", async () => {
-  // The first write holds the others up, so that the snapshot and what follows it are one.
+  // The first write blocks the others, so that the snapshot and the following entries form one batch.
   const disk = new Disk([true, true, false, false]);
   disk.loop.push(message({ type: "storageAppend", term: 2, vote: 2, commit: 0 }));
   disk.loop.push(installing);

@@ -192,7 +192,7 @@ test("a peer that reads nothing uses limited memory, and the overflow is reporte
   await withPair(async ({ a, b }) => {
     await b.stopListening();
     await b.open(2, {
-      // Says hello, and then reads no more.
+      // Sends its hello and then stops reading.
       messages: async function* (frames, { signal }) {
         await frames[Symbol.asyncIterator]().next();
         yield { program: undefined };
@@ -202,14 +202,14 @@ test("a peer that reads nothing uses limited memory, and the overflow is reporte
     a.transport?.setPeers([b.member]);
     const entry = { term: 3, index: 6, type: 0, data: new Uint8Array(1_048_576) } as const;
     const large = message({ type: "app", from: 1, to: 2, term: 3, index: 5, entries: [entry] });
-    // Nothing is taken until the stream is open; from then on a loss means that the queue is full.
+    // Nothing is accepted until the stream is open. After that, a loss means that the queue is full.
     while (!(await isTaken(a, heartbeat(0)))) await turn();
     let sent = 0;
     while (await isTaken(a, large)) {
       sent += 1;
       await turn();
     }
-    // The queue's 64 MiB, the 16 frames that a stream of Node holds, and what fits the connection.
+    // The queue's 64 MiB, the 16 frames that a Node.js stream buffers, and the connection's buffers.
     assert.ok(sent >= 63 && sent <= 84, `${sent} MiB were taken`);
   });
 });
@@ -220,7 +220,7 @@ test("a stopping listener closes its idle streams without waiting for their next
     await untilConnected(a, b);
     const before = performance.now();
     await b.stopListening(8_000);
-    // A stream that has nothing to say has a frame every second.
+    // An idle stream sends a frame every second.
     assert.ok(performance.now() - before < 700);
     await spinUntil(() => b.transport?.lastHeardMs(1) === undefined);
   });
@@ -302,7 +302,7 @@ test("each end learns the other's version, and assumes the first release if none
     while (!(await isTaken(a, heartbeat(0)))) await turn();
     assert.deepEqual(a.transport?.programOf(2), THIS_RELEASE);
     assert.deepEqual(b.transport?.programOf(1), THIS_RELEASE);
-    // As 74fe8e6 answers: bare acknowledgements.
+    // Reply with bare acknowledgements, as 74fe8e6 does.
     await b.stopListening();
     await b.open(2, {
       messages: async function* (frames) {

@@ -9,7 +9,9 @@ import { decodeRecord } from "../../../../manager/replication/storage/record.ts"
 import { type Ended, SCRIPT, STORAGE_DIR, ScriptedStorage } from "../../../support/raft-storage-script.ts";
 import { LOSSES, type Loss, SimDisk } from "../../../support/sim-disk.ts";
 
-/** Every call takes half a minute. Each run takes a fifth of them, another fifth for each kind of loss; EVERY_CRASH=1 takes all. */
+/**
+ * Crashing at every call takes half a minute, so each kind of loss covers a different fifth. EVERY_CRASH=1 covers all.
+ */
 const STEP = process.env["EVERY_CRASH"] === undefined ? 5 : 1;
 
 async function countCalls(): Promise<number> {
@@ -96,7 +98,7 @@ for (const kind of ["EIO", "ENOSPC"] as const) {
           await storage.live(SCRIPT);
           disk.restart("keep", seededRandom(call));
           assert.equal((await storage.live([])).why, "script");
-          // The failed sync left pages that only looked written: opening must have made them durable.
+          // The failed sync left pages that only appeared to be written. Opening must have made them durable.
           disk.restart("lose", seededRandom(call));
           assert.equal((await storage.live([])).why, "script");
         } catch (error) {
@@ -107,7 +109,7 @@ for (const kind of ["EIO", "ENOSPC"] as const) {
   }
 }
 
-/** Asserts that a key and a sequence never stand for two different records among all that is written to the log. */
+/** Asserts that no key and sequence number are used for two different records in anything written to the log. */
 function watchNonces(disk: Disk): Disk {
   const seen = new Map<string, Buffer>();
   const watch = (bytes: Uint8Array): void => {

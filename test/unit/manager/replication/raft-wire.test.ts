@@ -53,7 +53,7 @@ function overTheWire(sent: Message, members?: Membership): ReturnType<typeof mes
   return messageFromWire(RaftMessage.decode(RaftMessage.encode(wire).finish()));
 }
 
-/** Bytes by value: what was decoded may be a Buffer. */
+/** Normalizes bytes for comparison, because decoding may return a Buffer. */
 function plainBytes(value: unknown): unknown {
   return JSON.parse(
     JSON.stringify(value, (_key, each: unknown) => (each instanceof Uint8Array ? { bytes: [...each] } : each)),
@@ -110,7 +110,7 @@ test("arbitrary bytes are decoded or rejected, and decoded messages are within l
       try {
         decoded = RaftMessage.decode(bytes);
       } catch (error) {
-        // Not a message at all: the stream's own decoder ends the call.
+        // The bytes are not a message, so the stream's decoder ends the call.
         assert.ok(error instanceof Error);
         return;
       }

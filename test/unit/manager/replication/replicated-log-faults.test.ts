@@ -15,7 +15,7 @@ interface Told {
   readonly dropped: Set<string>;
 }
 
-/** Proposes several changes at once, without waiting; notes what each is told. */
+/** Proposes several changes without waiting, and records each outcome. */
 function proposeSome(group: LogGroup, member: GroupMember, told: Told, count: number): Promise<void>[] {
   return Array.from({ length: count }, async () => {
     const { id, outcome } = group.begin(member);

@@ -317,7 +317,7 @@ test("closing a log settles pending calls and closes its storage", () =>
 test("proposals that no majority stores time out, and new ones are rejected until their outcome is known", () =>
   withGroup({ members: 3, seed: 28 }, async (group) => {
     const leader = group.lead();
-    // The others answer heartbeats, but their disks do not come to an end.
+    // The followers answer heartbeats, but their disk writes never finish.
     for (const { storage } of group.followers) storage.delayMs = 14_000;
     leader.storage.delayMs = 0;
     assert.equal(await group.write(leader), "ambiguous");

@@ -7,7 +7,7 @@ import { isSwarmError } from "../../../../proto/base/errors.ts";
 import { THIS_RELEASE } from "../../../../proto/model/levels.ts";
 import { LogGroup, memberOf } from "../../../support/log-group.ts";
 
-/** Writes through the member's store and moves the clock until its fate is known. */
+/** Writes through the member's store and advances the clock until the outcome is known. */
 function proposed(group: LogGroup, id: number): Promise<string> {
   return group.write(group.member(id));
 }

@@ -90,9 +90,9 @@ test("a former manager's certificate grants nothing, and one issued since grants
     ids.map((id) => isHeard(id, joinedMs)),
     [true, false, false, false],
   );
-  // This manager was off meanwhile, and they have become managers; a clock may be behind.
+  // They may have become managers while this one was offline, and a clock may be behind.
   assert.ok(ids.every((id) => isHeard(id, clock.nowMs - HOUR_MS / 2)));
-  // What a state that was saved says is as good.
+  // A restored state gives the same result.
   const again = new Store({ now: () => 0 });
   again.restore(Buffer.concat([...store.save()]), store.version);
   assert.ok(again.changedAtMs > joinedMs);

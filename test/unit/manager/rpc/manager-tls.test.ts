@@ -34,7 +34,7 @@ import { webSpec } from "../../../support/cluster-state.ts";
 import { spinUntil } from "../../../support/spin-until.ts";
 import { LOCAL, never } from "../../../support/manager-group.ts";
 
-/** host:port on loopback where nobody listens. */
+/** Returns an unused host:port on loopback. */
 function freeAddr(): Promise<string> {
   return new Promise((resolve, reject) => {
     const probe = createServer();

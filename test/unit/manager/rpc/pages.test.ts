@@ -22,7 +22,7 @@ import { addCluster, addNode, addService, addTask, memoryStore, webSpec } from "
 
 const never = new AbortController().signal;
 const list = { filters: [] };
-/** Of a service's environment: sixty of them are more than a message may have. */
+/** An environment variable so long that sixty of them exceed the message size limit. */
 const LONG = `KEY=${"x".repeat(100_000)}`;
 
 async function withControl(
@@ -53,7 +53,7 @@ async function withControl(
   }
 }
 
-/** Bytes of so many letters. */
+/** Encodes a text as one byte per letter. */
 const letters = { encode: (text: string) => ({ finish: () => Buffer.from(text) }) };
 
 test("a page has at most 200 items and one mebibyte, but always at least one item", () => {

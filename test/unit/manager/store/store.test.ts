@@ -369,7 +369,7 @@ function play(tx: WriteTx, steps: readonly Action[]): void {
   }
 }
 
-/** Every index must say what a look through all tasks says. */
+/** Every index must agree with a scan of all tasks. */
 function checkIndexes(view: ReadTx): void {
   const all = view.tasks.all();
   const ids = (tasks: readonly NormalizedTask[]): string[] => tasks.map(({ id }) => id).sort();

@@ -11,7 +11,7 @@ import { NFS, VolumeCluster, local, specOf } from "../../../support/volume-clust
 const DATA = local("data");
 const PER_SLOT = local("data-{{.Task.Slot}}");
 
-/** A database on node b, which is the fullest node: the scheduler's own choice would be any other. */
+/** A database on node b, the fullest node, so that the scheduler would otherwise choose any other. */
 function crowded(policy: VolumePolicy | "upgraded"): VolumeCluster {
   const cluster = new VolumeCluster(policy);
   for (const id of ["a", "c"]) cluster.setAvailability(id, NodeSpec_Availability.PAUSE);
