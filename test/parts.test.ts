@@ -16,7 +16,7 @@ test("every test file runs in exactly one part", () => {
   assert.deepEqual(wrong, []);
 });
 
-test("each name of the quick selection is that of one file of its part", () => {
+test("each name in the quick selection matches one file of its part", () => {
   const wrong = parts.flatMap((part) => {
     const names = Object.keys("only" in part.quick ? part.quick.only : part.quick.without);
     const files = filesIn(part, "all");
@@ -30,7 +30,7 @@ test("the quick selection and the rest together run every file once", () => {
     assert.deepEqual([...filesIn(part, "quick"), ...filesIn(part, "rest")].sort(), filesIn(part, "all"));
 });
 
-test("the quick selection has a container, and a whole cluster", () => {
+test("the quick selection includes a container test and a cluster test", () => {
   const quick = parts.flatMap((part) => filesIn(part, "quick"));
   for (const folder of ["test/unit/", "test/container/", "test/cluster/"])
     assert.ok(

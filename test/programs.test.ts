@@ -1,4 +1,4 @@
-// The programs that test are held to what they were asked for: fewer runs than that, or none at all, never pass.
+// Checks that the test runners fail if they complete fewer runs than requested, or none.
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -13,7 +13,7 @@ interface Report {
   readonly seed: number;
 }
 
-/** A thread that tells of its seeds until `code` ends it. */
+/** A worker thread that reports its seeds until `code` terminates it. */
 function threadOf(code: string): (seeds: readonly number[]) => Worker {
   const body = `const { parentPort, workerData } = require("node:worker_threads");
     for (const seed of workerData) { ${code}; parentPort.postMessage({ seed }); }`;
@@ -30,12 +30,12 @@ async function run(code: string, take: (report: Report) => boolean = () => true)
   return seen.sort();
 }
 
-test("every seed is run once, and a failed run ends the others without another failure", async () => {
+test("runs every seed once, and a failed run stops the others without a second failure", async () => {
   assert.deepEqual(await run(""), [1, 2, 3, 4, 5]);
   assert.ok((await run("", ({ seed }) => seed !== 2)).includes(2));
 });
 
-test("a thread that ends before its seeds are run is a failure, whatever ended it", async () => {
+test("a thread that exits before finishing its seeds is a failure, whatever the cause", async () => {
   await assert.rejects(
     run("if (seed === 3) process.exit(0)"),
     /ended with 0 at seed 3, and 2 of its 3 seeds did not run/,
@@ -44,13 +44,13 @@ test("a thread that ends before its seeds are run is a failure, whatever ended i
   await assert.rejects(run("break"), /ended with 0 at seed [12]/);
 });
 
-test("what is no whole number is refused by the name of its flag", () => {
+test("rejects an invalid integer and names the flag", () => {
   assert.equal(wholeNumber("--seeds", "200", 1), 200);
   for (const text of ["abc", "", "0", "-1", "1.5", "1e3", " 7", "9".repeat(20)])
     assert.throws(() => wholeNumber("--seeds", text, 1), /--seeds takes a whole number of at least 1, not "/, text);
 });
 
-test("programs refuse what names nothing to run", async () => {
+test("runners reject arguments that select nothing to run", async () => {
   const cases = [
     ["test/sim/main.ts", "--seeds", "abc"],
     ["test/mutants/run.ts", "abc"],

@@ -7,11 +7,11 @@ import { type SourceFile, codeOnly, projectFiles, readSources } from "./support/
 
 interface Layer {
   readonly name: string;
-  /** Which files belong to it; the first layer that matches owns a file. */
+  /** The layer's files. A file belongs to the first layer that matches. */
   readonly files: RegExp;
-  /** Which of our files it may import, besides its own. */
+  /** The project files that it may import, besides its own. */
   readonly may: RegExp;
-  /** Which packages and node: modules it may import. */
+  /** The packages and node: modules that it may import. */
   readonly packages: RegExp;
   /** Code that must not occur, with the reason. */
   readonly forbidden?: readonly { readonly code: RegExp; readonly because: string }[];
@@ -21,15 +21,15 @@ const ANY = /./;
 const NONE = /^$/;
 const CLOCK = {
   code: /\bDate\.now\(|\bnew Date\(\)|\bset(?:Timeout|Interval|Immediate)\(/,
-  because: "time is handed in (proto/base/clock.ts), so that the simulator can move it",
+  because: "inject a clock (proto/base/clock.ts), so that the simulator can control time",
 };
 const RANDOM = {
   code: /\bMath\.random\(|\brandomBytes\(|\brandomUUID\(/,
-  because: "randomness is handed in (proto/base/random.ts), so that a seed replays a run",
+  because: "inject randomness (proto/base/random.ts), so that a seed replays a run",
 };
 const WAITING = {
   code: /\basync(?:\s*[(*]|\s+[#\w$]+)|\bawait\b|\bPromise\b/,
-  because: "this layer decides and never waits",
+  because: "this layer must be synchronous",
 };
 const PURE = [CLOCK, RANDOM, WAITING];
 
@@ -273,8 +273,10 @@ const LAYERS: readonly Layer[] = [
   { name: "test", files: /^test\//, may: ANY, packages: ANY },
 ];
 
-/** Where running begins, and the door of raft-ts, which is a package of its own; everything else must be reached from here. A test
- * keeps no code of another room alive. */
+/**
+ * The entry points, including the index of the raft-ts package. All other source must be reachable from them: being
+ * imported by a test does not count.
+ */
 const PROGRAMS =
   /^(deploy\/(cli\/(start|main)|daemon\/main|packaging\/(demo\/main|demo-image\/build|package\/main))\.ts|(native|agent\/builder)\/[a-z-]+\/[a-z-]+-worker\.ts|manager\/raft\/index\.ts)$/;
 const TESTS =
@@ -296,12 +298,12 @@ function isOurs(specifier: string): boolean {
 
 test("every source file has a layer", () => {
   assert.deepEqual(
-    problems((file) => (layerOf(file.path) === undefined ? ["belongs to no layer of the table"] : [])),
+    problems((file) => (layerOf(file.path) === undefined ? ["matches no entry in LAYERS"] : [])),
     [],
   );
 });
 
-test("files import only what their layer may know", () => {
+test("files import only what their layer allows", () => {
   const found = problems((file) => {
     const layer = layerOf(file.path);
     if (layer === undefined) return [];
@@ -310,17 +312,17 @@ test("files import only what their layer may know", () => {
         const own = layer.files.test(specifier) && layerOf(specifier) === layer;
         return own || layer.may.test(specifier)
           ? []
-          : [`${layer.name} may not import ${specifier}: the layers keep each part testable alone`];
+          : [`${layer.name} may not import ${specifier}: layering keeps each component testable in isolation`];
       }
       return layer.packages.test(specifier)
         ? []
-        : [`${layer.name} may not import ${specifier}: packages stay where they do their job`];
+        : [`${layer.name} may not import ${specifier}: each package is confined to the layers that need it`];
     });
   });
   assert.deepEqual(found, []);
 });
 
-test("pure layers hold no clock, no randomness and no waiting", () => {
+test("pure layers use no clock, randomness or async code", () => {
   const found = problems((file) => {
     const code = codeOnly(file.text);
     return (layerOf(file.path)?.forbidden ?? []).flatMap((rule) => {
@@ -331,7 +333,7 @@ test("pure layers hold no clock, no randomness and no waiting", () => {
   assert.deepEqual(found, []);
 });
 
-test("only the CLI's client reaches the daemon", () => {
+test("only the CLI's client connects to the daemon", () => {
   const client = /^deploy\/cli\/client\//;
   const transport =
     /^(node:(https?|http2|tls)|proto\/rpc\/(call|channel)\.ts|proto\/base\/socket-links\.ts|deploy\/cli\/client\/(grpc|transports|http|open-http|hijacked)\.ts)$/;
@@ -353,14 +355,16 @@ test("no file is longer than 500 lines", () => {
   );
 });
 
-test("every file opens by saying what it owns", () => {
+test("every file starts with a header comment", () => {
   assert.deepEqual(
-    problems((file) => (/^(#!.*\n)?\/\/ /.test(file.text) ? [] : ["opens without a comment that says what it owns"])),
+    problems((file) =>
+      /^(#!.*\n)?\/\/ /.test(file.text) ? [] : ["must start with a // comment that states its purpose"],
+    ),
     [],
   );
 });
 
-test("no file is dead", () => {
+test("every file is reachable from an entry point", () => {
   const byPath = new Map(sources.map((file) => [file.path, file]));
   const reachedFrom = (entries: RegExp): ReadonlySet<string> => {
     const reached = new Set<string>();
@@ -377,19 +381,19 @@ test("no file is dead", () => {
   const tested = reachedFrom(TESTS);
   const dead = sources.filter(({ path }) => !(path.startsWith("test/") ? tested : shipped).has(path));
   assert.deepEqual(
-    dead.map(({ path }) => `${path}: no program leads to it; delete it`),
+    dead.map(({ path }) => `${path}: not reachable from any entry point; delete it`),
     [],
   );
 });
 
-test("no code holds what the project bans", () => {
+test("no file uses a banned construct", () => {
   const checked = sources.filter((file) => file.path !== "test/tidy.test.ts");
   const bans: readonly (readonly [RegExp, string])[] = [
-    [/\bcatch\s*(\([^)]*\))?\s*\{\s*\}/, "an empty catch hides what went wrong"],
-    [/\bexport default\b/, "named exports only: one name for a thing everywhere"],
+    [/\bcatch\s*(\([^)]*\))?\s*\{\s*\}/, "an empty catch hides errors"],
+    [/\bexport default\b/, "use named exports, so that a symbol has the same name everywhere"],
     [
       /@ts-ignore|@ts-nocheck|eslint-disable(?!-next-line [a-z@/-]+ -- )/,
-      "checks are not switched off without a reason beside them",
+      "disable a check only for one line, and state the reason",
     ],
   ];
   const found = checked.flatMap((file) => {
@@ -403,7 +407,7 @@ function commentsOf(text: string): string {
   return [...text.matchAll(/\/\*[\s\S]*?\*\/|\/\/[^\n]*/g)].map((match) => match[0]).join("\n");
 }
 
-test("nothing in the tree names a place that only one machine has", () => {
+test("no file contains a host-specific path or an unfinished-work marker", () => {
   const words = [
     ["/work", "main"].join("/"),
     ["/work", "shared"].join("/"),
@@ -413,11 +417,13 @@ test("nothing in the tree names a place that only one machine has", () => {
   ];
   const named = readSources(/\.(ts|mjs|c|h|md|json|proto|sh)$|Makefile$|^deploy\/bin\//)
     .filter((file) => file.path !== "package-lock.json")
-    .flatMap((file) => words.filter((word) => file.text.includes(word)).map((word) => `${file.path}: holds "${word}"`));
+    .flatMap((file) =>
+      words.filter((word) => file.text.includes(word)).map((word) => `${file.path}: contains "${word}"`),
+    );
   assert.deepEqual(named, []);
 });
 
-test("the top level holds the rooms and no more than tools and readers need", () => {
+test("the top level contains only known directories and files", () => {
   const known =
     /^(package\.json|package-lock\.json|tsconfig\.json|(README|CONTRIBUTING|SECURITY|CHANGELOG)\.md|LICENSE|\.[a-z-]+(\.json)?|\.ci|\.github|docs|proto|native|manager|agent|deploy|test)$/;
   const top = new Set(projectFiles().map((path) => path.split("/")[0] ?? ""));

@@ -1,10 +1,12 @@
-// Applies a mutant's edits to a folder that holds a copy of manager/raft.
+// Applies a mutant's edits to a copy of manager/raft.
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Mutant } from "./mutants.ts";
 
-/** The edited files by name. Throws where an edit's text does not occur exactly once: the list is to follow the code. */
+/**
+ * Returns the edited files by name. Throws unless each edit's text occurs exactly once, so the list cannot go stale.
+ */
 export function editedFiles(mutant: Mutant, raftFolder: string): ReadonlyMap<string, string> {
   const texts = new Map<string, string>();
   for (const { file, find, replace } of mutant.edits) {

@@ -1,15 +1,17 @@
-// What both programs that try mutants have in common: which ones are meant, and whether a run was ended for taking too long.
+// Mutant selection and timeout detection, shared by both mutation runners.
 
 import type { Mutant } from "./mutants.ts";
 
-/** Those whose sentence holds every word. None is an error: nothing tried is nothing caught. */
+/**
+ * Selects the mutants whose description contains every word. Throws if none does, since an empty run proves nothing.
+ */
 export function chooseMutants(mutants: readonly Mutant[], words: readonly string[]): readonly Mutant[] {
   const chosen = mutants.filter(({ it }) => words.every((word) => it.includes(word)));
   if (chosen.length === 0) throw new RangeError(`no mutant's sentence holds ${words.join(" and ")}`);
   return chosen;
 }
 
-/** Whether spawnSync ended the program because its time was over. Any other signal says nothing of the mutant. */
+/** Whether spawnSync killed the process on timeout. Any other signal says nothing about the mutant. */
 export function isTimeout(error: Error | undefined): boolean {
   return error !== undefined && "code" in error && error.code === "ETIMEDOUT";
 }

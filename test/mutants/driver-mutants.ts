@@ -1,9 +1,9 @@
-// Mistakes in the driver, its storage and the store that must not stay unseen. Each breaks on purpose one thing that the rest relies
-// on; the simulator must find every one of them within a few hundred seeds.
+// Deliberate bugs in the Raft driver, its storage and the store. Each breaks one guarantee that other code relies on.
+// The simulator must catch every one within a few hundred seeds.
 
 import type { Mutant } from "./mutants.ts";
 
-/** An edit below manager/. */
+/** `file` is relative to manager/. */
 function edit(file: string, text: { readonly find: string; readonly replace: string }): Mutant["edits"][number] {
   return { file, ...text };
 }

@@ -1,15 +1,15 @@
-// Mistakes in the core that must not stay unseen: each breaks one rule of Raft on purpose, as an edit of the source.
-// An edit names text that occurs exactly once in its file (test/raft/mutants.test.ts holds the list to that).
+// Deliberate bugs in the Raft core, as source edits that each break one rule of Raft. The text to replace must occur
+// exactly once in its file, which test/raft/mutants.test.ts checks.
 
 export interface Edit {
-  /** Below manager/raft. */
+  /** Relative to manager/raft. */
   readonly file: string;
   readonly find: string;
   readonly replace: string;
 }
 
 export interface Mutant {
-  /** What the broken core does, as a sentence's end: "it ...". */
+  /** Describes the bug by completing the sentence "it ...". */
   readonly it: string;
   readonly edits: readonly Edit[];
 }

@@ -1,6 +1,6 @@
-// `npm run mutants:driver`: breaks a copy of the manager in every way of the driver's list, lets the simulator run on it, and says which
-// seed found what. Fails where one lives. `-- word` runs those whose sentence holds the word; `-- --core` does the same
-// with the core's mutants, which the Raft tests have to find on their own.
+// `npm run mutants:driver`: applies each driver mutant to a copy of the manager, runs the simulator on it, and reports
+// which seed caught it. Fails if a mutant survives. `-- WORD` selects mutants by description. `-- --core` uses the
+// core's mutants instead, which the Raft tests must also catch on their own.
 
 import { spawnSync } from "node:child_process";
 import { cpSync, globSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from "node:fs";
@@ -14,7 +14,7 @@ import { DRIVER_MUTANTS } from "./driver-mutants.ts";
 import { MUTANTS, type Mutant } from "./mutants.ts";
 
 const ROOT = resolve(import.meta.dirname, "../..");
-/** What the simulator needs of the tree. */
+/** The files that the simulator needs. */
 const COPIED = [
   "package.json",
   "manager",
@@ -24,9 +24,9 @@ const COPIED = [
   "test/unit/manager",
   "test/raft/support",
 ];
-/** What it leaves alive, these may find. */
+/** These tests may catch a mutant that survives the simulator. */
 const UNIT_TESTS = "test/unit/manager/**/{raft-storage,replicat,proposals,reads,append,seal,store,group}*.test.ts";
-/** A mutant that makes a run hang is caught by this. */
+/** Catches a mutant that makes a run hang. */
 const TIMEOUT_MS = 600_000;
 
 interface Verdict {
@@ -34,7 +34,10 @@ interface Verdict {
   readonly how: string;
 }
 
-/** A run of a program in a copy of the tree; what ends it by a signal, but for its time, says nothing and is thrown. */
+/**
+ * Runs a process in a copy of the tree. Throws if it is killed by a signal other than the timeout, which proves
+ * nothing.
+ */
 function runIn(
   folder: string,
   args: readonly string[],
@@ -69,7 +72,7 @@ function unitTests(folder: string): Verdict {
   };
 }
 
-/** `sound`: the tree as it was at the start, so that whoever works on meanwhile changes nothing. */
+/** `sound` is a copy of the tree from the start of the run, so that edits made in the meantime have no effect. */
 function simulate(
   mutant: Mutant | null,
   options: { readonly sound: string; readonly below: string; readonly seeds: string },
@@ -85,7 +88,7 @@ function simulate(
   }
 }
 
-/** Every package but raft-ts, which is to be the copy's. */
+/** Links every package except raft-ts, which must resolve to the copy. */
 function linkPackages(folder: string): void {
   mkdirSync(join(folder, "node_modules"));
   for (const name of readdirSync(join(ROOT, "node_modules"))) {
@@ -94,7 +97,7 @@ function linkPackages(folder: string): void {
   }
 }
 
-/** Enough to see that the copy is whole: a mutant must not be caught for a file that is missing. */
+/** Enough seeds to verify that the copy is complete. A missing file must not count as catching a mutant. */
 const SEEDS_UNBROKEN = "2";
 const { values, positionals } = parseArgs({
   allowPositionals: true,

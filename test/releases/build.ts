@@ -1,5 +1,5 @@
-// An earlier release of this project, built from its commit in a cache folder: its own programs, made by its own tools. Its set-up is not
-// used: it would want packages of the machine, and older ones fail with some versions of npm.
+// Builds an earlier release from its commit, with its own tools, in a cache directory. The release's setup script is
+// skipped because it needs system packages, and older ones fail with some versions of npm.
 
 import { existsSync, readdirSync } from "node:fs";
 import { chmod, mkdir, mkdtemp, rename, rm, symlink } from "node:fs/promises";
@@ -13,13 +13,13 @@ const CACHE = cachePath("releases");
 const STEP_MS_MAX = 300_000;
 
 export interface Release {
-  /** As it was asked for. */
+  /** The commit as the caller specified it. */
   readonly commit: string;
-  /** Holds `deploy/bin/tsswarm` and `deploy/bin/tsswarmd`. */
+  /** Contains `deploy/bin/tsswarm` and `deploy/bin/tsswarmd`. */
   readonly binDir: string;
 }
 
-/** Builds the release unless it is there. Throws with a sentence where this checkout does not have the commit. */
+/** Builds the release unless it is cached. Throws if this checkout does not have the commit. */
 export async function buildRelease(commit: string): Promise<Release> {
   const found = await git("rev-parse", "--verify", "--quiet", `${commit}^{commit}`);
   const id = found.stdout.trim().slice(0, 12);
@@ -29,7 +29,7 @@ export async function buildRelease(commit: string): Promise<Release> {
     );
   const folder = join(CACHE, id);
   if (!existsSync(folder)) {
-    // Node runs no TypeScript below node_modules, and the bundler of 0.2.0 imports some.
+    // Node refuses to run TypeScript under node_modules, and the bundler of 0.2.0 imports some.
     const outside = await mkdtemp(join(tmpdir(), "tsswarm-release-"));
     const draft = `${folder}.${process.pid}.tmp`;
     try {
@@ -54,7 +54,7 @@ async function build(id: string, folder: string): Promise<void> {
   await keepNode(join(folder, "node_modules"));
 }
 
-/** The bundle needs no package but the Node that the release pinned; not every npm links its program. */
+/** The bundle needs only the Node package that the release pinned. Some versions of npm do not link its binary. */
 async function keepNode(modules: string): Promise<void> {
   const isNode = (name: string): boolean => name.startsWith("node-linux-");
   const own = readdirSync(modules).find((name) => isNode(name) && existsSync(join(modules, name, "bin/node")));

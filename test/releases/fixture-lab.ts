@@ -1,4 +1,4 @@
-// The lab in which a fixture is recorded, as the steps that fill it see it: the release's own command on each node.
+// The lab in which a fixture is recorded. Runs the release's own CLI on each node.
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -6,18 +6,18 @@ import { runProgram } from "../cluster/support/program.ts";
 
 export const LAB = "fixture";
 
-/** The image has no program, so that the fixture contains no binary: containers use the machine's. */
+/** Containers mount the host's busybox, so that the image and the fixture contain no binary. */
 export const BUSYBOX: readonly string[] = ["/bin/sh", "/bin/busybox"].flatMap((target) => [
   "--mount",
   `type=bind,source=${spawnSync("which", ["busybox"], { encoding: "utf8" }).stdout.trim()},target=${target},readonly`,
 ]);
 
 export interface FixtureLab {
-  /** A folder for input files; it is removed with the lab. */
+  /** A directory for input files, removed with the lab. */
   readonly scratch: string;
-  /** Runs the release's command outside the lab. It must succeed; returns its output. */
+  /** Runs the release's CLI outside the lab and returns its output. The command must succeed. */
   readonly tsswarm: (...words: readonly string[]) => Promise<string>;
-  /** The same on a node. */
+  /** Like `tsswarm`, but on a node. */
   readonly on: (node: string, ...words: readonly string[]) => Promise<string>;
   readonly onM1: (...words: readonly string[]) => Promise<string>;
 }
@@ -29,7 +29,7 @@ export function fixtureLab(folders: { readonly binDir: string; readonly scratch:
     assert.equal(ran.code, 0, `tsswarm ${words.join(" ")}: ${ran.stdout}${ran.stderr}`);
     return ran.stdout;
   };
-  // A login must not end up in the Docker configuration of the user who records.
+  // Keeps credentials out of the Docker configuration of the user who records the fixture.
   const command = ["env", `DOCKER_CONFIG=${scratch}/docker`, "tsswarm"];
   const on = (node: string, ...words: readonly string[]): Promise<string> =>
     tsswarm("lab", "exec", "--name", LAB, node, "--", ...command, ...words);

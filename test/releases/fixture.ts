@@ -1,4 +1,4 @@
-// The fixtures of earlier releases, as tests open them: each a copy of the folder that the release's own programs left.
+// Opens the fixtures of earlier releases. Each is a copy of a state directory that the release wrote.
 
 import { readFileSync, readdirSync } from "node:fs";
 import { cp, mkdtemp, rm } from "node:fs/promises";
@@ -8,13 +8,13 @@ import type { TestContext } from "node:test";
 import { SimDisk } from "../support/sim-disk.ts";
 
 const HERE = import.meta.dirname;
-/** Zeros that follow the last record in a file of the log; what the fixture left out may be a part of it. */
+/** The zeros to restore after the last record of a log file. The trimmed zeros may have been part of that record. */
 const LOG_END_BYTES = 65_536;
 
-/** Of the sealed backups. */
+/** The passphrase of the encrypted backups. */
 export const PASSPHRASE = "the passphrase of the fixture";
 
-/** A state folder to work on; it goes when the test is over. */
+/** Returns a temporary copy of the state directory, removed when the test ends. */
 export async function stateOf(t: TestContext, release: string): Promise<string> {
   const folder = await mkdtemp(join(tmpdir(), "tsswarm-release-"));
   t.after(() => rm(folder, { recursive: true, force: true }));

@@ -1,4 +1,4 @@
-// What every fixture contains: an image, a network, a volume, and services of each mode that 0.1.0 has.
+// Creates the objects in every fixture: an image, a network, a volume, and services of each mode that 0.1.0 has.
 
 import assert from "node:assert/strict";
 import { mkdir, writeFile } from "node:fs/promises";

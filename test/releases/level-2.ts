@@ -1,4 +1,4 @@
-// What fixtures contain from 0.2.0 on: one of each thing that this release began to store, and a service that keeps data in a volume.
+// Creates the objects in fixtures from 0.2.0 on: one of each newly stored kind, and a service with data in a volume.
 
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -18,7 +18,7 @@ export async function useLevel2(lab: FixtureLab, target: string): Promise<void> 
   await lab.onM1("system", "backup", "--output", join(target, "sealed.backup"), ...seal);
 }
 
-/** One replica with a named volume, a secret and a config. It runs on m1, but no constraint says so. */
+/** One replica with a named volume, a secret and a config. It runs on m1 without a constraint. */
 async function createDatabase(lab: FixtureLab): Promise<void> {
   const { onM1 } = lab;
   await onM1("secret", "create", "--label", "kind=kept", "password", await file(lab, "password", "hush"));
@@ -36,7 +36,7 @@ async function deployStack(lab: FixtureLab): Promise<void> {
   await lab.onM1("stack", "deploy", "--resolve-image", "never", "-c", path, "shop");
 }
 
-/** Of a built image: one runs on a local network and an attachable one, the other has exited. */
+/** Builds an image and runs two containers: one is on a local and an attachable network, and the other has exited. */
 async function runContainers(lab: FixtureLab): Promise<void> {
   const { onM1, scratch } = lab;
   await mkdir(join(scratch, "context"));

@@ -1,4 +1,4 @@
-// Makes the fixture of a release: what its own programs leave in the folder of a small throw-away cluster's manager, and a backup.
+// Records the fixture of a release: the manager's state directory from a small temporary cluster, and a backup.
 //
 //     node test/releases/make.ts COMMIT
 
@@ -16,7 +16,7 @@ import { useLevel2 } from "./level-2.ts";
 import { RELEASES } from "./releases.ts";
 
 const STATE = `/var/lib/tsswarm-lab/${LAB}/m1`;
-/** Of no use without the machine, in the kernel's format and not ours, or a sparse file of 64 MiB (the figures). */
+/** Files that are specific to the host, in the kernel's format, or too large (the stats are a sparse 64 MiB file). */
 const LEFT_OUT = /\/(tsswarmd\.lock|spare-\d+\.tmp|\.?tmp|figures-1|rootfs|upper|work)$/;
 
 const [commit = ""] = process.argv.slice(2);
@@ -26,14 +26,14 @@ const target = join(ROOT, "test/releases", commit);
 assert.ok(!existsSync(target), `${target} exists: a fixture is recorded only once`);
 const { binDir } = await buildRelease(commit);
 
-/** As a person stops it: all is written down, and the containers run on. */
+/** Stops the daemon gracefully: it flushes its state and leaves containers running. */
 async function stopManager(): Promise<void> {
   const pid = Number(await readFile(`${STATE}/tsswarmd.pid`, "utf8"));
   process.kill(pid, "SIGTERM");
   await eventually(() => (existsSync(`/proc/${pid}`) ? undefined : true));
 }
 
-/** A file of the log is 16 MiB of zeros that records are written over: those after the last record are left out. */
+/** Log files are preallocated as 16 MiB of zeros. Drops the zeros after the last record. */
 async function trimLog(folder: string): Promise<void> {
   for (const name of await readdir(folder)) {
     const bytes = await readFile(join(folder, name));

@@ -1,4 +1,4 @@
-// The earlier releases. Each has a fixture in the folder named after its commit, and upgrade tests start from each.
+// The earlier releases. Each has a fixture in the directory named after its commit, and upgrade tests start from each.
 
 export interface EarlierRelease {
   readonly commit: string;
@@ -16,7 +16,7 @@ export const RELEASES: readonly EarlierRelease[] = [
 /** The environment variable that limits the upgrade tests to one release, by its version or commit. */
 export const UPGRADE_FROM = "TSSWARM_UPGRADE_FROM";
 
-/** Those that the name stands for; all of them for an empty one. Throws for a name that no release has. */
+/** Returns the releases that match `name`, or all of them if it is empty. Throws for an unknown name. */
 export function releasesNamed(name: string = process.env[UPGRADE_FROM] ?? ""): readonly EarlierRelease[] {
   const found = RELEASES.filter(({ commit, version }) => ["", commit, version].includes(name));
   if (found.length > 0) return found;

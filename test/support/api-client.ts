@@ -14,16 +14,16 @@ export interface ApiAnswer {
 
 type Headers = Readonly<Record<string, string>>;
 
-/** A target is "POST /containers/create?name=a". A body of bytes goes as it is, any other as JSON. */
+/** A target looks like "POST /containers/create?name=a". Byte bodies are sent unchanged, and others as JSON. */
 export class ApiClient {
   readonly socketPath: string;
 
-  /** Either socket of a daemon that has started. */
+  /** Accepts either socket of a running daemon. */
   constructor(socket: string) {
     this.socketPath = apiSocketOf(socket) ?? socket;
   }
 
-  /** Settles with the header: for streams. Read it to its end or destroy it. */
+  /** Resolves once the headers arrive, for streaming responses. The caller must drain or destroy the response. */
   open(target: string, body?: unknown, headers: Headers = {}): Promise<IncomingMessage> {
     const [method, path] = target.split(" ");
     const isJson = body !== undefined && !(body instanceof Uint8Array);
@@ -41,14 +41,14 @@ export class ApiClient {
     return { status: response.statusCode ?? 0, headers: response.headers, bytes, text: bytes.toString() };
   }
 
-  /** The JSON of a call that must succeed; undefined where it has no body. */
+  /** Asserts success and returns the JSON body, or undefined if there is none. */
   async ok<T = unknown>(target: string, body?: unknown): Promise<T> {
     const { status, text } = await this.call(target, body);
     assert.ok(status < 300, `${target}: ${status} ${text}`);
     return (text === "" ? undefined : JSON.parse(text)) as T;
   }
 
-  /** "404 No such container: a", of a call that must fail. */
+  /** Asserts failure and returns the status and message, such as "404 No such container: a". */
   async refusal(target: string, body?: unknown): Promise<string> {
     const { status, text } = await this.call(target, body);
     assert.ok(status >= 400, `${target}: ${status} ${text}`);
@@ -56,12 +56,12 @@ export class ApiClient {
   }
 }
 
-/** For a query: `filters=...`. */
+/** Returns the `filters=...` query parameter. */
 export function filtersQuery(filters: Readonly<Record<string, readonly string[]>>): string {
   return `filters=${encodeURIComponent(JSON.stringify(filters))}`;
 }
 
-/** What the frames of a multiplexed stream hold. */
+/** Splits a multiplexed stream into stdout and stderr. */
 export function demultiplex(bytes: Buffer): { readonly stdout: string; readonly stderr: string } {
   const stdout: Buffer[] = [];
   const stderr: Buffer[] = [];

@@ -8,7 +8,7 @@ export interface SystemCall {
   readonly args?: readonly bigint[];
 }
 
-/** The value that the filter returns (SECCOMP_RET_*). Fails when the program leaves itself. */
+/** Returns the filter's result (SECCOMP_RET_*). Fails if execution runs past the end of the program. */
 export function runFilter(program: Uint8Array, call: SystemCall): number {
   const view = new DataView(program.buffer, program.byteOffset, program.byteLength);
   const data = new DataView(new ArrayBuffer(64));
@@ -18,7 +18,7 @@ export function runFilter(program: Uint8Array, call: SystemCall): number {
     data.setBigUint64(16 + 8 * index, BigInt.asUintN(64, value), true);
   });
   let accumulator = 0;
-  // All jumps go forward, so that a program ends within its length.
+  // All jumps go forward, so the loop always terminates.
   for (let pc = 0; pc * 8 < program.length;) {
     const code = view.getUint16(pc * 8, true);
     const yes = view.getUint8(pc * 8 + 2);

@@ -1,4 +1,4 @@
-// A manager's certificate side for tests: a root, a store with the cluster in it, and a TLS listener that serves NodeCa.
+// A manager's certificate authority for tests: a root, a store with the cluster, and a TLS listener that serves NodeCa.
 
 import type { Clock } from "../../proto/base/clock.ts";
 import { systemClock } from "../../proto/base/clock.ts";
@@ -24,7 +24,7 @@ export interface ClusterCa {
   readonly store: Store;
   readonly workerToken: string;
   readonly managerToken: string;
-  /** A certificate with a key of its own. */
+  /** Issues a certificate for a new key. */
   certify(subject: {
     readonly role: NodeRoleName;
     readonly nodeId?: string;
@@ -57,12 +57,12 @@ export async function makeClusterCa(options: { readonly seed: number; readonly c
 
 export interface CaServer {
   readonly address: string;
-  /** What the listener shows from the next reload on. */
+  /** Sets the identity that the listener presents after the next reload. */
   use(identity: TlsIdentity): void;
   close(): Promise<void>;
 }
 
-/** Serves NodeCa on loopback, with a certificate of a manager. */
+/** Serves NodeCa on loopback with a manager certificate. */
 export async function serveCa(ca: ClusterCa, clock: Clock = systemClock): Promise<CaServer> {
   let identity = await ca.certify({ role: "manager" });
   const credentials = serverCredentials(() => identity);
@@ -83,7 +83,7 @@ export async function serveCa(ca: ClusterCa, clock: Clock = systemClock): Promis
   };
 }
 
-/** A log that forgets: every change is committed at once. */
+/** A proposer that commits every change immediately and stores nothing. */
 function immediate(): Proposer {
   let index = 0;
   return {

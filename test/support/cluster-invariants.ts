@@ -1,4 +1,4 @@
-// What must hold in every committed state of a cluster, whatever happened before.
+// Invariants that must hold in every committed cluster state.
 
 import assert from "node:assert/strict";
 import { slotKey } from "../../manager/store/slot-name.ts";
@@ -14,7 +14,7 @@ export function checkAlways(view: ReadTx): void {
   const outgoing = new Set(tasks.filter((task) => wantsToRun(task.desiredState)).map((task) => task.replaces));
   const slots = new Set<string>();
   for (const task of tasks) {
-    // A task that a restore keeps is outside its slot.
+    // A task retained by a restore does not occupy its slot.
     if (wantsToRun(task.desiredState) && task.kept === undefined && !outgoing.has(task.id)) {
       const slot = slotKey(task);
       assert.ok(!slots.has(slot), `slot ${slot} has two wanted tasks`);
@@ -28,7 +28,7 @@ export function checkAlways(view: ReadTx): void {
   checkPublished(view);
 }
 
-/** Nobody shares an address, each is one that its subnet hands out, and who goes on to a node has one on each of its networks. */
+/** Addresses are unique and allocatable in their subnet, and a schedulable task has one on each of its networks. */
 function checkAddresses(view: ReadTx): void {
   const networks = view.networks.all();
   if (networks.length === 0) return;
@@ -50,7 +50,7 @@ function checkAddresses(view: ReadTx): void {
     if (isTerminal(task.status.state) || (neverAssigned(task) && !wantsToRun(task.desiredState))) continue;
     for (const { addresses, networkId } of task.networks)
       for (const address of addresses) claim(`task ${task.id}`, { networkId, address });
-    // What is told to stop on a lost node may have lost its address to its successor.
+    // A task that is being stopped on a lost node may have lost its address to its replacement.
     if (task.status.state === TaskState.NEW || !wantsToRun(task.desiredState)) continue;
     for (const { addresses, target } of task.spec.networks) {
       if (addresses.length > 0 && isStandby(task)) continue;
@@ -61,7 +61,7 @@ function checkAddresses(view: ReadTx): void {
   }
 }
 
-/** A port is led to one service. */
+/** Each port is published by only one service. */
 function checkPublished(view: ReadTx): void {
   const ports = view.services
     .all()
@@ -80,7 +80,7 @@ function checkGeneric(view: ReadTx, nodeId: string, tasks: readonly NormalizedTa
   }
 }
 
-/** It may not start yet, and may have been given what the task before it has. */
+/** A standby may not start yet, and may share the allocations of the task it replaces. */
 function isStandby(task: NormalizedTask): boolean {
   return task.replaces !== "" && task.desiredState === TaskState.READY;
 }
@@ -89,10 +89,10 @@ function neverAssigned(task: NormalizedTask): boolean {
   return task.status.state < TaskState.ASSIGNED;
 }
 
-/** A node has room for its tasks both before and after its standbys take the places of their predecessors. */
+/** A node has capacity for its tasks both before and after its standbys replace their predecessors. */
 function checkNode(view: ReadTx, nodeId: string): void {
   const tasks = view.tasks.byNode(nodeId).filter((task) => !neverAssigned(task) && !isTerminal(task.status.state));
-  // One that was withdrawn has not run either.
+  // A withdrawn standby has not run either.
   const pairs = tasks.filter(
     (task) =>
       (isStandby(task) || (!wantsToRun(task.desiredState) && task.status.state <= TaskState.READY)) &&

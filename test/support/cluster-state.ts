@@ -1,4 +1,4 @@
-// A store whose log is the memory of one test, and the objects that tests of the manager put into it.
+// An in-memory store, and helpers that add objects to it for manager tests.
 
 import type { Clock } from "../../proto/base/clock.ts";
 import { StoreChanges } from "../../proto/gen/control.ts";
@@ -25,7 +25,7 @@ import { TaskState } from "../../proto/model/task/state.ts";
 import type { LevelGate } from "../../manager/store/level-gate.ts";
 import { Store } from "../../manager/store/store.ts";
 
-/** Changes commit on the next turn, after they went through their encoding as on a real log. */
+/** Changes commit on the next tick, after an encoding round trip as in a real log. */
 export function memoryStore(clock: Clock, gate?: LevelGate): Store {
   let index = 0;
   const store = new Store({ now: () => clock.now() });
@@ -87,7 +87,7 @@ export async function addService(store: Store, id: string, change: Partial<Servi
   await store.update((tx) => tx.services.create(object));
 }
 
-/** Of service s1, on node n1, running, unless said otherwise. */
+/** By default the task belongs to service s1 and is running on node n1. */
 export async function addTask(
   store: Store,
   id: string,

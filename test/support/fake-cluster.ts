@@ -1,5 +1,5 @@
-// A whole cluster without waiting: a store, the leader's passes, and nodes whose agents are a few lines. Time moves when told. Every
-// run is followed by a check of what must always hold.
+// A synchronous cluster simulation: a store, the leader's passes and minimal agents, with manually advanced time. The
+// cluster invariants are checked after every run.
 
 import assert from "node:assert/strict";
 import { PassRunner } from "../../manager/leader/pass-runner.ts";
@@ -35,9 +35,9 @@ import { withStatus } from "../../proto/model/task/times.ts";
 import { checkAlways } from "./cluster-invariants.ts";
 import { FakeProposer } from "./fake-proposer.ts";
 
-/** A cluster whose next work is further away is at rest. */
+/** The cluster counts as settled if its next scheduled work is further away than this. */
 const REST_MS = 2 * 86_400_000;
-/** Runs and steps of agents until a cluster must have come to rest. */
+/** The cluster must settle within this many rounds of passes and agent steps. */
 const ROUNDS_MAX = 3_000;
 
 export interface NodeSize {
@@ -49,11 +49,13 @@ export class FakeCluster {
   readonly proposer: FakeProposer = new FakeProposer();
   readonly store: Store;
   nowMs = 1_700_000_000_000;
-  /** Tasks of these services stop only when `settle` is told so: "stuck". */
+  /** Tasks of these services are stuck: they do not stop on request. */
   readonly stubborn: Set<string> = new Set();
-  /** What becomes of a task instead of its next step; undefined: nothing else. The state it is in: it stays in it. */
+  /**
+   * Overrides a task's next state. Return undefined for normal progress, or the current state to hold the task there.
+   */
   fate: (task: NormalizedTask) => State | undefined = () => undefined;
-  /** How a job's task ends; undefined: it runs on. */
+  /** The final state of a job's task, or undefined to keep it running. */
   jobEnd: (task: NormalizedTask) => State | undefined = () => TaskState.COMPLETE;
   /** Called after each committed run of the passes. */
   afterRun: (view: ReadTx) => void = () => undefined;
@@ -72,7 +74,7 @@ export class FakeCluster {
     return this.store.view();
   }
 
-  /** A leader that saw nothing of what was before. */
+  /** Switches to a new leader with no in-memory state. */
   newLeader(): void {
     this.#runner = this.#makeRunner();
     this.#runner.observe(allCreateEvents(this.view));
@@ -119,7 +121,7 @@ export class FakeCluster {
     });
   }
 
-  /** `force`: of a drain, which then stops tasks at once. */
+  /** With `force`, a drain stops tasks immediately. */
   setAvailability(
     id: string,
     availability: NodeSpec_Availability,
@@ -133,13 +135,13 @@ export class FakeCluster {
     this.changeNode(id, (node) => ({ ...node, status: { ...node.status, state, downAtMs } }));
   }
 
-  /** As the dispatcher does it: the node goes, and what was on it is orphaned. */
+  /** Removes the node and orphans its tasks, as the dispatcher does. */
   removeNode(id: string): void {
     this.commit((tx) => tx.nodes.remove(id));
     for (const task of this.view.tasks.byNode(id)) this.report(task, TaskState.ORPHANED);
   }
 
-  /** As `network create` does it. */
+  /** Equivalent to `network create`. */
   createNetwork(id: string, spec: Partial<NetworkSpec> = {}): void {
     const whole = NetworkSpec.create({ name: id, driver: "overlay" });
     const asked = { ...whole, ...spec };
@@ -153,7 +155,7 @@ export class FakeCluster {
     this.commit((tx) => tx.services.create(normalizeService(Service.create({ id, spec, specVersion: 1 }))));
   }
 
-  /** As `service update` does it. */
+  /** Equivalent to `service update`. */
   updateService(id: string, change: (spec: NormalizedServiceSpec) => NormalizedServiceSpec, canary = 0): void {
     this.commit((tx) => {
       const service = tx.services.get(id);
@@ -186,7 +188,7 @@ export class FakeCluster {
     });
   }
 
-  /** What an agent says of a task; nothing when the task is past it. */
+  /** Reports a task's status as an agent would. Ignored if the task is already past that state. */
   report(task: NormalizedTask, state: State, error = ""): void {
     this.commit((tx) => {
       const found = tx.tasks.get(task.id);
@@ -211,7 +213,7 @@ export class FakeCluster {
     );
   }
 
-  /** The wanted task that takes the place of this one once it runs. */
+  /** Returns the desired task that replaces this one once it runs. */
   follower(task: NormalizedTask): NormalizedTask | undefined {
     return this.wanted(task.serviceId).find(({ replaces }) => replaces === task.id);
   }
@@ -220,7 +222,7 @@ export class FakeCluster {
     return this.tasksOf(serviceId).filter((task) => wantsToRun(task.desiredState));
   }
 
-  /** One run of the passes. True when it changed something. */
+  /** Runs the passes once. Returns whether anything changed. */
   run(): boolean {
     const { changed, next } = this.commit((tx) => this.#runner.run(tx, this.nowMs));
     this.#next = next;
@@ -229,7 +231,7 @@ export class FakeCluster {
     return changed;
   }
 
-  /** Every agent takes each of its tasks one step on. True when one did. */
+  /** Advances every task by one step, as its agent would. Returns whether any task moved. */
   step(): boolean {
     let moved = false;
     for (const task of this.view.tasks.all()) {
@@ -243,7 +245,7 @@ export class FakeCluster {
     return moved;
   }
 
-  /** Until nothing changes and nobody waits for a time; moves time on where somebody does. */
+  /** Runs until nothing changes and no timer is pending, advancing time as needed. */
   settle(): void {
     for (let round = 0; round < ROUNDS_MAX; round += 1) {
       if (this.run() || this.step()) continue;

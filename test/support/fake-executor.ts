@@ -1,5 +1,5 @@
-// An executor whose containers are entries of a map. The map outlives the executor as containers outlive the agent, so that a
-// test can restart the agent over the same machine. Each step can be scripted to fail or to wait.
+// An executor whose containers are map entries. The map outlives the executor, as containers outlive the agent, so a
+// test can restart the agent on the same host. Each step can be scripted to fail or block.
 
 import { abortable } from "../../proto/base/abort.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -26,19 +26,19 @@ interface FakeContainer {
   readonly end: () => void;
 }
 
-/** What happens when a step is asked for: fail with this, or wait until it settles. */
+/** The outcome of a step: an error to fail with, or a promise to wait for. */
 export type Script = SwarmError | Promise<void>;
 
-/** The machine under the fake: outlives executors. */
+/** The fake host, which outlives executors. */
 export class FakeMachine {
   readonly containers: Map<string, FakeContainer> = new Map();
-  /** "prepare <task>" and so on, in the order in which steps were asked for. */
+  /** The requested steps in order, such as "prepare <task>". */
   readonly calls: string[] = [];
-  /** Who hears how far the making of a container is, by its task. */
+  /** Progress callbacks of containers being prepared, by task. */
   readonly preparing: Map<string, (message: string) => void> = new Map();
   readonly #scripts = new Map<string, Script[]>();
 
-  /** The next times `step` is asked for `taskId`, these happen, one each; after that it works. */
+  /** Scripts the next calls of `step` for `taskId`, one script per call. Later calls succeed. */
   script(step: StepName, taskId: string, ...scripts: Script[]): void {
     this.#scripts.set(`${step} ${taskId}`, scripts);
   }
@@ -73,7 +73,7 @@ export class FakeMachine {
     signal.throwIfAborted();
   }
 
-  /** What the task's container waits for, as it is made. */
+  /** Reports a progress message while the task's container is being prepared. */
   say(taskId: string, message: string): void {
     this.preparing.get(taskId)?.(message);
   }

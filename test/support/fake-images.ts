@@ -12,7 +12,7 @@ import { familiarReference } from "../../proto/model/image/reference.ts";
 
 const INDEX_TYPE = "application/vnd.oci.image.index.v1+json";
 
-/** A registry with documents by their digests; the last one is what every name stands for. */
+/** A registry that serves documents by digest. Every name resolves to the last document. */
 export function registryOf(...documents: readonly object[]): Registries {
   const blobs = documents.map((document) => Buffer.from(JSON.stringify(document)));
   const bytesOf = (digest: string): Buffer => blobs.find((bytes) => sha256(bytes) === digest) ?? assert.fail(digest);
@@ -40,7 +40,7 @@ export const SILENT: Registries = {
   logIn: never,
 };
 
-/** A store with these images by name; what is pulled takes the place of what had the name. */
+/** A store with these images by name. A pull replaces the image of the same name. */
 export function storeOf(
   held: Record<string, FoundImage & { readonly createdAtMs?: number }> = {},
   documents: readonly object[] = [],

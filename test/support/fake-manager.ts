@@ -1,4 +1,4 @@
-// A manager as an agent sees it: the dispatcher's calls answered from queues that a test fills, without a network.
+// A fake manager for agent tests. It serves the dispatcher's RPCs in process, from queues that the test fills.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { Queue } from "../../proto/base/queue.ts";
@@ -19,24 +19,24 @@ import type { Client } from "../../proto/rpc/methods.ts";
 export class FakeManager {
   readonly sessions: SessionRequest[] = [];
   readonly beats: string[] = [];
-  /** Each batch of statuses that came. */
+  /** The status batches received. */
   readonly batches: (readonly TaskStatusUpdate[])[] = [];
   /** Frames that agents sent, by stream id. */
   readonly frames: Map<string, StreamFrame[]> = new Map();
-  /** What the manager says on a stream. */
+  /** Frames that the manager sends on a stream. */
   readonly input: Queue<StreamFrame> = new Queue(100);
   /** Every call fails with this while it is set. */
   down: SwarmError | undefined;
-  /** Only the taking of statuses fails. */
+  /** While set, only status updates fail. */
   refuseStatuses: SwarmError | undefined;
-  /** Set: sessions are sent there (host:port), with this list of managers. */
+  /** If set, sessions are redirected to this leader (host:port) with this list of managers. */
   redirect: { readonly leaderAddr: string; readonly managers: readonly string[] } | undefined;
   periodMs = 5_000;
   #messages = new Queue<SessionMessage>(100);
   #assignments = new Queue<AssignmentsMessage>(100);
   #sequence = 0;
 
-  /** Statuses as a store would hold them: the newest of each task. */
+  /** The latest status of each task, as a store would hold it. */
   get statuses(): Map<string, TaskStatusUpdate["status"]> {
     return new Map(this.batches.flat().map((update) => [update.taskId, update.status]));
   }
@@ -58,7 +58,7 @@ export class FakeManager {
     this.#assign(AssignmentsMessage_Type.INCREMENTAL, change);
   }
 
-  /** Ends every call that is open, as a manager that dies does; `down` decides about the next ones. */
+  /** Fails all open calls, as if the manager died. `down` controls later calls. */
   drop(): void {
     const failure = { error: new SwarmError("Unavailable", "the connection was lost") };
     this.#messages.end(failure);
@@ -68,9 +68,9 @@ export class FakeManager {
     this.#sequence = 0;
   }
 
-  /** Called when the node says that it leaves. */
+  /** Called when the node announces that it is leaving. */
   onFarewell: () => void = () => undefined;
-  /** How often it did. */
+  /** The number of leave notifications received. */
   farewells = 0;
 
   readonly client: Client<typeof DispatcherService> = {
@@ -111,7 +111,7 @@ export class FakeManager {
       yield* queue;
     } finally {
       signal.removeEventListener("abort", cancel);
-      // A cancelled queue is used up; the next call gets a new one.
+      // A cancelled queue cannot be reused, so the next call gets a new one.
       if (Object.is(queue, this.#messages)) this.#messages = new Queue(100);
       if (Object.is(queue, this.#assignments)) this.#assignments = new Queue(100);
     }

@@ -1,4 +1,4 @@
-// A registry, or another node, that has its images in memory, and the images: with every way to misbehave that a test asks for.
+// An in-memory image origin (a registry or another node) that tests can fill with images and make misbehave.
 
 import { createHash } from "node:crypto";
 import { gzipSync } from "node:zlib";
@@ -21,9 +21,9 @@ export class FakeOrigin implements Origin {
   readonly repository: string | undefined;
   readonly blobs: Map<string, Uint8Array> = new Map();
   readonly types: Map<string, string> = new Map();
-  /** "manifest sha256:..." and "blob sha256:... 100", in their order. */
+  /** The requests in order, such as "manifest sha256:..." and "blob sha256:... 100". */
   readonly asked: string[] = [];
-  /** What is sent in place of a blob's bytes from `from` on. */
+  /** Overrides the bytes sent for a blob, starting at offset `from`. */
   readonly instead: Map<string, (from: number, signal: AbortSignal) => AsyncIterable<Uint8Array>> = new Map();
   readonly pieceBytes: number;
 
@@ -35,7 +35,7 @@ export class FakeOrigin implements Origin {
     this.pieceBytes = options.pieceBytes ?? 65_536;
   }
 
-  /** Keeps a document or a blob. Answers what refers to it. */
+  /** Stores a document or blob and returns its descriptor. */
   add(content: object, mediaType: string): Descriptor & { readonly size: number } {
     const bytes = content instanceof Uint8Array ? content : Buffer.from(JSON.stringify(content));
     const digest = digestOf(bytes);
@@ -44,7 +44,7 @@ export class FakeOrigin implements Origin {
     return { mediaType, digest, sizeBytes: bytes.length, size: bytes.length };
   }
 
-  /** An image of these layers' tars, compressed. Answers its manifest. */
+  /** Stores an image with these tar layers, compressed, and returns its manifest's descriptor. */
   image(
     layers: readonly Uint8Array[],
     more: { readonly architecture?: string; readonly config?: object } = {},

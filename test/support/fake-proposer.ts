@@ -1,4 +1,4 @@
-// A log in the memory of one test. It commits at once, synchronously, or holds proposals until the test says what becomes of them.
+// An in-memory log. It either commits synchronously or holds proposals until the test commits or fails them.
 
 import { StoreChanges } from "../../proto/gen/control.ts";
 import type { ProposalResult, Proposer } from "../../manager/store/proposer.ts";
@@ -10,9 +10,9 @@ interface Held {
 }
 
 export class FakeProposer implements Proposer {
-  /** What is durable, as a real log would read it back, by index from 1. */
+  /** The committed changes as a real log would read them back. The first has index 1. */
   readonly log: StoreChanges[] = [];
-  /** Proposals wait for `commit` or `fail`. */
+  /** If true, proposals wait for `commit` or `fail`. */
   hold = false;
   readonly #held: Held[] = [];
 
@@ -27,7 +27,7 @@ export class FakeProposer implements Proposer {
     });
   }
 
-  /** Makes the oldest `count` durable, all of them unless said otherwise. */
+  /** Commits the oldest `count` proposals, by default all of them. */
   commit(count: number = this.#held.length): void {
     for (const { changes, onCommit, resolve } of this.#held.splice(0, count)) {
       const index = this.log.push(StoreChanges.decode(StoreChanges.encode(changes).finish()));
@@ -36,7 +36,7 @@ export class FakeProposer implements Proposer {
     }
   }
 
-  /** Loses all that is held. */
+  /** Fails all held proposals. */
   fail(kind: "dropped" | "ambiguous"): void {
     for (const { resolve } of this.#held.splice(0)) resolve({ kind, reason: `the test said ${kind}` });
   }

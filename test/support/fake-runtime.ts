@@ -1,5 +1,5 @@
-// The runtime, images and network under a container controller, as entries of maps that outlive controllers. What is wired and
-// what is reserved can be looked at, so that a test sees leaks.
+// A fake runtime, image store and network for container controllers, backed by maps that outlive the controllers.
+// Attachments and reservations are exposed so that tests can detect leaks.
 
 import type { Capsule } from "../../proto/gen/streams.ts";
 import { PassThrough } from "node:stream";
@@ -27,7 +27,7 @@ interface Process {
   readonly ended: PromiseWithResolvers<undefined>;
   readonly signals: number[];
   exit: ExitRecord | undefined;
-  /** Ends by itself when it gets one of these. */
+  /** The signals that make the process exit. */
   dies: readonly number[];
 }
 
@@ -42,7 +42,7 @@ export type FakeCall =
   | "remove"
   | "detach";
 
-/** What is under the controllers of one node. */
+/** The state shared by the controllers of one node. */
 export class FakeGround {
   /** Applies to every container. */
   isPaused = false;
@@ -51,16 +51,19 @@ export class FakeGround {
   readonly reserved: Set<string> = new Set();
   /** Container ids with volumes. */
   readonly holding: Set<string> = new Set();
-  /** Container ids with wires. */
+  /** Container ids attached to a network. */
   readonly wired: Set<string> = new Set();
   readonly calls: FakeCall[] = [];
-  /** The next call of this kind fails with that. */
+  /** The next call of each kind fails with the given error. */
   readonly failures: Map<FakeCall, SwarmError> = new Map();
-  /** Images that are on their way, by name. */
+  /** Pulls in progress, by image name. */
   readonly coming: Map<string, Promise<void>> = new Map();
-  /** What images say of health checks. */
+  /** The health check that images declare. */
   healthcheck: ImageHealthcheck | undefined;
-  /** How a health check ends: an exit code, or never. Absent: commands are sessions that end with their input. */
+  /**
+   * Returns a health check's exit code, possibly never. If unset, each exec is a session that exits when its input
+   * ends.
+   */
   check: (() => number | Promise<number>) | undefined;
   readonly #clock: Clock;
 
@@ -145,7 +148,7 @@ export class FakeGround {
     };
   }
 
-  /** The program ends. */
+  /** Makes the container's process exit. */
   exit(id: string, code: number, signal = 0): void {
     const process = this.#get(id);
     const now = this.#clock.now();
@@ -154,7 +157,7 @@ export class FakeGround {
     process.ended.resolve(undefined);
   }
 
-  /** Shim and container are gone without a trace. */
+  /** Makes the shim and container disappear without an exit record. */
   lose(id: string): void {
     const process = this.#get(id);
     process.state = "lost";
@@ -239,7 +242,7 @@ export class FakeGround {
   }
 }
 
-/** A health check, which says how it ends. */
+/** A health check session that prints its exit code. */
 function checkSession(code: number | Promise<number>): ExecSession {
   const plain = session([]);
   const stdout = new PassThrough();
@@ -247,7 +250,7 @@ function checkSession(code: number | Promise<number>): ExecSession {
   return { ...plain, stdout, wait: () => Promise.resolve(code) };
 }
 
-/** Says its words on standard output and what it is told on standard error, and ends with 7 when the input ends. */
+/** Echoes its arguments to stdout and its input to stderr, and exits with 7 when the input ends. */
 function session(words: readonly string[]): ExecSession {
   const stdout = new PassThrough();
   const stderr = new PassThrough();

@@ -1,4 +1,4 @@
-// Real time in which every sleep is one turn of the event loop, for loops that also wait for real files.
+// A real-time clock whose sleeps take one event loop tick, for loops that also wait for real file I/O.
 
 import { setImmediate } from "node:timers/promises";
 import { type Clock, systemClock } from "../../proto/base/clock.ts";

@@ -1,11 +1,11 @@
-// The real history over any store, on a disk in memory and without a log. Nothing needs to run: readers see what is not written yet.
+// The real history store on an in-memory disk, without a log. It need not be running, as readers see unflushed commits.
 
 import { HistoryStore, type HistoryStoreOptions } from "../../manager/history/history-store.ts";
 import { silentLogger } from "../../proto/base/log.ts";
 import { seededRandom } from "../../proto/base/random.ts";
 import { SimDisk } from "./sim-disk.ts";
 
-/** Records from now on. `.history` answers; `.flush()` writes and expires, as `.run()` does by the clock. */
+/** Starts recording. `.history` serves queries, and `.flush()` writes and expires data as `.run()` does on a timer. */
 export function keepHistory(
   options: Pick<HistoryStoreOptions, "store" | "clock"> & Partial<HistoryStoreOptions>,
 ): Promise<HistoryStore> {

@@ -1,5 +1,5 @@
-// Nodes that give each other images over real TLS on loopback, with shelves in memory in place of stores, one leader's word on who may have
-// what, and a registry that counts the bytes that leave it.
+// Nodes that share images over real TLS on loopback. They use in-memory stores, one leader that authorizes transfers,
+// and a registry that counts the bytes it serves.
 
 import { createHash } from "node:crypto";
 import type { Descriptor, ManifestBytes, Origin } from "../../agent/image/content.ts";
@@ -55,7 +55,7 @@ export function testImage(name: string, layerBytes: readonly number[]): TestImag
   return { digest: digestOf(manifest), manifest, layers, sizeBytes };
 }
 
-/** Parts that are here, or still growing. */
+/** Holds complete blobs and blobs that are still downloading. */
 export class Shelf implements ContentSource {
   readonly #parts = new Map<string, { readonly pieces: Uint8Array[]; state: "coming" | "whole" | "broken" }>();
   #grown = Promise.withResolvers<undefined>();
@@ -69,7 +69,7 @@ export class Shelf implements ContentSource {
     this.#tell();
   }
 
-  /** Takes what comes, and has it if the digest is right. Answers whether it is. */
+  /** Receives a blob and keeps it if the digest matches. Returns whether it did. */
   async take(digest: string, bytes: AsyncIterable<Uint8Array>): Promise<boolean> {
     const part = { pieces: [] as Uint8Array[], state: "coming" as "coming" | "whole" | "broken" };
     this.#parts.set(digest, part);
@@ -115,7 +115,7 @@ export class Shelf implements ContentSource {
   }
 }
 
-/** Gives its images slowly, one piece at a time. */
+/** Serves its images slowly, one chunk at a time. */
 export class CountingRegistry implements Origin {
   readonly name = "registry";
   readonly repository = "registry/app";
@@ -198,7 +198,7 @@ export class ImageNode {
     this.peers.news.changed();
   }
 
-  /** Gets the image as a task does. `clock` times the choice between other nodes and the registry. */
+  /** Pulls the image as a task would. `clock` times the choice between peers and the registry. */
   async pull(image: TestImage, registry: Origin, signal: AbortSignal, clock: Clock = systemClock): Promise<void> {
     const { digest } = image;
     const provider = new ImageProvider({
@@ -222,7 +222,7 @@ export class ImageNode {
     await provider.provide({ image: "registry.example/app:1", imageDigest: digest }, () => undefined, signal);
   }
 
-  /** As a store does: each part from the first origin that has it. */
+  /** Fetches each blob from the first origin that has it, as the real store does. */
   async *#take(image: TestImage, origins: readonly Origin[], signal: AbortSignal): AsyncGenerator<ImageProgress> {
     const { bytes } = await first(origins, (origin) => origin.manifest(image.digest, signal));
     this.shelf.put(image.digest, bytes);
@@ -277,12 +277,12 @@ export interface ImageCluster {
   readonly ca: ClusterCa;
   readonly store: Store;
   readonly nodes: readonly ImageNode[];
-  /** Settles when the leader has heard that the nodes have the whole image. */
+  /** Resolves once the leader knows that the nodes have the complete image. */
   readonly untilKnown: (...nodeIds: readonly string[]) => Promise<void>;
   close(): Promise<void>;
 }
 
-/** Nodes n1 to nN, each with a task that names the image. */
+/** Nodes n1 to nN, each with a task that uses the image. */
 export async function imageCluster(count: number, image: TestImage): Promise<ImageCluster> {
   const ca = await makeClusterCa({ seed: 5 });
   const store = memoryStore(systemClock);

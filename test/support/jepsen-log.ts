@@ -1,5 +1,5 @@
-// Reads histories of one register as Jepsen logs them: `INFO  jepsen.util - <process> :invoke|:ok|:fail|:info :read|:write|:cas <value>`.
-// Lines of another form (a nemesis, notes) say nothing of the register and are passed over.
+// Parses Jepsen logs of a single register: `INFO jepsen.util - <process> :invoke|:ok|:fail|:info :read|:write|:cas
+// <value>`. Other lines (nemesis events, notes) are ignored.
 
 import type { Model, Operation } from "./linearizability.ts";
 
@@ -8,7 +8,7 @@ export type RegisterCall =
   | { readonly kind: "write"; readonly value: number }
   | { readonly kind: "cas"; readonly from: number; readonly to: number };
 
-/** What a read saw (null: nothing was written yet), or whether a compare-and-set found what it looked for. */
+/** The value read (null before the first write), or whether a compare-and-set succeeded. */
 export type RegisterAnswer = { readonly value: number | null } | { readonly swapped: boolean };
 
 /** The state before the first write. */
@@ -37,7 +37,7 @@ type RegisterOperation = Operation<RegisterCall, RegisterAnswer>;
 
 const LINE = /^INFO\s+jepsen\.util\s+-\s+(\d+)\s+:(invoke|ok|fail|info)\s+:(read|write|cas)\s+(.*?)\s*$/;
 
-/** Calls that never came back, or came back with `:info`, may have happened; failed reads and writes did not. */
+/** Calls that never returned, or returned `:info`, may have taken effect. Failed reads and writes did not. */
 export function parseJepsenLog(text: string): readonly RegisterOperation[] {
   const operations: RegisterOperation[] = [];
   const open = new Map<string, { readonly calledAt: number; readonly input: RegisterCall }>();
@@ -66,12 +66,12 @@ function callOf(name: string, value: string): RegisterCall {
   return { kind: "cas", from: whole(from), to: whole(to) };
 }
 
-/** Undefined: the call did not happen, or says nothing. */
+/** Returns undefined if the call had no effect or carries no information. */
 function answerOf(
   call: RegisterCall,
   { isOk, value }: { readonly isOk: boolean; readonly value: string },
 ): RegisterAnswer | undefined {
-  // A compare-and-set that failed for another reason than what it found has a keyword in place of its values.
+  // A compare-and-set that failed for a reason other than a mismatch has a keyword instead of its values.
   if (call.kind === "cas") return isOk || value.startsWith("[") ? { swapped: isOk } : undefined;
   if (!isOk) return undefined;
   return call.kind === "write" ? { swapped: true } : { value: value === "nil" ? null : whole(value) };

@@ -1,8 +1,8 @@
-// The calls of a history while an order for them is searched: which have their place, and which may come next.
+// The state of a linearization search: which calls are already placed in the order, and which may come next.
 
 import type { Operation } from "./linearizability.ts";
 
-/** The next call to have a place: one that returned, or one of a group that did not. */
+/** The next call to place: either one that returned, or one from a group of calls that never returned. */
 export interface Move {
   readonly kind: "returned" | "unseen";
   readonly index: number;
@@ -11,20 +11,20 @@ export interface Move {
 type Returned<Input, Output> = Operation<Input, Output> & Required<Pick<Operation<Input, Output>, "returned">>;
 
 export class Places<Input, Output> {
-  /** Those that returned, by the time of the call. */
+  /** The calls that returned, sorted by call time. */
   readonly #calls: readonly Returned<Input, Output>[];
   readonly #isPlaced: boolean[];
-  /** All calls before this one have a place. */
+  /** All calls before this index are placed. */
   #first = 0;
-  /** Those that nobody saw end, by input, each group by the time of the call. */
+  /** The calls that never returned, grouped by input and sorted by call time. */
   readonly #groups: readonly (readonly Operation<Input, Output>[])[];
-  /** The groups whose calls happen once. Those of others may happen again and again. */
+  /** The groups whose calls may be placed only once. Calls of other groups may be reused. */
   readonly #counted: ReadonlySet<number>;
   readonly #used: number[];
   readonly #moves: (Move & { readonly isOverdrawn: boolean })[] = [];
-  /** Undefined after a change. */
+  /** A cache, cleared on every change. */
   #open: readonly number[] | undefined;
-  /** The first return of a call without a place: what was called later has to wait. */
+  /** The earliest return time of an unplaced call. Calls that started later cannot come next. */
   #until = Infinity;
 
   constructor(history: readonly Operation<Input, Output>[], counted: ReadonlySet<number>) {
@@ -44,7 +44,7 @@ export class Places<Input, Output> {
     return call;
   }
 
-  /** The calls that returned and may come next. Together they tell which ones have a place. */
+  /** The returned calls that may come next. This set also determines which calls are placed. */
   open(): readonly number[] {
     if (this.#open !== undefined) return this.#open;
     while (this.#isPlaced[this.#first] === true) this.#first += 1;
@@ -61,7 +61,7 @@ export class Places<Input, Output> {
     return open;
   }
 
-  /** One of each group that nobody saw end and that may come next; those that would be overdrawn come last. */
+  /** One candidate from each group of unreturned calls that may come next. Groups that would be overdrawn come last. */
   unseen(): readonly { readonly index: number; readonly input: Input }[] {
     this.open();
     const left: { readonly index: number; readonly input: Input }[] = [];
@@ -75,18 +75,18 @@ export class Places<Input, Output> {
     return [...left, ...overdrawn];
   }
 
-  /** Whether a call of the group without a place was called by now. */
+  /** Whether the group has an unplaced call that has already started. */
   #isLeft(group: number): boolean {
     const next = this.#groups[group]?.[this.#used[group] ?? 0];
     return next !== undefined && next.calledAt <= this.#until;
   }
 
-  /** How many calls of each counted group have a place. */
+  /** The number of placed calls in each counted group. */
   spent(): readonly number[] {
     return [...this.#counted].map((group) => this.#used[group] ?? 0);
   }
 
-  /** The groups of which calls have a place although there was none left, the latest first. */
+  /** The groups that were used more often than they had calls available, latest first. */
   overdrawn(): readonly number[] {
     const moves = this.#moves.filter(({ isOverdrawn }) => isOverdrawn).reverse();
     return [...new Set(moves.map(({ index }) => index))];
@@ -100,7 +100,7 @@ export class Places<Input, Output> {
     this.#open = undefined;
   }
 
-  /** Takes the last call's place away. */
+  /** Undoes the last placement. */
   undo(): void {
     const last = this.#moves.pop();
     if (last === undefined) return;

@@ -1,16 +1,16 @@
-// Whether a history of calls could have come from one copy of something that does one call at a time: Wing and Gong's search with Lowe's
-// memory of what was tried. It knows nothing of what the calls mean: the model is handed in.
+// Checks whether a history of calls is linearizable against a given model, using Wing and Gong's search with Lowe's
+// memoization.
 //
-// Calls that nobody saw end make it hard, as each may have happened at any later time. So they are taken by input, the
-// earliest first, and at first as if they could happen again and again. What cannot be explained so cannot be explained at
-// all. An explanation that needs one of them too often is no answer: it is searched anew, counting those with that input.
+// Calls that never returned make the search expensive, because each may have taken effect at any later time. They are
+// grouped by input, used earliest first, and at first treated as reusable. If no order exists even then, none exists at
+// all. If the order found overuses a group, the search is repeated with that group's calls counted.
 
 import { type Move, Places } from "./linearizability-order.ts";
 
-/** One call. Times are places in one order: what returned before another began has the lower number. */
+/** One call. Times are positions in a total order: a call that returned before another began has the lower number. */
 export interface Operation<Input, Output> {
   readonly calledAt: number;
-  /** Absent: nobody knows whether and when it happened; it may have at any time after the call, or never. */
+  /** Absent if the outcome is unknown: the call may have taken effect at any time after it started, or never. */
   readonly returned?: { readonly at: number; readonly output: Output };
   readonly input: Input;
 }
@@ -18,9 +18,9 @@ export interface Operation<Input, Output> {
 /** States are compared with ===, so they are strings or numbers. */
 export interface Model<State extends string | number, Input, Output> {
   readonly initial: State;
-  /** The state after the call; null when the call cannot give this output there. An output of undefined is one that nobody saw. */
+  /** Returns the next state, or null if the call cannot produce this output. An undefined output was never observed. */
   readonly step: (state: State, input: Input, output: Output | undefined) => State | null;
-  /** Whether a call with this output leaves every state as it is in which it can happen. It may then have its place at once. */
+  /** Whether a call with this output never changes the state. Such a call can be placed immediately. */
   readonly isRead: (input: Input, output: Output) => boolean;
 }
 
@@ -28,7 +28,7 @@ export type Verdict = "linearizable" | "not-linearizable" | "unknown";
 
 const STEPS_MAX = 5_000_000;
 
-/** "unknown" when it takes more than `stepsMax` tries. */
+/** Returns "unknown" if the search takes more than `stepsMax` steps. */
 export function checkLinearizable<State extends string | number, Input, Output>(
   model: Model<State, Input, Output>,
   history: readonly Operation<Input, Output>[],
@@ -41,12 +41,12 @@ export function checkLinearizable<State extends string | number, Input, Output>(
     left -= steps;
     const overdrawn = places.overdrawn();
     if (verdict !== "linearizable" || overdrawn.length === 0) return verdict;
-    // Few at a time, as each makes the search harder; but not one by one.
+    // Count a few more groups each round: each one slows the search, but adding them singly takes too many rounds.
     for (const group of overdrawn.slice(0, counted.size + 1)) counted.add(group);
   }
 }
 
-/** Gives one call after the other its place, and goes back where none fits. Leaves the places as they were found. */
+/** Places calls one at a time and backtracks when none fits. `places` keeps the order that was found. */
 function search<State extends string | number, Input, Output>(
   model: Model<State, Input, Output>,
   places: Places<Input, Output>,
@@ -84,23 +84,25 @@ function movesFrom<State extends string | number, Input, Output>(
     const after = model.step(state, input, returned.output);
     if (after === null) continue;
     const move = { kind: "returned", index, after } as const;
-    // Whatever else could come next can as well come after it.
+    // A read can go first, because any other candidate can just as well follow it.
     if (model.isRead(input, returned.output)) return [move];
     moves.push(move);
   }
   for (const { index, input } of places.unseen()) {
     const after = model.step(state, input, undefined);
-    // One that changes nothing here is as good as one that never happened.
+    // A call that changes nothing here is equivalent to one that never happened.
     if (after !== null && after !== state) moves.push({ kind: "unseen", index, after });
   }
   return moves;
 }
 
-/** What was tried: for the same places and state, the fewest counted calls of each group that were spent on the way. */
+/**
+ * Memoizes the search: for each set of placed calls and state, the fewest counted calls of each group used to reach it.
+ */
 class Tried {
   readonly #ways = new Map<string, (readonly number[])[]>();
 
-  /** False where the same was tried with as few or fewer of every group. */
+  /** Returns false if this position was already reached using no more calls of any group. */
   isNew(place: string, spent: readonly number[]): boolean {
     const ways = this.#ways.get(place) ?? [];
     if (ways.some((way) => way.every((count, group) => count <= (spent[group] ?? 0)))) return false;

@@ -1,5 +1,5 @@
-// A group of managers' logs in one process, on a clock that a test moves, over storage and a network in memory. Each member's
-// state is what a real Store holds.
+// A group of replicated logs in one process, with a manual clock and in-memory storage and network. Each member's state
+// is a real Store.
 
 import assert from "node:assert/strict";
 import type { RaftId, TraceEvent } from "raft-ts";
@@ -27,9 +27,9 @@ export interface GroupMember {
   readonly storage: MemoryRaftStorage;
   readonly log: ReplicatedLog;
   readonly store: Store;
-  /** Ends the run; closes nothing. */
+  /** Stops the run without closing anything. */
   readonly stop: AbortController;
-  /** What the run ended with. */
+  /** Resolves with the outcome of the run. */
   readonly ended: Promise<unknown>;
   readonly trace: TraceEvent[];
 }
@@ -37,7 +37,7 @@ export interface GroupMember {
 export interface LogGroupOptions {
   readonly seed: number;
   readonly logger?: Logger;
-  /** What its stores take for new. */
+  /** The features that the stores treat as new. */
   readonly features?: readonly Feature[];
 }
 
@@ -63,7 +63,7 @@ export class LogGroup {
     this.network = new MemoryNetwork({ clock: this.clock, logger: this.#logger, delayMs: 1 });
   }
 
-  /** A group of so many voters, with a leader. */
+  /** Creates a group of `count` voters with a leader. */
   static async of(count: number, options: LogGroupOptions): Promise<LogGroup> {
     const group = new LogGroup(options);
     const first = memberOf(1);
@@ -77,7 +77,7 @@ export class LogGroup {
     return group;
   }
 
-  /** The one that leads by its own word and the newest term. */
+  /** The member that claims leadership in the highest term. */
   get leader(): GroupMember | undefined {
     const leaders = [...this.members.values()].filter(({ log }) => log.status().role === "leader");
     return leaders.sort((a, b) => b.log.status().term - a.log.status().term)[0];
@@ -133,7 +133,7 @@ export class LogGroup {
     options: {
       readonly storage: MemoryRaftStorage;
       readonly seeds?: readonly Member[];
-      /** What it says that it runs. */
+      /** The release that the member reports. */
       readonly program?: ReleaseInfo;
     },
   ): Promise<GroupMember> {
@@ -167,7 +167,7 @@ export class LogGroup {
     return member;
   }
 
-  /** As a killed process: what was not durable is gone, nothing is said to anybody. */
+  /** Simulates a killed process: data that was not durable is lost, and peers are not notified. */
   kill(id: RaftId): GroupMember {
     const member = this.member(id);
     this.network.leave(id);
@@ -180,12 +180,12 @@ export class LogGroup {
     return this.start(killed.self, { storage: killed.storage, program });
   }
 
-  /** Creates a service in the member's store; answers what became of it. */
+  /** Creates a service in the member's store and returns the outcome. */
   write(member: GroupMember): Promise<Fate> {
     return this.settle(this.begin(member).outcome);
   }
 
-  /** Begins to create a service; somebody must move the clock until its fate is known. */
+  /** Starts creating a service. The caller must advance the clock until the outcome is known. */
   begin(member: GroupMember): { readonly id: string; readonly outcome: Promise<Fate> } {
     this.#writes += 1;
     const id = `service-${this.#writes}`;
@@ -201,7 +201,7 @@ export class LogGroup {
     return { id, outcome };
   }
 
-  /** Moves the clock until the promise settles. */
+  /** Advances the clock until the promise settles. */
   async settle<T>(promise: Promise<T>, withinMs = 30_000): Promise<T> {
     let isOver = false;
     const watched = promise.finally(() => {
@@ -231,7 +231,7 @@ export function memberOf(number: number): Member {
   return { raftId: number, nodeId: `node-${number}`, addr: `10.0.0.${number}:2377` };
 }
 
-/** The receiver of a program that must never be sent what it cannot read. */
+/** Wraps a receiver to check that it is never sent data that its release cannot read. */
 function readable(receiver: TransportReceiver, { level }: ReleaseInfo): TransportReceiver {
   return {
     ...receiver,

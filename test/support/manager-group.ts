@@ -1,5 +1,5 @@
-// A group of whole managers in one process: real logs on disks in memory, the real driver, calls and messages carried in memory, on a
-// clock that the test moves. A test kills, cuts off and restarts them, and calls them as people, agents and each other do.
+// A group of complete managers in one process: real logs and drivers, in-memory disks and network, and a manual clock.
+// Tests kill, partition and restart them, and call them as users, agents or peer managers.
 
 import assert from "node:assert/strict";
 import { newKeyAndRequest } from "../../agent/identity/csr.ts";
@@ -30,14 +30,14 @@ export interface Machine {
   addr: string;
   readonly disk: SimDisk;
   nodeId: string;
-  /** Somebody answers at its address, be it a manager yet or not. */
+  /** Whether its address accepts calls. This can be true before it is a manager. */
   isListening: boolean;
-  /** Undefined: not running. */
+  /** Undefined while it is not running. */
   manager: Manager | undefined;
-  /** What it serves, by service. */
+  /** Its handlers, by service. */
   served: Map<Service, { readonly handlers: Readonly<Record<string, Handler>>; readonly access: Access }>;
   stop: AbortController;
-  /** Settles with what `run` ended with. */
+  /** Resolves with the outcome of `run`. */
   ended: Promise<unknown>;
 }
 
@@ -51,9 +51,9 @@ export class ManagerGroup {
   readonly machines: Machine[] = [];
   clusterId = "";
   made: BootstrapResult | undefined;
-  /** For managers that start from now on. */
+  /** Applies to managers started from now on. */
   postWebhook: GroupManagerOptions["postWebhook"];
-  /** Pairs "from to" of names between which nothing arrives. */
+  /** Blocked directions, as "from to" pairs of names. */
   readonly #cut = new Set<string>();
   readonly #raft: MemoryNetwork;
   readonly #logger: Logger;
@@ -66,7 +66,7 @@ export class ManagerGroup {
     this.#raft = new MemoryNetwork({ clock: this.clock, logger: this.#logger, delayMs: 1 });
   }
 
-  /** A cluster of so many managers, m1 first and leading. */
+  /** Creates a cluster of `count` managers, with m1 as the leader. */
   static async of(count: number, options: { readonly seed: number; readonly logger?: Logger }): Promise<ManagerGroup> {
     const group = new ManagerGroup(options);
     await group.init();
@@ -93,7 +93,7 @@ export class ManagerGroup {
     return machine;
   }
 
-  /** A machine joins with the manager token, and counts for the quorum. */
+  /** Joins a node with the manager token and waits until it counts towards the quorum. */
   async addManager(): Promise<Machine> {
     const machine = this.addMachine();
     const cluster = await this.settle(this.leader().control.getCluster({}, LOCAL));
@@ -103,7 +103,7 @@ export class ManagerGroup {
     return machine;
   }
 
-  /** `disk`: with what is on it already. */
+  /** `disk` may already contain data. */
   addMachine(disk: SimDisk = new SimDisk()): Machine {
     const number = this.machines.length + 1;
     const machine: Machine = {
@@ -121,7 +121,7 @@ export class ManagerGroup {
     return machine;
   }
 
-  /** Gets the machine an identity with a join token. */
+  /** Obtains an identity for the node with a join token. */
   async certify(machine: Machine, token: string): Promise<NodeRole> {
     const { csrPem } = await newKeyAndRequest();
     const asked = { csrPem: Buffer.from(csrPem), token, availability: NodeSpec_Availability.ACTIVE };
@@ -133,7 +133,7 @@ export class ManagerGroup {
     return issued.role;
   }
 
-  /** As the daemon does it with a manager's certificate and no log. */
+  /** Joins as the daemon does when it has a manager certificate but no log. */
   async join(machine: Machine): Promise<Manager> {
     machine.served = new Map();
     machine.isListening = true;
@@ -162,7 +162,7 @@ export class ManagerGroup {
     );
   }
 
-  /** As kill -9: nothing more is said or written; what was not synced is lost. */
+  /** Like kill -9: nothing more is sent or written, and unsynced data is lost. */
   kill(machine: Machine): void {
     machine.stop.abort(new SwarmError("Cancelled", "killed"));
     machine.manager = undefined;
@@ -192,7 +192,7 @@ export class ManagerGroup {
     }
   }
 
-  /** Nothing passes between the machine and the others, neither calls nor Raft's messages. */
+  /** Partitions the node from all others, for both RPCs and Raft messages. */
   cutOff(machine: Machine): void {
     for (const other of this.machines) {
       if (other === machine) continue;
@@ -239,7 +239,7 @@ export class ManagerGroup {
     return this.machines.filter((each) => each.manager !== undefined && each !== this.leading);
   }
 
-  /** What a manager serves to nodes, with the checks of its access table. */
+  /** Returns a manager's handlers, wrapped in the checks of its access table. */
   handlers<S extends Service>(machine: Machine, service: S): Handlers<S> {
     const entries = Object.keys(service).map((name) => [
       name,
@@ -281,7 +281,7 @@ export class ManagerGroup {
     });
   }
 
-  /** Moves the clock until the promise settles. */
+  /** Advances the clock until the promise settles. */
   async settle<T>(promise: Promise<T>, withinMs = 30_000): Promise<T> {
     let isOver = false;
     const watched = promise.finally(() => {
@@ -342,7 +342,7 @@ export class ManagerGroup {
     const to = this.machines.find((each) => each.addr === addr);
     const lost = (): SwarmError =>
       new SwarmError("Unavailable", `Cannot connect to ${addr}: nobody answers`, { cause: new Error("no connection") });
-    // A machine listens before it is a member.
+    // A node listens before it becomes a member.
     const isUp = (): boolean => to?.isListening === true && !this.#cut.has(`${from.name} ${to.name}`);
     const call = (service: Service, name: string) => (input: unknown, options: CallOptions) => {
       const { forwardedFor, signal } = options as CallOptions & { readonly forwardedFor?: Caller };
@@ -417,7 +417,7 @@ export class ManagerGroup {
   }
 }
 
-/** What is left of an error on the other side: its code and sentence. */
+/** Reduces an error to its code and message, as an RPC does. */
 function asOnWire(error: unknown): SwarmError {
   return isSwarmError(error) ? new SwarmError(error.code, error.message) : new SwarmError("Internal", errorText(error));
 }

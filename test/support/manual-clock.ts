@@ -1,4 +1,4 @@
-// A clock that moves only when a test moves it. Timers run in the order of their times.
+// A clock that advances only when the test advances it. Timers fire in deadline order.
 
 import type { Clock, UnixMs } from "../../proto/base/clock.ts";
 
@@ -23,7 +23,7 @@ export class ManualClock implements Clock {
     return this.#nowMs;
   }
 
-  /** Timers that wait. */
+  /** The number of pending timers. */
   get pending(): number {
     return this.#timers.size;
   }
@@ -54,7 +54,7 @@ export class ManualClock implements Clock {
     });
   }
 
-  /** Moves time on by `ms`, running what comes due on the way; between two timers everything promised gets its turn. */
+  /** Advances time by `ms` and fires the timers that come due. Pending promises settle between timers. */
   async advance(ms: number): Promise<void> {
     const endMs = this.#nowMs + ms;
     for (;;) {
@@ -70,7 +70,7 @@ export class ManualClock implements Clock {
   }
 }
 
-/** Gives every promise that can settle without time or input its turn (several turns of the event loop, so file work has gone on too). */
+/** Yields for several event loop ticks, so that pending promises settle and file I/O makes progress. */
 export async function settled(turns = 5): Promise<void> {
   for (let turn = 0; turn < turns; turn += 1) await new Promise((resolve) => setImmediate(resolve));
 }

@@ -1,4 +1,4 @@
-// A node's real recorder between a machine that is made up and a disk in memory.
+// A node's real stats recorder, with a fake host and an in-memory disk.
 
 import type { TestContext } from "node:test";
 import { NodeStats } from "../../agent/stats/history/node-stats.ts";
@@ -56,7 +56,7 @@ export class MeasuredNode {
         },
       },
     });
-    // It ends by throwing the reason of its signal.
+    // `run` stops by throwing the signal's abort reason.
     void this.figures.run(this.#life.signal).catch(() => undefined);
     t.after(() => this.stop());
   }

@@ -1,4 +1,4 @@
-// The messages of a group of managers, carried in memory on the test's clock. A test cuts directions and lets them heal.
+// An in-memory Raft transport on the test's clock. Tests can block each direction and heal the network.
 
 import type { Message, RaftId } from "raft-ts";
 import type { Clock } from "../../proto/base/clock.ts";
@@ -16,9 +16,9 @@ import type {
 export interface MemoryNetworkOptions {
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Of one message, one way. */
+  /** The one-way latency of a message. */
   readonly delayMs: number;
-  /** Delivers one message. Absent: after the delay. */
+  /** Schedules the delivery of a message. By default it arrives after the delay. */
   readonly later?: (action: () => void) => void;
 }
 
@@ -38,12 +38,12 @@ export class MemoryNetwork {
     this.#options = options;
   }
 
-  /** Loses what goes from one to the other. */
+  /** Drops messages in one direction. */
   cut(from: RaftId, to: RaftId): void {
     this.#cut.add(`${from} ${to}`);
   }
 
-  /** Nobody hears the member and it hears nobody. */
+  /** Drops all messages to and from the member. */
   isolate(id: RaftId, others: readonly RaftId[]): void {
     for (const other of others) {
       this.cut(id, other);
@@ -59,7 +59,7 @@ export class MemoryNetwork {
     this.#ends.delete(id);
   }
 
-  /** The member's end; a later one of the same member takes its place. */
+  /** Creates the member's endpoint, replacing any earlier one. */
   join(self: Member, receiver: TransportReceiver, program: ReleaseInfo = THIS_RELEASE): Transport {
     const end = { self, receiver, program };
     const said = new Map<RaftId, ReleaseInfo>();
@@ -78,7 +78,7 @@ export class MemoryNetwork {
         }
       },
       sendSnapshot: (snapshot, signal) => this.#carrySnapshot(self, snapshot, signal),
-      // Real ends say something once a second, as long as they are connected.
+      // Real endpoints send a message every second while they are connected.
       lastHeardMs: (id) => {
         const isConnected = this.#ends.has(id) && !this.#cut.has(`${id} ${self.raftId}`);
         return isConnected ? this.#options.clock.monotonicMs() : undefined;

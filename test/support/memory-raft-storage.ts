@@ -1,5 +1,5 @@
-// A log's storage in memory for tests of the driver: writes take time on the test's clock, may find the disk full or fail, and a
-// restart finds what was durable.
+// In-memory log storage for driver tests. Writes take time on the test's clock and can fail or hit a full disk. A
+// restart sees only durable data.
 
 import {
   EMPTY_HARD_STATE,
@@ -21,7 +21,7 @@ import type {
   LogStorage,
 } from "../../manager/replication/replicated-log-storage.ts";
 
-/** Kept beside the newest snapshot, for followers that lag a little. */
+/** The entries retained behind the newest snapshot, for followers that lag slightly. */
 const KEPT = 5;
 
 export class MemoryRaftStorage implements LogStorage {
@@ -32,7 +32,7 @@ export class MemoryRaftStorage implements LogStorage {
   #received: { readonly meta: LogSnapshotMeta; readonly bytes: Uint8Array } | undefined;
   /** How long a write takes. */
   delayMs = 0;
-  /** What the next writes find; it goes on until the test changes it. */
+  /** The fault that writes encounter, until the test changes it. */
   fault: "none" | "full" | "broken" = "none";
   #isDead = false;
   isClosed = false;
@@ -141,13 +141,13 @@ export class MemoryRaftStorage implements LogStorage {
     return Promise.resolve();
   }
 
-  /** The process is gone: what it still waits for never reaches the disk. The answer is what the next one finds there. */
+  /** Simulates a crash, which drops pending writes. Returns the storage that the next process sees. */
   crash(): MemoryRaftStorage {
     this.#isDead = true;
     const next = new MemoryRaftStorage({ clock: this.#clock, meta: this.meta });
     next.#log = this.#log;
     next.#snapshots = this.#snapshots;
-    // What is in a snapshot is committed, also where the hard state was not written since.
+    // Entries in a snapshot are committed, even if the hard state has not been written since.
     const { hard } = this.initialState();
     const commit = Math.max(hard.commit, this.#snapshots.at(-1)?.meta.index ?? 0);
     next.#log.setHardState({ ...hard, commit });

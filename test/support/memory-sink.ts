@@ -1,4 +1,4 @@
-// An Archive in memory, for tests of those who write and read through one.
+// An in-memory RecordSink, for tests of code that reads and writes Redis records.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import type {
@@ -10,12 +10,12 @@ import type {
   Series,
 } from "../../proto/model/redis/sink.ts";
 
-/** Few, so that readers meet the ends of pages. */
+/** Small, so that readers cross page boundaries. */
 const PAGE_RECORDS = 3;
 
 export class MemoryArchive implements RecordSink {
   isSet = true;
-  /** Writes and reads throw; what is offered is there afterwards. */
+  /** If true, reads and writes throw. Offered records are still available afterwards. */
   isAway = false;
   readonly records: (Series & StoredRedisRecord)[] = [];
   readonly losses: (Series & Loss)[] = [];

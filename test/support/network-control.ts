@@ -1,4 +1,4 @@
-// A cluster's API over a store in memory with one node, for tests of networks and of services on them.
+// The control API over an in-memory store with one node, for tests of networks and the services on them.
 
 import assert from "node:assert/strict";
 import { missingNetworks } from "../../manager/allocator/predefined-networks.ts";
@@ -25,7 +25,7 @@ import { ManualClock } from "./manual-clock.ts";
 
 export const LOCAL: CallContext = { caller: { kind: "local" }, signal: new AbortController().signal };
 
-/** The API as the command calls it. `afterCall` runs when a call has been answered. */
+/** Wraps the API as the CLI's client. `afterCall` runs after each call returns. */
 export function clientOf(control: ClusterControl, afterCall: () => void = () => undefined): Client<ControlService> {
   const handlers = Object.entries(control as Record<string, (request: never, context: CallContext) => unknown>);
   const methods = handlers.map(([name, handler]) => [

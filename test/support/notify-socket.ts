@@ -1,4 +1,4 @@
-// The other end of sd_notify(3): a datagram socket as systemd has one, which Node cannot open.
+// The receiving end of sd_notify(3): a unix datagram socket like systemd's, which Node cannot open itself.
 
 import { check, lastErrno, errnoName, libc } from "../../native/ffi.ts";
 import { socketAddress } from "../../native/notify.ts";
@@ -22,14 +22,14 @@ const close = libc<(fd: number) => number>("int close(int fd)");
 export class NotifySocket {
   readonly #fd: number;
 
-  /** By name, as $NOTIFY_SOCKET has it. */
+  /** `name` has the format of $NOTIFY_SOCKET. */
   constructor(name: string) {
     this.#fd = check(socket(AF_UNIX, TYPE, 0), "a socket");
     const address = socketAddress(name);
     check(bind(this.#fd, address, address.length), name);
   }
 
-  /** The oldest message that nobody has read; undefined: there is none. */
+  /** Returns the oldest unread message, or undefined if there is none. */
   read(): string | undefined {
     const data = Buffer.alloc(MESSAGE_BYTES_MAX);
     const length = recv(this.#fd, data, data.length, 0);

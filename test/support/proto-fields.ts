@@ -1,18 +1,18 @@
-// The fields of our .proto files, as far as tests ask for them: message by message, in the words that the generated code has for them.
+// Lists the fields of each message in the .proto files, using the names of the generated code.
 
 import { readFileSync, readdirSync } from "node:fs";
 
 const DIR = new URL("../../proto/", import.meta.url);
 
 export interface ProtoField {
-  /** "Task.networks", by the generated code's names. */
+  /** For example "Task.networks". */
   readonly title: string;
-  /** The way from the message: its name, "?" after it where it is optional; of a case of a oneof, two steps. */
+  /** The path from the message: the field name, followed by "?" if it is optional. A oneof case has two steps. */
   readonly steps: readonly string[];
   readonly type: string;
 }
 
-/** By message. */
+/** Returns the fields by message name. */
 export function protoFields(): ReadonlyMap<string, readonly ProtoField[]> {
   const files = readdirSync(DIR).filter((name) => name.endsWith(".proto") && name !== "buildkit.proto");
   const messages = new Map<string, ProtoField[]>();
@@ -21,7 +21,7 @@ export function protoFields(): ReadonlyMap<string, readonly ProtoField[]> {
 }
 
 function readMessages(text: string, messages: Map<string, ProtoField[]>): void {
-  /** What the braces that are open belong to. */
+  /** The declarations whose braces are still open. */
   const open: { readonly kind: string; readonly name: string }[] = [];
   for (const line of text.split("\n").map((each) => each.replace(/\/\/.*/, "").trim())) {
     const [, kind = "block", name = ""] = /^(message|enum|oneof|service|rpc)?\s*(\w*).*\{/.exec(line) ?? [];

@@ -1,4 +1,4 @@
-// The ends of Raft's gRPC transport on loopback, each with a certificate of its own, and what they saw.
+// Endpoints of Raft's gRPC transport on loopback. Each has its own certificate and records what it receives.
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
@@ -33,11 +33,11 @@ export class End implements TransportReceiver {
   checkPeer: (caller: Caller) => void = () => undefined;
   cannotDial = false;
   dials = 0;
-  /** Timers of a snapshot that are armed. */
+  /** The number of active snapshot progress timers. */
   progressTimers = 0;
   snapshot: { readonly index: number; readonly bytes: number; readonly digest: string } | undefined;
   snapshotChunks = 0;
-  /** Why the last snapshot was not taken. */
+  /** Why the last snapshot was not accepted. */
   snapshotFailure: unknown;
   transport: GrpcTransport | undefined;
   member: Member = { raftId: 0, nodeId: "", addr: "" };
@@ -49,7 +49,7 @@ export class End implements TransportReceiver {
     this.#ca = ca;
   }
 
-  /** Listens, on the same port again when it did before. */
+  /** Starts listening, on the previous port if there was one. */
   async open(
     raftId: number,
     options: {
@@ -90,7 +90,7 @@ export class End implements TransportReceiver {
     });
   }
 
-  /** A connection of its own, as this node. */
+  /** Opens a separate connection with this node's identity. */
   channelTo({ addr }: Member): RpcChannel {
     return this.#dial?.(addr) ?? assert.fail("it is not open");
   }
@@ -177,7 +177,7 @@ export function heartbeat(index: number): Message {
   return message({ type: "heartbeat", from: 1, to: 2, term: 3, commit: index });
 }
 
-/** Sends until one arrives: before the stream is open, messages are dropped and told of. */
+/** Sends until a message arrives, because messages are dropped and reported until the stream is open. */
 export async function untilConnected(a: End, b: End): Promise<void> {
   await spinUntil(() => {
     a.transport?.send([heartbeat(0)]);
@@ -186,7 +186,7 @@ export async function untilConnected(a: End, b: End): Promise<void> {
   b.got.length = 0;
 }
 
-/** Whether the transport took the message; a loss is told a microtask later. */
+/** Whether the transport accepted the message. A loss is reported one microtask later. */
 export async function isTaken(end: End, sent: Message): Promise<boolean> {
   end.lost.length = 0;
   end.transport?.send([sent]);

@@ -1,5 +1,5 @@
-// Scripted lives of a RaftStorage beside a model of it: what was acknowledged must be there after a crash, what was under way
-// may be there up to any of its steps, and nothing else may.
+// Runs scripts against a RaftStorage and compares it with a model. After a crash, acknowledged writes must be present,
+// writes in progress may be present up to any of their steps, and nothing else may be.
 
 import assert from "node:assert/strict";
 import { EMPTY_CONF_STATE, type Entry, type HardState, type Index, type Term } from "raft-ts";
@@ -17,18 +17,18 @@ const SEGMENT_BYTES = 1_024;
 const SELF = 11;
 export const STORAGE_DIR = "/state/manager";
 
-/** One step, relative to the state it finds. */
+/** One step, relative to the current state. */
 export type Op =
   | { readonly kind: "append"; readonly count: number; readonly bytes: number }
-  /** In a new term, from `back` entries before the end or from the first uncommitted one. */
+  /** Overwrites in a new term, starting `back` entries before the end or at the first uncommitted entry. */
   | { readonly kind: "replace"; readonly back: number; readonly count: number }
   | { readonly kind: "vote" }
   | { readonly kind: "commit" }
-  /** Of everything committed; "join" waits for it. */
+  /** Snapshots everything committed. "join" waits for it to finish. */
   | { readonly kind: "snapshot" }
   | { readonly kind: "receive"; readonly ahead: number }
   | { readonly kind: "join" }
-  /** What was received, with entries after it. */
+  /** Installs the received snapshot and appends entries after it. */
   | { readonly kind: "install"; readonly count: number };
 
 const append = (count: number, bytes = 20): Op => ({ kind: "append", count, bytes });
@@ -62,7 +62,7 @@ export const SCRIPT: readonly Op[] = [
 
 interface State {
   readonly hard: HardState;
-  /** Of the entry before `log`. */
+  /** The index of the entry before `log`. */
   readonly base: Index;
   /** Never compacted: everything since the base. */
   readonly log: readonly Entry[];
@@ -81,16 +81,16 @@ function lastOf(state: State): Index {
 }
 
 export interface Ended {
-  /** How far the script came. */
+  /** The number of steps completed. */
   readonly steps: number;
   readonly why: "script" | "fatal" | "opening";
 }
 
-/** One disk's storage over its lives. */
+/** The storage on one disk, across restarts. */
 export class ScriptedStorage {
   readonly #disk: Disk;
   readonly #random: Random;
-  /** What may be found when it is opened next; the first is what was acknowledged. */
+  /** The states that are valid on the next open. The first is the acknowledged one. */
   #possible: readonly State[] = [EMPTY];
   #snapshotAtLeast: Index = 0;
   #snapshotAtMost: Index = 0;
@@ -102,7 +102,7 @@ export class ScriptedStorage {
     this.#random = random;
   }
 
-  /** Opens or begins it, checks what is there, does the script and closes it, or ends where the disk fails. */
+  /** Opens or creates the storage, verifies it, runs the script and closes it. Stops early if the disk fails. */
   async live(script: readonly Op[]): Promise<Ended> {
     let storage: RaftStorage;
     try {
@@ -139,7 +139,7 @@ export class ScriptedStorage {
     return storage;
   }
 
-  /** Exactly one of the possible states; from now on it is the acknowledged one. */
+  /** The storage must match one of the possible states, which then becomes the acknowledged state. */
   async #check(storage: RaftStorage): Promise<void> {
     const found = this.#possible.findLast((state) => matches(storage, state));
     if (found === undefined)
@@ -160,13 +160,13 @@ export class ScriptedStorage {
   }
 }
 
-/** What one opened storage does, and what of it may be found afterwards. */
+/** One run of an open storage, and the states that it may leave behind. */
 class Life {
   readonly #storage: RaftStorage;
   readonly #salt: () => string;
   #state: State;
   possible: readonly State[];
-  /** Newest snapshot that is acknowledged, and that was ever begun. */
+  /** The newest snapshot that was acknowledged, and the newest that was started. */
   saved: Index = 0;
   tried: Index = 0;
   #background: Promise<unknown>[] = [];
@@ -179,7 +179,7 @@ class Life {
     this.possible = [state];
   }
 
-  /** Answers how many steps were done. */
+  /** Returns the number of steps completed. */
   async run(script: readonly Op[]): Promise<number> {
     for (const [step, op] of script.entries()) {
       if (await this.#do(op)) continue;
@@ -193,7 +193,7 @@ class Life {
     return script.length;
   }
 
-  /** False: the storage takes no more. */
+  /** Returns false if the storage accepts no more writes. */
   async #do(op: Op): Promise<boolean> {
     const { hard } = this.#state;
     const last = lastOf(this.#state);
@@ -260,7 +260,7 @@ class Life {
     });
   }
 
-  /** Tries twice more where the disk was full. */
+  /** Retries twice if the disk was full. */
   async #durably(after: State, write: () => Promise<boolean>): Promise<boolean> {
     try {
       for (const _ of [1, 2, 3]) {
@@ -281,7 +281,7 @@ class Life {
     return true;
   }
 
-  /** After work that was given up: what of it was stored. */
+  /** Returns the state that was actually stored after an abandoned write. */
   #found(): State {
     const found = this.possible.find((state) => matches(this.#storage, state));
     return found ?? assert.fail("the storage holds none of the possible states");

@@ -1,10 +1,10 @@
-// A connection on which a test writes HTTP by hand: for attach and exec, and for clients that are slow or broken.
+// A connection for hand-written HTTP, used to test attach, exec, and slow or broken clients.
 
 import { type Socket, connect } from "node:net";
 
 export class RawConnection {
   readonly socket: Socket;
-  /** Settles when the server has no more to say. */
+  /** Resolves when the server has finished sending. */
   readonly ended: Promise<void>;
   readonly #pieces: Buffer[] = [];
 
@@ -17,7 +17,7 @@ export class RawConnection {
     });
   }
 
-  /** As the docker command begins an attach or an exec. */
+  /** Starts an attach or exec as the docker CLI does. */
   static async upgrade(socketPath: string, target: string, body?: unknown): Promise<RawConnection> {
     const text = body === undefined ? "" : JSON.stringify(body);
     const connection = new RawConnection(socketPath);
@@ -31,7 +31,7 @@ export class RawConnection {
     return Buffer.concat(this.#pieces).toString();
   }
 
-  /** Rejects when the connection ends before. */
+  /** Rejects if the connection closes first. */
   async until(form: RegExp): Promise<void> {
     while (!form.test(this.text)) {
       if (this.socket.destroyed) throw new Error(`${String(form)} did not come: ${this.text}`);
@@ -39,7 +39,7 @@ export class RawConnection {
     }
   }
 
-  /** All that follows the header. */
+  /** Returns everything after the headers. */
   async body(): Promise<Buffer> {
     await this.ended;
     const all = Buffer.concat(this.#pieces);

@@ -1,4 +1,4 @@
-// A store with its history, fed from a log that several may share, and the test's own record to hold the history against.
+// Stores with history that replicate from a shared log, and an independent record to compare their history with.
 
 import assert from "node:assert/strict";
 import type { HistoryStore, HistoryStoreOptions } from "../../manager/history/history-store.ts";
@@ -23,7 +23,7 @@ export interface Replica {
 
 export class RecordedStore {
   readonly clock: ManualClock = new ManualClock();
-  /** Of the leader's clock. */
+  /** The skew of the leader's clock. */
   wrongByMs = 0;
   readonly store: Store = new Store({ now: () => this.clock.now() + this.wrongByMs });
   readonly record: { readonly commit: StoreCommit; readonly services: readonly NormalizedService[] }[] = [];
@@ -34,14 +34,14 @@ export class RecordedStore {
     this.store.subscribe((commit) => this.record.push({ commit, services: this.store.view().services.all() }));
   }
 
-  /** A manager whose store is empty, unless it is given one. */
+  /** Opens a replica, with an empty store unless one is given. */
   async open(options: Partial<HistoryStoreOptions> & { readonly disk?: SimDisk } = {}): Promise<Replica> {
     const { disk = new SimDisk(), store = new Store({ now: () => this.clock.now() }) } = options;
     const keeper = await keepHistory({ clock: this.clock, ...options, disk, store });
     return { store, disk, keeper, history: keeper.history };
   }
 
-  /** Creates, updates and removes services, one change every so many minutes. */
+  /** Creates, updates and removes services, with one change every `minutes`. */
   async change(
     count: number,
     { minutes = 20, text = "" }: { readonly minutes?: number; readonly text?: string } = {},
@@ -75,7 +75,7 @@ export class RecordedStore {
     return defined(this.record[index - 1], "the entry").commit.atMs;
   }
 
-  /** Every commit, and the state at it and just before the next, are as recorded here. */
+  /** Asserts that every commit, and the state at it and just before the next, match the record. */
   async assertWhole({ history }: Replica): Promise<void> {
     const byId = (services: readonly NormalizedService[]): unknown => new Map(services.map((each) => [each.id, each]));
     let count = 0;

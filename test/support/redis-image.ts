@@ -1,5 +1,5 @@
-// A Redis image that needs no registry. Debian's redis-tools has the whole server under the name redis-check-rdb: it is the server when it
-// is called so.
+// Builds a Redis image without a registry. Debian's redis-tools ships the full server as redis-check-rdb, and that
+// binary acts as the server when it is invoked as redis-server.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -11,7 +11,7 @@ export const REDIS_IMAGE = "tsswarm/redis:test";
 export const REDIS_PORT = 6379;
 
 const PROGRAMS = { "/bin/redis-server": "/usr/bin/redis-check-rdb", "/bin/redis-cli": "/usr/bin/redis-cli" };
-/** What testcontainers runs in a container to see whether it listens. */
+/** The commands that testcontainers runs in a container to check whether it is listening. */
 const APPLETS = ["sh", "cat", "awk", "grep", "nc"];
 const CHANGES = ['CMD ["redis-server", "--protected-mode", "no"]', `EXPOSE ${REDIS_PORT}`, "WORKDIR /data"];
 

@@ -1,4 +1,4 @@
-// One line of the command against a daemon that is made up: what it prints and how it ends.
+// Runs one CLI command against a fake daemon and captures its output and exit code.
 
 import { PassThrough, Readable } from "node:stream";
 import { createDaemonClient } from "../../deploy/cli/client/client.ts";
@@ -13,28 +13,28 @@ import { type ScriptedApi, serveScript } from "./scripted-api.ts";
 
 export interface Ran {
   readonly out: string;
-  /** What it warned of, and why it failed. */
+  /** Warnings and the error message. */
   readonly err: string;
   readonly code: number;
 }
 
 export interface Stage {
   readonly local?: Partial<Client<typeof LocalService>>;
-  /** Absent: nothing is to be asked of a manager. */
+  /** If unset, the command must not call a manager. */
   readonly control?: Partial<Client<typeof ControlService>>;
-  /** Answers calls of Docker's API. Absent: nobody does. */
+  /** Handles Docker API requests. If unset, the API is unavailable. */
   readonly engine?: ScriptedApi;
   readonly input?: string;
   readonly env?: Readonly<Record<string, string>>;
   readonly now?: number | (() => number);
-  /** In place of a file that takes the output. */
+  /** Replaces the default output stream, which behaves like a file. */
   readonly stdout?: Context["stdout"];
   readonly stdin?: Context["stdin"];
 }
 
-/** `words`: the line without the program's name. */
+/** `words` are the arguments, without the program name. */
 export async function runCommand(words: readonly string[], stage: Stage = {}): Promise<Ran> {
-  // Nobody reads before the end: a verb that waited for its reader would never get there.
+  // Output is read only at the end, so a command that waited for backpressure to clear would hang.
   const [stdout, stderr] = [new PassThrough({ highWaterMark: 2 ** 30 }), new PassThrough()];
   let code = 0;
   const api = stage.engine && (await serveScript(stage.engine));

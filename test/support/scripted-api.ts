@@ -1,4 +1,4 @@
-// An HTTP API whose JSON answers a test makes up, on a socket that has no file.
+// An HTTP API on an abstract unix socket, with JSON responses supplied by the test.
 
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
@@ -12,7 +12,7 @@ export interface ApiCall {
   readonly body: unknown;
 }
 
-/** An answer with a `status` is sent with it. */
+/** If the response has a `status` field, it is used as the HTTP status. */
 export type ScriptedApi = (call: ApiCall) => object;
 
 export async function serveScript(script: ScriptedApi): Promise<{ readonly path: string; close(): void }> {

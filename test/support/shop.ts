@@ -1,12 +1,12 @@
-// A stack of twelve services in five stages for tests of deploys, and what it means that it is whole. Every release changes every
-// service and the secret.
+// A stack of twelve services in five stages for deploy tests, with a check that it is fully deployed. Every release
+// changes every service and the secret.
 
 import assert from "node:assert/strict";
 import type { ReadTx } from "../../manager/store/tx.ts";
 import { currentVersion } from "../../manager/control/secrets/stored.ts";
 import { StackService, StackSpec } from "../../proto/gen/stacks.ts";
 
-/** By name, what each depends on. All but `db` wait for `migrate` as well. */
+/** The dependencies of each service. All except `db` also wait for `migrate`. */
 export const SHOP: Readonly<Record<string, readonly string[]>> = {
   db: [],
   migrate: ["db"],
@@ -22,10 +22,12 @@ export const SHOP: Readonly<Record<string, readonly string[]>> = {
   report: ["worker"],
 };
 
-/** Generated `create` functions take read-only lists alone. */
+/** Generated `create` functions accept only read-only lists. */
 const list = <T>(...items: readonly T[]): readonly T[] => items;
 
-/** The beginning of an image's name tells simulated nodes how its tasks fare. `images`: those that are not good. */
+/**
+ * An image's name prefix tells simulated nodes how its tasks behave. `images` overrides the default, healthy images.
+ */
 export function shop(release: number, images: Readonly<Record<string, string>> = {}): StackSpec {
   const modes = {
     migrate: { $case: "replicatedJob", value: { totalCompletions: 1 } },
@@ -60,7 +62,10 @@ export function shop(release: number, images: Readonly<Record<string, string>> =
   });
 }
 
-/** Every spec and the secret are of the release; of release 0 nothing is there but what is on its way out. */
+/**
+ * Asserts that every spec and the secret belong to this release. For release 0, only objects pending removal may
+ * remain.
+ */
 export function assertRelease(view: ReadTx, release: number): void {
   const services = view.services.all().filter(({ pendingDelete }) => !pendingDelete);
   const found = services.map(({ spec }) => `${spec.name} ${spec.task.container.image.split(":")[1]}`);

@@ -1,5 +1,6 @@
-// A disk in memory that can end at any call, the way machines do: what was not synced is lost in part, torn at a sector, or
-// comes back with a flipped bit; or calls fail with EIO or ENOSPC. A failed sync leaves pages readable that never reach the disk.
+// An in-memory disk that can crash at any call. Unsynced data may be partly lost, torn at a sector boundary or have a
+// bit flipped. Calls can also fail with EIO or ENOSPC. After a failed sync, pages stay readable but never become
+// durable.
 
 import type { Disk, DiskFile, OpenMode } from "../../proto/base/disk.ts";
 import type { Random } from "../../proto/base/random.ts";
@@ -7,24 +8,24 @@ import type { Random } from "../../proto/base/random.ts";
 /** Smaller than a real one, so that small records are torn too. */
 const SECTOR_BYTES = 64;
 
-/** What a crash does to unsynced data. "keep": a killed process, nothing is lost. */
+/** How a crash affects unsynced data. "keep" models a killed process, where nothing is lost. */
 export const LOSSES = ["keep", "lose", "prefix", "torn", "flip"] as const;
 export type Loss = (typeof LOSSES)[number];
 
 export interface Fault {
-  /** Number of the call, from 1, before whose effect it happens. */
+  /** The 1-based number of the call to fail. The fault occurs before the call takes effect. */
   readonly call: number;
   readonly kind: "crash" | "EIO" | "ENOSPC";
-  /** Only calls of this name fail; the first such call from `call` on. Absent: any. */
+  /** If set, the fault waits for the first call of this method from `call` on. */
   readonly only?: keyof Disk | keyof DiskFile;
-  /** It goes on failing. Absent: once. */
+  /** Keeps failing instead of failing once. */
   readonly forever?: boolean;
 }
 
 interface Inode {
-  /** What survives. */
+  /** The content that survives a crash. */
   durable: Buffer;
-  /** What reads see. */
+  /** The content that reads return. */
   cached: Buffer;
   /** Writes since the last sync, in order. */
   dirty: { readonly offset: number; readonly bytes: Buffer }[];
@@ -43,9 +44,9 @@ export class SimDisk implements Disk {
   #fault: Fault | undefined;
   #calls = 0;
   #crashed = false;
-  /** Names of the calls, for tests that aim at one. */
+  /** The names of the calls so far, so that a test can target one. */
   readonly history: string[] = [];
-  /** Only for `freeBytes`: no write fails by it. */
+  /** Affects only `freeBytes`. Writes never fail because of it. */
   sizeBytes: number = Number.MAX_SAFE_INTEGER;
 
   /** Calls so far. */
@@ -57,7 +58,7 @@ export class SimDisk implements Disk {
     return this.#crashed;
   }
 
-  /** Files by path, as reads see them, for tests that look or change them; a change is durable. */
+  /** Direct access to the files as reads see them, for tests that inspect or corrupt them. Changes are durable. */
   get paths(): readonly string[] {
     return [...this.#names.keys()].sort();
   }
@@ -73,14 +74,14 @@ export class SimDisk implements Disk {
     inode.dirty = [];
   }
 
-  /** Counts calls from 0 again and lets one of them fail. */
+  /** Resets the call counter and schedules a fault. */
   arm(fault: Fault | undefined): void {
     this.#fault = fault;
     this.#calls = 0;
     this.history.length = 0;
   }
 
-  /** The machine goes down, if it has not yet, and comes up again with what the loss leaves. */
+  /** Crashes the host if it is still up, then restarts it with the data that survives `loss`. */
   restart(loss: Loss, random: Random): void {
     this.#crashed = false;
     this.#fault = undefined;
@@ -166,7 +167,7 @@ export class SimDisk implements Disk {
         try {
           await this.#call("sync");
         } catch (error) {
-          // The kernel marks the pages clean: they are read as written and never reach the disk.
+          // The kernel marks the pages clean, so reads return the new data but it never reaches the disk.
           if (!this.#crashed) inode.dirty = [];
           throw error;
         }
@@ -190,7 +191,7 @@ export class SimDisk implements Disk {
   }
 
   async #call(name: keyof Disk | keyof DiskFile): Promise<void> {
-    // Everything takes a turn, as on a real disk.
+    // Every call is asynchronous, as on a real disk.
     await Promise.resolve();
     if (this.#crashed) throw failure("ECRASH", "the machine is down");
     this.#calls += 1;
@@ -208,7 +209,7 @@ function apply(names: Map<string, Inode>, change: NameChange): void {
   else names.delete(change.path);
 }
 
-/** Which unsynced writes reach the disk after all. */
+/** Returns the unsynced writes that reach the disk anyway. */
 function survivors(inode: Inode, loss: Loss, random: Random): readonly { offset: number; bytes: Buffer }[] {
   switch (loss) {
     case "keep":
@@ -234,7 +235,7 @@ function sectors(write: { readonly offset: number; readonly bytes: Buffer }): { 
   return parts;
 }
 
-/** One bit wrong among the bytes that differ from what was durable. */
+/** Flips one bit among the bytes that differ from the durable content. */
 function flipped(
   durable: Buffer,
   write: { readonly offset: number; readonly bytes: Buffer },

@@ -1,4 +1,4 @@
-// The project's own sources as text and as a graph of imports, for the rules that tidy.test.ts checks.
+// Reads the project's source files and their imports, for the rules that tidy.test.ts checks.
 
 import { readFileSync } from "node:fs";
 import { execFileSync } from "node:child_process";
@@ -12,11 +12,11 @@ export interface SourceFile {
   readonly path: string;
   readonly text: string;
   readonly lines: number;
-  /** Files of ours, relative to the root; packages and node: modules as they are written. */
+  /** Project files are relative to the root. Packages and node: modules appear as written. */
   readonly imports: readonly string[];
 }
 
-/** Files that git knows or would add. */
+/** Returns the files that git tracks or would add. */
 export function projectFiles(): readonly string[] {
   const listing = execFileSync("git", ["ls-files", "--cached", "--others", "--exclude-standard"], {
     cwd: ROOT,
@@ -51,7 +51,7 @@ function importsOf(path: string, text: string): readonly string[] {
   });
 }
 
-/** Comments and string contents blanked, so that words in prose are not taken for code. */
+/** Blanks out comments and string contents, so that prose is not mistaken for code. */
 export function codeOnly(text: string): string {
   return text.replace(
     /\/\*[\s\S]*?\*\/|\/\/[^\n]*|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|`(?:\\.|[^`\\])*`/g,

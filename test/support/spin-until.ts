@@ -1,10 +1,10 @@
-// Waiting for what happens soon and gives no sign: turns of the event loop until it is so, with a bound in time.
+// Polls on every event loop tick, with a timeout, for a condition that has no event to wait on.
 
 import assert from "node:assert/strict";
 
 const BOUND_MS = 10_000;
 
-/** Settles when `condition` holds; fails with `describe()` when it does not within ten seconds. */
+/** Resolves when `condition` holds, or fails with `describe()` after ten seconds. */
 export async function spinUntil(condition: () => boolean, describe: () => string = () => ""): Promise<void> {
   const endMs = performance.now() + BOUND_MS;
   while (!condition()) {

@@ -1,5 +1,5 @@
-// A fake cluster of three nodes with the real API before it, for tests of stacks. Images called "crash" fail once they run, "sick"
-// ones before, "stuck" ones never start, "once" ones exit with 0.
+// A fake three-node cluster behind the real control API, for stack tests. Image names select behaviour: "crash" fails
+// after starting, "sick" fails before it is running, "stuck" never starts, and "once" exits with 0.
 
 import assert from "node:assert/strict";
 import type { ClusterControl } from "../../manager/control/cluster-control.ts";
@@ -41,7 +41,7 @@ export class StackCluster {
     streams: { connect: () => assert.fail("no stream is wanted here") },
   });
 
-  /** The same API as the command calls it. */
+  /** The same API, wrapped as the CLI's client. */
   readonly client: Client<ControlService> = clientOf(this.control);
 
   constructor() {
@@ -61,7 +61,7 @@ export class StackCluster {
     return findService(this.fake.view, name);
   }
 
-  /** Ids of the tasks that run, by service. */
+  /** Returns the ids of running tasks, by service. */
   running(): Readonly<Record<string, readonly string[]>> {
     const services = this.fake.view.services.all();
     return Object.fromEntries(
@@ -73,7 +73,7 @@ export class StackCluster {
     return collectPages(this.control.deployStack(stackMessages(stack, options), LOCAL));
   }
 
-  /** Passes and nodes work, and time goes by when they have nothing to do. */
+  /** Runs passes and agents until the condition holds, advancing time whenever they are idle. */
   until(isReached: () => boolean): void {
     for (let round = 0; !isReached(); round += 1) {
       assert.ok(round < ROUNDS_MAX, "it does not come to that");

@@ -1,10 +1,10 @@
-// Tasks for tests, whole and with what a test cares for set.
+// Builds normalized tasks for tests, with defaults for the fields that a test does not set.
 
 import { Task, type TaskState, TaskStatus } from "../../proto/gen/objects.ts";
 import { type NormalizedTask, normalizeTask } from "../../proto/model/objects.ts";
 import { TaskState as States } from "../../proto/model/task/state.ts";
 
-/** "t1" -> an id of the right form that ends with it. */
+/** Pads a short name such as "t1" to a valid task id. */
 export function taskId(name: string): string {
   return name.padStart(25, "0");
 }

@@ -1,4 +1,4 @@
-// A terminal as far as progress needs one: it wraps long lines, scrolls, moves the cursor up and clears below it. What left its top is kept.
+// A minimal terminal emulator for progress output: line wrapping, scrollback, cursor up and clear below.
 
 import { Writable } from "node:stream";
 
@@ -16,12 +16,12 @@ export class Terminal extends Writable {
     this.rows = rows;
   }
 
-  /** All rows from the first on, without blanks at their ends. */
+  /** All rows, including the scrollback, without trailing spaces. */
   get text(): readonly string[] {
     return this.#lines.map((line) => line.trimEnd());
   }
 
-  /** Rows wrap anew, as most terminals have it. */
+  /** Rewraps the rows, as most terminals do. */
   resize({ columns, rows }: { readonly columns: number; readonly rows: number }): void {
     this.columns = columns;
     this.rows = rows;

@@ -1,5 +1,5 @@
-// A fake cluster with the real API before it, for tests of one service's updates. Images behave as in stack-cluster.ts, and one that
-// is in `missing` is rejected while it is prepared.
+// A fake cluster behind the real control API, for tests of one service's updates. Images behave as in stack-cluster.ts,
+// and those in `missing` are rejected during preparation.
 
 import { ServiceSpec, UpdateConfig } from "../../proto/gen/specs.ts";
 import { type NormalizedService, type NormalizedServiceSpec, normalizeServiceSpec } from "../../proto/model/objects.ts";
@@ -51,7 +51,7 @@ export class UpdateCluster extends StackCluster {
     return this.service("web");
   }
 
-  /** Three replicas of good:1 that have run for a minute, unless the changes say otherwise. */
+  /** By default, creates three replicas of good:1 that have been running for a minute. */
   async create(...changes: readonly Change[]): Promise<void> {
     const base = normalizeServiceSpec(ServiceSpec.create({ name: "web", update: UpdateConfig.create() }));
     const spec = [replicas(3), image("good:1"), ...changes].reduce((before, change) => change(before), base);
@@ -74,7 +74,7 @@ export class UpdateCluster extends StackCluster {
     return this.fake.running(this.web.id).map(({ id }) => id);
   }
 
-  /** Of the running tasks, sorted. */
+  /** Returns the sorted images of the running tasks. */
   images(): string {
     const tasks = this.fake.running(this.web.id);
     return tasks

@@ -1,4 +1,5 @@
-// A fake cluster of three nodes for tests of volumes. After every run it checks that no two tasks with the same data may be running.
+// A fake three-node cluster for volume tests. After every run it checks that no two tasks can be running on the same
+// data.
 
 import assert from "node:assert/strict";
 import { Cluster, NodeStatus_State } from "../../proto/gen/objects.ts";
@@ -47,7 +48,7 @@ export class VolumeCluster extends FakeCluster {
     this.afterRun = () => this.#checkWriters();
   }
 
-  /** Creates the service, lets the cluster settle, and answers the running task of its first slot. */
+  /** Creates the service, lets the cluster settle, and returns the running task of its first slot. */
   start(name: string, mounts: readonly Mount[], options: SpecOptions = {}): NormalizedTask {
     this.createService(name, specOf(name, mounts, options));
     this.settle();
@@ -60,7 +61,7 @@ export class VolumeCluster extends FakeCluster {
     return task;
   }
 
-  /** Of the task that waits for a node. */
+  /** Returns why the service's pending task has no node. */
   reasonOf(serviceId: string): string {
     return this.wanted(serviceId).find(({ status }) => status.state < TaskState.ASSIGNED)?.status.error ?? "";
   }
@@ -69,7 +70,7 @@ export class VolumeCluster extends FakeCluster {
     this.updateService(id, (spec) => ({ ...spec, task: { ...spec.task, forceUpdate: spec.task.forceUpdate + 1 } }));
   }
 
-  /** "a: db", "b: stale" */
+  /** Describes each copy of the volume, such as "a: db" or "b: stale". */
   copies(name: string): readonly string[] {
     return this.view.volumes
       .byName(name)
@@ -77,13 +78,13 @@ export class VolumeCluster extends FakeCluster {
       .sort();
   }
 
-  /** As a node's report does it. */
+  /** Adds a copy as if the node had reported it. */
   addCopy(name: string, nodeId: string, more: Partial<VolumeCopy> = {}): void {
     const copy = VolumeCopy.create({ id: `${nodeId}.${name}`, name, nodeId, hasData: true, reported: true });
     this.commit((tx) => tx.volumes.create(withMeta({ ...copy, ...more })));
   }
 
-  /** The node is down; `hostAnswers`: only its daemon is. */
+  /** Marks the node down. With `hostAnswers`, only its daemon is down. */
   lose(id: string, hostAnswers?: true): void {
     for (const task of this.view.tasks.byNode(id)) this.#lost.add(task.id);
     this.setState(id, NodeStatus_State.DOWN);
@@ -102,7 +103,7 @@ export class VolumeCluster extends FakeCluster {
       if (isOff || task.status.state < TaskState.STARTING || isTerminal(task.status.state)) continue;
       if (this.exempt.has(task.serviceName) || task.spec.container.mounts.every(({ readOnly }) => readOnly)) continue;
       const isPerSlot = task.spec.container.mounts.some(({ source }) => source.includes("Slot"));
-      // A task that an operator has left behind on a lost node writes to another copy of a local volume.
+      // A task that an operator abandoned on a lost node writes to a different copy of a local volume.
       const isLeftBehind =
         this.#lost.has(task.id) && task.spec.container.mounts.every((mount) => storageKindOf(mount) === "local");
       const key = `${task.serviceName}.${isPerSlot ? task.slot : ""}`;

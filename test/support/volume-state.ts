@@ -10,7 +10,7 @@ import type { NormalizedServiceSpec, NormalizedVolumeCopy } from "../../proto/mo
 import { addCluster, addNode, memoryStore, webSpec } from "./cluster-state.ts";
 import { ManualClock } from "./manual-clock.ts";
 
-/** Nodes n1 and n2 of this release, and "old" of 0.2.0; each is called host-<id>. */
+/** Nodes n1 and n2 run this release, and "old" runs 0.2.0. Each hostname is host-<id>. */
 export async function volumeStore(): Promise<Store> {
   const store = memoryStore(new ManualClock());
   await addCluster(store);
@@ -36,7 +36,7 @@ export async function putCopy(store: Store, id: string, change: Partial<Normaliz
   );
 }
 
-/** By id: the services whose home the copy is, then its flags. */
+/** Describes each copy by id: the services that use it as their home, then its flags. */
 export function copiesOf(store: Store): Record<string, string> {
   const flags = ["hasData", "stale", "shared", "missing"] as const;
   const words = (copy: NormalizedVolumeCopy): string =>

@@ -1,4 +1,4 @@
-// Webhooks for tests that post to no network, and the shape of what a webhook gets.
+// Webhook fixtures that never use the network, and the shape of a webhook's payload.
 
 import { SetWebhookRequest } from "../../proto/gen/alerts.ts";
 
@@ -9,7 +9,7 @@ export interface Body {
   readonly alerts: readonly { readonly id: string }[];
 }
 
-/** Of the test vector of Standard Webhooks. */
+/** From the Standard Webhooks test vector. */
 export const SECRET = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
 
 export function hookAt(host: string): SetWebhookRequest {

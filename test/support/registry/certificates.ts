@@ -1,4 +1,4 @@
-// Certificates for test servers on loopback: an authority of their own, a server's pair for 127.0.0.1 and localhost, a client's pair.
+// Certificates for loopback test servers: a private CA, a server pair for 127.0.0.1 and localhost, and a client pair.
 
 import "reflect-metadata";
 import { webcrypto } from "node:crypto";
@@ -22,7 +22,7 @@ export interface TestCertificates {
 
 export async function makeCertificates(
   options: {
-    /** Absent: localhost. 127.0.0.1 is always among them. */
+    /** Defaults to localhost. 127.0.0.1 is always included. */
     readonly names?: readonly string[];
   } = {},
 ): Promise<TestCertificates> {

@@ -1,5 +1,4 @@
-// Our registry client as tests have it: it waits for nothing between tries, reads no folder of the machine, and knows no registry of the
-// world.
+// The registry client configured for tests: no retry delays, no host configuration and no public registries.
 
 import { RegistryClient, type RegistryClientOptions } from "../../../agent/image/registry/client.ts";
 import { type Clock, systemClock } from "../../../proto/base/clock.ts";
@@ -11,7 +10,7 @@ import type { SampleImage, SamplePart } from "./sample-image.ts";
 
 export interface TestClient {
   readonly client: RegistryClient;
-  /** How long it would have waited between tries, in ms. */
+  /** The retry delays that it would have waited, in ms. */
   readonly pauses: readonly number[];
 }
 
@@ -41,7 +40,7 @@ export function loginOf(registry: string, username: string, password: string): R
   return RegistryLogin.create({ registry, username, password });
 }
 
-/** An image as the store hands it to a push. */
+/** Converts an image to the form that the store passes to a push. */
 export function outgoing(image: SampleImage, repositories: readonly string[] = []): OutgoingImage {
   const descriptor = ({ mediaType, digest, bytes }: SamplePart): OutgoingImage["root"] => ({
     mediaType,

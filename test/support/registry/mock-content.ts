@@ -1,11 +1,12 @@
-// What a mock registry holds, and its answers to the calls of the distribution protocol. Knows no socket and no password.
+// The mock registry's content and its distribution protocol responses. Sockets and authentication are handled
+// elsewhere.
 
 import { createHash, randomUUID } from "node:crypto";
 import type { SampleImage } from "./sample-image.ts";
 
 export interface SeenRequest {
   readonly method: string;
-  /** Path and query, as they came. */
+  /** The path and query as received. */
   readonly path: string;
   readonly headers: Readonly<Record<string, string | string[] | undefined>>;
   readonly body: Buffer;
@@ -15,9 +16,12 @@ export interface Reply {
   readonly status: number;
   readonly headers: Readonly<Record<string, string | readonly string[]>>;
   readonly body: Buffer;
-  /** After the body the connection breaks, or nothing more comes; "silence": no answer at all; "reset": a broken connection for one. Absent: the answer is whole. */
+  /**
+   * An injected failure. After the body, "cut" breaks the connection and "hang" stalls. Instead of a response,
+   * "silence" sends nothing and "reset" breaks the connection.
+   */
   readonly then?: "cut" | "hang" | "silence" | "reset";
-  /** With "hang": what gives more bytes after all. */
+  /** With "hang", receives a function that sends more bytes. */
   readonly onHang?: (write: (bytes: Buffer) => void) => void;
 }
 
@@ -25,7 +29,7 @@ export function reply(status: number, headers: Reply["headers"] = {}, body: stri
   return { status, headers, body: Buffer.from(body as string) };
 }
 
-/** An error as registries write it. */
+/** An error response in the registry format. */
 export function refusal(status: number, code: string, message: string, detail?: unknown): Reply {
   const body = JSON.stringify({ errors: [{ code, message, detail }] });
   return reply(status, { "content-type": "application/json" }, body);
@@ -36,7 +40,7 @@ export class MockContent {
   readonly #blobs = new Map<string, Map<string, Buffer>>();
   readonly #manifests = new Map<string, Map<string, { readonly type: string; readonly bytes: Buffer }>>();
   readonly #tags = new Map<string, Map<string, string>>();
-  /** Bytes by the path of the upload, which changes with every call. */
+  /** The uploaded bytes by upload path, which changes with every request. */
   readonly #uploads = new Map<string, Buffer>();
 
   add(repository: string, tag: string, image: SampleImage): void {
@@ -164,7 +168,7 @@ function digestOf(bytes: Buffer): string {
   return `sha256:${createHash("sha256").update(bytes).digest("hex")}`;
 }
 
-/** The map of a repository, made where there is none. */
+/** Returns the repository's map, creating it if needed. */
 function of<T>(maps: Map<string, Map<string, T>>, repository: string): Map<string, T> {
   const map = maps.get(repository) ?? new Map<string, T>();
   maps.set(repository, map);

@@ -1,18 +1,18 @@
-// Who may ask a mock registry for what: a password with each call, or tokens that its own token server gives for one.
+// Authentication for the mock registry: a password on every request, or tokens from its own token endpoint.
 
 import { randomUUID } from "node:crypto";
 import { type Reply, type SeenRequest, refusal, reply } from "./mock-content.ts";
 
 export interface MockAccess {
-  /** "token": the password goes to the token server at /token, as with most registries. */
+  /** With "token", the password goes to the token server at /token, as with most registries. */
   readonly kind: "basic" | "token";
   readonly username: string;
   readonly password: string;
-  /** Everybody may pull. */
+  /** Allows anonymous pulls. */
   readonly isPublic?: boolean;
-  /** Of tokens; absent: the answer has no `expires_in`. */
+  /** The token lifetime. If unset, the response has no `expires_in`. */
   readonly expiresInS?: number;
-  /** Where tokens are given. Absent: this registry's /token. */
+  /** The token endpoint. Defaults to this registry's /token. */
   readonly realm?: string;
 }
 
@@ -31,12 +31,12 @@ export class MockDoor {
     this.password = access?.password ?? "";
   }
 
-  /** Every token given so far is refused from now on. */
+  /** Revokes all tokens issued so far. */
   endTokens(): void {
     this.#tokens.clear();
   }
 
-  /** The token server's answers, and refusals; undefined lets the call in. */
+  /** Returns a token response or a rejection, or undefined if the request is allowed. */
   answer(request: SeenRequest): Reply | undefined {
     const access = this.#access;
     if (access === undefined) return undefined;

@@ -1,5 +1,5 @@
-// A registry in the test's own process, on a port of 127.0.0.1. It remembers what it was asked, and a test changes its answers one by
-// one: other headers, other bytes, silence, a broken connection.
+// An in-process registry on 127.0.0.1. It records requests, and a test can override individual responses with different
+// headers or bytes, a hang, or a broken connection.
 
 import { type IncomingMessage, type RequestListener, type ServerResponse, createServer } from "node:http";
 import { createServer as createTlsServer } from "node:https";
@@ -10,32 +10,35 @@ import { MockContent, type Reply, type SeenRequest } from "./mock-content.ts";
 
 export interface MockOptions {
   readonly tls?: Pair;
-  /** Who may come in. Absent: everybody. */
+  /** If unset, no authentication is required. */
   readonly access?: MockAccess;
 }
 
 interface Change {
-  /** Of "GET /v2/library/web/manifests/1". */
+  /** Matched against text like "GET /v2/library/web/manifests/1". */
   readonly pattern: RegExp;
   readonly change: (reply: Reply, request: SeenRequest) => Reply;
   left: number;
 }
 
 export interface MockRegistry {
-  /** "127.0.0.1:PORT", as names of images have it. */
+  /** "127.0.0.1:PORT", as used in image names. */
   readonly host: string;
   /** "http://127.0.0.1:PORT" or https. */
   readonly url: string;
   readonly content: MockContent;
   /** Passwords and tokens; a test may change the password. */
   readonly door: MockDoor;
-  /** All that was asked, in its order, refused calls too. */
+  /** All requests in order, including rejected ones. */
   readonly requests: SeenRequest[];
   /** The methods and paths of `requests`, for comparisons. */
   calls(pattern?: RegExp): readonly string[];
-  /** Changes the next answers (`times`; absent: one) to calls like "GET /v2/library/web/manifests/1". Changes of one call follow each other. */
+  /**
+   * Overrides the next `times` responses (default 1) to requests like "GET /v2/library/web/manifests/1". Several
+   * overrides for the same request apply in sequence.
+   */
   change(pattern: RegExp, change: (reply: Reply, request: SeenRequest) => Reply, times?: number): void;
-  /** Breaks the next `times` connections that send a body to such a call, after about `bytes` of it. */
+  /** Breaks the next `times` matching uploads after about `bytes` of the body. */
   cutBody(pattern: RegExp, bytes: number, times?: number): void;
   close(): Promise<void>;
 }
@@ -67,7 +70,7 @@ export async function startMockRegistry(options: MockOptions = {}): Promise<Mock
     send(answer, { response, isHead: seen.method === "HEAD" });
   };
   const listener: RequestListener = (request, response) => {
-    // A broken connection is what some tests are about.
+    // Some tests break the connection on purpose.
     handle(request, response).catch(() => response.destroy());
   };
   const server =
@@ -96,7 +99,7 @@ export async function startMockRegistry(options: MockOptions = {}): Promise<Mock
   };
 }
 
-/** The whole body; undefined when the connection was broken after `cutAfter` bytes. */
+/** Returns the body, or undefined if the connection was cut after `cutAfter` bytes. */
 async function bodyOf(request: IncomingMessage, cutAfter = Infinity): Promise<Buffer | undefined> {
   const pieces: Buffer[] = [];
   let size = 0;

@@ -1,5 +1,5 @@
-// Debian's docker-registry on a port of 127.0.0.1, from the packages that set-up unpacks and does not install: with TLS, with passwords
-// (htpasswd), or with tokens that a token server of ours signs.
+// Runs Debian's docker-registry on 127.0.0.1 from the packages that setup unpacks. Supports TLS, passwords (htpasswd),
+// and tokens signed by the test token server.
 
 import { spawn, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -12,31 +12,31 @@ import { toolPath } from "./tools.ts";
 const START_MS_MAX = 20_000;
 
 export interface RegistryOptions {
-  /** "basic": a password with each call; "token": a token server takes it. Absent: everybody may do everything. */
+  /** "basic" takes a password on every request, and "token" uses a token server. If unset, access is unrestricted. */
   readonly auth?: "basic" | "token";
   readonly tls?: boolean;
-  /** Only clients with a certificate of the registry's authority. */
+  /** Requires a client certificate from the registry's CA. */
   readonly demandsClientCertificate?: boolean;
-  /** A registry whose images it gives and keeps ("http://127.0.0.1:5000"); it takes no pushes then. */
+  /** Makes it a pull-through cache of this registry ("http://127.0.0.1:5000"). It then accepts no pushes. */
   readonly proxyOf?: string;
-  /** Absent: any that is free. For one that comes back. */
+  /** Defaults to a free port. Set it to restart a registry at the same address. */
   readonly port?: number;
-  /** What it keeps its images in; absent: a folder that goes with it. */
+  /** The storage directory. Defaults to a temporary one that is removed with the registry. */
   readonly dir?: string;
 }
 
 export interface RealRegistry {
-  /** "127.0.0.1:PORT", as names of images have it. */
+  /** "127.0.0.1:PORT", as used in image names. */
   readonly host: string;
   readonly port: number;
   readonly url: string;
-  /** Of an authority that no system knows. The token server always has one of them, the registry with `tls`. */
+  /** Issued by a private CA. The token server always uses one, and the registry does with `tls`. */
   readonly certificates: TestCertificates;
-  /** Who may pull and push, with `auth`. */
+  /** The credentials for pulls and pushes when `auth` is set. */
   readonly login: { readonly username: string; readonly password: string };
   /** With `auth: "token"`. */
   readonly tokens: TokenServer | undefined;
-  /** What it has logged. */
+  /** Returns the registry's log output. */
   log(): string;
   stop(): Promise<void>;
 }
@@ -81,7 +81,7 @@ export async function startRegistry(options: RegistryOptions = {}): Promise<Real
     ...(options.auth && { auth: auth[options.auth]() }),
     ...(options.proxyOf !== undefined && { proxy: { remoteurl: options.proxyOf } }),
   };
-  // It ends with this process, however that ends.
+  // Kill the registry when this process exits for any reason.
   const command = ["--pdeathsig", "KILL", program, "serve", file("config.yml", JSON.stringify(configuration))];
   const child = spawn("setpriv", command, { stdio: ["ignore", "pipe", "pipe"] });
   const ended = new Promise<void>((resolve) => child.once("close", () => resolve()));
@@ -114,7 +114,7 @@ export async function startRegistry(options: RegistryOptions = {}): Promise<Real
   return { host, port, url, certificates, login: LOGIN, tokens, log: () => log, stop };
 }
 
-/** By the C library, which Debian's own Perl reaches. */
+/** Uses the C library's crypt() through Debian's Perl. */
 function bcrypt(password: string): string {
   const script = "print crypt($ARGV[0], q($2b$05$tsswarmtsswarmtsswarmu))";
   const { stdout } = spawnSync("perl", ["-e", script, "--", password], { encoding: "utf8" });

@@ -1,5 +1,5 @@
-// Small images as a registry holds them: layers, configuration, manifest, and an index where one is asked for. Bytes only; where they
-// are put is the test's.
+// Builds small images in registry format: layers, configuration, manifest and an optional index. The test decides where
+// to store the bytes.
 
 import { createHash } from "node:crypto";
 import { gzipSync } from "node:zlib";
@@ -24,16 +24,16 @@ export interface SamplePart {
 export interface SampleImage {
   /** The last of `manifests`. */
   readonly root: SamplePart;
-  /** What is referred to comes first. */
+  /** Each manifest comes before any that refers to it. */
   readonly manifests: readonly SamplePart[];
   /** The configuration, then the layers. */
   readonly blobs: readonly SamplePart[];
 }
 
 export interface SampleOptions {
-  /** Plain tar archives. Absent: one layer with the file /etc/sample. */
+  /** Uncompressed tar archives. Defaults to one layer with the file /etc/sample. */
   readonly layers?: readonly Buffer[];
-  /** What is in /etc/sample of the layer that is made where none are given. */
+  /** The content of /etc/sample in the default layer. */
   readonly content?: string | Buffer;
   /** `config` of the configuration: Cmd, Env, ... */
   readonly config?: object;
@@ -73,7 +73,7 @@ export function sampleImage(options: SampleOptions = {}): SampleImage {
   return { root, manifests: [root], blobs: [config, ...packed] };
 }
 
-/** One name for several images: an index over them, each for the platform of its configuration. */
+/** Builds a multi-platform index, taking each image's platform from its configuration. */
 export function sampleIndex(images: readonly SampleImage[]): SampleImage {
   const entries = images.map((image) => {
     const { architecture, os } = JSON.parse(String(image.blobs[0]?.bytes)) as Record<string, string>;

@@ -1,4 +1,4 @@
-// Runs skopeo, a client of registries that knows nothing of us.
+// Runs skopeo as an independent registry client.
 
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
@@ -6,7 +6,7 @@ import { toolEnvironment, toolPath } from "./tools.ts";
 
 const RUN_MS_MAX = 60_000;
 
-/** What it printed; rejects with what it said when it fails. */
+/** Returns skopeo's output, or rejects with its error message. */
 export async function skopeo(...words: readonly string[]): Promise<string> {
   const { stdout } = await promisify(execFile)(toolPath("skopeo"), ["--insecure-policy", ...words], {
     env: toolEnvironment(),

@@ -1,9 +1,9 @@
-// How often an image has left a mock registry.
+// Measures how many times a mock registry has served an image.
 
 import type { MockRegistry } from "./mock-registry.ts";
 import type { SampleImage } from "./sample-image.ts";
 
-/** Bytes of its parts that were answered with, in parts of its size. */
+/** Returns the blob bytes served, divided by the image's size. */
 export function timesSent({ requests }: Pick<MockRegistry, "requests">, { blobs }: SampleImage): number {
   const whole = blobs.reduce((sum, { bytes }) => sum + bytes.length, 0);
   const sent = requests.reduce((sum, { headers, method, path }) => {

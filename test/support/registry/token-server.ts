@@ -1,4 +1,4 @@
-// A token server for docker-registry: takes a password and signs what its holder may do (ES256, with its certificate in the token).
+// A token server for docker-registry. It exchanges a password for an ES256 token that embeds the signing certificate.
 
 import { randomUUID, sign } from "node:crypto";
 import type { IncomingMessage } from "node:http";
@@ -11,16 +11,16 @@ const ISSUER = "tsswarm test tokens";
 const LIFE_S = 300;
 
 export interface TokenServer {
-  /** Of docker-registry's `auth.token`. */
+  /** Values for docker-registry's `auth.token`. */
   readonly configuration: { readonly realm: string; readonly service: string; readonly issuer: string };
-  /** The scopes of each token that was asked for. */
+  /** The scopes of each token request. */
   readonly asked: readonly (readonly string[])[];
-  /** Tokens given from now on ended so long ago (the registry takes them for another 60 s). 0: they are good. */
+  /** If not 0, new tokens expired this many seconds ago. The registry accepts them for another 60 s. */
   endedS: number;
   close(): Promise<void>;
 }
 
-/** `pair` serves TLS and signs. */
+/** `pair` is used both for TLS and for signing. */
 export async function startTokenServer(
   login: { readonly username: string; readonly password: string },
   pair: Pair,

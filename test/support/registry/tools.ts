@@ -1,5 +1,5 @@
-// Where the real programs are that images are tested and measured with: installed, or unpacked by `node deploy/setup.mjs images` (and the
-// peers of the benchmarks by `node deploy/setup.mjs bench`).
+// Locates the external tools for image tests and benchmarks. They are either installed or unpacked by `node
+// deploy/setup.mjs images` (`node deploy/setup.mjs bench` for the tools that benchmarks compare against).
 
 import { existsSync, readdirSync } from "node:fs";
 import { delimiter, join } from "node:path";
@@ -17,7 +17,7 @@ export function toolPath(
   return found;
 }
 
-/** For programs from unpacked packages: they need libraries from there. */
+/** Returns an environment in which unpacked tools find their libraries. */
 export function toolEnvironment(): NodeJS.ProcessEnv {
   const folders = UNPACKED.map((root) => join(root, "usr/lib"))
     .filter((libraries) => existsSync(libraries))

@@ -1,4 +1,4 @@
-// Logins that the managers give to a node: the newest counts, what is taken away is gone, and nobody waits for long for the first word.
+// Tests the registry credentials that managers send to a node: updates, removal, and the timeout for the first set.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -15,7 +15,7 @@ function credential(id: string, password: string): NormalizedRegistryCredential 
   return normalizeRegistryCredential({ ...RegistryCredential.create({ id }), spec });
 }
 
-test("the login of a registry is the one that was given last, until it is taken away", async () => {
+test("uses the latest credentials for a registry until they are removed", async () => {
   const logins = new ClusterCredentials(new ManualClock());
   logins.take({ complete: true, updated: [credential("a", "1"), credential("b", "1")], removed: [] });
   logins.take({ complete: false, updated: [credential("a", "2")], removed: [] });
@@ -27,7 +27,7 @@ test("the login of a registry is the one that was given last, until it is taken 
   assert.deepEqual(await logins.loginsFor("b.example", signal), []);
 });
 
-test("a task of before a restart waits for what a manager says, but not for ever", async () => {
+test("a task from before a restart waits for the manager's credentials, with a timeout", async () => {
   const clock = new ManualClock();
   const logins = new ClusterCredentials(clock);
   const early = logins.loginsFor("a.example", signal);

@@ -1,4 +1,4 @@
-// The agent against the real dispatcher, joined without a network: what each half's own tests assume of the other.
+// Connects the agent to the real dispatcher in process, to verify what each side's own tests assume about the other.
 
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -32,7 +32,7 @@ interface Cluster {
   readonly stopManager: () => Promise<void>;
   readonly startManager: () => void;
   readonly task: (name: string) => Task | undefined;
-  /** Lets time pass until it is so. */
+  /** Advances time until the condition holds. */
   readonly reach: (condition: () => boolean) => Promise<void>;
 }
 
@@ -142,7 +142,7 @@ async function desire(store: Store, name: string, desiredState: TaskState): Prom
   });
 }
 
-test("an assigned task runs, is stopped when that is desired, and goes when it leaves the store", async () => {
+test("an assigned task runs, stops on request, and is removed when it leaves the store", async () => {
   await withCluster(async ({ agent, machine, reach, store, task }) => {
     await addTask(store, taskId("t1"), assigned);
     await reach(() => task("t1")?.status?.state === TaskState.RUNNING);
@@ -157,7 +157,7 @@ test("an assigned task runs, is stopped when that is desired, and goes when it l
   });
 });
 
-test("a container's end reaches the store with its reason", async () => {
+test("a container's exit and its reason reach the store", async () => {
   await withCluster(async ({ machine, reach, store, task }) => {
     await addTask(store, taskId("t1"), assigned);
     await reach(() => task("t1")?.status?.state === TaskState.RUNNING);
@@ -167,7 +167,7 @@ test("a container's end reaches the store with its reason", async () => {
   });
 });
 
-test("while the manager is gone tasks go on, and the next manager hears what happened", async () => {
+test("tasks keep running without a manager, and the next manager learns what happened", async () => {
   await withCluster(async ({ agent, clock, machine, reach, startManager, stopManager, store, task }) => {
     await addTask(store, taskId("t1"), assigned);
     await addTask(store, taskId("t2"), assigned);
@@ -184,7 +184,7 @@ test("while the manager is gone tasks go on, and the next manager hears what hap
   });
 });
 
-test("a person's command reaches the task and its answer comes back", async () => {
+test("a user's command reaches the task and its output comes back", async () => {
   await withCluster(async ({ broker, clock, reach, store, task }) => {
     await addTask(store, taskId("t1"), assigned);
     await reach(() => task("t1")?.status?.state === TaskState.RUNNING);

@@ -1,4 +1,4 @@
-// The journal over a real folder: what is written is read again, damage is told of and survived.
+// Tests the task journal in a real directory: round trips, and reporting and surviving corruption.
 
 import assert from "node:assert/strict";
 import { mkdtemp, readFile, readdir, rm, writeFile } from "node:fs/promises";
@@ -21,7 +21,7 @@ async function withDir(body: (dir: string) => Promise<void>): Promise<void> {
 
 const open = (dir: string): Journal => new Journal({ dir, logger: silentLogger });
 
-test("a journal gives back the newest of every task, and not those that were forgotten", async () => {
+test("returns the latest record of every task, except those that were forgotten", async () => {
   await withDir(async (dir) => {
     const journal = open(dir);
     assert.deepEqual(await journal.load(), []);
@@ -38,7 +38,7 @@ test("a journal gives back the newest of every task, and not those that were for
   });
 });
 
-test("forgetting wins over a write that is still under way", async () => {
+test("forgetting a task wins over a write in progress", async () => {
   await withDir(async (dir) => {
     const journal = open(dir);
     await journal.load();
@@ -49,7 +49,7 @@ test("forgetting wins over a write that is still under way", async () => {
   });
 });
 
-test("damaged, foreign and half-written files are left out and taken away", async () => {
+test("skips and removes corrupt, foreign and half-written files", async () => {
   await withDir(async (dir) => {
     const journal = open(dir);
     await journal.load();
@@ -66,7 +66,7 @@ test("damaged, foreign and half-written files are left out and taken away", asyn
   });
 });
 
-test("a journal that cannot be written says so to who waits for it", async () => {
+test("reports a write failure to the waiting caller", async () => {
   await withDir(async (dir) => {
     const journal = open(join(dir, "missing"));
     await assert.rejects(journal.put(makeTask("t1")), /ENOENT/);

@@ -1,4 +1,4 @@
-// Statuses on their way: newest per task, what matters at once, then windows, nothing lost.
+// Tests task status reporting: the latest status per task, urgent ones immediately, others in batches, and none lost.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -39,7 +39,7 @@ function begin(
   };
 }
 
-test("a task that runs is told at once and the next statuses gather for a window", async () => {
+test("a running task is reported immediately, and later statuses are batched for a window", async () => {
   const clock = new ManualClock();
   const reporter = new StatusReporter({ clock });
   const run = begin(reporter);
@@ -63,7 +63,7 @@ test("a task that runs is told at once and the next statuses gather for a window
   assert.equal(clock.pending, 0);
 });
 
-test("a step on the way up waits a window for what follows, and goes with it or alone", async () => {
+test("a startup step waits one window, and is sent with what follows or alone", async () => {
   const clock = new ManualClock();
   const reporter = new StatusReporter({ clock });
   const run = begin(reporter);
@@ -82,7 +82,7 @@ test("a step on the way up waits a window for what follows, and goes with it or 
   assert.equal(clock.pending, 0);
 });
 
-test("a step that fails and is tried again is told at once", async () => {
+test("a step that fails and is retried is reported immediately", async () => {
   const reporter = new StatusReporter({ clock: new ManualClock() });
   const run = begin(reporter);
   const retried = TaskStatus.create({ state: TaskState.PREPARING, error: "no such image" });
@@ -92,7 +92,7 @@ test("a step that fails and is tried again is told at once", async () => {
   await run.stop();
 });
 
-test("only the newest status of a task is kept while no manager is there", async () => {
+test("keeps only the latest status of a task while there is no manager", async () => {
   const reporter = new StatusReporter({ clock: new ManualClock() });
   for (let round = 0; round < 1_000; round += 1) reporter.report("a", round % 2 === 0 ? ready : running);
   assert.equal(reporter.pending, 1);
@@ -102,7 +102,7 @@ test("only the newest status of a task is kept while no manager is there", async
   await run.stop();
 });
 
-test("a batch that fails is sent again by the next session, unless a newer status took its place or the task is gone", async () => {
+test("the next session resends a failed batch, unless a newer status replaced it or the task is gone", async () => {
   const clock = new ManualClock();
   const reporter = new StatusReporter({ clock });
   for (const id of ["a", "b", "c"]) reporter.report(id, ready);
@@ -123,7 +123,7 @@ test("a batch that fails is sent again by the next session, unless a newer statu
   await second.stop();
 });
 
-test("a manager that is met anew is told of every task", async () => {
+test("reports every task after connecting to a manager again", async () => {
   const clock = new ManualClock();
   const reporter = new StatusReporter({ clock });
   reporter.report("a", running);
@@ -138,7 +138,7 @@ test("a manager that is met anew is told of every task", async () => {
   await second.stop();
 });
 
-test("a batch stays below the size that a manager takes", async () => {
+test("a batch stays below the manager's size limit", async () => {
   const clock = new ManualClock();
   const reporter = new StatusReporter({ clock });
   const long = TaskStatus.create({ state: TaskState.REJECTED, error: "x".repeat(1_000) });

@@ -1,4 +1,4 @@
-// The agent with a manager that answers from queues: registering, beating, sequences, failures, streams.
+// Tests the agent's session against a fake manager: registration, heartbeats, sequence numbers, failures and streams.
 
 import assert from "node:assert/strict";
 import { mkdtemp, readFile, rm } from "node:fs/promises";
@@ -71,7 +71,7 @@ async function withAgent(
 const stateOf = (manager: FakeManager, name: string): TaskState | undefined =>
   manager.statuses.get(taskId(name))?.state;
 
-test("an agent registers, beats at the manager's pace, takes tasks and says how they fare", async () => {
+test("an agent registers, sends heartbeats at the manager's interval, accepts tasks and reports their status", async () => {
   await withAgent(async ({ agent, clock, manager }) => {
     await spinUntil(() => manager.beats.length === 1);
     assert.equal(manager.sessions[0]?.description?.hostname, "w1");
@@ -90,7 +90,7 @@ test("an agent registers, beats at the manager's pace, takes tasks and says how 
   });
 });
 
-test("a gap in the sequence begins a new session, and the complete set puts it right", async () => {
+test("a gap in the sequence starts a new session, and the complete set repairs the state", async () => {
   await withAgent(async ({ agent, clock, manager }) => {
     manager.assignAll(makeTask("t1"));
     await spinUntil(() => agent.counts().running === 1);
@@ -105,7 +105,7 @@ test("a gap in the sequence begins a new session, and the complete set puts it r
   });
 });
 
-test("while the manager is away tasks go on, and it hears of everything when it is back", async () => {
+test("tasks keep running while the manager is down, and it gets all updates when it returns", async () => {
   await withAgent(async ({ agent, clock, machine, manager }) => {
     manager.assignAll(makeTask("t1"), makeTask("t2"));
     await spinUntil(() => agent.counts().running === 2);
@@ -129,7 +129,7 @@ test("while the manager is away tasks go on, and it hears of everything when it 
   });
 });
 
-test("an agent whose manager is gone goes to another", async () => {
+test("an agent fails over to another manager", async () => {
   await withAgent(
     async ({ agent, clock, managers, dialled }) => {
       await spinUntil(() => agent.connection.kind === "connected");
@@ -147,7 +147,7 @@ test("an agent whose manager is gone goes to another", async () => {
   );
 });
 
-test("an agent that is sent to the leader dials it at once", async () => {
+test("an agent that is redirected to the leader dials it immediately", async () => {
   await withAgent(
     async ({ agent, clock, managers, dialled }) => {
       const leader = managers["m3:2377"];
@@ -176,7 +176,7 @@ test("an agent that is sent to the leader dials it at once", async () => {
   );
 });
 
-test("an agent dials at once where it hears that a manager begins", async () => {
+test("an agent dials immediately when it learns that a manager is starting", async () => {
   await withAgent(async ({ agent, clock, dialled, manager }) => {
     await spinUntil(() => agent.connection.kind === "connected");
     manager.down = new SwarmError("Unavailable", "gone");
@@ -191,7 +191,7 @@ test("an agent dials at once where it hears that a manager begins", async () => 
   });
 });
 
-test("managers that send an agent to each other are asked at the pace of failures", async () => {
+test("an agent backs off when managers redirect it to each other", async () => {
   await withAgent(
     async ({ clock, managers, dialled }) => {
       const [one, two] = [managers["m1:2377"], managers["m2:2377"]];
@@ -209,7 +209,7 @@ test("managers that send an agent to each other are asked at the pace of failure
   );
 });
 
-test("a status that a manager refuses ends the session and is brought by the next one", async () => {
+test("a rejected status ends the session and is resent by the next one", async () => {
   await withAgent(async ({ agent, clock, manager }) => {
     manager.refuseStatuses = new SwarmError("Unavailable", "no leader");
     manager.assignAll(makeTask("t1"));
@@ -221,7 +221,7 @@ test("a status that a manager refuses ends the session and is brought by the nex
   });
 });
 
-test("a machine that changed is described anew under the same session", async () => {
+test("a changed node description is sent within the same session", async () => {
   await withAgent(async ({ clock, executor, manager }) => {
     await spinUntil(() => manager.beats.length > 0);
     await clock.advance(40_000);
@@ -244,7 +244,7 @@ test("a disk that fills up is reported within a second", async () => {
   });
 });
 
-test("the list of managers and the node's own object are taken over, and the list is kept on disk", async () => {
+test("adopts the manager list and its own node object, and stores the list on disk", async () => {
   await withAgent(async ({ agent, dir, manager }) => {
     await spinUntil(() => agent.connection.kind === "connected");
     manager.say({ managers: ["m1:2377", "m2:2377"], node: Node.create({ id: "n1" }) });
@@ -253,7 +253,7 @@ test("the list of managers and the node's own object are taken over, and the lis
     manager.say({ managers: [] });
     manager.say({ managers: ["m1:2377", "m2:2377", "m3:2377"] });
     await spinUntil(() => agent.managers.length === 3);
-    // A manager that names a wrong address of its own is still known by the one where it answers.
+    // A manager that advertises a wrong address is still remembered by the one where it responded.
     manager.say({ managers: ["wrong:2377"] });
     await spinUntil(() => agent.managers.includes("wrong:2377"));
     assert.deepEqual([...agent.managers].sort(), ["m1:2377", "wrong:2377"]);
@@ -271,7 +271,7 @@ const exec = (name: string): StreamOpen => ({
   },
 });
 
-test("a stream that is asked for is opened once and joined to its task", async () => {
+test("a requested stream is opened once and connected to its task", async () => {
   await withAgent(async ({ agent, manager }) => {
     manager.assignAll(makeTask("t1"));
     await spinUntil(() => agent.counts().running === 1);
@@ -288,7 +288,7 @@ test("a stream that is asked for is opened once and joined to its task", async (
   });
 });
 
-test("a stream of a task that is not here ends with an error that says so", async () => {
+test("a stream for an unknown task ends with an error that explains this", async () => {
   await withAgent(async ({ agent, manager }) => {
     await spinUntil(() => agent.connection.kind === "connected");
     manager.say({ streams: [{ streamId: "x2", open: exec("t9") }] });
@@ -300,11 +300,11 @@ test("a stream of a task that is not here ends with an error that says so", asyn
   });
 });
 
-test("leaving stops and removes every task, says so only then, and begins no session any more", async () => {
+test("leaving stops and removes every task before notifying the manager, and starts no more sessions", async () => {
   await withAgent(async ({ agent, clock, machine, manager }) => {
     manager.assignAll(makeTask("t1"), makeTask("t2"));
     await spinUntil(() => agent.counts().running === 2);
-    // The managers replace its tasks as soon as they know: none may run twice.
+    // The managers replace its tasks as soon as they are notified, and no task may run twice.
     let left = NaN;
     manager.onFarewell = () => void (left = machine.containers.size);
     await agent.leave(AbortSignal.timeout(5_000));

@@ -1,4 +1,5 @@
-// The tasks of a node: sets of assignments, and what a restarted agent makes of its journal and of what runs.
+// Tests a node's task supervisor: assignment sets, and recovery from the journal and running containers after a
+// restart.
 
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -23,9 +24,9 @@ interface Node {
   readonly machine: FakeMachine;
   readonly worker: () => TaskSupervisor;
   readonly clock: ManualClock;
-  /** Waits until the worker's states are these, by task name; fails after a bound. */
+  /** Waits, with a timeout, until the tasks have these states by name. */
   readonly reach: (states: Readonly<Record<string, string>>) => Promise<void>;
-  /** The agent stops and a new one starts over what is on disk and on the machine. */
+  /** Restarts the agent on the same disk and host. */
   readonly restart: (meanwhile?: () => void) => Promise<void>;
 }
 
@@ -105,7 +106,7 @@ test("an incremental set leaves the others alone", async () => {
   });
 });
 
-test("a task does not start while one that the managers gave up still stops on the same volume", async () => {
+test("a task does not start while an abandoned one is still stopping on the same volume", async () => {
   const withData = (name: string): NormalizedTask => {
     const task = makeTask(name);
     return { ...task, spec: { ...task.spec, container: { ...task.spec.container, mounts: [local("data")] } } };
@@ -126,7 +127,7 @@ test("a task does not start while one that the managers gave up still stops on t
   });
 });
 
-test("a task that comes back while it is being removed begins anew after that", async () => {
+test("a task that is reassigned during its removal starts again afterwards", async () => {
   await withNode(async (node) => {
     await node.worker().assign(complete(makeTask("t1")));
     await node.reach({ t1: "running" });
@@ -141,7 +142,7 @@ test("a task that comes back while it is being removed begins anew after that", 
   });
 });
 
-test("a restarted agent goes on with running containers before any manager answers", async () => {
+test("a restarted agent adopts running containers before any manager responds", async () => {
   await withNode(async (node) => {
     await node.worker().assign(complete(makeTask("t1"), makeTask("t2"), makeTask("t3")));
     await node.reach({ t1: "running", t2: "running", t3: "running" });
@@ -170,7 +171,7 @@ test("a restarted agent goes on with running containers before any manager answe
 });
 
 for (const step of ["prepare", "start", "shutdown"] as const) {
-  test(`a restart in the middle of ${step} is caught up with`, async () => {
+  test(`recovers from a restart in the middle of ${step}`, async () => {
     await withNode(async (node) => {
       node.machine.script(step, taskId("t1"), new Promise<void>(() => undefined));
       await node.worker().assign(complete(makeTask("t1")));
@@ -185,7 +186,7 @@ for (const step of ["prepare", "start", "shutdown"] as const) {
   });
 }
 
-test("a container whose journal is gone is swept away, and the manager's task fails as lost", async () => {
+test("a container without a journal entry is removed, and the manager's task fails as lost", async () => {
   await withNode(async (node) => {
     node.machine.make(taskId("t1"), "running");
     await node.restart();
@@ -205,7 +206,7 @@ test("leaving removes every task", async () => {
   });
 });
 
-test("a stream of a task that is not here is refused", async () => {
+test("rejects a stream for an unknown task", async () => {
   await withNode(async (node) => {
     await Promise.resolve();
     const open = { taskId: taskId("t1"), kind: undefined };

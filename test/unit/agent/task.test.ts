@@ -1,4 +1,4 @@
-// One task's life over a scripted executor and a clock that the test moves.
+// Tests one task's lifecycle with a scripted executor and a manual clock.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -23,7 +23,7 @@ interface Run {
   readonly states: string[];
   readonly last: () => NormalizedTask["status"];
   readonly desire: (desired: TaskState) => void;
-  /** Settled when `run` has: "removed", or the reason. */
+  /** Resolves when `run` finishes, with "removed" or the error. */
   readonly over: Promise<unknown>;
   readonly stop: () => Promise<void>;
 }
@@ -59,7 +59,7 @@ function begin(task: NormalizedTask, machine = new FakeMachine()): Run {
   };
 }
 
-test("a long step says how far it is, less and less often, and what went wrong before is over", async () => {
+test("a long step reports progress with backoff, and clears the earlier error", async () => {
   const machine = new FakeMachine();
   const { promise, resolve } = Promise.withResolvers<undefined>();
   machine.script(
@@ -86,7 +86,7 @@ test("a long step says how far it is, less and less often, and what went wrong b
   await run.stop();
 });
 
-test("an image that nobody gives is waited for longer than other trouble, and then given up", async () => {
+test("an unavailable image is retried for longer than other errors before the task gives up", async () => {
   const machine = new FakeMachine();
   const away = new SwarmError("Unavailable", "no route to the registry");
   const first = Promise.withResolvers<never>();
@@ -103,7 +103,7 @@ test("an image that nobody gives is waited for longer than other trouble, and th
   await run.stop();
 });
 
-test("a task goes through every state to running, and to complete when it ends well", async () => {
+test("a task goes through every state to running, and to complete when it exits successfully", async () => {
   const run = begin(makeTask("t1"));
   await settled();
   assert.deepEqual(run.states, ["accepted", "preparing", "ready", "starting", "running"]);
@@ -116,7 +116,7 @@ test("a task goes through every state to running, and to complete when it ends w
   await run.stop();
 });
 
-test("a container that ends badly fails its task with the exit code", async () => {
+test("a container that exits with an error fails its task with the exit code", async () => {
   const run = begin(makeTask("t1"));
   await settled();
   run.machine.exit(id, { code: 137, signal: 9, oomKilled: true });
@@ -126,7 +126,7 @@ test("a container that ends badly fails its task with the exit code", async () =
   await run.stop();
 });
 
-test("a task wanted ready waits there until it is wanted running", async () => {
+test("a task with desired state ready waits there until the desired state is running", async () => {
   const run = begin(makeTask("t1", { desired: TaskState.READY }));
   await settled();
   assert.equal(run.last().state, TaskState.READY);
@@ -136,7 +136,7 @@ test("a task wanted ready waits there until it is wanted running", async () => {
   await run.stop();
 });
 
-test("being wanted running does not disturb the preparing", async () => {
+test("changing the desired state to running does not interrupt preparation", async () => {
   const machine = new FakeMachine();
   const { promise, resolve } = Promise.withResolvers<undefined>();
   machine.script("prepare", id, promise.then());
@@ -151,7 +151,7 @@ test("being wanted running does not disturb the preparing", async () => {
   await run.stop();
 });
 
-test("the restart delay is kept at ready, and a manager's clock that is ahead cannot hold a task longer than the delay", async () => {
+test("the restart delay is spent in ready, and a manager's fast clock cannot extend it", async () => {
   const start = new ManualClock().now();
   for (const [aheadMs, delayMs] of [
     [2_000, 2_000],
@@ -167,7 +167,7 @@ test("the restart delay is kept at ready, and a manager's clock that is ahead ca
 });
 
 for (const state of ["accepted", "preparing", "ready", "starting", "running"] as const) {
-  test(`a task that is to stop while ${state} is shut down at once`, async () => {
+  test(`a task that is asked to stop while ${state} is shut down immediately`, async () => {
     const machine = new FakeMachine();
     const forever = new Promise<void>(() => undefined);
     if (state === "preparing") machine.script("prepare", id, forever);
@@ -185,7 +185,7 @@ for (const state of ["accepted", "preparing", "ready", "starting", "running"] as
   });
 }
 
-test("a stop that fails is tried again, later and later, until it works", async () => {
+test("a failed stop is retried with backoff until it succeeds", async () => {
   const run = begin(makeTask("t1"));
   await settled();
   const trouble = new SwarmError("Internal", "cgroup is busy");
@@ -200,7 +200,7 @@ test("a stop that fails is tried again, later and later, until it works", async 
   await run.stop();
 });
 
-test("temporary trouble while preparing is tried again", async () => {
+test("a transient error during preparation is retried", async () => {
   const machine = new FakeMachine();
   machine.script("prepare", id, new SwarmError("Unavailable", "registry is away"));
   const run = begin(makeTask("t1"), machine);
@@ -213,7 +213,7 @@ test("temporary trouble while preparing is tried again", async () => {
   await run.stop();
 });
 
-test("temporary trouble that stays rejects the task in the end", async () => {
+test("a transient error that persists eventually rejects the task", async () => {
   const machine = new FakeMachine();
   machine.script(
     "prepare",
@@ -228,7 +228,7 @@ test("temporary trouble that stays rejects the task in the end", async () => {
   await run.stop();
 });
 
-test("a container that was lost fails its task and says so", async () => {
+test("a lost container fails its task with that reason", async () => {
   const run = begin(makeTask("t1"));
   await settled();
   run.machine.lose(id);
@@ -238,7 +238,7 @@ test("a container that was lost fails its task and says so", async () => {
   await run.stop();
 });
 
-test("a removed task is stopped, taken away and done with", async () => {
+test("a removed task is stopped, cleaned up and finished", async () => {
   const run = begin(makeTask("t1"));
   await settled();
   run.manager.remove();
@@ -247,7 +247,7 @@ test("a removed task is stopped, taken away and done with", async () => {
   assert.deepEqual(run.machine.callsOf(id).slice(-3), ["shutdown", "remove", "close"]);
 });
 
-test("removing an ended task does not stop it again", async () => {
+test("removing a finished task does not stop it again", async () => {
   const run = begin(makeTask("t1"));
   await settled();
   run.machine.exit(id, { code: 0 });
@@ -257,7 +257,7 @@ test("removing an ended task does not stop it again", async () => {
   assert.equal(run.machine.callsOf(id).includes("shutdown"), false);
 });
 
-test("a removal in the middle of a stop lets the stop go on", async () => {
+test("a removal during a stop lets the stop continue", async () => {
   const run = begin(makeTask("t1"));
   await settled();
   const { promise, resolve } = Promise.withResolvers<undefined>();
@@ -274,7 +274,7 @@ test("a removal in the middle of a stop lets the stop go on", async () => {
   );
 });
 
-test("a removal that fails is tried again", async () => {
+test("a failed removal is retried", async () => {
   const run = begin(makeTask("t1"));
   await settled();
   run.machine.script("remove", id, new SwarmError("Internal", "folder is busy"));
@@ -284,7 +284,7 @@ test("a removal that fails is tried again", async () => {
   assert.equal(run.machine.containers.has(id), false);
 });
 
-test("when the agent stops, the container runs on", async () => {
+test("the container keeps running when the agent stops", async () => {
   const run = begin(makeTask("t1"));
   await settled();
   await run.stop();
@@ -292,7 +292,7 @@ test("when the agent stops, the container runs on", async () => {
   assert.equal(run.clock.pending, 0);
 });
 
-test("an older update does not lower what is desired", async () => {
+test("an older update does not lower the desired state", async () => {
   const run = begin(makeTask("t1"));
   await settled();
   run.desire(TaskState.READY);

@@ -1,5 +1,5 @@
-// The oldest C library that everything runs with: what is looked up in it by name, and what koffi is linked to, was there in
-// version 2.28, the one Node needs.
+// Checks that every symbol that is looked up by name, or that koffi links to, exists in glibc 2.28, which Node
+// requires.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -11,7 +11,7 @@ import "../../../native/ffi.ts";
 
 const OLDEST = 28;
 
-/** A library that this process has loaded. */
+/** Returns the path of a library that this process has loaded. */
 function loaded(name: string): string {
   const maps = readFileSync("/proc/self/maps", "utf8");
   const path = maps.split("\n").find((line) => line.endsWith(`/${name}`));
@@ -19,14 +19,14 @@ function loaded(name: string): string {
   return path.slice(path.indexOf("/"));
 }
 
-/** The names of a library's dynamic table, each with the version of the C library that brought it (its 2.x). */
+/** Returns a library's dynamic symbols, each with the glibc version that introduced it (the x of 2.x). */
 function versions(library: string): readonly { readonly name: string; readonly version: number }[] {
   const table = execFileSync("objdump", ["-T", library], { encoding: "utf8", maxBuffer: 1 << 26 });
   const entries = [...table.matchAll(/\s\(?GLIBC_2\.(\d+)[.\d]*\)?\s+(\w+)$/gm)];
   return entries.map(([, version, name = ""]) => ({ name, version: Number(version) }));
 }
 
-/** The names in the prototypes that koffi is given. */
+/** Returns the function names in the prototypes passed to koffi. */
 function lookedUp(): readonly string[] {
   const folder = join(import.meta.dirname, "../../../native");
   return readdirSync(folder, { recursive: true, encoding: "utf8" })
@@ -38,7 +38,7 @@ function lookedUp(): readonly string[] {
 }
 
 test("every function that is looked up by name is in glibc 2.28", () => {
-  // A name that was changed since is there in each of its versions.
+  // A symbol that has changed since is listed once for each of its versions.
   const library = new Set(
     versions(loaded("libc.so.6"))
       .filter(({ version }) => version <= OLDEST)

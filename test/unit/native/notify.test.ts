@@ -1,4 +1,4 @@
-// Messages to a service manager arrive at sockets with and without a file, and nobody ever waits for a reader.
+// Tests that service manager notifications reach path and abstract sockets, and never block on the reader.
 
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { sdNotify } from "../../../native/notify.ts";
 import { NotifySocket } from "../../support/notify-socket.ts";
 
-/** More than any kernel keeps for a reader that does not read. */
+/** More than any kernel queues for a stalled reader. */
 const MESSAGES_MAX = 100_000;
 
 function withFolder(body: (folder: string) => void): void {
@@ -20,7 +20,7 @@ function withFolder(body: (folder: string) => void): void {
   }
 }
 
-test("a message arrives at a socket by its path, and at one that has no file", () => {
+test("a message reaches both a path socket and an abstract socket", () => {
   withFolder((folder) => {
     for (const name of [join(folder, "notify"), `@tsswarm-test-${process.pid}`]) {
       const reader = new NotifySocket(name);
@@ -35,7 +35,7 @@ test("a message arrives at a socket by its path, and at one that has no file", (
   });
 });
 
-test("a reader that does not read holds nobody up: messages are dropped, and the sender is told", () => {
+test("a stalled reader does not block: messages are dropped and the sender is told", () => {
   withFolder((folder) => {
     const name = join(folder, "notify");
     const reader = new NotifySocket(name);
@@ -49,7 +49,7 @@ test("a reader that does not read holds nobody up: messages are dropped, and the
   });
 });
 
-test("a socket that is not there, or can be none, is refused by its name", () => {
+test("the error for a missing or invalid socket names it", () => {
   assert.throws(() => sdNotify("/nowhere/notify", "READY=1"), /cannot send to the socket \/nowhere\/notify: .*ENOENT/);
   for (const name of ["vsock:2:1", "notify", "@", `/${"x".repeat(107)}`, `@${"x".repeat(108)}`])
     assert.throws(() => sdNotify(name, "READY=1"), { code: "InvalidArgument", message: /invalid unix socket/ });

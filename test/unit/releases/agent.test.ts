@@ -1,4 +1,4 @@
-// What the agents of earlier releases stored is read by this one: who the node is, what it ran, and what its containers hold.
+// Checks that this version reads the agent state of earlier releases: node identity, tasks and container resources.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -25,7 +25,7 @@ import { ManualClock } from "../../support/manual-clock.ts";
 const never = new AbortController().signal;
 const clock = new ManualClock();
 
-/** The one that was told to run, and the one that failed. */
+/** Returns the running task and the failed one. */
 async function tasksIn(state: string): Promise<{ readonly web: NormalizedTask; readonly once: NormalizedTask }> {
   const tasks = await new Journal({ dir: `${state}/agent/journal`, logger }).load();
   const [once, web] = ["once", "web"].map((name) => tasks.find(({ serviceName }) => serviceName === name));
@@ -54,7 +54,7 @@ for (const { commit: release, level } of RELEASES) {
   /** From level 2 on, the service `db` runs there too. */
   const services = level === 1 ? ["once", "web"] : ["db", "once", "web"];
 
-  test(`a node of ${release} knows who it is, and where it is reached`, async (t) => {
+  test(`reads the identity and address of a node of ${release}`, async (t) => {
     const state = await stateOf(t, release);
     const identity = await readIdentity(`${state}/node`);
     assert.deepEqual([identity?.facts.role, identity?.managers], ["manager", ["10.77.0.11:2377"]]);
@@ -68,7 +68,7 @@ for (const { commit: release, level } of RELEASES) {
     });
   });
 
-  test(`the journal of ${release} has its tasks, and their containers what they were made with`, async (t) => {
+  test(`reads the tasks in the journal of ${release}, and their containers' settings`, async (t) => {
     const state = await stateOf(t, release);
     const { once, web } = await tasksIn(state);
     assert.deepEqual([web.serviceName, web.status.state], ["web", TaskState.RUNNING]);
@@ -91,7 +91,7 @@ for (const { commit: release, level } of RELEASES) {
     assert.deepEqual(tasks.map(({ serviceName }) => serviceName).sort(), services, "reading takes nothing away");
   });
 
-  test(`the capsules of ${release} say how a task ended`, async (t) => {
+  test(`reads how a task ended from the capsules of ${release}`, async (t) => {
     const dir = `${await stateOf(t, release)}/capsules`;
     const found: Capsule[] = [];
     const wanted = { service: "once", task: "", withLog: true };
@@ -101,7 +101,7 @@ for (const { commit: release, level } of RELEASES) {
     assert.equal(Buffer.from(capsule?.log[0]?.data ?? []).toString(), "no luck");
   });
 
-  test(`the network of ${release} has its addresses, ports and table`, async (t) => {
+  test(`reads the network addresses, ports and table of ${release}`, async (t) => {
     const state = await stateOf(t, release);
     const { web } = await tasksIn(state);
     const dir = `${state}/network`;

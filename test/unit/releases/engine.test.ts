@@ -1,4 +1,5 @@
-// What nodes store from 0.2.0 on is read by this version: standalone containers, local networks, events, built images and the build cache.
+// Checks that this version reads what nodes store from 0.2.0 on: standalone containers, local networks, events, built
+// images and the build cache.
 
 import assert from "node:assert/strict";
 import { readFileSync, readdirSync } from "node:fs";
@@ -20,7 +21,7 @@ const never = new AbortController().signal;
 const parts = { clock: new ManualClock(), random: seededRandom(1), logger };
 
 for (const { commit: release } of RELEASES.filter(({ level }) => level >= 2)) {
-  test(`the state folder of ${release} is accepted, and stays readable for that release`, async (t) => {
+  test(`the state directory of ${release} is accepted, and stays readable for that release`, async (t) => {
     const state = await stateOf(t, release);
     const before = readFileSync(`${state}/level.json`, "utf8");
     await claimStateLevel(state);

@@ -1,4 +1,4 @@
-// What managers of earlier releases stored is read by this one: log, snapshot and keys, and a backup.
+// Checks that this version reads the manager state of earlier releases: log, snapshot, keys and backups.
 
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
@@ -56,7 +56,7 @@ async function checkContents(group: ManagerGroup, level: number): Promise<void> 
   assert.equal(tasks.filter(({ serviceName }) => serviceName === "web").length, 2);
 }
 
-/** What 0.2.0 began to store. A backup that is not sealed has no secret's content. */
+/** Checks the objects that 0.2.0 began to store. An unencrypted backup has no secret contents. */
 async function checkLevel2(group: ManagerGroup, { hasSecrets }: { readonly hasSecrets: boolean }): Promise<void> {
   const { control, history } = group.leader();
   const view = await group.settle(history.stateAt(Infinity, never));
@@ -114,7 +114,7 @@ function machineIn(group: ManagerGroup, nodeId: string, disk?: SimDisk): Machine
 }
 
 for (const { commit: release, level } of RELEASES) {
-  test(`the log, snapshot and keys of ${release} are those of a manager that goes on`, async (t) => {
+  test(`a manager resumes from the log, snapshot and keys of ${release}`, async (t) => {
     const identity = await readIdentity(`${await stateOf(t, release)}/node`);
     assert.ok(identity !== undefined);
     const group = new ManagerGroup({ seed: 1 });
@@ -131,7 +131,7 @@ for (const { commit: release, level } of RELEASES) {
     await group.close();
   });
 
-  test(`a backup of ${release} begins a cluster with all that was in it`, async () => {
+  test(`a backup of ${release} restores a cluster with all its objects`, async () => {
     const group = await restore(backupOf(release), "");
     await checkContents(group, level);
     if (level >= 2) await checkLevel2(group, { hasSecrets: false });
@@ -139,7 +139,7 @@ for (const { commit: release, level } of RELEASES) {
   });
 
   if (level >= 2)
-    test(`a sealed backup of ${release} also restores its secrets`, async () => {
+    test(`an encrypted backup of ${release} also restores its secrets`, async () => {
       const group = await restore(backupOf(release, "sealed"), PASSPHRASE);
       await checkContents(group, level);
       await checkLevel2(group, { hasSecrets: true });

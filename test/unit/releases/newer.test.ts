@@ -1,4 +1,4 @@
-// A program that meets what a later version stored refuses it with a sentence, and leaves it as it is.
+// Checks that data stored by a later version is rejected with a message and left unchanged.
 
 import assert from "node:assert/strict";
 import { mkdir, mkdtemp, readFile, readdir, rm, writeFile } from "node:fs/promises";
@@ -10,7 +10,7 @@ import { Journal } from "../../../agent/journal.ts";
 import { silentLogger as logger } from "../../../proto/base/log.ts";
 import { taskId } from "../../support/tasks.ts";
 
-test("a later journal and image store are neither read nor taken away", async (t) => {
+test("a journal and image store of a later version are neither read nor removed", async (t) => {
   const dir = await mkdtemp(join(tmpdir(), "tsswarm-newer-"));
   t.after(() => rm(dir, { recursive: true, force: true }));
   const refused = { code: "FailedPrecondition", message: /was written by a newer version of tsswarm/ };

@@ -1,4 +1,4 @@
-// Images and volumes that nodes of earlier releases stored are there for this one, with what lies in them.
+// Checks that this version reads the images and volumes of earlier releases, with their contents.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -25,18 +25,18 @@ for (const { commit: release, level } of RELEASES) {
       layers.map((layer) => readFileSync(join(layer, "hello.txt"), "utf8")),
       ["hello\n"],
     );
-    // It writes down what was used, so its folder must be there.
+    // Closing records image usage, so the directory must still exist.
     await store.close();
   });
 
-  test(`the volumes of ${release} hold their data, and count who uses them`, async (t) => {
+  test(`the volumes of ${release} keep their data and reference counts`, async (t) => {
     const dir = `${await stateOf(t, release)}/volumes`;
     const volumes = new LocalVolumes({ ...parts, dir });
     await volumes.open();
     const { containers, labels, mountpoint } = volumes.get("rows");
     assert.deepEqual([containers, labels], [1, { kind: "kept" }]);
     assert.equal(readFileSync(join(mountpoint, "count"), "utf8"), "1\n");
-    // Two without a name, of the image: they go with their containers.
+    // Two are the image's anonymous volumes, which are removed with their containers.
     assert.equal(volumes.list().length, level === 1 ? 3 : 4);
     if (level >= 2) assert.equal(readFileSync(join(volumes.get("tables").mountpoint, "table"), "utf8"), "a row\n");
   });

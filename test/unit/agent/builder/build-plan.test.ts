@@ -1,4 +1,4 @@
-// From a Dockerfile to its plan: which stages, which variables, and what is refused before anything runs.
+// Tests build planning from a Dockerfile: stages, variables, and errors detected before anything runs.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -45,7 +45,7 @@ function plan(text: string, request: PlannerOptions["request"] = {}): Promise<Pl
 const names = (planned: Plan): readonly string[] =>
   [...titlesOf([], planned).values()].map(({ name }) => name).filter(Boolean);
 
-test("a plan has the stages that its target needs, by way of triggers too", async () => {
+test("a plan has the stages that its target needs, including through ONBUILD triggers", async () => {
   const planned = await plan(
     "FROM x AS a\nFROM y AS unused\nEXPOSE bad\nFROM triggers AS b\nONBUILD run make\nFROM b AS c\nFROM z",
     { target: "C" },
@@ -59,7 +59,7 @@ test("a plan has the stages that its target needs, by way of triggers too", asyn
   assert.deepEqual(planned.target.settings.config, { Env: ["PATH=/bin", "T=/bin"], Cmd: ["sh"] });
 });
 
-test("a named context takes the place of an image or of a stage", async () => {
+test("a named context replaces an image or a stage", async () => {
   const namedContexts = new Map(["x", "a"].map((name) => [name, { kind: "image", ref: `new-${name}` }] as const));
   const planned = await plan("FROM y AS a\nRUN old\nFROM docker.io/library/x:latest AS b\nCOPY --from=a f f", {
     namedContexts,
@@ -67,7 +67,7 @@ test("a named context takes the place of an image or of a stage", async () => {
   assert.deepEqual(names(planned), ["[a 1/1] FROM new-a", "[b 1/2] FROM new-x", "[b 2/2] COPY --from=a f f"]);
 });
 
-test("arguments count where they are declared, and the history shows them", async () => {
+test("arguments apply where they are declared, and appear in the history", async () => {
   const text =
     "ARG G=$TARGETOS\nFROM x-$G\nENV A=[$G$TARGETARCH]\nARG G TARGETARCH N=1 UNSET\nENV A=2 B=$A\nRUN make\nADD https://u:pw@files.invalid/f .";
   const { target } = await plan(text, { args: new Map([["N", "given"]]) });
@@ -84,7 +84,7 @@ test("arguments count where they are declared, and the history shows them", asyn
   );
 });
 
-test("what cannot be built is refused with its line", async () => {
+test("rejects an unbuildable Dockerfile with the line number", async () => {
   const refusals = {
     "COPY --from=a f f": /circular dependency/,
     "COPY --from=b f f\nFROM a AS b": /needs to be defined before/,
@@ -104,7 +104,7 @@ test("what cannot be built is refused with its line", async () => {
     );
 });
 
-test("values that multiply are refused, and a long chain of stages is not", async () => {
+test("rejects values that grow exponentially, but accepts a long chain of stages", async () => {
   const large = `FROM x\nENV a=12345678\n${"ENV a=$a$a\n".repeat(14)}`;
   for (const more of [`LABEL ${"b=$a ".repeat(1_000)}`, "RUN x\n".repeat(1_000)])
     await assert.rejects(plan(large + more), /too large/);

@@ -1,4 +1,4 @@
-// The parser against BuildKit's own syntax trees and tables of word expansion.
+// Compares the parser with BuildKit's recorded syntax trees and word expansion tables.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-// Dockerfiles as people write and save them, their mistakes, and random ones.
+// Tests the Dockerfile parser on differently saved, invalid and random files.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -15,7 +15,7 @@ const reads = (text: string, wanted: object): void => {
   assert.deepEqual(Object.fromEntries(found), wanted, text);
 };
 
-test("however a file was saved, it is the same", () => {
+test("parses the same however the file was saved", () => {
   const text = "# escape=`\nARG V=1\nfrom a:$V as Web\nENV a=é `\n # why\n b=2\nRUN <<E\necho ü\nE\n";
   const clean = parse(text);
   assert.equal(clean.stages[0]?.name, "web");
@@ -65,7 +65,7 @@ test("flags", () => {
   });
 });
 
-test("a mistake is named with its file, its line and its words", () => {
+test("an error names the file, the line and the offending text", () => {
   const mistakes = {
     "COYP a b": "unknown instruction: COYP (did you mean COPY?)",
     "RUN\u00A0make": "non-breaking space",
@@ -90,18 +90,18 @@ test("a mistake is named with its file, its line and its words", () => {
   assert.throws(() => parse("RUN x"), /needs a FROM/);
 });
 
-test("only a frontend other than Docker's is warned of", () => {
+test("warns only about frontends other than Docker's", () => {
   assert.deepEqual(parse("# syntax=docker.io/docker/dockerfile:1.7-labs\nFROM a").warnings, []);
   assert.match(parse("#syntax = me/mine\nFROM a").warnings[0]?.text ?? "", /Ignoring the frontend "me\/mine"/);
 });
 
-test("sizes are bounded", () => {
+test("enforces size limits", () => {
   assert.throws(() => parse("FROM a\n".repeat(10_001)), /too many instructions: the limit is 10000/);
   assert.throws(() => parse("#".repeat(3_000_000)), /larger than 2 MiB/);
   assert.equal(parse(`FROM a\nRUN ${"x \\\n\n".repeat(50_000)}`).warnings.length, 100);
 });
 
-test("a random file is refused with a sentence, or is read the same with a continuation anywhere", () => {
+test("a random file is either rejected with a message or parses the same with a continuation anywhere", () => {
   const random = seededRandom(18);
   const keywords = "RUN COPY ADD ENV ARG CMD ONBUILD HEALTHCHECK VOLUME FROM USER".split(" ");
   const words = [" ", " ", " a", "b=", '"', "'", "[", "]", ",", "--", "--link", "--mount=", "<<", "$", "é", "CMD "];

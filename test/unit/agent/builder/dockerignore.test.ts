@@ -1,4 +1,4 @@
-// .dockerignore: its lines, and random patterns against the regular expressions that define them.
+// Tests .dockerignore parsing, and compares random patterns with equivalent regular expressions.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -6,7 +6,7 @@ import { seededRandom } from "../../../../proto/base/random.ts";
 import { compileIgnore, readIgnoreFile } from "../../../../proto/parse/dockerignore.ts";
 import { randomText } from "./support/random-text.ts";
 
-test("lines are cleaned, however the file was saved", () => {
+test("normalizes lines however the file was saved", () => {
   const text = "\uFEFF.env\r\n# no\r\n  /a//b/../c/ \r\n\r\n! ./é\r\n #x";
   for (const encoding of ["utf8", "utf16le"] as const)
     assert.deepEqual(readIgnoreFile(Buffer.from(text, encoding)), [".env", "a/c", "!é", "#x"]);
@@ -14,17 +14,17 @@ test("lines are cleaned, however the file was saved", () => {
     assert.throws(() => readIgnoreFile(Buffer.from(`a\n${line}`, "latin1")), /\.dockerignore, line 2: /);
 });
 
-test("a folder is not entered unless an exception may lie in it", () => {
+test("skips an ignored directory unless an exception may match inside it", () => {
   const { skipsFolder } = compileIgnore(["*", "!src/*.ts", "!*.md"]);
   assert.deepEqual(["node_modules", "src", "src/old"].map(skipsFolder), [true, false, true]);
 });
 
-test("many stars take no long search", () => {
+test("a pattern with many stars matches quickly", () => {
   assert.equal(compileIgnore([`${"*a".repeat(100)}[b]`]).ignores("a".repeat(250)), false);
   assert.throws(() => compileIgnore(Array<string>(3).fill("*?".repeat(2_000))), /more than 10000 wildcards/);
 });
 
-test("random patterns decide as regular expressions do, and no skipped folder holds what is wanted", () => {
+test("random patterns match like regular expressions, and no skipped directory has an included file", () => {
   const random = seededRandom(18);
   const pathOf = (names: readonly string[]): string =>
     randomText(

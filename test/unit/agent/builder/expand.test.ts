@@ -1,4 +1,4 @@
-// Variables: the forms that the recorded tables lack, their bounds, and patterns against bash.
+// Tests variable expansion: forms missing from the recorded tables, limits, and patterns compared with bash.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -11,7 +11,7 @@ import { randomText } from "./support/random-text.ts";
 
 const scope = (v: string): Scope => ({ escape: "\\", variables: new Map([["v", v]]) });
 
-test("empty is not unset, and a value is not read again", () => {
+test("empty differs from unset, and a value is not expanded again", () => {
   assert.equal(expandWord("${v-a}|${v:-b}|${v+c}|${v:+d}|${u-e}|${u+f}", scope("")), "|b|c||e|");
   assert.equal(expandWord("$v", scope("'$v\\")), "'$v\\");
   assert.equal(expandWord("c:\\`$v$v", { ...scope("1"), escape: "`" }), "c:\\$v1");
@@ -20,7 +20,7 @@ test("empty is not unset, and a value is not read again", () => {
   assert.throws(() => expandWord("${u:?set it}", scope("")), /u: set it$/);
 });
 
-test("what would grow or nest without end is refused", () => {
+test("rejects unbounded growth and nesting", () => {
   const long = scope("a".repeat(10_000));
   for (const text of ["$v".repeat(100), "${v//a/$v}", "${v##*$v}"])
     assert.throws(() => expandWord(text, long), /too long/);
@@ -30,7 +30,7 @@ test("what would grow or nest without end is refused", () => {
   assert.equal(expandWord(`\${v//${"*a".repeat(30)}b/}`, long).length, 10_000);
 });
 
-test("random patterns cut and replace as in bash", () => {
+test("random patterns trim and replace as in bash", () => {
   const random = seededRandom(18);
   const cases = Array.from({ length: 300 }, () => {
     const pattern = randomText(random, ["a", "b", ".", "*", "?", "\\?"], 4);

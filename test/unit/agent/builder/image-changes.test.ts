@@ -37,7 +37,7 @@ test("each instruction sets its part of the configuration", () => {
   );
 });
 
-test("what is no instruction, or a wrong one, is refused by name", () => {
+test("rejects an unknown or invalid instruction by name", () => {
   const cases: readonly (readonly [string, RegExp])[] = [
     ["RUN make", /RUN is not a valid change command/],
     ["constructor x", /CONSTRUCTOR is not a valid change command/],
@@ -75,7 +75,7 @@ test("blank lines, a bare CMD and a USER with a space mean what they do in a Doc
   assert.deepEqual(withChanges({}, ["", "CMD", "USER a b"]), { Cmd: ["/bin/sh", "-c"], User: "a b" });
 });
 
-test("any line is either taken or refused as InvalidArgument", () => {
+test("any line is either accepted or rejected with InvalidArgument", () => {
   const names = fc.constantFrom("CMD", "ENV", "LABEL", "EXPOSE", "VOLUME", "WORKDIR", "");
   fc.assert(
     fc.property(names, fc.string(), (name, rest) => {

@@ -1,4 +1,4 @@
-// What a task and its image become as an OCI document.
+// Tests the OCI spec generated from a task and its image.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -59,7 +59,7 @@ function refuses(given: Given, words: RegExp): void {
   );
 }
 
-test("the command line is the image's, save where the service says otherwise", () => {
+test("uses the image's command line unless the service overrides it", () => {
   const image = { Entrypoint: ["/entry"], Cmd: ["serve", "--all"] };
   const cases: readonly (readonly [Partial<ContainerSpec>, readonly string[]])[] = [
     [{}, ["/entry", "serve", "--all"]],
@@ -69,7 +69,7 @@ test("the command line is the image's, save where the service says otherwise", (
   ];
   for (const [container, args] of cases) assert.deepEqual(specOf({ container, image }).process.args, args);
   assert.deepEqual(specOf({ image: { Entrypoint: null, Cmd: ["a", "b"] } }).process.args, ["a", "b"]);
-  // An image takes the entrypoint back that it had from another, and so may a service.
+  // Both an image and a service can clear an inherited entrypoint.
   assert.deepEqual(specOf({ image: { Entrypoint: [""], Cmd: ["a", "b"] } }).process.args, ["a", "b"]);
   assert.deepEqual(specOf({ image, container: { command: [""], args: ["x"] } }).process.args, ["x"]);
   refuses({ image, container: { command: [""] } }, /No command specified/);
@@ -78,7 +78,7 @@ test("the command line is the image's, save where the service says otherwise", (
   refuses({ image: { Cmd: [""] } }, /No command specified/);
 });
 
-test("the environment is the defaults, overridden by the image's and these by the service's", () => {
+test("the image's environment overrides the defaults, and the service's overrides both", () => {
   const image = { Cmd: ["x"], Env: ["PATH=/opt/bin", "A=image", "B=image", "C=image"] };
   const { process } = specOf({ image, container: { env: ["A=service", "C", "D=a=b"] } });
   assert.deepEqual(process.env, ["PATH=/opt/bin", "HOSTNAME=host1", "A=service", "B=image", "D=a=b"]);
@@ -88,7 +88,7 @@ test("the environment is the defaults, overridden by the image's and these by th
   assert.equal(plain.terminal, true);
 });
 
-test("user, folder and groups come from the service, else the image", () => {
+test("user, working directory and groups come from the service, or else the image", () => {
   const image = { Cmd: ["x"], User: "app:app", WorkingDir: "srv" };
   const fromImage = specOf({ image }).process;
   assert.equal(fromImage.user.username, "app:app");
@@ -102,7 +102,7 @@ test("user, folder and groups come from the service, else the image", () => {
   refuses({ container: { groups: ["video"] } }, /"video" must be a number/);
 });
 
-test("capabilities decide the system call filter too", () => {
+test("capabilities also determine the seccomp filter", () => {
   const plain = specOf();
   assert.equal(plain.process.capabilities?.bounding.length, 14);
   assert.equal(plain.process.noNewPrivileges, false);
@@ -120,7 +120,7 @@ test("capabilities decide the system call filter too", () => {
   refuses({ container: { capabilityAdd: ["FLY"] } }, /unknown capability "FLY"/);
 });
 
-test("ulimits become rlimits, and an unknown one is refused with the known ones", () => {
+test("ulimits become rlimits, and the error for an unknown one lists the valid names", () => {
   const ulimits = [
     { name: "nofile", soft: 1024, hard: 2048 },
     { name: "core", soft: -1, hard: -1 },
@@ -135,7 +135,7 @@ test("ulimits become rlimits, and an unknown one is refused with the known ones"
   refuses({ container: { ulimits: [{ name: "nofile", soft: -1, hard: 2 }] } }, /above the hard limit/);
 });
 
-test("a limit that every container has gives way to the service's own of that name", () => {
+test("a service's ulimit overrides the default of the same name", () => {
   const defaultUlimits = [
     { name: "nofile", soft: 1024, hard: 4096 },
     { name: "nproc", soft: 50, hard: 50 },
@@ -147,13 +147,13 @@ test("a limit that every container has gives way to the service's own of that na
   ]);
 });
 
-test("nothing of the machine's own network is set for a container in it", () => {
+test("applies no network settings to a container on the host network", () => {
   const sysctls = { "net.core.somaxconn": "512", "net/ipv4/ip_forward": "0", "kernel.shmmax": "1" };
   assert.deepEqual(specOf({ onHostNetwork: true }).linux.sysctl, {});
   assert.deepEqual(specOf({ onHostNetwork: true, container: { sysctls } }).linux.sysctl, { "kernel.shmmax": "1" });
 });
 
-test("only settings of the container's own namespaces may be set", () => {
+test("allows only sysctls of the container's own namespaces", () => {
   const sysctls = { "net.core.somaxconn": "512", "kernel.shmmax": "1", "kernel.msgmax": "1", "kernel.sem": "1 1 1 1" };
   const set = specOf({ container: { sysctls } }).linux.sysctl ?? {};
   for (const [name, value] of Object.entries(sysctls)) assert.equal(set[name], value);
@@ -167,7 +167,7 @@ test("only settings of the container's own namespaces may be set", () => {
   }
 });
 
-test("limits become resources, and no limits only device rules", () => {
+test("limits become resources, and without limits only device rules remain", () => {
   const { resources } = specOf({ limits: { nanoCpus: 500_000_000, memoryBytes: 64 * 2 ** 20, pids: 100 } }).linux;
   assert.deepEqual(resources?.cpu, { quota: 50_000, period: 100_000 });
   assert.deepEqual(resources.memory, { limit: 64 * 2 ** 20, swap: 128 * 2 ** 20 });
@@ -179,7 +179,7 @@ test("limits become resources, and no limits only device rules", () => {
   assert.ok(none.devices.some((rule) => rule.allow && rule.major === 136 && rule.minor === undefined));
 });
 
-test("a container has Docker's mounts, its own files, and parents come before what lies in them", () => {
+test("a container has Docker's mounts and its own files, with parents mounted before children", () => {
   const destinations = specOf().mounts.map((mount) => mount.destination);
   assert.deepEqual([...destinations].sort(), [
     "/dev",
@@ -205,7 +205,7 @@ function mount(fields: Partial<Mount>): Mount {
   return { ...Mount.create(), ...fields };
 }
 
-test("binds and tmpfs are mounted as asked, in place of a standard mount", () => {
+test("binds and tmpfs are mounted as requested and replace a standard mount", () => {
   const mounts = [
     mount({ source: "/srv/data", target: "/data/", readOnly: true }),
     mount({ source: "/srv/one", target: "/one", bindPropagation: "rshared", bindNonRecursive: true }),
@@ -223,7 +223,7 @@ test("binds and tmpfs are mounted as asked, in place of a standard mount", () =>
   assert.equal(specOf().linux.rootfsPropagation, undefined);
 });
 
-test("mounts that cannot be are refused by a sentence that names them", () => {
+test("rejects an invalid mount with an error that names it", () => {
   const tmpfs = (target: string): Mount => mount({ type: Mount_Type.TMPFS, target });
   const cases: readonly (readonly [readonly Mount[], RegExp])[] = [
     [[tmpfs("/a"), tmpfs("/a/")], /Duplicate mount point: \/a/],
@@ -237,7 +237,7 @@ test("mounts that cannot be are refused by a sentence that names them", () => {
   for (const [mounts, words] of cases) refuses({ container: { mounts } }, words);
 });
 
-test("a read-only container cannot write its root nor its files", () => {
+test("a read-only container cannot write to its root or its generated files", () => {
   const spec = specOf({ container: { readOnly: true } });
   assert.equal(spec.root.readonly, true);
   assert.ok(spec.mounts.find((each) => each.destination === "/etc/hosts")?.options?.includes("ro"));
@@ -258,7 +258,7 @@ test("a container has namespaces and a cgroup of its own", () => {
   assert.ok(linux.readonlyPaths?.includes("/proc/sys"));
 });
 
-test("nothing that a container is given lands in the machine's own /dev or sysctls", () => {
+test("container settings never affect the host's /dev or sysctls", () => {
   const mounts = [Mount.create({ source: "/dev", target: "/dev/", bindPropagation: "rshared" })];
   const node = { path: "/dev/fuse", type: "c", major: 10, minor: 229, fileMode: 0o666, uid: 0, gid: 0 } as const;
   assert.deepEqual(specDevices([{ node, access: "rwm" }], []), [node]);
@@ -273,7 +273,7 @@ test("a cgroup parent is a path or a slice", () => {
   assert.equal(specOf({ options: { cgroupParent: "a-b.slice" } }).linux.cgroupsPath, `/a.slice/a-b.slice/${ID}`);
 });
 
-test("limits that an update takes away are lifted in cgroup v2", () => {
+test("limits removed by an update are lifted in cgroup v2", () => {
   const before = {
     limits: Resources.create({ memoryBytes: 9, pids: 5, nanoCpus: 1e9 }),
     options: MachineOptions.create(),
@@ -287,7 +287,7 @@ test("limits that an update takes away are lifted in cgroup v2", () => {
   );
 });
 
-test("a seccomp profile with any part of a wrong type is refused by name", () => {
+test("rejects a seccomp profile with any wrongly typed field, and names the field", () => {
   const arg = { index: 0, value: 1, op: "SCMP_CMP_EQ" };
   const rule = { names: ["read"], action: "SCMP_ACT_LOG", args: [arg], includes: { caps: ["CAP_KILL"] } };
   const profile = { defaultAction: "SCMP_ACT_ALLOW", syscalls: [rule] };

@@ -1,4 +1,4 @@
-// The files that the agent writes for a container.
+// Tests the /etc files that the agent writes for a container.
 
 import assert from "node:assert/strict";
 import { chmodSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
@@ -25,7 +25,7 @@ const REQUEST: EtcFilesRequest = {
     "# made by hand\nsearch lan example.com\nnameserver 127.0.0.53\nnameserver 10.0.0.2 # office\noptions ndots:2\n",
 };
 
-test("hosts names the container by its addresses and has the lines asked for", () => {
+test("hosts lists the container's addresses and the requested entries", () => {
   const { hosts, hostname } = etcFiles({ ...REQUEST, hosts: ["10.0.0.7 db  db.lan"] });
   assert.match(hosts, /^127\.0\.0\.1\tlocalhost\n/);
   assert.match(hosts, /\n10\.0\.0\.7\tdb {2}db\.lan\n10\.1\.0\.5\tweb-1\n$/);
@@ -33,45 +33,45 @@ test("hosts names the container by its addresses and has the lines asked for", (
   assert.match(etcFiles({ ...REQUEST, hostname: "a.b.c" }).hosts, /10\.1\.0\.5\ta\.b\.c a\n$/);
 });
 
-test("resolv.conf is the machine's without servers of its loopback", () => {
+test("resolv.conf is the host's without its loopback servers", () => {
   assert.equal(etcFiles(REQUEST).resolvConf, "nameserver 10.0.0.2\nsearch lan example.com\noptions ndots:2\n");
 });
 
-test("a machine with no server that a container can reach is given Docker's", () => {
+test("falls back to Docker's default servers if a container can reach none of the host's", () => {
   for (const machineResolvConf of ["", "nameserver 127.0.0.1\nnameserver ::1\nnameserver fe80::1%eth0\n"]) {
     assert.equal(etcFiles({ ...REQUEST, machineResolvConf }).resolvConf, "nameserver 8.8.8.8\nnameserver 8.8.4.4\n");
   }
 });
 
-test("what the service says about names wins over the machine, loopback servers included", () => {
+test("the service's DNS settings override the host's, including loopback servers", () => {
   const asked = { ...REQUEST, dnsServers: ["127.0.0.1", "1.1.1.1"], dnsSearch: ["."], dnsOptions: ["rotate"] };
   assert.equal(etcFiles(asked).resolvConf, "nameserver 127.0.0.1\nnameserver 1.1.1.1\noptions rotate\n");
 });
 
-test("a container with a DNS server of its own is sent there alone, and tries names without dots as they are", () => {
+test("a container with an embedded DNS server uses only that, and tries dotless names as they are", () => {
   const own = { ...REQUEST, nameServer: "127.0.0.11" };
   assert.equal(etcFiles(own).resolvConf, "nameserver 127.0.0.11\nsearch lan example.com\noptions ndots:2\n");
   const asked = { ...own, dnsServers: ["1.1.1.1"], dnsSearch: ["."], dnsOptions: ["rotate"] };
   assert.equal(etcFiles(asked).resolvConf, "nameserver 127.0.0.11\noptions rotate ndots:0\n");
 });
 
-test("a container in the machine's own network has the machine's files, with what the service adds", () => {
+test("a container on the host network gets the host's files plus the service's additions", () => {
   const machineHosts = "127.0.0.1 localhost\n127.0.1.1 node1\n\n";
   const host = { ...REQUEST, hostname: "node1", addresses: [], machineHosts };
   const files = etcFiles({ ...host, hosts: ["10.0.0.7 db"] });
   assert.equal(files.hosts, "127.0.0.1 localhost\n127.0.1.1 node1\n10.0.0.7\tdb\n");
   assert.equal(files.resolvConf, REQUEST.machineResolvConf);
-  // Servers of the machine's loopback are within reach there.
+  // The host's loopback servers are reachable there.
   const asked = etcFiles({ ...host, dnsSearch: ["lab"] });
   assert.equal(asked.resolvConf, "nameserver 127.0.0.53\nnameserver 10.0.0.2\nsearch lab\noptions ndots:2\n");
 });
 
-test("at most three servers are named, as many as a C library reads", () => {
+test("lists at most three servers, the limit of the C library", () => {
   const dnsServers = ["10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4"];
   assert.equal(etcFiles({ ...REQUEST, dnsServers }).resolvConf.match(/nameserver/g)?.length, 3);
 });
 
-test("composing writes the files, readable for every user, and tells the task who it is", async (t) => {
+test("composing writes world-readable files and gives the task its identity", async (t) => {
   const dir = mkdtempSync(join(tmpdir(), "tsswarm-compose-"));
   t.after(() => rmSync(dir, { recursive: true, force: true }));
   chmodSync(dir, 0o700);

@@ -1,4 +1,4 @@
-// Health checks: what a check is, when a container counts as healthy, and a task's way through its states with one.
+// Tests health checks: configuration, health status, and the state transitions of a task that has one.
 
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -31,7 +31,7 @@ const STARTING: HealthState = { health: Health.STARTING, failures: 0 };
 const NS = 1_000_000;
 const id = containerIdOf(taskId("t1"));
 
-test("a check is the service's words over the image's over the defaults, and NONE takes it away", () => {
+test("the service's check overrides the image's and the defaults, and NONE disables it", () => {
   const image = { Test: ["CMD-SHELL", "wget -q localhost"], Interval: 2_000 * NS, Retries: 5 };
   assert.deepEqual(healthCheckOf({ Healthcheck: image }, undefined), {
     args: ["/bin/sh", "-c", "wget -q localhost"],
@@ -56,7 +56,7 @@ test("a check is the service's words over the image's over the defaults, and NON
   assert.equal(healthCheckOf({ Healthcheck: null }, own)?.intervalMs, 30_000);
 });
 
-test("a line of a check is run by the image's own shell", () => {
+test("a shell-form check runs in the image's shell", () => {
   const line = { Test: ["CMD-SHELL", "[[ -f /ready ]]"] };
   const argsOf = (Shell: unknown, own?: HealthConfig): readonly string[] | undefined =>
     healthCheckOf({ Healthcheck: line, Shell }, own)?.args;
@@ -82,7 +82,7 @@ const checks: fc.Arbitrary<HealthCheck> = fc.record({
   startIntervalMs: fc.integer({ min: 1, max: 300 }),
 });
 
-test("unhealthy is exactly so many failures in a row that count: none before a success within the start period", () => {
+test("is unhealthy after exactly the set failures in a row, ignoring those in the start period before a success", () => {
   fc.assert(
     fc.property(checks, outcomes, (check, seen) => {
       let state = STARTING;
@@ -103,7 +103,7 @@ test("unhealthy is exactly so many failures in a row that count: none before a s
   );
 });
 
-test("the next check comes by the start interval within the start period, else by the interval, and never at once", () => {
+test("checks use the start interval during the start period, then the interval, and never run immediately", () => {
   fc.assert(
     fc.property(checks, fc.nat(4_000), (check, sinceStartMs) => {
       assert.equal(untilNextMs(HEALTHY, check, sinceStartMs), check.intervalMs);
@@ -115,7 +115,7 @@ test("the next check comes by the start interval within the start period, else b
   );
 });
 
-test("the log of checks keeps the last five", () => {
+test("the health log keeps the last five checks", () => {
   const log = new HealthLog();
   for (let code = 0; code < 9; code += 1) log.add({ startedAtMs: 1, endedAtMs: 2, exitCode: code, output: "" });
   assert.deepEqual(
@@ -128,7 +128,7 @@ interface Bench {
   readonly clock: ManualClock;
   readonly ground: FakeGround;
   readonly statuses: NormalizedTask[];
-  /** The daemon ends and begins anew, with what its journal holds. */
+  /** Restarts the daemon from its journal. */
   readonly restart: () => Promise<void>;
   readonly last: () => NormalizedTask;
   readonly stop: () => void;
@@ -202,7 +202,7 @@ async function until(bench: Bench, what: (task: NormalizedTask) => boolean): Pro
   );
 }
 
-/** The container runs, and its next check is waited for. */
+/** Waits until the container is running and its next check is scheduled. */
 async function begun(bench: Bench): Promise<void> {
   await until(bench, ({ status }) => status.state >= TaskState.STARTING);
   await spinUntil(() => bench.ground.processes.get(id)?.state === "running" && bench.clock.pending > 0);
@@ -211,7 +211,7 @@ async function begun(bench: Bench): Promise<void> {
 const healthOf = (task: NormalizedTask): Health | undefined => task.status.container?.health;
 const states = (bench: Bench): TaskState[] => bench.statuses.map(({ status }) => status.state);
 
-test("a task runs only once it is healthy, and until then it says starting", async () => {
+test("a task reports starting until it is healthy, then running", async () => {
   await withTask(async (bench) => {
     let code = 1;
     bench.ground.check = () => code;
@@ -226,7 +226,7 @@ test("a task runs only once it is healthy, and until then it says starting", asy
   });
 });
 
-test("without a check a task runs at once", async () => {
+test("a task without a check is running immediately", async () => {
   await withTask(async (bench) => {
     bench.ground.healthcheck = undefined;
     await until(bench, ({ status }) => status.state === TaskState.RUNNING);
@@ -234,7 +234,7 @@ test("without a check a task runs at once", async () => {
   });
 });
 
-test("failures in the start period do not count, those after it stop the task with the reason", async () => {
+test("failures in the start period do not count, and later ones stop the task with the reason", async () => {
   await withTask(async (bench) => {
     bench.ground.check = () => 7;
     await begun(bench);
@@ -254,7 +254,7 @@ test("failures in the start period do not count, those after it stop the task wi
   });
 });
 
-test("an unhealthy container that outlasts SIGKILL is reported as failed only when it has ended", async () => {
+test("an unhealthy container that survives SIGKILL is reported as failed only after it exits", async () => {
   await withTask(async (bench) => {
     const exit = bench.ground.exit.bind(bench.ground);
     bench.ground.check = () => 7;
@@ -269,7 +269,7 @@ test("an unhealthy container that outlasts SIGKILL is reported as failed only wh
   });
 });
 
-test("a check that takes too long is a failure, and a success between failures begins the count anew", async () => {
+test("a check that times out is a failure, and a success resets the failure count", async () => {
   await withTask(async (bench) => {
     const codes: (number | Promise<number>)[] = [0, 1, new Promise(() => undefined), 0, 1, 1];
     bench.ground.check = () => codes.shift() ?? 0;
@@ -307,7 +307,7 @@ test("a paused task is not checked, and a check that the pause interrupts does n
   });
 });
 
-test("a task that ends before it is healthy has ended by its exit code and never ran", async () => {
+test("a task that exits before it is healthy ends by its exit code and is never reported running", async () => {
   await withTask(async (bench) => {
     bench.ground.check = () => 1;
     await begun(bench);
@@ -318,7 +318,7 @@ test("a task that ends before it is healthy has ended by its exit code and never
   });
 });
 
-test("a task that is told to stop while it is being checked stops", async () => {
+test("a task can be stopped during a check", async () => {
   await withTask(async (bench) => {
     bench.ground.check = () => new Promise(() => undefined);
     await begun(bench);
@@ -329,7 +329,7 @@ test("a task that is told to stop while it is being checked stops", async () => 
   });
 });
 
-test("a restarted daemon waits on for a starting task and goes on checking a healthy one", async () => {
+test("a restarted daemon keeps waiting for a starting task and keeps checking a healthy one", async () => {
   await withTask(async (bench) => {
     let code = 1;
     bench.ground.check = () => code;
@@ -350,7 +350,7 @@ test("a restarted daemon waits on for a starting task and goes on checking a hea
   });
 });
 
-test("a start period goes on over a restart of the daemon", async () => {
+test("the start period continues across a daemon restart", async () => {
   await withTask(async (bench) => {
     bench.ground.check = () => 1;
     await begun(bench);
@@ -361,7 +361,7 @@ test("a start period goes on over a restart of the daemon", async () => {
   });
 });
 
-test("of a check's output only the beginning is kept", async () => {
+test("truncates the output of a check", async () => {
   const stdout = new PassThrough();
   const stderr = new PassThrough();
   stdout.end(Buffer.alloc(10 * HEALTH_OUTPUT_BYTES_MAX, "x"));

@@ -1,4 +1,4 @@
-// Groups by name are the image's own, and never those of the machine.
+// Tests that group names resolve in the image, never on the host.
 
 import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
@@ -17,7 +17,7 @@ function layer(name: string, groups?: string): string {
   return path;
 }
 
-test("numbers stay, and names are looked up in the topmost layer that has a group file", async () => {
+test("keeps numeric groups, and looks up names in the topmost layer that has a group file", async () => {
   const layers = [layer("top"), layer("middle", "audio:x:29:\nvideo:x:44:root\n"), layer("bottom", "audio:x:1:\n")];
   assert.deepEqual(await groupIds(["7", "audio", "video"], { ref: "web:1", layers }), ["7", "29", "44"]);
   assert.deepEqual(await groupIds(["7"], { ref: "web:1", layers: [] }), ["7"]);
@@ -27,7 +27,7 @@ test("numbers stay, and names are looked up in the topmost layer that has a grou
   });
 });
 
-test("a link is not followed: it could lead out of the image", async () => {
+test("does not follow a symlink, which could point outside the image", async () => {
   const linked = join(dir, "linked");
   mkdirSync(join(linked, "etc"), { recursive: true });
   symlinkSync("/etc/group", join(linked, "etc", "group"));

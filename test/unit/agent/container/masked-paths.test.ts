@@ -1,4 +1,4 @@
-// What a container may not read of this machine's processors.
+// Tests which of the host's CPU paths are hidden from containers.
 
 import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { hostMaskedPaths } from "../../../../agent/container/spec/masked-paths.ts";
 
-test("the heat of each processor that tells it is hidden", async (t) => {
+test("masks the thermal data of each CPU that has it", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "tsswarm-cpus-"));
   t.after(() => rmSync(folder, { recursive: true, force: true }));
   for (const path of ["cpu0/thermal_throttle", "cpu1", "cpu12/thermal_throttle", "cpufreq/thermal_throttle"])

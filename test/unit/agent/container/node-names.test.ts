@@ -1,5 +1,4 @@
-// Whose socket a bind of Docker's gets, and what host-gateway becomes.
-// The machine's own sockets are not looked at.
+// Tests how a bind of Docker's socket and host-gateway are resolved. The host's real sockets are not accessed.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -19,7 +18,7 @@ function resolved(container: ContainerSpec, { hasDocker }: { readonly hasDocker:
   return withNodeNames(request, NAMES, () => Promise.resolve(hasDocker));
 }
 
-test("a stack gets this daemon's socket, and a single service that of a Docker on the machine where there is one", async () => {
+test("a stack gets this daemon's socket, and a single service gets the host's Docker socket if there is one", async () => {
   const sources = ["/var/run/docker.sock", "//run/docker.sock", "/srv/docker.sock"];
   const single = {
     ...ContainerSpec.create(),
@@ -33,7 +32,7 @@ test("a stack gets this daemon's socket, and a single service that of a Docker o
   assert.deepEqual(await bound(single, true), sources);
 });
 
-test("host-gateway is an address of the node, and keeps a task from nodes that do not know the word", async () => {
+test("host-gateway resolves to a node address, and keeps a task off nodes that do not support it", async () => {
   const hosts: readonly string[] = ["host-gateway outside", "10.0.0.1 host-gateway"];
   const spec = await resolved(ContainerSpec.create({ hosts }), { hasDocker: false });
   assert.deepEqual(spec.hosts, ["192.0.2.1 outside", "10.0.0.1 host-gateway"]);

@@ -1,4 +1,4 @@
-// What a volume's options ask the kernel for, and which volumes an image brings along.
+// Tests how volume options become mount arguments, and which of an image's volumes are created.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -11,7 +11,7 @@ import { volumeMount } from "../../../../proto/model/volume/volume.ts";
 
 const [RDONLY, NOEXEC, BIND] = [1, 8, 4096];
 
-test("options of docker's local driver become flags of the mount and words for the file system", () => {
+test("options of docker's local driver become mount flags and file system data", () => {
   assert.equal(volumeMount({}), undefined);
   assert.deepEqual(volumeMount({ type: "tmpfs", device: "tmpfs", o: "size=1m,noexec,uid=1000,ro" }), {
     type: "tmpfs",
@@ -33,7 +33,7 @@ test("options of docker's local driver become flags of the mount and words for t
     assert.throws(() => volumeMount(options), { code: "InvalidArgument", message });
 });
 
-test("an image's volume is left out where a volume of the service holds that path already", () => {
+test("skips an image's volume if a service volume already covers its path", () => {
   const mount = (type: Mount_Type, target: string, readOnly = false): Mount => ({
     ...Mount.create(),
     type,
@@ -45,7 +45,7 @@ test("an image's volume is left out where a volume of the service holds that pat
   assert.deepEqual(targets([], "/data", "/data/", "cache"), ["/data", "/cache"]);
   assert.deepEqual(targets([mount(Mount_Type.BIND, "/data/")], "/data", "/database"), ["/database"]);
   assert.deepEqual(targets([mount(Mount_Type.VOLUME, "/var/lib")], "/var/lib/db", "/var/library"), ["/var/library"]);
-  // A folder of the host does not have what the image keeps there, and one that is read-only could not be written.
+  // A bind mount lacks the image's files at that path, and a read-only volume cannot be written.
   assert.deepEqual(targets([mount(Mount_Type.BIND, "/app")], "/app/modules"), ["/app/modules"]);
   assert.deepEqual(targets([mount(Mount_Type.VOLUME, "/app", true)], "/app/tmp"), ["/app/tmp"]);
   assert.throws(
@@ -58,7 +58,7 @@ test("an image's volume is left out where a volume of the service holds that pat
   );
 });
 
-test("a file server is looked up by the name in its option addr, and no other option changes", async () => {
+test("resolves the file server name in the addr option, and changes no other option", async () => {
   const mounted: FileSystemMount[] = [];
   const tool = {
     mount: (what: FileSystemMount) => Promise.resolve(void mounted.push(what)),

@@ -1,4 +1,4 @@
-// The engine's rules that need no kernel: restarts, the merging with an image, events, the bound on execs.
+// Tests engine logic that needs no kernel: restart policies, merging with the image, events and the exec limit.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -11,7 +11,7 @@ import { systemClock } from "../../../../proto/base/clock.ts";
 import { RestartRule_Condition as Condition, StoredState } from "../../../../proto/gen/containers.ts";
 import { ContainerSpec } from "../../../../proto/gen/specs.ts";
 
-test("restart rules answer as Docker's", () => {
+test("restart policies behave like Docker's", () => {
   const restarting = (state: Partial<StoredState>, occasion: "end" | "daemon-start"): string =>
     Object.entries(Condition)
       .filter(([, condition]) =>
@@ -27,7 +27,7 @@ test("restart rules answer as Docker's", () => {
   assert.equal(restarting({ startedAtMs: 0 }, "daemon-start"), "");
 });
 
-test("the delay of a restart doubles up to a minute, and begins anew after ten seconds of running", () => {
+test("the restart delay doubles up to a minute, and resets after ten seconds of running", () => {
   assert.deepEqual(
     [0, 100, 51_200].map((lastMs) => nextDelayMs({ lastMs, ranMs: 9_999 })),
     [100, 200, 60_000],
@@ -35,7 +35,7 @@ test("the delay of a restart doubles up to a minute, and begins anew after ten s
   assert.equal(nextDelayMs({ lastMs: 60_000, ranMs: 10_000 }), 100);
 });
 
-test("what was asked wins over the image, and an entrypoint takes the image's command away", () => {
+test("the request overrides the image, and an entrypoint clears the image's command", () => {
   const image = { Entrypoint: ["entry"], Cmd: ["cmd"], Env: ["A=1", "B=1", "C=1"], Labels: { a: "1", b: "1" } };
   const merged = (asked: Partial<ContainerSpec>): ContainerSpec =>
     withImage({ ...ContainerSpec.create(), ...asked }, image);
@@ -48,7 +48,7 @@ test("what was asked wins over the image, and an entrypoint takes the image's co
   assert.deepEqual(merged({ labels: { a: "2" } }).labels, { a: "2", b: "1" });
 });
 
-test("events are heard from the call on, the latest are kept, and a listener that falls behind is told", async () => {
+test("listeners get events from the call on, the latest are retained, and a lagging listener is notified", async () => {
   const bus = new EventBus(systemClock);
   const publish = (id: string): void => bus.publish({ type: "container", action: "start", id, attributes: {} });
   publish("before");
@@ -64,7 +64,7 @@ test("events are heard from the call on, the latest are kept, and a listener tha
   await assert.rejects(heard.next(), { code: "ResourceExhausted" });
 });
 
-test("the oldest exec that does not run makes room", () => {
+test("evicts the oldest exec that is not running", () => {
   const execs = new Execs();
   for (let index = 0; index <= EXECS_RETAINED; index++)
     execs.add({ id: String(index), containerId: "c", view: () => ({ isRunning: index === 0 }) } as EngineExec);

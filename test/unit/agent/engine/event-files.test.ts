@@ -1,4 +1,4 @@
-// A machine's events over restarts of its daemon, and whose they are.
+// Tests that a node's events persist across daemon restarts, and how their author is recorded.
 
 import assert from "node:assert/strict";
 import { appendFileSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
@@ -24,7 +24,7 @@ function publish(bus: EventBus, action: string, attributes = {}): Promise<void> 
   return bus.flush();
 }
 
-test("events outlive the daemon, and a torn line costs no other", async (t) => {
+test("events survive a restart, and a torn line affects no other", async (t) => {
   const dir = folder(t);
   await publish(await open(dir), "start");
   appendFileSync(join(dir, "newer-1.jsonl"), '\nnull\n{"type":"cont');
@@ -33,7 +33,7 @@ test("events outlive the daemon, and a torn line costs no other", async (t) => {
   assert.deepEqual([actions(bus), bus.hasForgotten], [["start", "die"], false]);
 });
 
-test("the files of events are bounded, and what went is known to be forgotten", async (t) => {
+test("event files are limited in size, and dropped events are reported as forgotten", async (t) => {
   const dir = folder(t);
   const first = await open(dir);
   for (const action of "abcde") await publish(first, action, { label: "x".repeat(EVENT_FILE_BYTES / 3) });
@@ -42,7 +42,7 @@ test("the files of events are bounded, and what went is known to be forgotten", 
   assert.deepEqual([actions(next), next.hasForgotten], [["c", "d", "e"], true]);
 });
 
-test("events that cannot be written are still told, and writing goes on when it can", async (t) => {
+test("events that cannot be written are still delivered, and writing resumes when possible", async (t) => {
   const dir = folder(t);
   writeFileSync(dir, "");
   const bus = await open(dir);
@@ -52,7 +52,7 @@ test("events that cannot be written are still told, and writing goes on when it 
   assert.deepEqual([actions(bus), actions(await open(dir))], [["start", "die"], ["die"]]);
 });
 
-test("a request is the author of what it does, not of what follows later", async () => {
+test("a request is the author of its own events, but not of later ones", async () => {
   const bus = new EventBus(systemClock);
   const later = Promise.withResolvers<string>();
   const [restart] = await attributeEventsTo("ann", async () => {
@@ -68,7 +68,7 @@ test("a request is the author of what it does, not of what follows later", async
   );
 });
 
-test("a label does not pass for the author", () => {
+test("a label cannot spoof the author", () => {
   const bus = new EventBus(systemClock);
   bus.publish({ type: "container", action: "kill", id: "c", attributes: { by: "ann", name: "web" } });
   assert.deepEqual(bus.past()[0]?.attributes, { name: "web" });

@@ -1,4 +1,4 @@
-// The next step of a task, for every state and desired state.
+// Tests the next step of a task for every combination of state and desired state.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -16,7 +16,7 @@ import { makeTask, taskId } from "../../../support/tasks.ts";
 const live = new AbortController().signal;
 const states = Object.values(TaskState);
 
-test("a task goes up to what is desired of it and waits there", () => {
+test("a task advances to its desired state and waits there", () => {
   const at = (state: TaskState, desired: TaskState): unknown => decide(makeTask("t1", { state, desired }), 0);
   const pause = { kind: "pause", ms: undefined };
   assert.deepEqual(at(TaskState.ASSIGNED, TaskState.READY), {
@@ -45,7 +45,7 @@ test("a task with a restart delay is held at ready only", () => {
   assert.deepEqual(decide(makeTask("t1", { state: TaskState.PREPARING }), 700), { kind: "prepare" });
 });
 
-test("from any state a task that should not run is shut down once, and an ended one is left alone", () => {
+test("a task that should not run is shut down once from any state, and a finished one is left alone", () => {
   fc.assert(
     fc.property(fc.constantFrom(...states), fc.constantFrom(...states), fc.nat(), (state, desired, holdMs) => {
       const decision = decide(makeTask("t1", { state, desired }), holdMs);
@@ -73,7 +73,7 @@ test("a failure before the start rejects the task, a later one fails it", async 
   assert.equal(failed.status.error, "no such command");
 });
 
-test("what cannot be stopped is never said to have ended", async () => {
+test("a task that cannot be stopped is never reported as finished", async () => {
   const machine = new FakeMachine();
   machine.make(taskId("t1"), "running");
   machine.script("shutdown", taskId("t1"), new SwarmError("Internal", "cgroup is busy"));
@@ -90,7 +90,7 @@ test("what cannot be stopped is never said to have ended", async () => {
   assert.deepEqual(outcome, { kind: "retry", error: "cgroup is busy" });
 });
 
-test("the error of an ended container names its exit code, its signal or its memory", () => {
+test("the error of an exited container names its exit code, its signal or running out of memory", () => {
   const none = Resources.create();
   const limits = Resources.create({ memoryBytes: 64 * 1024 * 1024 });
   const status = (fields: Partial<ContainerStatus>): ContainerStatus => ContainerStatus.create(fields);

@@ -1,5 +1,4 @@
-// A node's identity: joining over a real TLS connection, what is on disk afterwards and after crashes, and renewal on a clock
-// that the test moves.
+// Tests node identity: joining over real TLS, the files on disk (also after crashes), and renewal on a manual clock.
 
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
@@ -23,7 +22,7 @@ import { ManualClock, settled } from "../../../support/manual-clock.ts";
 
 const { signal } = new AbortController();
 const HOUR_MS = 3_600_000;
-/** How far the test moves the clock at a time. */
+/** How far the test advances the clock per step. */
 const NAP_MS = HOUR_MS;
 
 async function withDir(body: (dir: string) => Promise<void>): Promise<void> {
@@ -65,7 +64,7 @@ function refusedWith(code: string, message: RegExp): (error: unknown) => boolean
   return (error) => isSwarmError(error) && error.code === code && message.test(error.message);
 }
 
-/** Signs with a root of its own, at the clock's time. */
+/** Signs with its own root, using the clock's time. */
 async function localIssuer(clock: ManualClock, expiryMs: number): Promise<Issuer> {
   const ca = await makeClusterCa({ seed: 3, clock });
   const authority = await Authority.open({ clock, random: seededRandom(8) }, ca.root);
@@ -75,7 +74,7 @@ async function localIssuer(clock: ManualClock, expiryMs: number): Promise<Issuer
   };
 }
 
-test("a node joins with the worker token, is in the store, and knows itself after a restart", async () => {
+test("a node joins with the worker token, appears in the store, and keeps its identity after a restart", async () => {
   await withCluster(async ({ ca, server, dir }) => {
     const identity = await joinCluster(joining(dir, server, ca.workerToken), signal);
     assert.equal(identity.facts.role, "worker");
@@ -98,7 +97,7 @@ test("a node joins with the worker token, is in the store, and knows itself afte
   });
 });
 
-test("a manager that must find its leader first has the time to take a node in", async () => {
+test("a join allows time for the manager to find its leader first", async () => {
   await withCluster(async ({ ca, server, dir }) => {
     const patienceMs: number[] = [];
     const dial: Dial = (address, security) => {
@@ -119,7 +118,7 @@ test("a manager that must find its leader first has the time to take a node in",
   });
 });
 
-test("a wrong, old or foreign token is refused with a sentence, and nothing is left", async () => {
+test("rejects a wrong, outdated or foreign token with a message, and leaves no files", async () => {
   await withCluster(async ({ ca, server, dir }) => {
     const wrong = `${ca.workerToken.slice(0, -3)}000`;
     const foreign = (await makeClusterCa({ seed: 2 })).workerToken;
@@ -153,7 +152,7 @@ test("the token is never sent to a server of another cluster", async () => {
   });
 });
 
-test("a manager that does not answer is passed over, and none answering is an error that names them", async () => {
+test("skips a manager that does not respond, and names them all if none does", async () => {
   await withCluster(async ({ ca, server, dir }) => {
     const dead = "127.0.0.1:1";
     const join = { ...joining(dir, server, ca.workerToken), remotes: [dead] };
@@ -163,7 +162,7 @@ test("a manager that does not answer is passed over, and none answering is an er
   });
 });
 
-test("a node renews with its certificate, under the same id, with a new key; a removed one does not", async () => {
+test("a node renews its certificate with the same id and a new key, unless it was removed", async () => {
   await withCluster(async ({ ca, server, dir }) => {
     const identity = await joinCluster(joining(dir, server, ca.workerToken), signal);
     const issuer = renewingIssuer(() => identity, { addresses: () => [server.address], dial: tlsChannel });
@@ -183,7 +182,7 @@ test("a node renews with its certificate, under the same id, with a new key; a r
   });
 });
 
-test("a crash between any two steps of a renewal leaves a key that fits the certificate", async () => {
+test("a crash at any step of a renewal leaves a key that matches the certificate", async () => {
   await withDir(async (dir) => {
     const issuer = await localIssuer(new ManualClock(systemClock.now()), HOUR_MS);
     const identity = await NodeIdentity.create(options(dir), { issuer, managers: [] }, signal);
@@ -191,7 +190,7 @@ test("a crash between any two steps of a renewal leaves a key that fits the cert
     await writeFile(join(dir, "key.next.pem"), "not a key yet");
     assert.deepEqual((await NodeIdentity.load(options(dir)))?.tls, old);
     await identity.renew(issuer, signal);
-    // As if the power had gone after the certificate was written and before the key got its name.
+    // Simulates a power loss after the certificate was written and before the key was renamed.
     await rename(join(dir, "key.pem"), join(dir, "key.next.pem"));
     await writeFile(join(dir, "key.pem"), old.keyPem);
     assert.deepEqual((await NodeIdentity.load(options(dir)))?.tls, identity.tls);
@@ -211,7 +210,7 @@ test("renewal falls between half and four fifths of a certificate's life", () =>
   assert.ok(Math.min(...times) < 1_510 && Math.max(...times) > 1_790);
 });
 
-test("the loop renews in time over a life of 90 days, and goes on after failures", async () => {
+test("the loop renews a 90-day certificate in time, and retries after failures", async () => {
   await withDir(async (dir) => {
     const clock = new ManualClock(systemClock.now());
     const lifeMs = 90 * 24 * HOUR_MS;
@@ -235,7 +234,7 @@ test("the loop renews in time over a life of 90 days, and goes on after failures
     const ended = assert.rejects(running, /enough/);
     await clock.advance(lifeMs * 0.49);
     assert.equal(asked, 0, "nothing was asked for in the first half of the life");
-    // The clock moves only while the loop sleeps: making a key and writing it take real time.
+    // Advance the clock only while the loop sleeps, because generating and writing a key takes real time.
     for (let steps = 0; renewedAt.length === 0;) {
       if (clock.pending === 0) await settled(1);
       else await clock.advance(NAP_MS);
@@ -252,7 +251,7 @@ test("the loop renews in time over a life of 90 days, and goes on after failures
   });
 });
 
-test("a node that is given another role renews at once, and asks no more when it has it", async () => {
+test("a node renews immediately when its role changes, and stops once it has the new role", async () => {
   await withDir(async (dir) => {
     const clock = new ManualClock(systemClock.now());
     const ca = await makeClusterCa({ seed: 3, clock });
@@ -276,7 +275,7 @@ test("a node that is given another role renews at once, and asks no more when it
     await changed;
     assert.equal(identity.facts.role, "manager");
     identity.expectRole("manager");
-    // Said before the renewal and heard after it: the answer decides.
+    // A notice sent before the renewal but received after it: the renewal's response wins.
     const once = new Promise<void>((resolve) => void identity.onChange(resolve));
     identity.expectRole("worker");
     await once;

@@ -1,4 +1,4 @@
-// What images came as, kept by digest: who waits for whom.
+// Tests concurrency in the content store, which holds image blobs by digest.
 
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -41,7 +41,7 @@ test("removing an image does not wait for a layer of it that another pull is fet
   assert.equal(await content.remove([blob.digest], () => false), blob.sizeBytes);
 });
 
-test("a prune does not take a blob before who made it can pin it", async (t) => {
+test("a prune does not remove a blob before its creator can pin it", async (t) => {
   const dir = await mkdtemp(join(tmpdir(), "tsswarm-content-"));
   t.after(() => rm(dir, { recursive: true }));
   const content = new ContentStore({ dir });

@@ -1,4 +1,4 @@
-// A blob that comes from those who break off, lie, stall or have only a part: what is asked of whom, and how it ends.
+// Tests blob downloads from origins that disconnect, send wrong data, stall or have only part of the blob.
 
 import assert from "node:assert/strict";
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
@@ -44,7 +44,7 @@ function having(bytes: Uint8Array = content): FakeOrigin {
 
 const offsets = (origin: FakeOrigin): number[] => origin.asked.map((line) => Number(line.split(" ")[2]));
 
-/** Sends up to `until`, then breaks off. */
+/** Sends up to the next offset in `ends`, then disconnects. */
 function breaking(...ends: readonly number[]): FakeOrigin {
   const origin = having();
   let tries = 0;
@@ -57,7 +57,9 @@ function breaking(...ends: readonly number[]): FakeOrigin {
   return origin;
 }
 
-/** Moves time on until the promise settles: slowly, so that a busy disk is not taken for an origin that sends nothing. */
+/**
+ * Advances time until the promise settles. Steps are small so that a busy disk is not mistaken for a stalled origin.
+ */
 async function settled({ clock, result }: Fetched, stepMs = 20): Promise<void> {
   let isDone = false;
   const end = result.finally(() => (isDone = true));
@@ -69,7 +71,7 @@ async function settled({ clock, result }: Fetched, stepMs = 20): Promise<void> {
   await end;
 }
 
-test("a blob that is cut off goes on from there, also after an earlier try", async (t) => {
+test("resumes an interrupted download, also from an earlier attempt", async (t) => {
   const origin = breaking(40_000, 70_000);
   const run = await fetched(t, [origin], content.subarray(0, 12_345));
   await settled(run);
@@ -80,19 +82,19 @@ test("a blob that is cut off goes on from there, also after an earlier try", asy
   assert.equal(nobody.incoming.state, "whole");
 });
 
-test("who has less or nothing is followed by the next, from the same byte on", async (t) => {
+test("continues at the same offset with the next origin if one has only part of the blob or none", async (t) => {
   const none = new FakeOrigin({ name: "none" });
   const [half, whole] = [breaking(50_000, 50_000, 50_000), having()];
   await settled(await fetched(t, [none, half, whole]));
   assert.deepEqual([none.asked.length, offsets(half), offsets(whole)], [1, [0], [50_000]]);
 });
 
-test("wrong bytes are thrown away, and their giver is not asked again", async (t) => {
+test("discards wrong bytes and does not use their origin again", async (t) => {
   const wrong = having(Buffer.alloc(content.length, "x"));
   const [long, right] = [having(Buffer.concat([content, content])), having()];
   await settled(await fetched(t, [wrong, long, right]));
   assert.deepEqual([offsets(wrong), offsets(long), offsets(right)], [[0], [0], [0]]);
-  // A wrong beginning from an earlier try is nobody's fault here.
+  // A corrupt prefix from an earlier attempt is not blamed on this origin.
   const again = having();
   await settled(await fetched(t, [again], Buffer.alloc(30_000)));
   assert.deepEqual(offsets(again), [30_000, 0]);
@@ -106,8 +108,8 @@ test("wrong bytes are thrown away, and their giver is not asked again", async (t
   }
 });
 
-test("two who break off again and again do not undo each other's part for ever", async (t) => {
-  // A power cut left zeros, which are found out when all is here.
+test("two origins that keep disconnecting do not undo each other's progress forever", async (t) => {
+  // A power loss left zeros, which are detected once the blob is complete.
   const [one, other] = [having(), having()];
   for (const origin of [one, other]) {
     const [digest = ""] = origin.blobs.keys();
@@ -121,7 +123,7 @@ test("two who break off again and again do not undo each other's part for ever",
   assert.deepEqual(await readFile(run.incoming.path), content);
 });
 
-test("what never moves, or hardly, is given up", async (t) => {
+test("gives up on a stalled or very slow download", async (t) => {
   for (const everyMs of [undefined, 10_000]) {
     const origin = having();
     const [digest = ""] = origin.blobs.keys();
@@ -139,7 +141,7 @@ test("what never moves, or hardly, is given up", async (t) => {
   }
 });
 
-test("the last one's refusal is told as it is", async (t) => {
+test("reports the last origin's error unchanged", async (t) => {
   const origin = having();
   const [digest = ""] = origin.blobs.keys();
   origin.instead.set(digest, async function* () {

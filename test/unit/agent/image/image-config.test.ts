@@ -1,4 +1,4 @@
-// Configuration documents of images: what is read, what is refused, and the ids that follow.
+// Tests parsing and validation of image configurations, and the ids derived from them.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -12,7 +12,7 @@ function parse(document: unknown): ReturnType<typeof parseImageDocument> {
   return parseImageDocument(Buffer.from(typeof document === "string" ? document : JSON.stringify(document)));
 }
 
-test("a configuration is read, with null for what is absent", () => {
+test("parses a configuration, with null for absent values", () => {
   const config = { Env: ["A=1"], Cmd: null, Entrypoint: ["/x"], Labels: { a: "b" } };
   const document = parse({ ...good, created: "2026-01-01T00:00:00Z", config });
   assert.deepEqual(document.config, config);
@@ -20,7 +20,7 @@ test("a configuration is read, with null for what is absent", () => {
   assert.deepEqual(parse(good).config, {});
 });
 
-test("a configuration of the wrong shape is refused", () => {
+test("rejects a malformed configuration", () => {
   const cases: readonly (readonly [unknown, RegExp])[] = [
     ["not json", /not valid JSON/],
     [[], /not an object/],

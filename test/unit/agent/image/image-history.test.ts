@@ -1,4 +1,4 @@
-// How an image was made, as its configuration tells it.
+// Tests the image history derived from an image's configuration.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -12,7 +12,7 @@ function imageWith(history: unknown): StoredImage {
   return storedImage(Buffer.from(JSON.stringify(document)), []);
 }
 
-test("each step has the size of its layer, and what makes none has none", () => {
+test("each step has the size of its layer, and a step without a layer has none", () => {
   const image = imageWith([
     { created: "2026-01-02T03:04:05Z", created_by: "ADD rootfs" },
     { created_by: "CMD x", empty_layer: true, comment: "buildkit" },
@@ -30,7 +30,7 @@ test("each step has the size of its layer, and what makes none has none", () => 
   );
 });
 
-test("layers that no step tells of are lines of their own", () => {
+test("layers without a history entry get their own rows", () => {
   for (const history of [undefined, null, "text", [null, 1]]) {
     const lines = historyOf(imageWith(history), () => 5);
     assert.deepEqual(

@@ -1,4 +1,4 @@
-// Which image a name means for a service, by what this node has, what the cluster runs and what the registry says.
+// Tests how a service's image name resolves, given local images, the cluster's services and the registry.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -17,7 +17,7 @@ import { ManualClock, settled } from "../../../support/manual-clock.ts";
 const { signal } = new AbortController();
 const WEB = { reference: "web:1", login: undefined };
 
-/** On node m1, which has `held` as web:1. */
+/** A lookup on node m1, which has `held` as web:1. */
 function lookup(registries: Registries, held?: FoundImage, more: Partial<ImageLookupOptions> = {}): ImageLookup {
   const images = storeOf(held === undefined ? {} : { "web:1": held });
   const alone = {
@@ -33,12 +33,12 @@ const AMD64 = { architecture: "amd64", os: "linux" };
 const LOCAL = sha256("local");
 const LOGIN = RegistryLogin.create({ registry: "example.com", username: "me", password: "secret" });
 
-test("a name that was given here is not asked of a registry", async () => {
+test("does not query a registry for a name that was tagged locally", async () => {
   const found = await lookup(SILENT, { id: "", digest: LOCAL, from: "here" }).resolve(WEB, signal);
   assert.deepEqual(found, { digest: LOCAL, platforms: [AMD64], warning: "", local: { node: "m1", createdAtMs: 0 } });
 });
 
-test("a digest in a name stays that digest, whatever else the image is called by", async () => {
+test("keeps the digest in a reference, whatever other names the image has", async () => {
   const name = `web:1@${sha256("older")}`;
   const refusing = { ...SILENT, resolve: () => Promise.reject(new SwarmError("Unavailable", "docker.io is down")) };
   for (const from of ["here", "registry"] as const) {
@@ -48,13 +48,13 @@ test("a digest in a name stays that digest, whatever else the image is called by
   }
 });
 
-test("who makes a service of an image without a digest is told that other nodes go by its name", async () => {
+test("warns that other nodes resolve an image without a digest by its name", async () => {
   const found = await lookup(SILENT, { id: "", digest: "", from: "here" }).resolve(WEB, signal);
   assert.equal(found.digest, "");
   assert.match(found.warning, /^web:1 was loaded on this node by an older tsswarm, .* Load it again/s);
 });
 
-test("an image that was loaded for several platforms is for those that came", async () => {
+test("an image loaded for several platforms supports those that were loaded", async () => {
   const arm = { of: "arm64" };
   const entry = (architecture: string, digest: string): object => ({ digest, platform: { os: "linux", architecture } });
   const index = { manifests: [entry("arm64", sha256(JSON.stringify(arm))), entry("s390x", sha256("elsewhere"))] };
@@ -65,7 +65,7 @@ test("an image that was loaded for several platforms is for those that came", as
   assert.deepEqual(platforms, [{ architecture: "arm64", os: "linux" }]);
 });
 
-test("an index says the platforms, a manifest alone leads to them", async () => {
+test("takes platforms from an index, or derives them from a single manifest", async () => {
   const index = {
     manifests: [
       { digest: sha256("1"), platform: { os: "linux", architecture: "amd64" } },
@@ -90,7 +90,7 @@ test("an index says the platforms, a manifest alone leads to them", async () => 
   assert.deepEqual(single.platforms, [AMD64]);
 });
 
-test("a registry that says nothing costs 20 seconds and a warning", async () => {
+test("an unresponsive registry causes a 20-second delay and a warning", async () => {
   const clock = new ManualClock();
   const wait = lookup(SILENT, undefined, { clock }).resolve(WEB, signal);
   await settled();
@@ -100,7 +100,7 @@ test("a registry that says nothing costs 20 seconds and a warning", async () => 
   assert.match(warning, /^the request to docker\.io took longer than 20 s\nimage web:1 could not be accessed on/);
 });
 
-test("what was pulled before stands in for a registry that refuses", async () => {
+test("falls back to a previously pulled image if the registry rejects the request", async () => {
   const refusing = { ...SILENT, resolve: () => Promise.reject(new SwarmError("Unavailable", "docker.io is down")) };
   const found = await lookup(refusing, { id: "", digest: LOCAL, from: "registry" }).resolve(WEB, signal);
   assert.equal(found.digest, LOCAL);
@@ -110,7 +110,7 @@ test("what was pulled before stands in for a registry that refuses", async () =>
   );
 });
 
-test("who wants the demo's image before it is here is told how to get it", async () => {
+test("explains how to get the demo image if it is missing", async () => {
   const refusing = { ...SILENT, resolve: () => Promise.reject(new SwarmError("NotFound", "docker.io has none")) };
   const { warning } = await lookup(refusing).resolve({ reference: "tsswarm/demo:1", login: undefined }, signal);
   assert.match(
@@ -119,13 +119,13 @@ test("who wants the demo's image before it is here is told how to get it", async
   );
 });
 
-test("a login for one registry is not shown to another", async () => {
+test("does not send one registry's credentials to another", async () => {
   const { warning } = await lookup(registryOf({ manifests: [] })).resolve({ reference: "web:1", login: LOGIN }, signal);
   assert.match(warning, /the credentials are for example\.com, but the image is on docker\.io/);
   assert.doesNotMatch(warning, /secret/);
 });
 
-test("the volumes of an image in a registry come from its configuration, and a missing one costs only them", async () => {
+test("reads a remote image's volumes from its configuration, and only they are lost if it is missing", async () => {
   const digestOf = (document: object): string => sha256(JSON.stringify(document));
   const config = { ...AMD64, config: { Volumes: { "/var/lib/db": {} } } };
   const manifest = { config: { digest: digestOf(config), mediaType: "application/json", size: 1 } };
@@ -155,7 +155,7 @@ function running(more: Partial<PinnedImage> = {}): PinnedImage {
   return { image: "web:1", digest: RUNNING, platforms: [AMD64], serviceId: "s1", ...more };
 }
 
-test("a registry that answers after 19 seconds is heard", async () => {
+test("accepts a registry response after 19 seconds", async () => {
   const clock = new ManualClock();
   const quick = registryOf(INDEX);
   const resolve: Registries["resolve"] = (...call) => clock.sleep(19_000, call[2]).then(() => quick.resolve(...call));
@@ -165,7 +165,7 @@ test("a registry that answers after 19 seconds is heard", async () => {
   assert.partialDeepStrictEqual(await wait, { digest: PUBLISHED, warning: "" });
 });
 
-test("the caller's login is tried first, then the cluster's, each once", async () => {
+test("tries the caller's credentials, then the cluster's, each once", async () => {
   const as = (username: string): RegistryLogin => RegistryLogin.create({ registry: "docker.io", username });
   const open = registryOf(INDEX);
   const tried: (string | undefined)[] = [];
@@ -227,7 +227,7 @@ test("an offline request repeats a failure for a minute, until a lookup succeeds
   assert.equal(await offline(), "");
 });
 
-test("a name that another node built means that image until it is pushed, or pulled here", async () => {
+test("a name built on another node resolves to that image until it is pushed, or pulled here", async () => {
   const built = running({ local: { node: "m2", createdAtMs: 5 } });
   const stranger = {
     ...failing(new SwarmError("NotFound", "no such digest")),
@@ -283,7 +283,7 @@ test("after a failed lookup the most recently pinned digest counts, also when it
   assert.equal(found.digest, LOCAL);
 });
 
-/** Manager m2 reports that it gave the name to a local image with this digest. */
+/** Manager m2 reports the name as the tag of a local image with this digest. */
 function localOnM2(digest: string): Pick<ImageLookupOptions, "findTag"> {
   const tag = { ...AMD64, tag: "web:1", digest, isLocal: true, createdAtMs: 5 };
   return { findTag: () => Promise.resolve([{ hostname: "m2", tag }]) };
@@ -306,7 +306,7 @@ test("a pulled image that a manager tagged stays local, although the repository 
     assert.partialDeepStrictEqual(await own.resolve({ ...WEB, current }, signal), { digest, local });
 });
 
-test("a local image that no manager reports is not up to date unless the registry says that it lacks it", async () => {
+test("a local image that no manager reports is not up to date unless the registry reports it missing", async () => {
   const resolve = (image: string, registries: Registries, more = {}): Promise<LookupResult> => {
     const current = running({ image, local: { node: "m2", createdAtMs: 5 } });
     return lookup(registries, undefined, more).resolve({ ...WEB, reference: image, current }, signal);
@@ -328,7 +328,7 @@ test("a local image that no manager reports is not up to date unless the registr
   assert.deepEqual(outcome(created), [RUNNING, "docker.io is down", undefined], "a new service keeps nothing");
 });
 
-test("naming an image on a manager that has an earlier build of it comes with a warning", async () => {
+test("warns when an image is named on a manager that has an earlier build of it", async () => {
   const current = running({ local: { node: "m2", createdAtMs: 5 } });
   const found = await lookup(SILENT, { ...STALE, from: "here" }).resolve({ ...WEB, current }, signal);
   assert.equal(found.digest, LOCAL);

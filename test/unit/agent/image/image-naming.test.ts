@@ -1,4 +1,4 @@
-// Names of a node's images: finding, tagging and removing by Docker's rules.
+// Tests finding, tagging and removing a node's images by Docker's rules.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -30,7 +30,7 @@ function conflictOf(action: () => unknown): string {
   return assert.fail("nothing is refused");
 }
 
-test("an image is found by any form of its name, its id, and the start of its id", () => {
+test("finds an image by any form of its name, its id or an id prefix", () => {
   const hex = web.id.slice("sha256:".length);
   for (const ref of ["web:1", "docker.io/library/web:1", "library/web:1", "registry.example/web:1"]) {
     assert.equal(findImage(images, ref)?.image.id, web.id, ref);
@@ -44,7 +44,7 @@ test("an image is found by any form of its name, its id, and the start of its id
   }
 });
 
-test("an id prefix of several images is refused, and text that is no name as well", () => {
+test("rejects an ambiguous id prefix and an invalid name", () => {
   const many = imagesOf(...Array.from({ length: 17 }, (_, index) => image(String(index))));
   const firsts = [...many.keys()].map((id) => id.charAt("sha256:".length));
   const twice = firsts.find((first, index) => firsts.indexOf(first) !== index) ?? "";
@@ -56,7 +56,7 @@ test("an id prefix of several images is refused, and text that is no name as wel
   assert.throws(() => findImage(images, ""), /invalid reference format/);
 });
 
-test("a name that moves leaves its old image without one", () => {
+test("moving a tag leaves the old image untagged", () => {
   const next = withTags(images, job, ["web:1"]);
   assert.deepEqual(next.get(job.id)?.tags, ["job:latest", "web:1"]);
   assert.deepEqual(next.get(web.id)?.tags, ["registry.example/web:1"]);
@@ -65,7 +65,7 @@ test("a name that moves leaves its old image without one", () => {
   assert.throws(() => parseNewTag(`a@${web.id}`), /digest reference/);
 });
 
-test("removing a name leaves the image to its other names", () => {
+test("removing a name keeps the image under its other names", () => {
   const removal = planRemoval(images, { ref: "web:1", ...idle });
   assert.deepEqual([removal.untagged, removal.deleted], [["web:1"], undefined]);
   assert.deepEqual(removal.images.get(web.id)?.tags, ["registry.example/web:1"]);
@@ -77,7 +77,7 @@ test("removing the last name removes the image", () => {
   assert.equal(removal.images.has(job.id), false);
 });
 
-test("an image with several names goes by its id only by force", () => {
+test("removing an image with several names by id requires force", () => {
   const words = conflictOf(() => planRemoval(images, { ref: web.id, ...idle }));
   assert.match(words, /^conflict: unable to delete [0-9a-f]{12} \(must be forced\) - image is referenced in multiple/);
   const removal = planRemoval(images, { ref: web.id, ...idle, force: true });
@@ -99,14 +99,14 @@ test("an image that a container uses loses its last name only by force, and is n
   assert.deepEqual(removal.images.get(job.id)?.tags, []);
 });
 
-test("what is not there cannot be removed", () => {
+test("removing a missing image fails", () => {
   assert.throws(
     () => planRemoval(images, { ref: "nope:1", ...idle }),
     (error) => isSwarmError(error, "NotFound") && error.message === "No such image: nope:1",
   );
 });
 
-test("who asks for the demo's image is told how to get it, and nobody else", () => {
+test("explains how to get the demo image, and gives that hint for no other image", () => {
   const said = (ref: string): string => {
     try {
       requireImage(images, ref);

@@ -1,5 +1,5 @@
-// What nodes put up with from each other when images go between them: silence, wrong bytes, crowds, rights that end. By a clock that the test
-// moves.
+// Tests the limits of image sharing between nodes on a manual clock: timeouts, wrong bytes, overload and expired
+// grants.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -32,7 +32,7 @@ function data(bytes: Uint8Array): BlobChunk {
   return BlobChunk.create({ data: bytes });
 }
 
-/** Nodes that answer as the test says, in this order. */
+/** Peers with scripted responses, in this order. */
 function originOf(
   clock: ManualClock,
   nodes: Readonly<Record<string, Answer>>,
@@ -70,7 +70,7 @@ async function lengthOf(bytes: AsyncIterable<Uint8Array>): Promise<number> {
   return length;
 }
 
-test("a node that does not answer soon is passed over, and so is one that falls silent on the way", async () => {
+test("skips a node that is slow to respond or stalls during a transfer", async () => {
   const clock = new ManualClock();
   const hangs: Answer = async function* (_request, signal) {
     await abortable(new Promise<never>(() => undefined), signal);
@@ -90,7 +90,7 @@ test("a node that does not answer soon is passed over, and so is one that falls 
   assert.equal(clock.pending, 0);
 });
 
-test("behind firewalls one silence is enough to find all others out, and the registry's turn comes soon", async () => {
+test("behind firewalls, one timeout detects all unreachable nodes and the registry is tried soon", async () => {
   const clock = new ManualClock();
   const hangs: Answer = async function* (_request, signal) {
     await abortable(new Promise<never>(() => undefined), signal);
@@ -108,7 +108,7 @@ test("behind firewalls one silence is enough to find all others out, and the reg
   assert.deepEqual(none.asked, ["n1 from 0", "nobody answers"]);
 });
 
-test("a node whose machine answers is busy, and is given more time", async () => {
+test("a node whose host is reachable counts as busy and gets more time", async () => {
   const clock = new ManualClock();
   const slow: Answer = async function* (request, signal) {
     await clock.sleep(5_000, signal);
@@ -121,7 +121,7 @@ test("a node whose machine answers is busy, and is given more time", async () =>
   assert.deepEqual(asked, ["n1 from 0", "n1 from 0"]);
 });
 
-test("a node that is there and gets nothing itself is waited for, but not for ever", async () => {
+test("waits a limited time for a reachable node that is making no progress itself", async () => {
   const clock = new ManualClock();
   const waits: Answer = async function* (_request, signal) {
     for (;;) {
@@ -137,7 +137,7 @@ test("a node that is there and gets nothing itself is waited for, but not for ev
   assert.equal(await got, 300);
 });
 
-test("nodes that have their hands full are asked again, until the registry is the better choice", async () => {
+test("retries busy nodes until the registry is the better choice", async () => {
   const clock = new ManualClock();
   let isFull = true;
   const full: Answer = async function* (request, signal) {
@@ -159,7 +159,7 @@ test("nodes that have their hands full are asked again, until the registry is th
   await refused;
 });
 
-test("who gave wrong bytes is not asked for them again", async () => {
+test("does not request a blob again from a node that sent wrong bytes", async () => {
   const clock = new ManualClock();
   const wrong: Answer = async function* () {
     await Promise.resolve();
@@ -180,7 +180,7 @@ test("who gave wrong bytes is not asked for them again", async () => {
   assert.equal(digestOf(bytes), IMAGE.digest);
 });
 
-test("a right is asked for again after a while, and outlives the leader by a minute", async () => {
+test("a grant is renewed periodically, and outlives the leader by a minute", async () => {
   const clock = new ManualClock();
   let answer: boolean | SwarmError = true;
   let asked = 0;
@@ -224,7 +224,7 @@ function doorOf(held?: ContentSource): Door {
   return Object.assign(state, { clock, door, shelf });
 }
 
-test("a part that is still to come is waited for with signs of life, and no longer than its fetch", async () => {
+test("waits for a pending blob with keepalives, and no longer than its fetch lasts", async () => {
   const state = doorOf();
   const { clock, door, shelf } = state;
   const request = { image: IMAGE.digest, digest: BLOB.digest, offset: 100 };
@@ -247,7 +247,7 @@ test("a part that is still to come is waited for with signs of life, and no long
     code: "NotFound",
   });
   await clock.advance(1_000);
-  // The next fetch of the same image is another one: it may be sent to who waits here.
+  // The next fetch of the same image is a different one, and may be directed to the node that is waiting here.
   state.fetch = {};
   await clock.advance(200);
   await failing;
@@ -257,7 +257,7 @@ async function* pieces(door: BlobServer, request: ReadBlobRequest): AsyncGenerat
   for await (const { data: piece } of door.handlers.read(request, as("n2"))) yield piece;
 }
 
-test("a right that ends cuts off what is on its way", async () => {
+test("an expired grant aborts transfers in progress", async () => {
   const slow: ContentSource = {
     manifest: (digest) =>
       digest === IMAGE.digest
@@ -282,7 +282,7 @@ test("a right that ends cuts off what is on its way", async () => {
   assert.equal(got, 60);
 });
 
-test("a node gives to a few at a time, and the next one hears so at once", async () => {
+test("a node serves a few peers at a time, and rejects the next immediately", async () => {
   const { clock, door } = doorOf();
   const over = new AbortController();
   const request = { image: IMAGE.digest, digest: BLOB.digest, offset: 0 };
@@ -301,7 +301,7 @@ test("a node gives to a few at a time, and the next one hears so at once", async
   assert.equal((await door.handlers.read(request, as("late"))[Symbol.asyncIterator]().next()).done, false);
 });
 
-test("a leader hears all that is here at first, then what changed, and of a fetch also its end", async () => {
+test("reports all local images to a leader first, then changes, including the end of a fetch", async () => {
   const clock = new ManualClock();
   const here = [IMAGE.digest];
   const told: TellImagesRequest[] = [];

@@ -1,5 +1,4 @@
-// Nodes that give each other images over TLS on loopback: the registry is asked once, what breaks off goes on elsewhere, and nobody gets what
-// is not for him.
+// Tests image sharing between nodes over TLS on loopback: a single registry download, failover, and authorization.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -26,7 +25,7 @@ async function withCluster(count: number, body: (cluster: ImageCluster) => Promi
   }
 }
 
-test("ten nodes that start the same image at once load the registry once", () =>
+test("ten nodes that start the same image at once download it from the registry once", () =>
   withCluster(10, async ({ nodes }) => {
     const registry = new CountingRegistry(IMAGE);
     await Promise.all(nodes.map((node) => node.pull(IMAGE, registry, bound())));
@@ -55,7 +54,7 @@ test("the only node that reaches the registry does not wait for earlier nodes, a
       },
       blob: () => assert.fail("the registry has sent no manifest"),
     };
-    // The leader sends the last node to those that asked before it.
+    // The leader directs the last node to those that asked before it.
     const earlier = Promise.all(isolated.map((node) => node.pull(IMAGE, silent, bound(), fast)));
     await spinUntil(() => waiting > 0);
     const registry = new CountingRegistry(IMAGE);
@@ -74,7 +73,7 @@ test("an image that is in no registry comes from the node that has it", () =>
     assert.equal(registry.asked, 0);
   }));
 
-test("when the node at the registry fails, another goes on there, and each has what it got before", () =>
+test("when the node that pulls from the registry fails, another takes over, and each keeps its partial data", () =>
   withCluster(4, async ({ nodes }) => {
     const [first, ...others] = nodes;
     assert.ok(first !== undefined);
@@ -92,7 +91,7 @@ test("when the node at the registry fails, another goes on there, and each has w
     assert.ok(registry.sentBytes < IMAGE.sizeBytes, `${registry.sentBytes} bytes came from the registry`);
   }));
 
-test("a node that ends while it gives an image is replaced by another, from the same byte on", () =>
+test("a node that stops while serving an image is replaced by another at the same offset", () =>
   withCluster(3, async ({ nodes, untilKnown }) => {
     const [first, second, third] = nodes;
     assert.ok(first !== undefined && second !== undefined && third !== undefined);
@@ -118,7 +117,7 @@ test("a node that ends while it gives an image is replaced by another, from the 
     assert.equal(sent, IMAGE.sizeBytes);
   }));
 
-/** What another says to who asks as this. */
+/** Returns a node's response to a request made with this identity. */
 async function ask(
   node: { readonly port: number; readonly id: string },
   as: TlsIdentity,
@@ -138,7 +137,7 @@ async function ask(
   }
 }
 
-test("nodes give images to those whose tasks name them, and of these nothing else", () =>
+test("nodes serve an image only to nodes whose tasks use it, and serve them nothing else", () =>
   withCluster(2, async ({ ca, nodes, store }) => {
     const [giver, taker] = nodes;
     assert.ok(giver !== undefined && taker !== undefined);
@@ -158,7 +157,7 @@ test("nodes give images to those whose tasks name them, and of these nothing els
     await assert.rejects(taker.pull(other, new CountingRegistry(), bound()), { code: "NotFound" });
   }));
 
-test("a node that is not the one that was meant is not listened to", () =>
+test("rejects a peer that is not the expected node", () =>
   withCluster(2, async ({ nodes }) => {
     const [giver, taker] = nodes;
     assert.ok(giver !== undefined && taker !== undefined);

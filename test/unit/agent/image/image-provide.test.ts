@@ -1,4 +1,5 @@
-// Where the image of a task comes from: what is here, other nodes, a registry; and that one fetch does for all who wait.
+// Tests where a task's image comes from (the local store, peers or a registry), and that concurrent tasks share a
+// fetch.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -18,21 +19,21 @@ const [ONE = "", TWO = ""] = ["ab", "cd"].map((hex) => `sha256:${hex.repeat(32)}
 const ID = `sha256:${"01".repeat(32)}`;
 const nothing = (): void => undefined;
 
-/** A node whose store is a list, beside one registry that has web:1 as ONE. */
+/** A node with a fake store, and one registry that has web:1 as ONE. */
 class Ground {
-  /** By what `find` is asked for. */
+  /** Keyed by the argument of `find`. */
   readonly here = new Map<string, FoundImage>();
   readonly pulls: PullRequest[] = [];
   readonly ended: string[] = [];
-  /** Usernames that asked the registry; "": nobody. */
+  /** The usernames sent to the registry, with "" for anonymous requests. */
   readonly callers: string[] = [];
   near: readonly Origin[] = [];
   noSource = "";
   logins: readonly RegistryLogin[] = [];
   refused: readonly string[] = [];
-  /** A pull waits for it. */
+  /** Pulls block on this. */
   gate: Promise<void> = Promise.resolve();
-  /** What the registry says that the tag means. */
+  /** The digest that the registry resolves the tag to. */
   tagged = ONE;
   delayMs = 0;
   /** The registry never answers. */
@@ -95,7 +96,7 @@ class Ground {
   }
 }
 
-test("what is here is taken by its digest, and by its name only where nothing better is known", async () => {
+test("finds a local image by digest, and by name only if nothing better is known", async () => {
   const ground = new Ground();
   ground.here.set("web:1", { id: "old", digest: "", from: "here" });
   assert.equal(await ground.provide("web:1"), "old");
@@ -113,7 +114,7 @@ test("what is here is taken by its digest, and by its name only where nothing be
   await assert.rejects(ground.provide(ID), { code: "NotFound", message: `No such image: ${ID}` });
 });
 
-test("an image of another platform, which somebody pulled, is not run in place of this machine's", async () => {
+test("does not run a pulled image of another platform in place of the host's", async () => {
   const ground = new Ground();
   ground.here.set(ONE, { id: "arm", digest: ONE, from: "registry", isForeign: true });
   assert.equal(await ground.provide("web:1", ONE), ID);
@@ -121,7 +122,7 @@ test("an image of another platform, which somebody pulled, is not run in place o
   assert.equal(await ground.provide(`web:1@${ONE}`), ID);
 });
 
-test("a task whose image is on a node that is down says so before what the registry said", async () => {
+test("a task whose image is on a down node reports that before the registry's error", async () => {
   const ground = new Ground();
   ground.refused = [""];
   await assert.rejects(ground.provide("web:1", ONE), { code: "Unauthenticated", message: /^no such user/ });
@@ -132,7 +133,7 @@ test("a task whose image is on a node that is down says so before what the regis
   });
 });
 
-test("tasks of one image wait for one pull, and it ends with the last of them", async () => {
+test("tasks with the same image share one pull, which is cancelled with the last of them", async () => {
   const ground = new Ground();
   const { promise, resolve } = Promise.withResolvers<undefined>();
   ground.gate = promise.then(nothing);
@@ -160,7 +161,7 @@ test("tasks of one image wait for one pull, and it ends with the last of them", 
   assert.deepEqual(ground.ended, [ONE, ONE], "nobody waits, so nothing is fetched");
 });
 
-test("other nodes are asked before the registry, which is not needed while they answer", async () => {
+test("tries other nodes first, and does not need the registry while they respond", async () => {
   const ground = new Ground();
   const manifest = (): Promise<never> => Promise.reject(new SwarmError("NotFound", "it is gone"));
   const gone: Origin = { name: "node w1", repository: undefined, manifest, blob: () => assert.fail("it is gone") };
@@ -175,7 +176,7 @@ test("other nodes are asked before the registry, which is not needed while they 
   assert.equal(ground.pulls[0].root.sizeBytes, 7);
 });
 
-test("a login that is refused gives way to the next, and the last refusal is the reason", async () => {
+test("tries the next credentials after a rejection, and reports the last rejection", async () => {
   const ground = new Ground();
   ground.logins = ["cluster", "machine"].map((username) => RegistryLogin.create({ username }));
   ground.refused = ["cluster"];
@@ -186,7 +187,7 @@ test("a login that is refused gives way to the next, and the last refusal is the
   await assert.rejects(ground.provide("web:1"), { code: "Unauthenticated", message: "no such user machine" });
 });
 
-test("who is refused an image while the node has another one of that name is told so", async () => {
+test("the error for a denied image mentions a different local image of that name", async () => {
   const ground = new Ground();
   ground.refused = [""];
   ground.here.set("web:1", { id: "old", digest: TWO, from: "here" });
@@ -196,7 +197,7 @@ test("who is refused an image while the node has another one of that name is tol
   });
 });
 
-test("a task that wants the demo's image and finds it nowhere says how to get it", async () => {
+test("a task that cannot find the demo image explains how to get it", async () => {
   const ground = new Ground();
   ground.refused = [""];
   await assert.rejects(ground.provide("tsswarm/demo:1"), {
@@ -231,7 +232,7 @@ test("local names, digests and ids are never looked up", async () => {
   assert.deepEqual([...local.callers, ...pinned.callers], []);
 });
 
-test("a silent registry delays one task, and later ones use the local copy at once for a growing time", async () => {
+test("an unresponsive registry delays one task, and later ones use the local copy during a growing backoff", async () => {
   const ground = withOldCopy();
   ground.isSilent = true;
   for (const [lookups, pauseMs] of [30_000, 60_000].entries()) {
@@ -248,7 +249,7 @@ test("a silent registry delays one task, and later ones use the local copy at on
   assert.equal(await ground.provide("web:1"), ID);
 });
 
-test("a refusal or a failed download falls back to the local copy, and a quick failure is not remembered", async () => {
+test("a rejection or a failed download falls back to the local copy, and a quick failure is not remembered", async () => {
   const refused = withOldCopy();
   refused.refused = [""];
   assert.equal(await refused.provide("web:1"), "old");

@@ -1,4 +1,4 @@
-// Pulls and pushes between a store and registries that are both made up: what is asked of whom, and Docker's lines.
+// Tests pulls and pushes between a fake store and fake registries: the requests made, and Docker's progress lines.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -24,7 +24,7 @@ async function lines(steps: AsyncIterable<ImageProgress>): Promise<readonly stri
 
 const LOCAL = sha256("local");
 
-test("a pull says whether the image is newer", async () => {
+test("a pull reports whether the image is newer", async () => {
   const registry = registryOf({ manifests: [] });
   const root = sha256('{"manifests":[]}');
   const both = transfers(registry);
@@ -43,7 +43,7 @@ test("a pull says whether the image is newer", async () => {
   ]);
 });
 
-test("a push tells of its layers, the newest step of each, and ends with the digest", async () => {
+test("a push reports the latest status of each layer, and ends with the digest", async () => {
   const push: Registries["push"] = ({ login }, image, report) => {
     assert.equal(login, undefined);
     for (const { descriptor } of image.blobs) {
@@ -75,7 +75,7 @@ test("a push tells of its layers, the newest step of each, and ends with the dig
   );
 });
 
-test("a push that fails is told, and one that nobody waits for ends", async () => {
+test("a failed push is reported, and an abandoned push is cancelled", async () => {
   const failing = { ...SILENT, push: () => Promise.reject(new SwarmError("PermissionDenied", "denied")) };
   const request = { reference: "web:1", login: undefined, allTags: false };
   const image: FoundImage = { id: "", digest: LOCAL, from: "here" };

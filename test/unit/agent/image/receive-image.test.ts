@@ -1,4 +1,4 @@
-// An image that somebody sends to a node: fetched from the others where it is not here, and named as if by hand.
+// Tests receiving an image pushed to a node: it is fetched from peers if missing, and tagged like a local image.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -66,7 +66,7 @@ async function receive(
   return frames;
 }
 
-test("an image that is sent comes from the others once, and gets its name each time", async () => {
+test("a pushed image is fetched from peers once, and tagged each time", async () => {
   const { done, options } = node([new CountingRegistry(IMAGE)]);
   assert.deepEqual(await receive(options), [
     { $case: "imageReceived", value: { doneBytes: 100, totalBytes: 300 } },
@@ -84,14 +84,14 @@ test("a replica is completed even where the image already runs, and gets no tag"
   assert.deepEqual(done, ["begin", "pull", "end"]);
 });
 
-test("an image of another platform, which somebody pulled, does not do", async () => {
+test("a pulled image of another platform does not count as present", async () => {
   const other = { id: "sha256:2", digest: IMAGE.digest, from: "registry", isForeign: true } as const;
   const { done, options } = node([new CountingRegistry(IMAGE)], other);
   await receive(options);
   assert.deepEqual(done, ["begin", "pull", "end", "tag app:1"]);
 });
 
-test("an image that no other node gives is refused with where to look", async () => {
+test("fails with a hint if no other node serves the image", async () => {
   const { done, options } = node([]);
   await assert.rejects(receive(options), {
     code: "NotFound",

@@ -1,4 +1,4 @@
-// A registry as a node asks it by itself, for parts of images that it had once: with the logins that the node has now.
+// Tests how a node fetches blobs of previously pulled images again, using its current credentials.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -11,7 +11,7 @@ import { parseImageReference } from "../../../../proto/model/image/reference.ts"
 const { signal } = new AbortController();
 const BLOB = { digest: `sha256:${"ab".repeat(32)}`, mediaType: "", sizeBytes: 2 };
 
-/** Lets in whoever has today's password. */
+/** Accepts only the current password. */
 function privateRegistry(login: RegistryLogin | undefined): Origin {
   const check = (): void => {
     if (login?.password !== "today") throw new SwarmError("PermissionDenied", "pull access denied");
@@ -28,7 +28,7 @@ function privateRegistry(login: RegistryLogin | undefined): Origin {
   };
 }
 
-test("what a private registry has is fetched again with the logins of the moment", async () => {
+test("fetches again from a private registry with the current credentials", async () => {
   const logins: RegistryLogin[] = [];
   const origin = registryOrigin({
     registries: { resolve: () => assert.fail("no tag is asked for"), origin: (_, login) => privateRegistry(login) },
@@ -45,7 +45,7 @@ test("what a private registry has is fetched again with the logins of the moment
   assert.equal(Buffer.concat(pieces).toString(), "ok");
 });
 
-test("a password that has grown old keeps nobody from a public image, and is named where it matters", async () => {
+test("an outdated password does not block a public image, and is mentioned when it is the cause", async () => {
   const asked: (string | undefined)[] = [];
   let isPublic = true;
   const origin = registryOrigin({

@@ -1,4 +1,4 @@
-// Passwords and tokens: how they are asked for, how long they last, and above all who never sees them.
+// Tests registry authentication: challenges, token lifetimes, and that credentials never reach the wrong host.
 
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
@@ -41,7 +41,7 @@ async function refused(result: Promise<unknown>, code: ErrorCode, words: RegExp)
   });
 }
 
-test("a password is given with each call where the registry wants it so", async () => {
+test("sends the password with each request if the registry requires it", async () => {
   const { registry, reference, login } = await guarded({ kind: "basic" });
   const { client } = testClient();
   assert.equal((await client.resolve(reference, login, signal)).digest, image.root.digest);
@@ -59,7 +59,7 @@ test("a password is given with each call where the registry wants it so", async 
   );
 });
 
-test("one token serves all calls for a repository, and its password is for the token server alone", async () => {
+test("one token serves all requests for a repository, and only the token server gets the password", async () => {
   const { registry, reference, login } = await guarded({ expiresInS: 300 });
   const { client } = testClient();
   const { digest } = await client.resolve(reference, login, signal);
@@ -81,7 +81,7 @@ test("one token serves all calls for a repository, and its password is for the t
   );
 });
 
-test("a token without expires_in is renewed before a minute is over, others before they end", async () => {
+test("renews a token without expires_in within a minute, and others before they expire", async () => {
   for (const [expiresInS, keptMs] of [
     [undefined, 50_000],
     [300, 260_000],
@@ -100,7 +100,7 @@ test("a token without expires_in is renewed before a minute is over, others befo
   }
 });
 
-test("a token that the registry no longer takes is replaced, once", async () => {
+test("replaces a token that the registry no longer accepts, once", async () => {
   const { registry, reference, login } = await guarded({ expiresInS: 300 });
   const { client } = testClient();
   await client.resolve(reference, login, signal);
@@ -111,13 +111,13 @@ test("a token that the registry no longer takes is replaced, once", async () => 
   await refused(client.resolve(reference, login, signal), "PermissionDenied", /rejected the credentials/);
 });
 
-test("a refusal without a challenge is met with that of /v2/", async () => {
+test("uses the challenge of /v2/ if a rejection has none", async () => {
   const { registry, reference, login } = await guarded({ expiresInS: 300 });
   registry.change(/manifests/, () => refusal(401, "UNAUTHORIZED", "who are you"));
   assert.equal((await testClient().client.resolve(reference, login, signal)).digest, image.root.digest);
 });
 
-test("an identity token goes by POST, and by GET to servers that do not know that", async () => {
+test("sends an identity token by POST, and by GET to servers that do not support that", async () => {
   const { registry, reference, login } = await guarded({ expiresInS: 300 });
   const { identityToken } = await testClient().client.logIn(login, signal);
   assert.match(identityToken, /^[0-9a-f-]{36}$/);
@@ -135,7 +135,7 @@ test("an identity token goes by POST, and by GET to servers that do not know tha
   }
 });
 
-test("a login is checked, and its refusal said in the registry's words", async () => {
+test("verifies credentials, and reports a rejection with the registry's message", async () => {
   for (const kind of ["basic", "token"] as const) {
     const { registry, login } = await guarded({ kind });
     await testClient().client.logIn(login, signal);
@@ -145,7 +145,7 @@ test("a login is checked, and its refusal said in the registry's words", async (
   }
 });
 
-test("no password and no token follows a redirect to another host", async () => {
+test("does not send a password or token after a redirect to another host", async () => {
   const { registry, reference, login } = await guarded({ kind: "basic" });
   const storage = await startMockRegistry();
   registries.push(storage);
@@ -161,7 +161,7 @@ test("no password and no token follows a redirect to another host", async () => 
   assert.equal(storage.requests[0]?.headers["range"], "bytes=5-");
 });
 
-test("a token server on another port gets no call at all", async () => {
+test("never contacts a token server on another port", async () => {
   const other = await startMockRegistry();
   registries.push(other);
   const { reference, login } = await guarded({ realm: `${other.url}/token` });
@@ -175,7 +175,7 @@ test("a token server on another port gets no call at all", async () => {
   assert.deepEqual(other.requests, []);
 });
 
-test("a token server may be the registry itself, or any by https that is not this machine", () => {
+test("a token server may be the registry itself, or any https server that is not on this host", () => {
   const registry = new URL("https://registry.example:5000/");
   for (const realm of ["https://auth.example/token", "https://10.0.0.7/token", "https://registry.example/token"]) {
     assert.equal(checkRealm(realm, registry).href, realm);
@@ -193,7 +193,7 @@ test("a token server may be the registry itself, or any by https that is not thi
   }
 });
 
-test("of several challenges the one is taken that we can answer", () => {
+test("chooses a supported challenge among several", () => {
   const header =
     'Negotiate, Basic realm="a, \\"b\\"", Bearer realm="https://a/t",service=s , scope="repository:a:pull,push"';
   assert.deepEqual(chosenChallenge(parseChallenges(header)), {

@@ -1,4 +1,5 @@
-// Reading from registries that do as they please: what a tag means, manifests, blobs and their ranges, tags. The answers are scripted.
+// Tests pulls from misbehaving registries with scripted responses: tag resolution, manifests, blob ranges and tag
+// lists.
 
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
@@ -39,7 +40,7 @@ async function refused(result: Promise<unknown>, code: ErrorCode, words: RegExp)
   });
 }
 
-test("a tag is resolved by HEAD alone, which counts for no limit", async () => {
+test("resolves a tag with HEAD alone, which does not count towards rate limits", async () => {
   const { registry, image, reference } = await withImage();
   const { client } = testClient();
   const { digest, mediaType, sizeBytes } = await client.resolve(reference, undefined, signal);
@@ -51,7 +52,7 @@ test("a tag is resolved by HEAD alone, which counts for no limit", async () => {
   );
 });
 
-test("where HEAD has no digest, no length, no type or is not known, the manifest itself is hashed", async () => {
+test("hashes the manifest if HEAD is unsupported or lacks the digest, length or type", async () => {
   for (const change of [
     { "docker-content-digest": "" },
     { "content-type": "application/octet-stream" },
@@ -67,7 +68,7 @@ test("where HEAD has no digest, no length, no type or is not known, the manifest
   assert.equal((await testClient().client.resolve(reference, undefined, signal)).digest, image.root.digest);
 });
 
-test("a manifest with other bytes than its digest says is refused", async () => {
+test("rejects a manifest that does not match its digest", async () => {
   const { registry, image, reference } = await withImage();
   registry.change(/^GET .*manifests/, (answer) => ({ ...answer, body: Buffer.from(`${String(answer.body)} `) }));
   const origin = testClient().client.origin(reference, undefined);
@@ -78,14 +79,14 @@ test("a manifest with other bytes than its digest says is refused", async () => 
   );
 });
 
-test("a manifest that never ends is refused after 8 MiB", async () => {
+test("rejects an endless manifest after 8 MiB", async () => {
   const { registry, image, reference } = await withImage();
   registry.change(/^GET .*manifests/, (answer) => ({ ...answer, body: Buffer.alloc(9_000_000, " ") }));
   const origin = testClient().client.origin(reference, undefined);
   await refused(origin.manifest(image.root.digest, signal), "Unavailable", /exceeds the limit of 8388608 bytes/);
 });
 
-test("a manifest of schema 1 is refused with what can be done", async () => {
+test("rejects a schema 1 manifest and suggests a fix", async () => {
   const { registry, reference } = await withImage();
   const old = reply(
     200,
@@ -97,7 +98,7 @@ test("a manifest of schema 1 is refused with what can be done", async () => {
   await refused(result, "FailedPrecondition", /schema 1 support has been removed: push the image again/);
 });
 
-test("a blob is taken as it is, also when the answer claims another encoding", async () => {
+test("does not decode a blob, even if the response declares an encoding", async () => {
   const { registry, image, reference, layer } = await withImage();
   registry.change(/^GET .*blobs/, (answer) => ({
     ...answer,
@@ -108,7 +109,7 @@ test("a blob is taken as it is, also when the answer claims another encoding", a
   assert.equal(registry.requests.at(-1)?.headers["accept-encoding"], "identity");
 });
 
-test("a blob goes on where it was, also with a server that ignores ranges", async () => {
+test("resumes a blob at its offset, even if the server ignores ranges", async () => {
   const { registry, image, reference, layer } = await withImage();
   const origin = testClient().client.origin(reference, undefined);
   const rest = image.blobs.at(-1)?.bytes.subarray(40);
@@ -121,7 +122,7 @@ test("a blob goes on where it was, also with a server that ignores ranges", asyn
   assert.deepEqual(await bytesOf(origin.blob(layer, { from: 40 }, signal)), rest);
 });
 
-test("a blob that breaks off is Unavailable, and one that is too long is refused", async () => {
+test("a truncated blob is Unavailable, and an oversized one is rejected", async () => {
   const { registry, reference, layer } = await withImage();
   const origin = testClient().client.origin(reference, undefined);
   registry.change(/^GET .*blobs/, (answer) => ({
@@ -139,7 +140,7 @@ test("a blob that breaks off is Unavailable, and one that is too long is refused
   );
 });
 
-test("a body that stalls and a registry that keeps quiet are given up after a minute", async () => {
+test("a stalled body and an unresponsive registry time out after a minute", async () => {
   const { registry, reference, layer } = await withImage();
   const clock = new ManualClock();
   const origin = testClient({ clock }).client.origin(reference, undefined);
@@ -167,7 +168,7 @@ test("a body that stalls and a registry that keeps quiet are given up after a mi
   await quiet;
 });
 
-test("a call that is stopped ends at once, in the midst of a body too", async () => {
+test("an aborted request stops immediately, even in the middle of a body", async () => {
   const { registry, reference, layer } = await withImage();
   registry.change(/^GET .*blobs/, (answer) => ({ ...answer, headers: { "content-length": "9999" }, then: "hang" }));
   const controller = new AbortController();
@@ -180,7 +181,7 @@ test("a call that is stopped ends at once, in the midst of a body too", async ()
   await assert.rejects(reading, /stopped by the test/);
 });
 
-test("what may pass is tried again with growing pauses, or when the registry says", async () => {
+test("retries transient errors with backoff, or after the delay that the registry specifies", async () => {
   const { registry, image, reference } = await withImage();
   const { client, pauses } = testClient();
   const busy = (headers: Record<string, string> = {}): ReturnType<typeof reply> => ({
@@ -200,7 +201,7 @@ test("what may pass is tried again with growing pauses, or when the registry say
   assert.ok(Number(pauses[3]) > 25_000 && Number(pauses[3]) <= 30_000, String(pauses));
 });
 
-test("a limit that is used up for hours is told at once", async () => {
+test("reports a rate limit that lasts for hours immediately", async () => {
   const { registry, reference } = await withImage();
   const { client, pauses } = testClient();
   const spent = { "ratelimit-remaining": "0;w=21600" };
@@ -215,7 +216,7 @@ test("a limit that is used up for hours is told at once", async () => {
   assert.deepEqual(pauses, []);
 });
 
-test("what is not there is said as Docker says it", async () => {
+test("reports a missing image with Docker's messages", async () => {
   const { registry, reference } = await withImage();
   const { client } = testClient();
   const missing = client.resolve({ ...reference, tag: "9" }, undefined, signal);
@@ -237,7 +238,7 @@ test("what is not there is said as Docker says it", async () => {
   );
 });
 
-test("tags come in pages, as many as there are", async () => {
+test("follows all pages of a tag list", async () => {
   const { registry, image, reference } = await withImage();
   for (let number = 0; number < 250; number += 1) registry.content.add("team/web", `v${number}`, image);
   const tags = await testClient().client.tags(reference, undefined, signal);
@@ -245,7 +246,7 @@ test("tags come in pages, as many as there are", async () => {
   assert.equal(registry.calls(/tags/).length, 3);
 });
 
-test("a layer that no registry may hold comes from its own place, which learns nothing of us", async () => {
+test("fetches a foreign layer from its own URL, without sending credentials", async () => {
   const { registry, image, reference, layer } = await withImage();
   const elsewhere = await withImage(image);
   registry.content.forget("team/web", layer.digest);
@@ -261,7 +262,7 @@ test("a layer that no registry may hold comes from its own place, which learns n
   assert.equal(elsewhere.registry.requests.length, 1);
 });
 
-test("what a registry has to say is logged once", async () => {
+test("logs a registry's warnings once", async () => {
   const { registry, reference } = await withImage();
   const lines: string[] = [];
   const logger = { ...silentLogger, warn: (line: string) => void lines.push(line) };
@@ -273,7 +274,7 @@ test("what a registry has to say is logged once", async () => {
   assert.deepEqual(lines, [`${registry.host}: this registry closes on "Monday"`]);
 });
 
-test("the Hub searches by itself, and another registry's list is looked through", async () => {
+test("uses the Hub's search API, and filters the catalog of other registries", async () => {
   const { registry, image } = await withImage();
   const { client } = testClient({ hubIndex: `${registry.url}/` });
   const found = { name: "web", description: "a server", star_count: 7, is_official: true, is_automated: false };
@@ -295,7 +296,7 @@ test("the Hub searches by itself, and another registry's list is looked through"
   );
 });
 
-test("a kept connection that the registry has ended meanwhile costs no try", async () => {
+test("a pooled connection that the registry has closed does not use up a retry", async () => {
   const { registry, image, reference } = await withImage();
   const { client, pauses } = testClient();
   await client.resolve(reference, undefined, signal);
@@ -304,7 +305,7 @@ test("a kept connection that the registry has ended meanwhile costs no try", asy
   assert.deepEqual(pauses, []);
 });
 
-test("a registry that gives a byte a minute is given up after five", async () => {
+test("gives up after five minutes on a registry that sends one byte a minute", async () => {
   const { registry, reference, layer } = await withImage();
   const clock = new ManualClock();
   let give = (): void => undefined;

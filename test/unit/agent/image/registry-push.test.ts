@@ -1,4 +1,4 @@
-// Sending an image to registries that do as they please: uploads, mounts, connections that break, blobs that vanish.
+// Tests pushes to misbehaving registries: uploads, mounts, broken connections and blobs that disappear.
 
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
@@ -20,7 +20,7 @@ async function empty(access?: MockAccess): Promise<MockRegistry> {
   return registry;
 }
 
-/** Pushes as team/web:2 and answers each blob's last status. */
+/** Pushes the image as team/web:2 and returns each blob's last status. */
 async function push(
   registry: MockRegistry,
   image: SampleImage,
@@ -38,7 +38,7 @@ async function push(
   return image.blobs.map(({ digest }) => statuses.get(digest) ?? "");
 }
 
-test("an image of two platforms goes up as it is, and a second time nothing is sent", async () => {
+test("pushes a two-platform image unchanged, and sends nothing the second time", async () => {
   const registry = await empty();
   const image = sampleIndex([
     sampleImage({ architecture: "amd64" }),
@@ -56,7 +56,7 @@ test("an image of two platforms goes up as it is, and a second time nothing is s
   );
 });
 
-test("a place to upload to is used as it was given: relative, with a query, new each time", async () => {
+test("uses the upload location as given: relative, with a query, and different each time", async () => {
   const registry = await empty();
   registry.change(
     /^POST .*uploads/,
@@ -71,7 +71,7 @@ test("a place to upload to is used as it was given: relative, with a query, new 
   assert.match(sent ?? "", /\?state=[0-9a-f-]+&sig=a%2Fb%3D\+c&digest=sha256%3A[0-9a-f]{64}$/);
 });
 
-test("an upload that is redirected is sent whole to the other place", async () => {
+test("a redirected upload is sent in full to the new location", async () => {
   const registry = await empty({ kind: "basic", username: "anna", password: "a" });
   const other = await empty();
   registry.change(/^PUT .*uploads/, (_, { path }) => reply(307, { location: `${other.url}${path}` }), 2);
@@ -89,7 +89,7 @@ test("an upload that is redirected is sent whole to the other place", async () =
   assert.ok(other.requests.every(({ headers }) => headers["authorization"] === undefined));
 });
 
-test("a blob is mounted from the nearest repository that has it, or sent where that is refused", async () => {
+test("mounts a blob from the closest repository that has it, or uploads it if the mount is denied", async () => {
   const image = sampleImage();
   const registry = await empty({ kind: "token", username: "anna", password: "a", expiresInS: 60 });
   registry.content.add("team/base", "1", image);
@@ -106,7 +106,7 @@ test("a blob is mounted from the nearest repository that has it, or sent where t
   }
 });
 
-test("an upload that was cut off begins anew, and is whole", async () => {
+test("an interrupted upload restarts and completes", async () => {
   const registry = await empty();
   registry.cutBody(/^PUT .*uploads/, 100_000, 2);
   const image = sampleImage({ content: randomBytes(3_000_000) });
@@ -118,7 +118,7 @@ test("an upload that was cut off begins anew, and is whole", async () => {
   assert.equal(pauses.length, 3);
 });
 
-test("a refusal in the midst of an upload is heard, and not taken for a broken connection", async () => {
+test("reports a rejection during an upload, and does not mistake it for a broken connection", async () => {
   const registry = await empty();
   registry.change(/^POST .*uploads/, () => refusal(413, "SIZE_INVALID", "the quota of team is used up"), 9);
   await assert.rejects(push(registry, sampleImage()), (error) => {
@@ -128,7 +128,7 @@ test("a refusal in the midst of an upload is heard, and not taken for a broken c
   });
 });
 
-test("a blob that the registry had and has no more is sent after all", async () => {
+test("uploads a blob that has since disappeared from the registry", async () => {
   const registry = await empty();
   const image = sampleImage();
   const [, layer] = image.blobs;
@@ -140,7 +140,7 @@ test("a blob that the registry had and has no more is sent after all", async () 
   assert.equal(registry.calls(/^PUT .*manifests/).length, 2);
 });
 
-test("tokens that end during a push are renewed", async () => {
+test("renews tokens that expire during a push", async () => {
   const registry = await empty({ kind: "token", username: "anna", password: "a", expiresInS: 300 });
   for (const step of [/^POST .*uploads/, /^PUT .*uploads/]) {
     registry.change(step, (answer) => {
@@ -152,14 +152,14 @@ test("tokens that end during a push are renewed", async () => {
   assert.ok(registry.calls(/token/).length > 1);
 });
 
-test("who is not logged in is told so, though an answer to HEAD has no words", async () => {
+test("reports missing credentials, although a HEAD response has no message", async () => {
   const registry = await empty({ kind: "basic", username: "anna", password: "a" });
   const target = { reference: parseImageReference(`${registry.host}/team/web:2`), login: undefined };
   const result = testClient().client.push(target, outgoing(sampleImage()), () => undefined, signal);
   await assert.rejects(result, /it may require 'tsswarm login .*': unauthorized: authentication required$/);
 });
 
-test("who may only read is told so", async () => {
+test("reports that the user has read-only access", async () => {
   const registry = await empty({ kind: "token", username: "bert", password: "b", isPublic: true });
   const reference = parseImageReference(`${registry.host}/team/web:2`);
   const target = { reference, login: undefined };
@@ -171,7 +171,7 @@ test("who may only read is told so", async () => {
   });
 });
 
-test("a blob that is shorter here than it should be is not sent as if it were whole", async () => {
+test("does not upload a truncated local blob as if it were complete", async () => {
   const registry = await empty();
   const image = outgoing(sampleImage());
   const blobs = image.blobs.map((blob) => ({ ...blob, read: () => piecesOf(Buffer.from("short")) }));

@@ -1,4 +1,4 @@
-// How a node reaches registries: with TLS or without, through proxies, by mirrors of the Hub, and what it says where it cannot.
+// Tests how a node connects to registries (TLS, plain HTTP, proxies and Hub mirrors), and its connection errors.
 
 import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -53,7 +53,7 @@ async function refused(result: Promise<unknown>, code: ErrorCode, words: RegExp)
   });
 }
 
-/** Leads every name to one server on loopback, and counts. */
+/** A proxy that routes every host to one loopback server and records the requests. */
 async function proxyTo(target: MockRegistry): Promise<{ readonly url: string; readonly asked: readonly string[] }> {
   const asked: string[] = [];
   const server = createServer((socket) => {
@@ -73,7 +73,7 @@ async function proxyTo(target: MockRegistry): Promise<{ readonly url: string; re
   return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, asked };
 }
 
-test("a registry on loopback is spoken to with TLS nobody vouches for, else without any", async () => {
+test("connects to a loopback registry with unverified TLS, and falls back to plain HTTP", async () => {
   for (const options of [{}, { tls: certificates.server }]) {
     const registry = await serve(options);
     const reference = parseImageReference(`${registry.host}/team/web:1`);
@@ -81,7 +81,7 @@ test("a registry on loopback is spoken to with TLS nobody vouches for, else with
   }
 });
 
-test("a registry with TLS that broke off once is not taken for one without", async () => {
+test("does not fall back to plain HTTP after one broken TLS connection", async () => {
   const registry = await serve({ tls: certificates.server });
   const said = "Client sent an HTTP request to an HTTPS server.\n";
   let handshakes = 0;
@@ -105,14 +105,14 @@ test("a registry with TLS that broke off once is not taken for one without", asy
   assert.equal((await testClient().client.resolve(reference, undefined, signal)).digest, image.root.digest);
 });
 
-test("a name that is no address is refused as such, before anybody is asked", async () => {
+test("rejects an invalid registry address before making any request", async () => {
   for (const host of ["localhost:99999", "1.2.3.4.5:5000"]) {
     const result = testClient().client.resolve(parseImageReference(`${host}/web:1`), undefined, signal);
     await refused(result, "InvalidArgument", new RegExp(`^invalid registry address "${host}": bad host or port`));
   }
 });
 
-test("a registry behind a proxy is believed by certs.d alone, and told apart by what is wrong", async () => {
+test("trusts a registry behind a proxy through certs.d alone, and distinguishes the failures", async () => {
   const registry = await serve({ tls: certificates.server });
   const { url, asked } = await proxyTo(registry);
   const reference = parseImageReference("registry.test:5000/team/web:1");
@@ -137,7 +137,7 @@ test("a registry behind a proxy is believed by certs.d alone, and told apart by 
   assert.equal(third.digest, image.root.digest);
 });
 
-test("half a client's pair is an error that names the other half", async () => {
+test("an incomplete client key pair is an error that names the missing file", async () => {
   const reference = parseImageReference("half.test/team/web:1");
   mkdirSync(join(folder, "half.test"));
   for (const [name, other] of [
@@ -152,7 +152,7 @@ test("half a client's pair is an error that names the other half", async () => {
   }
 });
 
-test("a server without TLS is named as such where it is not meant to be one", async () => {
+test("reports a server without TLS when TLS is expected", async () => {
   const { url } = await proxyTo(await serve());
   const reference = parseImageReference("plain.test:5000/team/web:1");
   const secure = testClient({ environment: { HTTPS_PROXY: url } }).client;
@@ -163,7 +163,7 @@ test("a server without TLS is named as such where it is not meant to be one", as
   assert.equal((await insecure.resolve(reference, undefined, signal)).digest, image.root.digest);
 });
 
-test("a name that does not resolve and a port that nobody has are said as Docker says them", async () => {
+test("reports an unresolvable name and a closed port with Docker's messages", async () => {
   const nobody = testClient().client.resolve(parseImageReference("127.0.0.1:1/web:1"), undefined, signal);
   await refused(nobody, "Unavailable", /^cannot pull .*dial tcp 127\.0\.0\.1:1: connect: connection refused$/);
   const error = Object.assign(new Error("getaddrinfo"), { code: "ENOTFOUND" });
@@ -171,7 +171,7 @@ test("a name that does not resolve and a port that nobody has are said as Docker
   assert.equal(message, 'Get "https://registry.test/v2/": lookup registry.test: no such host');
 });
 
-test("copies come from the Hub's mirrors in their order, then from the Hub, and only the Hub sees its password", async () => {
+test("pulls from the mirrors in order, then from the Hub, and only the Hub gets its password", async () => {
   const hub = await serve({ access: { kind: "basic", username: "anna", password: "a" } });
   const [empty, full] = [await startMockRegistry(), await serve()];
   registries.push(empty);
@@ -199,7 +199,7 @@ test("copies come from the Hub's mirrors in their order, then from the Hub, and 
   assert.deepEqual(new Set(seen), new Set([undefined]));
 });
 
-test("the Hub says what a tag means while it answers, then its mirror, which may have an old one", async () => {
+test("resolves a tag at the Hub while it responds, then at the mirror, which may be stale", async () => {
   const old = sampleImage({ content: "old" });
   const [hub, mirror] = [await serve(), await serve({}, old)];
   const settings = { mirrors: [checkMirror(mirror.url)], insecure: [] };
@@ -212,7 +212,7 @@ test("the Hub says what a tag means while it answers, then its mirror, which may
   assert.equal((await cutOff.resolve(reference, undefined, signal)).digest, old.root.digest);
 });
 
-test("a Hub that keeps quiet delays a name with a mirror for a second, and the next not at all", async () => {
+test("an unresponsive Hub delays the first lookup by a second if there is a mirror, and the next not at all", async () => {
   const [hub, mirror] = [await serve(), await serve()];
   const clock = new ManualClock();
   const { client } = testClient({
@@ -229,7 +229,7 @@ test("a Hub that keeps quiet delays a name with a mirror for a second, and the n
   assert.equal(hub.requests.length, 1);
 });
 
-test("a slow Hub has all the time it needs where its mirror cannot help", async () => {
+test("waits for a slow Hub if the mirror cannot help", async () => {
   const hub = await serve();
   const clock = new ManualClock();
   const settings = { mirrors: ["http://127.0.0.1:1/"], insecure: [] };
@@ -241,7 +241,7 @@ test("a slow Hub has all the time it needs where its mirror cannot help", async 
   assert.equal((await result).digest, image.root.digest);
 });
 
-test("where neither mirror nor Hub can, both are heard", async () => {
+test("reports both errors if the mirror and the Hub fail", async () => {
   const hub = await serve();
   const mirror = await serve();
   mirror.change(/manifests/, () => reply(500), 5);
@@ -251,7 +251,7 @@ test("where neither mirror nor Hub can, both are heard", async () => {
   await refused(client.resolve(parseImageReference("web:9"), undefined, signal), "NotFound", words);
 });
 
-test("NO_PROXY has names, suffixes, ports and blocks of addresses, and loopback goes through no proxy", () => {
+test("NO_PROXY supports names, suffixes, ports and CIDR blocks, and loopback is never proxied", () => {
   const NO_PROXY = "corp.example, .only-below.example,10.0.0.0/8,port.example:5000,192.168.1.7,fd00::/8,*.star.example";
   const environment = { HTTPS_PROXY: "proxy.example:3128", no_proxy: NO_PROXY };
   const isDirect = (url: string): boolean => proxyFor(new URL(url), environment) === undefined;
@@ -285,7 +285,7 @@ test("NO_PROXY has names, suffixes, ports and blocks of addresses, and loopback 
   );
 });
 
-test("mirrors and insecure registries are checked as dockerd checks them", () => {
+test("validates mirrors and insecure registries as dockerd does", () => {
   assert.equal(checkMirror("https://mirror.example:5000"), "https://mirror.example:5000/");
   assert.equal(checkMirror("http://mirror.example/hub/"), "http://mirror.example/hub/");
   for (const [text, words] of [

@@ -1,5 +1,5 @@
-// Names of the cluster's networks: what is answered to whom, and what is asked elsewhere. The table is made by hand; the servers are
-// real ones on the loopback.
+// Tests DNS on cluster networks: local answers and forwarding. The table is hand-written, and the upstream servers are
+// real ones on loopback.
 
 import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
@@ -55,7 +55,7 @@ function ask(name: string, type: "A" | "AAAA" | "PTR" | "TXT" = "A"): DecodedPac
   return decode(encode({ type: "query", id: 7, flags: 256, questions: [{ name, type }] }));
 }
 
-test("a service's name is its virtual address, and tasks.NAME the tasks that serve", () => {
+test("a service name resolves to its virtual address, and tasks.NAME to its serving tasks", () => {
   const table = tableOf([web], [endpoint("t1"), endpoint("t2", { serving: false }), endpoint("t3")]);
   for (const name of ["web", "WEB", "web.", "www", "web.front", "Web.FRONT"])
     assert.deepEqual(lookup(table, name), ["10.1.0.2"], name);
@@ -70,13 +70,13 @@ test("a service's name is its virtual address, and tasks.NAME the tasks that ser
   assert.equal(lookup(table, "other"), undefined);
 });
 
-test("with dnsrr the name is the tasks, and it stays a name when none serves", () => {
+test("with dnsrr the name resolves to the tasks, and still exists when none is serving", () => {
   const service = { ...web, mode: EndpointSpec_Mode.DNSRR, virtualAddresses: [] };
   assert.deepEqual(lookup(tableOf([service], [endpoint("t1"), endpoint("t2")]), "web"), ["10.1.0.11", "10.1.0.12"]);
   assert.deepEqual(lookup(tableOf([service], [endpoint("t1", { serving: false })]), "web"), []);
 });
 
-test("a slot's name is whichever task of it serves, unless a service has that name", () => {
+test("a slot name resolves to its serving task, unless a service has that name", () => {
   const successor = endpoint("t3", { name: "web.2.t3" });
   const table = tableOf([web], [endpoint("t2", { serving: false }), successor]);
   assert.deepEqual(lookup(table, "WEB.2"), ["10.1.0.13"]);
@@ -90,7 +90,7 @@ test("two services with the same alias share it", () => {
   assert.deepEqual(lookup(tableOf([web, db], []), "www"), ["10.1.0.2", "10.1.0.3"]);
 });
 
-test("answers turn, are for the family that was asked for, and nobody is to remember a task", () => {
+test("answers rotate, match the requested family, and task records are not cacheable", () => {
   const names = {
     find: (name: string) =>
       name === "tasks.web" ? { addresses: ["10.1.0.11", "fd00::1", "10.1.0.12"], lasting: false } : undefined,
@@ -111,7 +111,7 @@ test("answers turn, are for the family that was asked for, and nobody is to reme
   assert.equal(answer(ask("1.1.1.1.in-addr.arpa", "PTR"), names, 0), undefined);
 });
 
-/** Which of so many tasks each of the chosen questions is led to. */
+/** Returns the task that comes first in the answer to each selected query. */
 function firsts(
   turns: AnswerRotation,
   tasks: number,
@@ -126,7 +126,7 @@ function firsts(
   });
 }
 
-test("every task is met as often as the others, whatever else is asked in between", () => {
+test("rotation is fair to every task, whatever other queries come in between", () => {
   const used = { type: "A", used: true } as const;
   const patterns = {
     "only what is used": [used],
@@ -148,7 +148,7 @@ test("every task is met as often as the others, whatever else is asked in betwee
     }
 });
 
-test("reverse names of both families are read", () => {
+test("parses reverse names of both families", () => {
   assert.equal(addressOf("4.3.2.1.in-addr.arpa"), "1.2.3.4");
   assert.equal(addressOf("400.3.2.1.in-addr.arpa"), undefined);
   assert.equal(addressOf("1.0".padEnd(62, ".0").slice(0, 63)), undefined);
@@ -156,7 +156,7 @@ test("reverse names of both families are read", () => {
   assert.equal(addressOf(`${digits}.ip6.arpa`), "fd00::12");
 });
 
-test("an answer that is too long for UDP says so, and is whole over TCP and for who takes more", () => {
+test("truncates an answer that is too long for UDP, and sends it in full over TCP or with a larger buffer", () => {
   const query = ask("tasks.web");
   const answers = Array.from({ length: 40 }, (_, index): Answer => ({
     type: "A",
@@ -167,14 +167,14 @@ test("an answer that is too long for UDP says so, and is whole over TCP and for 
   const packet = response(query, 0, answers);
   const cut = decode(encoded(packet, { query, udp: true }));
   assert.ok(cut.flag_tc);
-  // Each takes 25 bytes, behind 27 of header and question.
+  // Each record takes 25 bytes, after 27 bytes of header and question.
   assert.deepEqual(cut.answers, decode(encode({ ...packet, answers: answers.slice(0, 19) })).answers);
   assert.equal(decode(encoded(packet, { query, udp: false })).answers?.length, 40);
   const roomy = { ...query, additionals: [{ type: "OPT", name: ".", udpPayloadSize: 4_096 } as Answer] };
   assert.equal(decode(encoded(packet, { query: roomy, udp: true })).answers?.length, 40);
 });
 
-test("a name of elsewhere is asked for once, remembered for as long as it says, and kept apart by question", async () => {
+test("forwards an external name once, and caches it per question for its TTL", async () => {
   const clock = new ManualClock();
   const server = createSocket("udp4");
   let asked = 0;
@@ -184,7 +184,7 @@ test("a name of elsewhere is asked for once, remembered for as long as it says, 
     const [question] = query.questions ?? [];
     const data = question?.name === "a.example" ? "192.0.2.1" : "192.0.2.2";
     const answers = [{ type: "A", name: question?.name ?? "", ttl: 10, data } as const];
-    // Somebody's guess first: it has another id, and is not listened to.
+    // First a spoofed reply, which has a different id and is ignored.
     server.send(encode({ ...response({ ...query, id: ((query.id ?? 0) + 1) % 65_536 }, 0, answers) }), from.port);
     server.send(encode(response(query, 0, answers)), from.port);
   });
@@ -210,7 +210,7 @@ test("a name of elsewhere is asked for once, remembered for as long as it says, 
   server.close();
 });
 
-test("a server that is silent is passed over, and none answering is an error that names them", async () => {
+test("skips an unresponsive server, and names them all if none responds", async () => {
   const clock = new ManualClock();
   const silent = createSocket("udp4");
   silent.bind(0, "127.0.0.1");
@@ -226,7 +226,7 @@ test("a server that is silent is passed over, and none answering is an error tha
   silent.close();
 });
 
-test("a query that gets its socket only after its time is over closes it and ends", { timeout: 5_000 }, async () => {
+test("a query that gets its socket after its timeout closes it and finishes", { timeout: 5_000 }, async () => {
   for (const protocol of ["udp", "tcp"] as const) {
     const clock = new ManualClock();
     const forwarder = new Forwarder({ clock, random: seededRandom(1) });
@@ -242,7 +242,7 @@ test("a query that gets its socket only after its time is over closes it and end
   }
 });
 
-test("a server that refuses, fails or only sends elsewhere is passed over; what the last said counts when all do", async () => {
+test("skips a server that refuses, fails or only refers, and uses the last response if all do", async () => {
   const codes = new Map<string, number>();
   const servers = ["127.0.0.1", "127.0.0.2", "127.0.0.3"];
   const sockets = [];
@@ -277,7 +277,7 @@ test("a server that refuses, fails or only sends elsewhere is passed over; what 
   for (const socket of sockets) socket.close();
 });
 
-test("what is asked over TCP is asked further over TCP", async () => {
+test("forwards TCP queries over TCP", async () => {
   const clock = new ManualClock();
   const server = createServer((socket) => {
     socket.on("data", (bytes) => {

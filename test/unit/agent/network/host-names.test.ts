@@ -1,5 +1,5 @@
-// Host names, short container IDs and `tasks.ALIAS` on the cluster's networks, and which meaning of a name wins. The index is asked as a
-// node's DNS server asks it.
+// Tests host names, short container IDs and `tasks.ALIAS` on cluster networks, and their precedence. The index is
+// queried as a node's DNS server queries it.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -22,7 +22,7 @@ const db = {
   aliases: ["db", "Store", "store"].map((name) => ({ networkId: "front", name })),
 };
 
-/** Its address ends in its number. */
+/** The task's address ends in `number`. */
 function task(number: number, change: Partial<EndpointEntry> = {}): EndpointEntry {
   const addresses = [{ networkId: "front", address: `10.1.0.${number}/24` }];
   const names = { taskId: `t${number}`, serviceId: "db", name: `shop_db.${number}.t${number}` };
@@ -41,12 +41,12 @@ function indexOf(endpoints: readonly EndpointEntry[], services: readonly Service
   return index;
 }
 
-/** The last numbers of the addresses. */
+/** Returns the last number of each address found. */
 function find(index: NameIndex, name: string, own: readonly string[] = []): readonly number[] | undefined {
   return index.find(name, NETWORKS, own)?.addresses.map((address) => Number(address.split(".")[3]));
 }
 
-test("tasks.ALIAS is the serving tasks, each once, on the network of the alias only", () => {
+test("tasks.ALIAS resolves to each serving task once, only on the alias's network", () => {
   const index = indexOf([task(1), task(2), task(3, STARTING)]);
   for (const name of ["tasks.shop_db", "tasks.db", "TASKS.store", "tasks.db.front"])
     assert.deepEqual(find(index, name), [1, 2], name);
@@ -63,7 +63,7 @@ test("a host name and a short container ID resolve before the task is healthy", 
   assert.equal(index.reverse("10.1.0.1", NETWORKS), "shop_db.1.t1.front");
 });
 
-test("a shared host name means the serving tasks, else the starting ones, else any", () => {
+test("a shared host name resolves to the serving tasks, else the starting ones, else any", () => {
   const shared = (...states: readonly Partial<EndpointEntry>[]): readonly number[] | undefined =>
     find(indexOf(states.map((state, at) => task(at + 1, { hostname: "member", ...state }))), "member");
   assert.deepEqual(shared({}, {}), [1, 2]);
@@ -73,7 +73,7 @@ test("a shared host name means the serving tasks, else the starting ones, else a
   assert.deepEqual(shared(STOPPING), [1]);
 });
 
-test("a task that asks for its own host name gets itself, whoever shares it", () => {
+test("a task that looks up its own host name gets itself, even if others share it", () => {
   const index = indexOf([task(1, { hostname: "member" }), task(2, { hostname: "member", ...STARTING })]);
   assert.deepEqual(find(index, "member", ["10.1.0.2"]), [2]);
   assert.deepEqual(find(index, "member", ["10.1.0.9"]), [1]);
@@ -126,7 +126,7 @@ test("while a service moves to another network, a client on both gets the task t
   assert.deepEqual(find(moving({}, STARTING), "member", ["10.2.0.2"]), [2], "its own host name is the task itself");
 });
 
-test("a question with a comma in it does not change later answers", () => {
+test("a query that contains a comma does not change later answers", () => {
   const index = indexOf([task(1)]);
   assert.equal(find(index, "db.front,db"), undefined);
   assert.deepEqual(find(index, "db.front"), [100]);

@@ -1,4 +1,4 @@
-// What a machine's networks may be, and which subnets and addresses they and their containers get.
+// Tests validation of local networks, and the subnets and addresses allocated to them and their containers.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -26,7 +26,7 @@ function subnetsFor(body: object, used: readonly UsedSubnet[] = []): readonly st
   return allocateSubnets(asked(body).spec, used).map(({ subnet }) => subnet);
 }
 
-test("a network that cannot be is refused by what is wrong with it", () => {
+test("rejects an invalid network with the reason", () => {
   const Subnet = "10.5.0.0/24";
   const cases: readonly (readonly [object, RegExp])[] = [
     [{ Name: "" }, /invalid name/],
@@ -45,7 +45,7 @@ test("a network that cannot be is refused by what is wrong with it", () => {
   for (const [body, sentence] of cases) assert.throws(() => asked(body), sentence);
 });
 
-test("whatever is said of addresses gives a network or a sentence", () => {
+test("any address configuration yields either a network or an error message", () => {
   const address = fc.oneof(fc.ipV4(), fc.ipV6(), fc.string(), fc.constantFrom("10.5.0.0", "10.5.0.8", "FD55:0::"));
   const range = fc.tuple(address, fc.constantFrom(0, 16, 29, 32, 64, 129)).map((parts) => parts.join("/"));
   const config = fc.record({ Subnet: range, IPRange: range, Gateway: address }, { requiredKeys: [] });
@@ -59,7 +59,7 @@ test("whatever is said of addresses gives a network or a sentence", () => {
   fc.assert(property, { numRuns: 500 });
 });
 
-test("subnets keep clear of routes; a part of a wide route can be had by naming it", () => {
+test("subnets avoid host routes, but part of a wide route can be requested explicitly", () => {
   const vpn = { subnet: "172.16.0.0/12", by: "a route", isWide: true };
   const lan = { subnet: "192.168.1.0/24", by: "a route", isWide: false };
   assert.deepEqual(subnetsFor({ EnableIPv6: true }), ["172.18.0.0/20", "fd00:254:100::/64"]);
@@ -69,7 +69,7 @@ test("subnets keep clear of routes; a part of a wide route can be had by naming 
   assert.throws(() => subnetsFor({}, [vpn, { ...lan, subnet: "192.168.0.0/16" }]), /fully subnetted/);
 });
 
-test("every address but the subnet's ends and the gateway is given once, however it is written", () => {
+test("allocates every address once however it is written, except the subnet's ends and the gateway", () => {
   const config = { subnet: "10.5.0.0/29", ipRange: "10.5.0.0/29", gateway: "10.5.0.3" };
   const question = { network: "app", asked: "", taken: new Map<string, string>() };
   for (const last of [1, 2, 4, 5, 6]) {
@@ -82,7 +82,7 @@ test("every address but the subnet's ends and the gateway is given once, however
   assert.throws(() => chooseAddress(v6, { ...question, asked: "FD55:0::01" }), /the gateway has/);
 });
 
-test("places that a container cannot have are refused in Docker's words", () => {
+test("rejects invalid network attachments with Docker's messages", () => {
   const app = { ...NetworkEntry.create({ id: "1", name: "app" }), subnets: ["10.5.0.0/24"] };
   const on = (network: NetworkEntry, place: Partial<NetworkPlace> = {}): ResolvedAttachment => ({
     network,

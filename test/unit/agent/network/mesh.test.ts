@@ -1,5 +1,5 @@
-// What the mesh of published ports is on a node, worked out from the table: who answers for which port and by turns, what is told to the
-// kernel of other nodes, and that changes lead to the same as making it all anew.
+// Tests the routing mesh that a node derives from the network table: backends per port, routes to other nodes, and that
+// incremental updates match a full rebuild.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -93,7 +93,7 @@ test("there is no mesh without an ingress network, or an address in it", () => {
   assert.equal(planMesh(tableOf({ nodes: [bare] }), "n1"), undefined);
 });
 
-test("a node is known by its ingress address: in its MAC, in its link-local address and in the marks", () => {
+test("a node's ingress address determines its MAC, its link-local address and the marks", () => {
   assert.equal(macOf("10.255.0.1"), "02:42:0a:ff:00:01");
   assert.equal(linkLocalOf("10.255.0.1"), "fe80::aff:1");
   const plan = planned(tableOf({}));
@@ -109,7 +109,7 @@ test("a node is known by its ingress address: in its MAC, in its link-local addr
   );
 });
 
-test("every serving task answers for its service's ports by turns, wherever it is, and each node begins with another", () => {
+test("ports are balanced over all serving tasks on any node, and each node starts with a different one", () => {
   const endpoints = [task(1, { on: 1 }), task(2, { on: 2 }), task(3, { on: 3, serving: false }), task(4, { on: 3 })];
   const services = [
     web(
@@ -135,13 +135,13 @@ test("every serving task answers for its service's ports by turns, wherever it i
   for (const list of answers) assert.deepEqual([...list].sort(), ["10.255.1.1", "10.255.1.2", "10.255.1.4"]);
 });
 
-test("tasks of other nodes have a route by their node, those of this node do not, and one of an unknown node has none", () => {
+test("tasks on other nodes are routed through their node, and those on this node or an unknown one have no route", () => {
   const endpoints = [task(1, { on: 1 }), task(2, { on: 2, serving: false }), task(3, { on: 9 })];
   const texts = [...entriesOf(planned(tableOf({ endpoints }))).keys()].filter((text) => text.startsWith("route"));
   assert.deepEqual(texts, ["route 10.255.1.2 via 10.255.0.2", "route fd00:255::1:2 via fe80::aff:2"]);
 });
 
-test("a kernel without IPv6 is told of no IPv6 address", () => {
+test("a kernel without IPv6 is sent no IPv6 address", () => {
   const table = tableOf({ endpoints: [task(1, { on: 1 }), task(2, { on: 2 })], services: [web(port(8_080))] });
   const plan = planned(table);
   assert.ok(JSON.stringify(plan.ports).includes("fd00:255::1:1"));
@@ -220,7 +220,7 @@ const anyTable = fc
     }),
   );
 
-test("following a change leads to what a fresh start would make, and nothing is told twice", () => {
+test("an incremental update matches a fresh start, and nothing is sent twice", () => {
   fc.assert(
     fc.property(anyTable, anyTable, (one, two) => {
       const [from, to] = [entriesOf(planned(one)), entriesOf(planned(two))];
@@ -250,7 +250,7 @@ test("ports are changed in place, and only those whose tasks have changed", () =
   );
 });
 
-test("the rules tell of no task and of no other node, and each is known by its comment", () => {
+test("the rules mention no task or other node, and each is identified by its comment", () => {
   const small = planned(tableOf({}));
   const many = Array.from({ length: 200 }, (_, index) => task(index + 1, { on: (index % 9) + 1 }));
   const large = planned(
@@ -274,7 +274,7 @@ test("the rules tell of no task and of no other node, and each is known by its c
   }
 });
 
-test("a port with very many tasks is told in messages that the kernel can take", () => {
+test("a port with very many tasks is sent in messages that fit the kernel's limit", () => {
   const endpoints = Array.from({ length: 3_000 }, (_, index) => ({
     ...EndpointEntry.create(),
     taskId: `t${index}`,
@@ -288,7 +288,7 @@ test("a port with very many tasks is told in messages that the kernel can take",
   for (const message of portMessages({ from: [], to: ports })) assert.ok(encodeMessage(message, 1).length < 65_536);
 });
 
-test("a subnet of any length is compared over its own bits", () => {
+test("a subnet of any length is matched on its prefix bits", () => {
   const hex = (subnet: string): string => encodeAttributes(within(subnet, { v4: 12, v6: 8 })).toString("hex");
   assert.ok(hex("10.255.7.9/20").includes("0aff0000") && hex("10.255.7.9/20").includes("fffff000"));
   assert.ok(hex("fd00:255::1/60").includes("fffffffffffffff00000000000000000"));

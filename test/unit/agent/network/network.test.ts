@@ -1,4 +1,4 @@
-// Which subnet and addresses a node gives out, what its table consists of, and the file that remembers what was given.
+// Tests a node's subnet and address allocation, its nftables table, and the file that stores allocations.
 
 import assert from "node:assert/strict";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -32,7 +32,7 @@ import { PortConfig, PortConfig_Protocol } from "../../../../proto/gen/specs.ts"
 
 const PORT = PortConfig.fromPartial({ publishedPort: 8_080, targetPort: 80 });
 
-test("every address of a subnet is given once before one is given again, and never the gateway's or the broadcast's", () => {
+test("allocates every address once before reusing any, and never the gateway or broadcast address", () => {
   fc.assert(
     fc.property(fc.integer({ min: 24, max: 29 }), fc.integer({ min: 0, max: 300 }), (prefix, last) => {
       const subnet = parseSubnet(`10.1.2.0/${prefix}`);
@@ -51,7 +51,7 @@ test("every address of a subnet is given once before one is given again, and nev
   );
 });
 
-test("an address that was given back rests until the others had their turn", () => {
+test("a released address is reused only after all others", () => {
   const subnet = parseSubnet("172.30.0.0/16");
   const first = nextAddress(subnet, { last: 0, taken: new Set() });
   assert.equal(first, "172.30.0.2");
@@ -59,7 +59,7 @@ test("an address that was given back rests until the others had their turn", () 
   assert.equal(nextAddress(subnet, { last: offsetOf(subnet, "172.30.255.254"), taken: new Set() }), "172.30.0.2");
 });
 
-test("subnets are read, and what is none is refused with its text", () => {
+test("parses subnets, and quotes an invalid one in the error", () => {
   const subnet = parseSubnet("172.30.7.9/16");
   assert.equal(printAddress(subnet), "172.30.0.0");
   assert.deepEqual([gatewayOf(subnet), printAddress(netmaskOf(subnet))], ["172.30.0.1", "255.255.0.0"]);
@@ -70,7 +70,7 @@ test("subnets are read, and what is none is refused with its text", () => {
     });
 });
 
-test("subnets overlap when one lies in the other", () => {
+test("subnets overlap when one contains the other", () => {
   const pairs: readonly (readonly [string, string, boolean])[] = [
     ["172.30.0.0/16", "172.30.128.0/20", true],
     ["172.16.0.0/12", "172.30.0.0/16", true],
@@ -86,7 +86,7 @@ test("subnets overlap when one lies in the other", () => {
   );
 });
 
-test("the host's routes are read as the kernel prints them, without the default route and the bridge's own", () => {
+test("parses the kernel's route list, without the default route and the bridge's own", () => {
   const table = `Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT
 eth0\t00000000\t0100000A\t0003\t0\t0\t0\t00000000\t0\t0\t0
 eth0\t0000000A\t00000000\t0001\t0\t0\t0\t0000FFFF\t0\t0\t0
@@ -97,7 +97,7 @@ tsswarm0\t00001EAC\t00000000\t0001\t0\t0\t0\t0000FFFF\t0\t0\t0
   assert.deepEqual(routesOf(table, "tsswarm0").map(printCidr), ["10.0.0.0/16", "172.30.128.0/20", "172.30.128.5/32"]);
 });
 
-test("a container's IPv6 address has the place of its IPv4 one, in a subnet that no route of the host leads to", () => {
+test("a container's IPv6 address has the offset of its IPv4 one, in a subnet that no host route covers", () => {
   const [first = "", second = ""] = CANDIDATES_V6;
   assert.equal(gatewayOf(toIpRange(first)), "fd00:254:1::1");
   assert.equal(addressAt(toIpRange(first), offsetOf(parseSubnet("172.30.0.0/16"), "172.30.1.2")), "fd00:254:1::102");
@@ -118,7 +118,7 @@ test("a container's IPv6 address has the place of its IPv4 one, in a subnet that
   assert.ok(!CANDIDATES_V6.some((subnet) => isFreeV6(subnet, routesV6Of(line("fd", "08", "wg0"), "tsswarm0"))));
 });
 
-test("a number and its address are the same", () => {
+test("an address round-trips through its number", () => {
   fc.assert(
     fc.property(fc.ipV4(), (address) => {
       assert.equal(printAddress(toIpRange(address)), address);
@@ -126,7 +126,7 @@ test("a number and its address are the same", () => {
   );
 });
 
-test("a published port is one element a family: protocol and port to address and port", () => {
+test("a published port is one element per family, mapping protocol and port to address and port", () => {
   const elements = (port: PortConfig, v6?: string): readonly string[] =>
     portElements(port, v6 === undefined ? { v4: "172.30.0.2" } : { v4: "172.30.0.2", v6 }).map(
       ({ family, key, data }) => `${family} ${Buffer.from(key).toString("hex")} ${Buffer.from(data).toString("hex")}`,
@@ -149,7 +149,7 @@ test("thousands of published ports fit into messages", () => {
   assert.deepEqual(addPorts([]), []);
 });
 
-test("the table's rules are about no container, and each says what it is for", () => {
+test("the table's rules mention no container, and each has a comment with its purpose", () => {
   for (const [family, subnet] of [
     ["v4", "172.30.0.0/16"],
     ["v6", "fd00:254:1::/64"],
@@ -160,7 +160,7 @@ test("the table's rules are about no container, and each says what it is for", (
   }
 });
 
-test("a host's chain gets nothing that iptables cannot read", () => {
+test("adds nothing to a host chain that iptables cannot read", () => {
   const messages = passMessages({ family: 2, table: "filter", chain: "FORWARD" }, { name: "tsswarm0", mark: "ours" });
   assert.equal(messages.length, PASS_RULES);
   for (const message of messages) {
@@ -170,7 +170,7 @@ test("a host's chain gets nothing that iptables cannot read", () => {
   }
 });
 
-test("what was given out is read back, and a damaged file is told and empty", async (t) => {
+test("allocations are read back, and a corrupt file is reported and treated as empty", async (t) => {
   const dir = mkdtempSync(join(tmpdir(), "tsswarm-reservations-"));
   t.after(() => rmSync(dir, { recursive: true, force: true }));
   const logged: string[] = [];
@@ -188,7 +188,7 @@ test("what was given out is read back, and a damaged file is told and empty", as
   assert.deepEqual(await file.read(), states[2]);
   assert.deepEqual(logged, []);
   const path = join(dir, "network", "reservations.json");
-  // As a daemon wrote it whose bridge had no IPv6.
+  // As written by a daemon whose bridge had no IPv6.
   const earlier = { subnet: "172.30.0.0/16", lastOffset: 2, reserved: { a: { address: "172.30.0.2", ports: [PORT] } } };
   writeFileSync(path, JSON.stringify(earlier));
   assert.deepEqual(await file.read(), {

@@ -1,4 +1,4 @@
-// How large packets may be on paths that are played: wide, narrow and silent about it, lossy, broken, and mended in the midst.
+// Tests path MTU discovery on simulated paths: wide, silently narrow, lossy, broken, and repaired during the search.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -18,13 +18,13 @@ function path(carries: (bytes: number, tries: number) => boolean): {
   };
 }
 
-test("a path that carries all that the device takes costs two packets", async () => {
+test("a path that carries the device's full MTU takes two packets", async () => {
   const { tried, tryPacket } = path(() => true);
   assert.equal(await searchPathMtu(tryPacket, 1_500), 1_500);
   assert.deepEqual(tried, [1_280, 1_500]);
 });
 
-test("a narrow path is found to the byte, and in few tries however wide the device is", async () => {
+test("finds a narrow path's exact MTU in few attempts, however large the device's is", async () => {
   for (const [full, width] of [
     [1_500, 1_404],
     [1_500, 1_499],
@@ -38,12 +38,12 @@ test("a narrow path is found to the byte, and in few tries however wide the devi
   }
 });
 
-test("packets that are lost now and then make no path narrow", async () => {
+test("occasional packet loss does not lower the MTU", async () => {
   const { tryPacket } = path((_bytes, tries) => tries % 3 === 0);
   assert.equal(await searchPathMtu(tryPacket, 1_500), 1_500);
 });
 
-test("nothing is said of a path on which small packets are lost too, or that changes meanwhile", async () => {
+test("gives no result for a path that also loses small packets, or that changes during the search", async () => {
   assert.equal(await searchPathMtu(path((bytes) => bytes < 1_280).tryPacket, 1_500), undefined);
   for (const mendedAfter of [5, 8, 14])
     assert.equal(
@@ -53,6 +53,6 @@ test("nothing is said of a path on which small packets are lost too, or that cha
   assert.equal(await searchPathMtu(path((bytes, tries) => tries < 12 && bytes <= 1_400).tryPacket, 1_500), undefined);
 });
 
-test("a device that is narrower than any path is as it is", async () => {
+test("a device MTU below the minimum path MTU is used unchanged", async () => {
   assert.equal(await searchPathMtu(path((bytes) => bytes <= 1_000).tryPacket, 1_000), 1_000);
 });

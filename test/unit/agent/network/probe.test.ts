@@ -1,4 +1,5 @@
-// What one node tries for network doctor: packets that only their own run answers, and the search for the largest that gets through.
+// Tests a node's probes for network doctor: packets scoped to one run, and the search for the largest that gets
+// through.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -19,7 +20,7 @@ const TARGET = ProbeTarget.create({
   bytes: 1_500,
 });
 
-/** A way that packets of up to `mtu` bytes get through; 0: none. */
+/** A path that carries packets of up to `mtu` bytes. With 0 it carries none. */
 function way(mtu: number, asked: number[] = []): ProbeSender {
   return {
     ask: ({ bytes }) => {
@@ -29,7 +30,7 @@ function way(mtu: number, asked: number[] = []): ProbeSender {
   };
 }
 
-test("a packet is as large as asked for, headers and all, and is read by its own run alone", () => {
+test("a packet has the requested size including headers, and only its own run accepts it", () => {
   for (const [address, headers] of [
     ["10.0.0.2", 28],
     ["fd00::2", 48],
@@ -45,7 +46,7 @@ test("a packet is as large as asked for, headers and all, and is read by its own
   assert.equal(decodeProbe(Buffer.alloc(64), TOKEN), undefined);
 });
 
-test("sizes between two lie between them, rise, and leave nothing out where there is room for all", () => {
+test("intermediate sizes are within the range and ascending, and cover all of it if they fit", () => {
   fc.assert(
     fc.property(
       fc.nat(2_000),
@@ -61,7 +62,7 @@ test("sizes between two lie between them, rise, and leave nothing out where ther
   );
 });
 
-test("the largest packet that gets through is found to the byte", async () => {
+test("finds the exact size of the largest packet that gets through", async () => {
   await fc.assert(
     fc.asyncProperty(fc.integer({ min: bytesMin(WHERE.address), max: 65_535 }), async (mtu) => {
       assert.equal(await largestPacketSize(way(mtu), WHERE, { rttMs: 1, bytes: 65_535 }), mtu);
@@ -69,13 +70,13 @@ test("the largest packet that gets through is found to the byte", async () => {
   );
 });
 
-test("a way that carries what is asked of it is not searched", async () => {
+test("does not search a path that carries the requested size", async () => {
   const asked: number[] = [];
   assert.equal(await largestPacketSize(way(9_000, asked), WHERE, { rttMs: 1, bytes: 1_500 }), 1_500);
   assert.deepEqual(asked, [1_500]);
 });
 
-test("the bare way and the tunnel are judged apart", async () => {
+test("evaluates the underlay and the tunnel separately", async () => {
   const whole = await probePath(TARGET, { direct: way(1_500), tunnel: way(1_450), tunnelMtu: 1_450 });
   assert.deepEqual(whole, { number: 2, rttUs: 2_000, tunnelRttUs: 2_000, mtu: 1_500, tunnelFull: true, error: "" });
   const narrow = await probePath(TARGET, { direct: way(1_400), tunnel: way(1_350), tunnelMtu: 1_450 });
@@ -86,7 +87,7 @@ test("the bare way and the tunnel are judged apart", async () => {
   assert.deepEqual(bare, { number: 2, rttUs: undefined, tunnelRttUs: undefined, mtu: 0, tunnelFull: false, error: "" });
 });
 
-test("what the kernel refuses to send is said in words", async () => {
+test("explains why the kernel refused to send a packet", async () => {
   const direct: ProbeSender = { ask: () => Promise.resolve({ kind: "refused", code: "EPERM" }) };
   const { error, mtu } = await probePath(TARGET, { direct, tunnel: undefined, tunnelMtu: 0 });
   assert.deepEqual([error, mtu], ["blocked by the sender's firewall: EPERM", 0]);

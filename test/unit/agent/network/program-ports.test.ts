@@ -1,4 +1,4 @@
-// Which of a published port stays a program's.
+// Tests published ports that a host process is already using.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -9,7 +9,7 @@ function port(number: number): MeshPort {
   return { protocol: "tcp", port: number, backends: [] };
 }
 
-test("a port that a program has everywhere is left out, one on single addresses is led around these", () => {
+test("skips a port that a process uses on all addresses, and excludes only its addresses otherwise", () => {
   const programs = new Map<string, readonly string[] | "all">([
     ["tcp_22", "all"],
     ["tcp_53", ["127.0.0.53"]],
@@ -20,7 +20,7 @@ test("a port that a program has everywhere is left out, one on single addresses 
   ]);
 });
 
-test("people are told of what clients elsewhere miss", () => {
+test("tells users what remote clients cannot reach", () => {
   assert.deepEqual(
     [undefined, [], ["127.0.0.53", "::1"], ["127.0.0.53", "10.0.0.1"], "all" as const].map(blocksRemoteClients),
     [...[false, false, false], ...[true, true]],

@@ -1,5 +1,5 @@
-// The parts of a node's networks that follow the leader's table change by change know in the end what one knows that sees the last table
-// only, whatever came, moved and went in between.
+// Checks that network components that apply the leader's table incrementally end in the same state as those that see
+// only the final table.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -33,7 +33,7 @@ const NAMES = ["web", "WEB", "db", "web.1"];
 const SLOTS = [1, 2, 3];
 type Item = NonNullable<NetworkTableChange["item"]>;
 
-/** Of each kind as it may be; undefined: it goes. */
+/** Arbitrary items of each kind. Undefined removes the item. */
 const networkIds = fc.subarray(NETWORKS.map(({ id }) => id));
 const number = fc.integer({ min: 1, max: 4 });
 const item: fc.Arbitrary<Item> = fc.oneof(
@@ -69,12 +69,12 @@ const item: fc.Arbitrary<Item> = fc.oneof(
         starting: !serving && slot > 1,
         hostname: ["", "db", "Member", "also1"][(id + slot) % 4] ?? "",
         name: `web.${slot}.t${id}`,
-        // Two tasks may have one address for a while.
+        // Two tasks may briefly share an address.
         addresses: on.map((networkId) => ({ networkId, address: addressOn(networkId, 10 + (id % 2)) })),
       },
     })),
 );
-/** Where every run begins. */
+/** The initial state of every run. */
 const BEGINNING: readonly NetworkTableChange[] = [
   ...NETWORKS.map((each): Item => ({ $case: "network", value: networkEntry(each) })),
   ...["n1", "n2", "n3"].map((id): Item => ({ $case: "node", value: nodeEntry(id, 1) })),
@@ -118,7 +118,7 @@ function compare(run: {
     for (let at = 1; at < 15; at += 1) {
       const address = addressOn(id, at).replace(/\/.*/, "");
       const [is, wanted] = [followed, fresh].map(({ directory }) => directory.meaningOf(id, address));
-      // Only who was there knows who is gone.
+      // Only a component that saw the changes knows which tasks are gone.
       if (is?.kind !== "gone") assert.deepEqual(is, wanted, address);
       const reverse = whole.get(id)?.reverse.get(address);
       assert.equal(followed.names.reverse(address, [network]) === undefined, reverse === undefined);
@@ -141,7 +141,7 @@ function compare(run: {
   }
 }
 
-test("whoever follows each change knows what one knows that sees the last table only", () => {
+test("applying each change gives the same state as seeing only the last table", () => {
   fc.assert(
     fc.property(fc.array(fc.array(change, { maxLength: 4 }), { maxLength: 30 }), (messages) => {
       const table = new NetworkTableCopy();
@@ -181,7 +181,7 @@ test("whoever follows each change knows what one knows that sees the last table 
   );
 });
 
-test("what a session that ended kept from somebody is made up for by the next one's whole table", () => {
+test("the next session's full table makes up for changes lost when a session ended", () => {
   const table = new NetworkTableCopy();
   const directory = new AddressDirectory(NODE);
   const overlays = new OverlayPlanner(NODE);
@@ -208,7 +208,7 @@ test("what a session that ended kept from somebody is made up for by the next on
   };
   follow(take([...BEGINNING, { action: 0, item: task }]));
   assert.equal(directory.meaningOf("app", "10.60.0.9")?.kind, "task");
-  // Nobody is told of this one.
+  // This change is never delivered.
   take([{ action: 1, item: task }], 1);
   follow(take(BEGINNING));
   assert.equal(directory.meaningOf("app", "10.60.0.9")?.kind, "gone");

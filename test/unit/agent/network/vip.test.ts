@@ -1,4 +1,4 @@
-// Virtual addresses on a node: what a container is led to, what it is told is gone, and that changes lead to the same as making it anew.
+// Tests virtual addresses on a node: backends, removed tasks, and that incremental updates match a full rebuild.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -63,7 +63,7 @@ function tableOf(
   };
 }
 
-/** What nf_tables would have of the sets, chains and rules that messages make; what it would refuse fails the test. */
+/** Models the sets, chains and rules in nf_tables. A message that the kernel would reject fails the test. */
 class Kernel {
   readonly sets: Map<string, Set<string>> = new Map();
   readonly #rules: Map<string, number> = new Map();
@@ -103,7 +103,7 @@ function keysOf(list: unknown): readonly string[] {
   });
 }
 
-/** What each address means after the tables were followed one after the other. */
+/** Returns each address's target after applying the tables in order. */
 function meanings(...tables: readonly NetworkTable[]): ReadonlyMap<string, AddressTarget> {
   const directory = new AddressDirectory("n1");
   for (const table of tables) directory.follow(table, NO_CHANGES);
@@ -119,7 +119,7 @@ function meanings(...tables: readonly NetworkTable[]): ReadonlyMap<string, Addre
   );
 }
 
-test("each virtual address leads to the serving tasks of its service, of its own family, and to no other network's", () => {
+test("each virtual address routes to its service's serving tasks, in the same family and network only", () => {
   const rows = [
     { number: 1, of: "web", serving: true },
     { number: 2, of: "web", serving: false },
@@ -141,7 +141,7 @@ test("each virtual address leads to the serving tasks of its service, of its own
   assert.equal(known.get("10.60.0.14"), undefined);
 });
 
-test("a task that left is gone until its address is somebody's again", () => {
+test("a removed task counts as gone until its address is reassigned", () => {
   const all = NUMBERS.map((number) => ({ number, of: "web", serving: true }));
   const gone = (...tables: readonly NetworkTable[]): readonly string[] =>
     [...meanings(...tables)].flatMap(([address, { kind }]) => (kind === "gone" ? [address] : []));
@@ -151,7 +151,7 @@ test("a task that left is gone until its address is somebody's again", () => {
   assert.deepEqual(gone(whole, less, whole), []);
 });
 
-test("UDP clients are decided for anew when what they were led to serves no more, and others are let be", () => {
+test("UDP clients are rebalanced when their backend stops serving, and others are left alone", () => {
   const known = meanings(tableOf([{ number: 1, of: "web", serving: true }]));
   const flow = (to: {
     readonly virtual: string;
@@ -176,7 +176,7 @@ test("UDP clients are decided for anew when what they were led to serves no more
   assert.deepEqual(staleFlows(flows, known), [stale]);
 });
 
-test("of TCP, connections to a task that is gone are broken off, whatever they were led by", () => {
+test("TCP connections to a task that is gone are reset, however they were routed", () => {
   const ports = { sourcePort: 4_000, destinationPort: 80 };
   const connection = (to: {
     readonly task: string;
@@ -195,7 +195,7 @@ test("of TCP, connections to a task that is gone are broken off, whatever they w
   assert.deepEqual(deadConnections(known, new Set(["10.60.0.12"])), [dead]);
 });
 
-test("changes lead to what making it all anew leads to, and what is the same is not touched", () => {
+test("incremental updates match a full rebuild, and leave unchanged entries alone", () => {
   const row = fc.record({
     number: fc.constantFrom(...NUMBERS),
     of: fc.constantFrom("web", "db"),

@@ -1,4 +1,4 @@
-// A node's figures: rates from samples, a week of minutes in a real file, and the recorder when clock or disk misbehave.
+// Tests node stats: rates from samples, a week of minutes in a real file, and the recorder under clock and disk faults.
 
 import assert from "node:assert/strict";
 import { mkdtemp, open, rm, stat } from "node:fs/promises";
@@ -46,7 +46,7 @@ function read(file: MinuteFile, [from, to]: readonly [number, number]): Promise<
   return Array.fromAsync(file.read({ sinceMs: at(from), untilMs: at(to) }, signal));
 }
 
-test("more than a week stays within 80 MiB, and every minute of the last one comes back as it was", async (t) => {
+test("more than a week of data stays within 80 MiB, and every minute of the last week is read back unchanged", async (t) => {
   const file = await fileFor(t);
   const [hours, week] = [180, 7 * 1_440];
   const made = Array.from({ length: hours * 60 }, (_, minute) => minuteOf(minute, minute % 97 === 0 ? 115 : 2));
@@ -58,7 +58,7 @@ test("more than a week stays within 80 MiB, and every minute of the last one com
   assert.deepEqual(await read(file, [0, made.length - RETENTION_MS / MINUTE_MS]), []);
 });
 
-test("of too many services the busiest keep their names, and the sum is right", async (t) => {
+test("with too many services the busiest keep their names, and the total is correct", async (t) => {
   const file = await fileFor(t);
   const minute = minuteOf(0, 1_000);
   await file.write(minute);
@@ -67,7 +67,7 @@ test("of too many services the busiest keep their names, and the sum is right", 
   assert.deepEqual(totalUsage(services), totalUsage(minute.services));
 });
 
-test("a torn write costs its own minute", async (t) => {
+test("a torn write loses only its own minute", async (t) => {
   const file = await fileFor(t);
   await file.write(minuteOf(0, 3));
   const raw = await open(file.path, "r+");
@@ -78,7 +78,7 @@ test("a torn write costs its own minute", async (t) => {
   assert.deepEqual(await read(file, [0, 3]), [minuteOf(1, 3)]);
 });
 
-test("counters that begin again, and containers that are seen late, make no peak; those that ended count", () => {
+test("counter resets and containers seen late cause no spike, and exited containers count", () => {
   const port = { port: 80, protocol: "tcp", serviceId: "s", serviceName: "steady", receivedBytes: 0, sentBytes: 0 };
   const before = {
     ...nodeSample(at(0), [
@@ -102,7 +102,7 @@ test("counters that begin again, and containers that are seen late, make no peak
   );
 });
 
-test("a clock that is set moves minutes and changes no rate", async (t) => {
+test("a clock change shifts the minutes but changes no rate", async (t) => {
   const clock = new ManualClock(START_MS);
   const node = new MeasuredNode(t, { id: "n1", clock, archive: new MemoryArchive() });
   for (const aheadMs of [0, 10 * MINUTE_MS, -5 * MINUTE_MS]) {
@@ -116,7 +116,7 @@ test("a clock that is set moves minutes and changes no rate", async (t) => {
   );
 });
 
-test("minutes that a full disk does not take are answered from memory, and written later", async (t) => {
+test("minutes that do not fit on a full disk are served from memory and written later", async (t) => {
   const clock = new ManualClock(START_MS);
   const node = new MeasuredNode(t, { id: "n1", clock, archive: new MemoryArchive() });
   node.isDiskFull = true;

@@ -1,4 +1,4 @@
-// The table of `top` from what ps printed.
+// Tests building the table of `top` from the output of ps.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// What is left of ended tasks: found again by id, name and service, the newest first, and never more than there is room for.
+// Tests the capsules of finished tasks: lookup by id, name and service, ordering, and retention limits.
 
 import assert from "node:assert/strict";
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
@@ -33,7 +33,7 @@ async function read(capsules: CapsuleStore, wanted: Partial<CapsulesOpen> = {}):
   return found;
 }
 
-test("the newest come first, by id, name and service, with their logs only when asked for", async (t) => {
+test("lists the newest first, by id, name and service, with logs only on request", async (t) => {
   const { capsules, clock } = folder(t);
   const now = clock.now();
   await capsules.put(capsule("t1", now));
@@ -53,7 +53,7 @@ test("the newest come first, by id, name and service, with their logs only when 
   );
 });
 
-test("a task has one, those that are too old go, and a damaged one is passed over", async (t) => {
+test("keeps one capsule per task, expires old ones, and skips a corrupt one", async (t) => {
   const { capsules, clock, dir } = folder(t);
   await capsules.put(capsule("t1", clock.now()));
   await capsules.put(capsule("t1", clock.now() + 5, { exitCode: 4 }));
@@ -72,7 +72,7 @@ test("a task has one, those that are too old go, and a damaged one is passed ove
   );
 });
 
-test("there are never more than a thousand, nor more bytes than their bound", async (t) => {
+test("keeps at most a thousand capsules, within the byte limit", async (t) => {
   const { capsules, clock, dir } = folder(t);
   const big = { log: [{ atUs: 1, stderr: false, data: Buffer.alloc(8_388_608), partial: false }] };
   for (let index = 0; index < 10; index += 1) await capsules.put(capsule(`t${index}`, clock.now() + index, big));

@@ -1,4 +1,4 @@
-// The container controller over a runtime, images and a network that the test watches: each step, its failure, adoption.
+// Tests the container controller with a fake runtime, images and network: each step, its failure, and adoption.
 
 import assert from "node:assert/strict";
 import { access, mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
@@ -27,7 +27,7 @@ interface Bench {
   readonly clock: ManualClock;
   readonly ground: FakeGround;
   readonly executor: () => ContainerExecutor;
-  /** A controller of the task, as a (re)started agent gets it. */
+  /** Opens a controller for the task, as a started or restarted agent does. */
   readonly open: (of?: NormalizedTask) => Promise<Controller>;
   readonly restart: () => void;
 }
@@ -65,7 +65,7 @@ async function up(bench: Bench): Promise<Controller> {
 const already = (error: unknown): boolean => isSwarmError(error, "AlreadyExists");
 const lost = /container was lost \(the node may have rebooted\)/;
 
-test("a container is made, runs, ends and gives back what it held before its end is told", async () => {
+test("a container is created, runs, exits, and releases its resources before the exit is reported", async () => {
   await withBench(async (bench) => {
     const controller = await bench.open();
     assert.equal(controller.status().container, undefined);
@@ -99,7 +99,7 @@ test("a missing image rejects with its name and leaves nothing", async () => {
   });
 });
 
-test("containers that wait for their image hold no other up, and the image is in use as soon as it is here", async () => {
+test("containers waiting for an image block no others, and the image is marked in use as soon as it arrives", async () => {
   await withBench(async (bench) => {
     const { promise, resolve } = Promise.withResolvers<undefined>();
     bench.ground.coming.set(
@@ -121,7 +121,7 @@ test("containers that wait for their image hold no other up, and the image is in
 });
 
 for (const call of ["reserve", "compose", "create", "attach"] as const satisfies FakeCall[]) {
-  test(`a making that fails at ${call} leaves nothing and can be tried again`, async () => {
+  test(`a creation that fails at ${call} leaves nothing and can be retried`, async () => {
     await withBench(async (bench) => {
       bench.ground.failures.set(call, new SwarmError("FailedPrecondition", "port 8080 is taken"));
       const controller = await bench.open();
@@ -138,7 +138,7 @@ for (const call of ["reserve", "compose", "create", "attach"] as const satisfies
   });
 }
 
-test("what a part calls existing already is a failure of the step, not the step done before", async () => {
+test("an already-exists error from a component fails the step instead of counting as done", async () => {
   await withBench(async (bench) => {
     bench.ground.failures.set("create", new SwarmError("AlreadyExists", "the cgroup exists"));
     const controller = await bench.open();
@@ -146,7 +146,7 @@ test("what a part calls existing already is a failure of the step, not the step 
   });
 });
 
-test("a program that cannot start gives its reason and everything back", async () => {
+test("a process that cannot start reports the reason and releases everything", async () => {
   await withBench(async (bench) => {
     const controller = await bench.open();
     await controller.prepare(live);
@@ -156,7 +156,7 @@ test("a program that cannot start gives its reason and everything back", async (
   });
 });
 
-test("a stop sends the image's stop signal and says how it ended", async () => {
+test("a stop sends the image's stop signal and reports how the container exited", async () => {
   await withBench(async (bench) => {
     const controller = await up(bench);
     await controller.shutdown(live);
@@ -167,7 +167,7 @@ test("a stop sends the image's stop signal and says how it ended", async () => {
   });
 });
 
-test("the service's stop signal wins, and KILL follows when the grace is over", async () => {
+test("the service's stop signal wins, and KILL follows after the grace period", async () => {
   await withBench(async (bench) => {
     const spec = { ...task.spec, container: { ...task.spec.container, stopSignal: "HUP", stopGraceMs: 2_000 } };
     const controller = await bench.open({ ...task, spec });
@@ -184,7 +184,7 @@ test("the service's stop signal wins, and KILL follows when the grace is over", 
   });
 });
 
-test("a container that never started is stopped by taking it away", async () => {
+test("a container that never started is stopped by removing it", async () => {
   await withBench(async (bench) => {
     const controller = await bench.open();
     await controller.prepare(live);
@@ -195,7 +195,7 @@ test("a container that never started is stopped by taking it away", async () => 
   });
 });
 
-test("a restarted agent adopts what was made, what runs and what has ended", async () => {
+test("a restarted agent adopts created, running and exited containers", async () => {
   await withBench(async (bench) => {
     const first = await bench.open();
     await first.prepare(live);
@@ -222,7 +222,7 @@ test("a restarted agent adopts what was made, what runs and what has ended", asy
   });
 });
 
-test("a container that is gone without a record is lost, and what it held is given back", async () => {
+test("a container that is gone without a record is lost, and its resources are released", async () => {
   await withBench(async (bench) => {
     const controller = await up(bench);
     const waiting = controller.wait(live);
@@ -237,7 +237,7 @@ test("a container that is gone without a record is lost, and what it held is giv
   });
 });
 
-test("what a crash left half-made is taken away and made anew", async () => {
+test("a container that a crash left half-created is removed and recreated", async () => {
   await withBench(async (bench) => {
     const first = await bench.open();
     await first.prepare(live);
@@ -263,7 +263,7 @@ test("an agent that stops in the middle of a wait leaves the container alone", a
   });
 });
 
-test("a sweep takes away containers of no task and keeps the others", async () => {
+test("a sweep removes containers without a task and keeps the others", async () => {
   await withBench(async (bench) => {
     await up(bench);
     const other = await bench.open(makeTask("t2"));
@@ -320,7 +320,7 @@ test("a command in the container gets input and sizes, and its output and exit c
   });
 });
 
-test("a command in a container that does not run is refused", async () => {
+test("rejects a command in a container that is not running", async () => {
   await withBench(async (bench) => {
     const controller = await bench.open();
     const value = {

@@ -1,4 +1,4 @@
-// Logs on their way from real files to the Archive: over outages, restarts, rotation and removal.
+// Tests shipping logs from real files to Redis across outages, restarts, rotation and removal.
 
 import assert from "node:assert/strict";
 import {
@@ -45,7 +45,7 @@ class Bench {
     return join(this.base, id, "output.log");
   }
 
-  /** Each line is its number. */
+  /** Each line's text is its number. */
   say(id: string, lines: readonly number[], atUs = 1e15): void {
     mkdirSync(join(this.base, id), { recursive: true });
     const head = existsSync(this.log(id)) ? "" : `# ${lines[0]}\n`;
@@ -81,7 +81,7 @@ class Bench {
   }
 }
 
-test("lines arrive once over rotation, a clock that goes back and a restart without the cursor", async () => {
+test("lines arrive once across rotation, a clock moving back and a restart without the cursor", async () => {
   using bench = new Bench();
   await bench.restart();
   bench.say("a", numbers(1, 700));
@@ -99,7 +99,7 @@ test("lines arrive once over rotation, a clock that goes back and a restart with
   assert.deepEqual(bench.lost, []);
 });
 
-test("what rotation takes before it was sent is counted", async () => {
+test("counts lines that rotation removes before they are sent", async () => {
   using bench = new Bench();
   await bench.restart();
   bench.say("a", [1, 2]);
@@ -111,7 +111,7 @@ test("what rotation takes before it was sent is counted", async () => {
   assert.deepEqual(bench.lost, [7]);
 });
 
-test("tasks are removed while Redis is away: the next daemon sends what the spool could hold", async () => {
+test("if tasks are removed while Redis is down, the next daemon sends what fit in the spool", async () => {
   using bench = new Bench();
   bench.archive.isAway = true;
   await bench.restart();
@@ -130,7 +130,7 @@ test("tasks are removed while Redis is away: the next daemon sends what the spoo
   assert.deepEqual(bench.lost, [3]);
 });
 
-test("a log that the spool cannot take, as on a full disk, is counted and holds no room", async () => {
+test("a log that cannot be spooled, as on a full disk, is counted and uses no space", async () => {
   using bench = new Bench();
   bench.archive.isAway = true;
   await bench.restart();
@@ -142,7 +142,7 @@ test("a log that the spool cannot take, as on a full disk, is counted and holds 
   assert.deepEqual(bench.lost, [3]);
 });
 
-test("without a Redis a log goes with its task, and one that is set later gets the others whole", async () => {
+test("without Redis a log is removed with its task, and a Redis configured later gets the others in full", async () => {
   using bench = new Bench();
   bench.archive.set(false);
   await bench.restart();

@@ -1,4 +1,4 @@
-// A task's secrets and configs on its node: waiting for them, and filling in their templates.
+// Tests a task's secrets and configs on its node: waiting for them and expanding their templates.
 
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
@@ -28,7 +28,7 @@ function filled(text: string | Buffer): string {
   return Buffer.from(file?.data ?? []).toString();
 }
 
-test("a template reads the task, its variables and its secrets by their targets; all else stays as it is", () => {
+test("a template can read the task, its variables and its secrets by target, and other text is unchanged", () => {
   assert.equal(
     filled('\uFEFF{{.Node.Hostname}}\\n{{env "SLOT"}}{{env "NONE"}}\r\n{{secret "pass" | printf "%s\\n"}}'),
     "\uFEFFw1\\n3\r\nhush{{.}}\n",
@@ -42,7 +42,7 @@ test("a template reads the task, its variables and its secrets by their targets;
   );
 });
 
-test("whatever is wrong with a template, no error holds a secret", () => {
+test("no template error contains a secret", () => {
   const random = seededRandom(7);
   const words = [
     "secret",
@@ -77,7 +77,7 @@ test("whatever is wrong with a template, no error holds a secret", () => {
     assert.ok(error instanceof SwarmError && !error.message.includes("hush"), String(error));
 });
 
-test("a task waits for a manager and says so; a content that is not there ends the wait", async () => {
+test("a task reports that it is waiting for a manager, and missing content ends the wait", async () => {
   const clock = new ManualClock();
   const source = new FileSource(clock);
   const said = new Set<string>();

@@ -1,4 +1,4 @@
-// The volumes of a real folder, reported to a real store: removals, lost volumes, the guard for required ones, and prune.
+// Tests reporting real volumes to a real store: removals, lost volumes, the guard for required volumes, and prune.
 
 import assert from "node:assert/strict";
 import { existsSync, readdirSync } from "node:fs";
@@ -29,7 +29,7 @@ const PLAIN = { driver: "", labels: {}, options: {} };
 const unknownCall = (): Promise<never> => Promise.reject(fromWire({ code: status.UNIMPLEMENTED }, "the leader"));
 const OLDER_LEADER = { reportVolumes: unknownCall, neededVolumes: unknownCall };
 
-/** Node n1, which can be restarted on the same folder. */
+/** Node n1, which can be restarted on the same directory. */
 class TestNode {
   readonly clock = new ManualClock();
   readonly requests: ReportVolumesRequest[] = [];
@@ -138,7 +138,7 @@ test("named volumes are reported when a session starts, and after that only what
   );
 });
 
-test("volume rm gives up the home before it returns, and older copies become stale", async (t) => {
+test("volume rm releases the home before it returns, and older copies become stale", async (t) => {
   const node = await withHome(t);
   await node.connect();
   await node.door.removeVolume({ name: "data" }, CALL);
@@ -172,7 +172,7 @@ test("acknowledging one removal does not drop a later one of the same name", asy
   assert.deepEqual(node.volumes.removals(), [{ name: "data" }]);
 });
 
-test("a home that vanishes is missing, and its task is rejected, until the folder is back", async (t) => {
+test("a home that disappears is marked missing, and its task is rejected until the directory is back", async (t) => {
   const node = await withHome(t);
   await node.create("other");
   await node.connect();
@@ -221,7 +221,7 @@ test("while the managers cannot store volumes, removals are not kept and the rep
   assert.deepEqual(copiesOf(node.store), { "n1.data": "" });
 });
 
-test("prune keeps what a service names, and gives up the homes of the rest", async (t) => {
+test("prune keeps volumes that a service uses, and releases the homes of the rest", async (t) => {
   const node = await withHome(t);
   const { name: adopted } = await node.volumes.create({ ...PLAIN, name: "" }, signal);
   await node.create("kept");
@@ -253,7 +253,7 @@ test("prune keeps the volumes of services that a stack deployment in progress ha
   assert.deepEqual(node.names(), []);
 });
 
-test("without a leader, prune removes only anonymous volumes, and fails if named ones were asked for", async (t) => {
+test("without a leader, prune removes only anonymous volumes, and fails if named ones were requested", async (t) => {
   const node = await withHome(t);
   await node.create("");
   assert.equal((await Array.fromAsync(node.prune(false))).length, 1);

@@ -1,4 +1,4 @@
-// The device program, run here by an interpreter of the few instructions it is made of, against the rules read one by one.
+// Runs the cgroup device program in a small BPF interpreter and compares it with evaluating the rules directly.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -40,7 +40,10 @@ function run(program: Uint8Array, request: Request): number {
   return assert.fail("the program ends");
 }
 
-/** What the rules mean: for each kind of access asked, the last rule that names the device decides; none means no. */
+/**
+ * The reference semantics: for each requested access, the last rule that matches the device decides. The default is
+ * deny.
+ */
 function meant(rules: readonly SpecDeviceRule[], request: Request): number {
   const bits = [1, 2, 4].filter((bit) => (request.access & bit) !== 0);
   const allowed = bits.every((bit) => {
@@ -70,7 +73,7 @@ const rule: fc.Arbitrary<SpecDeviceRule> = fc.record(
   { requiredKeys: ["allow"] },
 );
 
-test("the program decides as its rules do when they are read one by one", () => {
+test("the program agrees with evaluating its rules one by one", () => {
   fc.assert(
     fc.property(
       fc.array(rule, { maxLength: 8 }),
@@ -88,11 +91,11 @@ test("the program decides as its rules do when they are read one by one", () => 
   );
 });
 
-test("no rules mean no devices", () => {
+test("an empty rule list denies all devices", () => {
   assert.equal(run(compileDeviceRules([]), { type: "c", major: 1, minor: 3, access: 2 }), 0);
 });
 
-test("an access that is not r, w or m is refused, and so are rules without end", () => {
+test("rejects an access other than r, w or m, and too many rules", () => {
   assert.throws(
     () => compileDeviceRules([{ allow: true, access: "x" }]),
     (error) => isSwarmError(error, "InvalidArgument") && error.message.includes("r, w or m"),

@@ -1,4 +1,4 @@
-// Control groups without a kernel: layouts read from mountinfo, and both drivers writing into folders that look like cgroupfs.
+// Tests cgroups without a kernel: layout detection from mountinfo, and both drivers on directories that mimic cgroupfs.
 
 import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -18,7 +18,7 @@ function line(point: string, type: string, options: string): string {
   return `30 24 0:26 / ${point} rw,relatime shared:9 - ${type} ${type} rw,${options}\n`;
 }
 
-test("a machine with v1 controllers and an empty v2 hierarchy is hybrid", () => {
+test("a host with v1 controllers and an empty v2 hierarchy is hybrid", () => {
   const layout = parseCgroupMounts(
     line("/sys/fs/cgroup/cpu,cpuacct", "cgroup", "cpu,cpuacct") +
       line("/sys/fs/cgroup/memory", "cgroup", "memory") +
@@ -36,7 +36,7 @@ test("a machine with v1 controllers and an empty v2 hierarchy is hybrid", () => 
   assert.equal(layout.v2, "/sys/fs/cgroup/unified");
 });
 
-test("a machine with one of the two has that version, and one with none is told so", () => {
+test("detects a host with only v1 or only v2, and reports one with neither", () => {
   assert.equal(parseCgroupMounts(line("/sys/fs/cgroup", "cgroup2", "nsdelegate")).version, "v2");
   assert.equal(parseCgroupMounts(line("/a\\040b/pids", "cgroup", "pids")).version, "v1");
   assert.equal(parseCgroupMounts(line("/a\\040b/pids", "cgroup", "pids")).v1.get("pids"), "/a b/pids");
@@ -46,7 +46,7 @@ test("a machine with one of the two has that version, and one with none is told 
   );
 });
 
-test("cpu shares become weights that keep the usual value and both ends", () => {
+test("cpu shares convert to weights, preserving the default, minimum and maximum", () => {
   const cases: readonly (readonly [number, number])[] = [
     [2, 1],
     [512, 59],
@@ -59,7 +59,7 @@ test("cpu shares become weights that keep the usual value and both ends", () => 
 interface FakeV2 {
   readonly layout: CgroupLayout;
   read(path: string): string;
-  /** Makes a group folder holding the files that the kernel would put there. */
+  /** Creates a cgroup directory with the files that the kernel would provide. */
   group(path: string, files?: Readonly<Record<string, string>>): void;
 }
 
@@ -92,7 +92,7 @@ const LEAF_FILES = {
   "cgroup.freeze": "0",
 };
 
-test("v2 limits are written as the kernel reads them, with swap counted alone", (t) => {
+test("writes v2 limits in the kernel's format, with swap counted separately", (t) => {
   const fake = fakeV2(t);
   const rules: (readonly SpecDeviceRule[])[] = [];
   const driver = openCgroups({
@@ -128,7 +128,7 @@ test("v2 limits are written as the kernel reads them, with swap counted alone", 
   assert.equal(cgroup.oom?.kind, "v2");
 });
 
-test("a v2 group is made with its parents, which hand controllers down", (t) => {
+test("creates a v2 group with its parents, which delegate their controllers", (t) => {
   const fake = fakeV2(t);
   fake.group("/tsswarm");
   const driver = openCgroups({ layout: fake.layout });
@@ -143,7 +143,7 @@ test("a v2 group is made with its parents, which hand controllers down", (t) => 
   assert.deepEqual(driver.children("/tsswarm"), ["b"]);
 });
 
-test("a limit whose controller is missing is refused, and nothing is left", (t) => {
+test("rejects a limit whose controller is missing, and leaves nothing behind", (t) => {
   const fake = fakeV2(t, "cpu pids");
   const driver = openCgroups({ layout: fake.layout });
   assert.throws(
@@ -153,11 +153,11 @@ test("a limit whose controller is missing is refused, and nothing is left", (t) 
   assert.equal(driver.find("/tsswarm/c"), undefined);
 });
 
-test("a v2 group that fails to take a limit is removed again", (t) => {
+test("removes a v2 group if a limit cannot be applied", (t) => {
   const fake = fakeV2(t);
   fake.group("/tsswarm");
   const driver = openCgroups({ layout: fake.layout });
-  // A folder made here has no pids.max, as if the kernel had refused it.
+  // A directory created here has no pids.max, as if the kernel had rejected it.
   assert.throws(
     () => driver.create("/tsswarm/d", { pids: { limit: 5 } }),
     (error) => isSwarmError(error, "FailedPrecondition") && error.message.includes("pids.max"),
@@ -165,7 +165,7 @@ test("a v2 group that fails to take a limit is removed again", (t) => {
   assert.equal(driver.find("/tsswarm/d"), undefined);
 });
 
-test("usage is read from the files of v2", (t) => {
+test("reads usage from the v2 files", (t) => {
   const fake = fakeV2(t);
   fake.group("/tsswarm/e", {
     "memory.current": "5000",
@@ -198,7 +198,7 @@ test("usage is read from the files of v2", (t) => {
   });
 });
 
-test("reads and writes of disks are read from the files of v1", (t) => {
+test("reads disk I/O from the v1 files", (t) => {
   const fake = fakeV2(t);
   fake.group("/disks", {
     "blkio.throttle.io_service_bytes_recursive": "8:16 Read 10\n8:16 Write 20\n8:16 Total 30\nTotal 30",
@@ -208,7 +208,7 @@ test("reads and writes of disks are read from the files of v1", (t) => {
   assert.deepEqual(disks, [{ major: 8, minor: 16, readBytes: 10, writtenBytes: 20, reads: 1, writes: 2 }]);
 });
 
-test("a group that cannot be frozen within the bound is thawed and the caller told", async (t) => {
+test("thaws a group that does not freeze in time, and reports the failure", async (t) => {
   const fake = fakeV2(t);
   fake.group("/tsswarm/f", LEAF_FILES);
   const clock = new ManualClock();
@@ -223,7 +223,7 @@ test("a group that cannot be frozen within the bound is thawed and the caller to
   assert.equal(clock.pending, 0);
 });
 
-test("freezing settles as soon as the kernel reports it, and stops when it is aborted", async (t) => {
+test("freezing resolves as soon as the kernel reports it, and stops when it is aborted", async (t) => {
   const fake = fakeV2(t);
   fake.group("/tsswarm/g", { ...LEAF_FILES, "cgroup.events": "populated 1\nfrozen 1" });
   const clock = new ManualClock();
@@ -237,7 +237,7 @@ test("freezing settles as soon as the kernel reports it, and stops when it is ab
   assert.equal(fake.read("/tsswarm/h/cgroup.freeze"), "0");
 });
 
-test("paths that leave the hierarchy or mean its root are refused", (t) => {
+test("rejects paths that escape the hierarchy or resolve to its root", (t) => {
   const driver = openCgroups({ layout: fakeV2(t).layout });
   for (const path of ["/", "", "tsswarm", "/tsswarm/..", "/a//b", "/a/", "/./a", "/a\0b"]) {
     assert.throws(

@@ -1,4 +1,4 @@
-// Sets of capabilities by Docker's rules.
+// Tests capability sets against Docker's rules.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -10,7 +10,7 @@ import {
 import { CAPABILITIES } from "../../../../proto/base/capabilities.ts";
 import { isSwarmError } from "../../../../proto/base/errors.ts";
 
-test("a container holds Docker's fourteen capabilities unless it says otherwise", () => {
+test("a container has Docker's fourteen capabilities by default", () => {
   const held = containerCapabilities({ add: [], drop: [] });
   assert.equal(held.length, 14);
   assert.deepEqual([...held].sort(), [...DEFAULT_CAPABILITIES].sort());
@@ -23,7 +23,7 @@ test("capabilities are added and dropped in any spelling", () => {
   assert.equal(held.length, 14);
 });
 
-test("ALL is every capability on one side and none on the other", () => {
+test("adding ALL grants every capability, and dropping ALL leaves none", () => {
   assert.equal(containerCapabilities({ add: ["ALL"], drop: [] }).length, CAPABILITIES.length);
   assert.equal(containerCapabilities({ add: ["ALL"], drop: ["SYS_ADMIN"] }).length, CAPABILITIES.length - 1);
   assert.deepEqual(containerCapabilities({ add: [], drop: ["ALL"] }), []);
@@ -31,7 +31,7 @@ test("ALL is every capability on one side and none on the other", () => {
   assert.ok(containerCapabilities({ add: ["CHOWN"], drop: ["CHOWN"] }).includes("CAP_CHOWN"));
 });
 
-test("a capability's bit is the kernel's number, and an unknown name is refused with the known ones", () => {
+test("a capability's bit is the kernel's number, and the error for an unknown name lists the valid ones", () => {
   assert.equal(capabilityBit("CAP_CHOWN"), 0);
   assert.equal(capabilityBit("CAP_SYS_ADMIN"), 21);
   assert.equal(capabilityBit("CAP_CHECKPOINT_RESTORE"), 40);

@@ -1,4 +1,4 @@
-// Frames of the shim's socket, cut every way a socket may cut them.
+// Tests framing on the shim's socket, with the stream split at arbitrary points.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -7,7 +7,7 @@ import { fc } from "../../../support/fast-check.ts";
 
 import { FrameReader, encodeFrame } from "../../../../native/container/frames.ts";
 
-test("frames come out whole however the socket cut them", () => {
+test("reassembles frames however the stream is split", () => {
   const frame = fc.record({ type: fc.integer({ min: 1, max: 12 }), payload: fc.uint8Array({ maxLength: 300 }) });
   fc.assert(
     fc.property(
@@ -32,7 +32,7 @@ test("frames come out whole however the socket cut them", () => {
   );
 });
 
-test("what is no frame is refused", () => {
+test("rejects an invalid frame", () => {
   assert.throws(() => new FrameReader().take(Buffer.alloc(9)), { code: "Internal" });
   assert.throws(() => new FrameReader().take(Buffer.alloc(9, 0xff)), { code: "Internal" });
 });

@@ -1,4 +1,4 @@
-// The two text forms a shim leaves behind: lines of a log and the exit record.
+// Tests parsing of the two text formats that a shim writes: log lines and the exit record.
 
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -9,7 +9,7 @@ import { test } from "node:test";
 import { readExitFile } from "../../../../native/container/exit-file.ts";
 import { parseLogLine } from "../../../../native/container/log-line.ts";
 
-test("a line of a log tells its time, stream, data and whether it is whole", () => {
+test("a log line has a time, a stream, data and whether it is complete", () => {
   assert.deepEqual(parseLogLine(Buffer.from("1795399876797550 o F hello world")), {
     kind: "line",
     atUs: 1795399876797550,
@@ -22,7 +22,7 @@ test("a line of a log tells its time, stream, data and whether it is whole", () 
   assert.deepEqual(parseLogLine(Buffer.from("# 42")), { kind: "number", next: 42 });
 });
 
-test("what is no line of a log is none", () => {
+test("an invalid log line yields nothing", () => {
   for (const text of [
     "",
     "#",
@@ -39,7 +39,7 @@ test("what is no line of a log is none", () => {
   }
 });
 
-test("an exit record is read back, and half of one is none", () => {
+test("parses an exit record, and ignores a truncated one", () => {
   const dir = mkdtempSync(join(tmpdir(), "tsswarm-exit-"));
   const path = join(dir, "exit.json");
   try {

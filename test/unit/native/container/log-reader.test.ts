@@ -1,4 +1,4 @@
-// Reading a log's files: where a tail begins, and that a reading without follow ends where the log ended when it began.
+// Tests reading log files: where a tail starts, and that a read without follow stops at the log's initial end.
 
 import assert from "node:assert/strict";
 import { appendFileSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
@@ -9,7 +9,7 @@ import { type LogLineRecord, type ReadLogsOptions, readLogs } from "../../../../
 import { fc } from "../../../support/fast-check.ts";
 import { ManualClock } from "../../../support/manual-clock.ts";
 
-/** `files`: the oldest first. Answers the path of the newest. */
+/** `files` are ordered oldest first. Returns the path of the newest. */
 function logWith(t: TestContext, ...files: readonly string[]): string {
   const dir = mkdtempSync(join(tmpdir(), "tsswarm-log-"));
   t.after(() => rmSync(dir, { recursive: true }));
@@ -45,7 +45,7 @@ for (const [tail, wanted] of [
     assert.equal(seen.join(" "), wanted);
   });
 
-test("files that rotation removes during the reading are still read", async (t) => {
+test("still reads files that rotation removes during the read", async (t) => {
   const path = logWith(t, "# 1\n1 o F a\n", "# 2\n2 o F b\n", "# 3\n3 o F c\n");
   const seen: string[] = [];
   for await (const record of read(path, { tail: 3 })) {
@@ -56,7 +56,7 @@ test("files that rotation removes during the reading are still read", async (t) 
   assert.deepEqual(seen, ["a", "b", "c"]);
 });
 
-test("a line counts once, in parts, around the other stream or without a newline", async (t) => {
+test("a line counts once, even if it is split, interleaved with the other stream or has no newline", async (t) => {
   const path = logWith(t, "# 1\n1 o F a\n2 o P b1\n3 e F c\n", "# 4\n4 o F b2\n5 e P d\n6 o F half writ");
   const tails = await Promise.all([0, 1, 2, 3, 9].map((tail) => textOf(path, { tail })));
   assert.deepEqual(tails, ["", "d", "b1 b2 d", "b1 c b2 d", "a b1 c b2 d"]);

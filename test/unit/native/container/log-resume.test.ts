@@ -1,4 +1,4 @@
-// A log is taken up where the last run, or a power cut, left it.
+// Tests resuming a log after a previous run or a power loss.
 
 import assert from "node:assert/strict";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -10,7 +10,7 @@ import { resumeLog } from "../../../../native/container/log-resume.ts";
 const dir = mkdtempSync(join(tmpdir(), "tsswarm-log-"));
 after(() => rmSync(dir, { recursive: true }));
 
-test("a log that is cut at any byte goes on after its last whole line", async () => {
+test("a log truncated at any byte resumes after its last complete line", async () => {
   const path = join(dir, "cut");
   assert.equal(await resumeLog(path), 1);
   writeFileSync(`${path}.1`, "# 1\n1 o F a\n");
@@ -23,7 +23,7 @@ test("a log that is cut at any byte goes on after its last whole line", async ()
   }
 });
 
-test("the last number is found where two reads meet", async () => {
+test("finds the last line number when it spans two reads", async () => {
   const path = join(dir, "long");
   for (let shift = 0; shift < 24; shift++) {
     writeFileSync(path, `# 1\n1 o F a\n# 500\n${"1 o F a\n".repeat(32_765)}1 o F ${"x".repeat(shift)}\n`);

@@ -1,4 +1,4 @@
-// What a specification becomes in a plan, read back the way the shim reads it.
+// Tests how an OCI spec is encoded as a plan, by decoding it as the shim does.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -68,12 +68,12 @@ function fieldsOf(records: readonly PlanRecord[], op: string): (readonly string[
   return records.filter((record) => record.op === op).map((record) => record.fields);
 }
 
-test("the numbers of plan records and frames are those of the shim's headers", () => {
+test("plan record and frame numbers match the shim's headers", () => {
   assert.deepEqual(enumIn("plan.h", "PLAN_"), { ...PLAN_OP });
   assert.deepEqual(enumIn("frames.h", "FRAME_"), { ...FRAME });
 });
 
-test("records read back as they were written, whatever the fields hold", () => {
+test("records round-trip, whatever their fields contain", () => {
   const field = fc.string({ unit: "binary" }).map((text) => text.replaceAll("\0", ""));
   fc.assert(
     fc.property(fc.array(fc.array(field, { minLength: 1, maxLength: 4 }), { maxLength: 10 }), (rows) => {
@@ -89,7 +89,7 @@ test("records read back as they were written, whatever the fields hold", () => {
   );
 });
 
-test("a field with a NUL byte and a plan over 4 MiB are refused", () => {
+test("rejects a field with a NUL byte and a plan over 4 MiB", () => {
   assert.throws(() => new PlanWriter().add("ARG", "a\0b"), {
     code: "InvalidArgument",
     message: /arg .* contains a NUL byte/,
@@ -97,7 +97,7 @@ test("a field with a NUL byte and a plan over 4 MiB are refused", () => {
   assert.throws(() => new PlanWriter().add("ARG", "x".repeat(5_000_000)).finish(), { code: "ResourceExhausted" });
 });
 
-test("a specification becomes surroundings, a root and a process", () => {
+test("a spec becomes an execution environment, a root and a process", () => {
   const records = compiled({});
   assert.deepEqual(fieldsOf(records, "NAMESPACES"), [[String(0x00020000 + 0x04000000 + 0x40000000)]]);
   assert.deepEqual(fieldsOf(records, "OVERLAY"), [["/c/root", "/c/upper", "/c/work", "/l/2", "/l/1"]]);
@@ -110,7 +110,7 @@ test("a specification becomes surroundings, a root and a process", () => {
   assert.deepEqual(fieldsOf(records, "TTY"), []);
 });
 
-test("mount options are taken apart into attributes, propagation and data", () => {
+test("splits mount options into attributes, propagation and data", () => {
   const records = compiled({
     mounts: [
       { destination: "/a", type: "tmpfs", source: "tmpfs", options: ["nosuid", "noexec", "size=64m", "mode=1777"] },
@@ -127,7 +127,7 @@ test("mount options are taken apart into attributes, propagation and data", () =
   ]);
 });
 
-test("a /dev of the container's own gets its devices and links, another one does not", () => {
+test("creates devices and links only in the container's own /dev", () => {
   const own = compiled({ mounts: [{ destination: "/dev", type: "tmpfs", source: "tmpfs" }] });
   const paths = fieldsOf(own, "DEVICE").flatMap(([path]) => (path?.startsWith("/dev/") === true ? [path] : []));
   assert.deepEqual(paths, ["/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom", "/dev/tty"]);
@@ -140,7 +140,7 @@ test("a /dev of the container's own gets its devices and links, another one does
   );
 });
 
-test("rights, limits and settings are numbers by the time they reach the shim", () => {
+test("privileges, limits and settings reach the shim as numbers", () => {
   const records = compiled({
     process: {
       ...SPEC.process,
@@ -162,7 +162,7 @@ test("rights, limits and settings are numbers by the time they reach the shim", 
   ]);
 });
 
-test("what the shim cannot do is refused with a sentence", () => {
+test("rejects features that the shim does not support, with a message", () => {
   const refused = (change: Partial<RuntimeSpec>, says: RegExp): void =>
     assert.throws(() => compilePlan(options(change)), { code: "InvalidArgument", message: says });
   const namespaces = (...list: RuntimeSpec["linux"]["namespaces"]): Partial<RuntimeSpec> => {
@@ -184,7 +184,7 @@ test("what the shim cannot do is refused with a sentence", () => {
   );
 });
 
-test("the plan of an exec says only what differs from the container", () => {
+test("the plan of an exec contains only what differs from the container", () => {
   const size = { columns: 80, rows: 24 };
   const plain = compileExecPlan({
     args: ["ls"],

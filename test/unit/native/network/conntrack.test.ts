@@ -1,4 +1,4 @@
-// Connections as the kernel's tracking lists them, and the one message that has it forget one.
+// Tests parsing of conntrack entries, and the messages that list and delete them.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -48,7 +48,7 @@ function listed(connection: conntrack.Connection, zone?: number): ReturnType<typ
 const ends = { protocol: 17, sourcePort: 40_000, destinationPort: 53 };
 const back = { protocol: 17, sourcePort: 53, destinationPort: 40_000 };
 
-test("connections are read with both directions, and those of a zone or without ports are left out", () => {
+test("parses both directions of a connection, and skips those with a zone or without ports", () => {
   for (const connection of [
     {
       original: { ...ends, source: "192.0.2.9", destination: "192.0.2.1" },
@@ -73,7 +73,7 @@ test("connections are read with both directions, and those of a zone or without 
   assert.deepEqual(conntrack.connectionsOf([{ ...message, payload: message.payload.subarray(0, 20) }]), []);
 });
 
-test("a connection is forgotten by its original direction", () => {
+test("deletes a connection by its original direction", () => {
   const original = { ...ends, source: "192.0.2.9", destination: "192.0.2.1" };
   const message = encodeMessage(conntrack.deleteConnection({ original }), 1);
   assert.equal(
@@ -85,7 +85,7 @@ test("a connection is forgotten by its original direction", () => {
   );
 });
 
-test("a list is asked for of one protocol and family", () => {
+test("requests the list for one protocol and family", () => {
   const { header, attributes } = conntrack.dumpConnections({ protocol: 17, family: 10 });
   assert.equal(header[0], 10);
   assert.deepEqual(

@@ -1,4 +1,4 @@
-// Messages of ethtool's netlink, as the kernel's headers lay them out.
+// Tests ethtool netlink messages against the layout in the kernel's headers.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -11,7 +11,7 @@ function received(type: number, attributes: readonly Attribute[]): Parameters<ty
   return [{ type, flags: 0, sequence: 1, payload: Buffer.concat([GENERIC_HEADER, encodeAttributes(attributes)]) }];
 }
 
-test("the number of ethtool's messages is asked for by name and read from the answer", () => {
+test("requests ethtool's family id by name and parses the reply", () => {
   assert.equal(
     encodeMessage(getFamily(), 7).toString("hex"),
     "2000000010000500070000000000000003010000" + "0c000200" + "657468746f6f6c00",
@@ -20,13 +20,13 @@ test("the number of ethtool's messages is asked for by name and read from the an
   assert.equal(familyOf([]), undefined);
 });
 
-test("features of a device are asked for by its index", () => {
+test("requests a device's features by its index", () => {
   const bytes = encodeMessage(getFeatures({ family: 21, index: 3 }), 1);
   assert.equal(bytes.readUInt16LE(4), 21);
   assert.equal(bytes.subarray(16).toString("hex"), "0b010000" + "0c000180" + "08000100" + "03000000");
 });
 
-test("a feature is switched off by its name, and no other", () => {
+test("turns off only the named feature", () => {
   const bytes = encodeMessage(switchOff({ family: 21, index: 3, feature: "rx-gro" }), 1);
   assert.equal(
     bytes.subarray(16).toString("hex"),
@@ -42,7 +42,7 @@ test("a feature is switched off by its name, and no other", () => {
   );
 });
 
-test("the names of the features that are on are read, those that the device merely has are not", () => {
+test("parses the active features, and ignores those that are merely supported", () => {
   const bits = (...names: readonly string[]): readonly Attribute[] => [
     [2, 64],
     [

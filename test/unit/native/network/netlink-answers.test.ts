@@ -1,4 +1,4 @@
-// What the kernel sends back to a batch, as messages made here: when it is whole, and what a refusal is called.
+// Tests handling of the kernel's replies to a batch, using synthetic messages: completeness and error messages.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -26,7 +26,7 @@ function asking({ protocol = NETLINK_ROUTE, type = 18 } = {}): NetlinkReplies {
   return new NetlinkReplies({ protocol, waiting: new Map([[7, asked]]), first: 7 });
 }
 
-test("a list that changed meanwhile is not whole, also when only its end says so", () => {
+test("a dump that was interrupted by a change is incomplete, even if only its last message has the flag", () => {
   for (const [marked, flags] of [
     ["nothing", [0, 0]],
     ["a part", [INTERRUPTED, 0]],
@@ -45,14 +45,14 @@ test("a list that changed meanwhile is not whole, also when only its end says so
   }
 });
 
-test("what is left of an earlier exchange counts for nothing", () => {
+test("ignores leftovers from an earlier exchange", () => {
   const answers = asking();
   answers.take(message(16, { sequence: 6, flags: INTERRUPTED }));
   answers.take(message(DONE, { sequence: 6 }));
   assert.deepEqual([answers.isComplete, answers.isInterrupted, answers.all()], [false, false, []]);
 });
 
-test("a refusal names what was asked in the words of its protocol", () => {
+test("an error names the request in its protocol's terms", () => {
   const payload = Buffer.alloc(4);
   payload.writeInt32LE(-EPERM);
   for (const [protocol, type, words] of [

@@ -1,4 +1,4 @@
-// Netlink messages byte by byte, as the kernel's headers lay them out, and reading what the kernel sends.
+// Tests netlink encoding byte by byte against the kernel's headers, and parsing of the kernel's replies.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -21,7 +21,7 @@ import { interfaceName, meta, verdict } from "../../../../native/network/nftable
 import { ipBytes, ipText } from "../../../../proto/base/ip.ts";
 import * as rtnetlink from "../../../../native/network/rtnetlink.ts";
 
-/** Spaces and line ends are for the reader. */
+/** Whitespace is only for readability. */
 function hex(text: string): string {
   return text.replaceAll(/\s/g, "");
 }
@@ -45,7 +45,7 @@ test("attributes are padded to four bytes, and their length does not count the p
   );
 });
 
-test("attributes come back as they went, whatever they hold", () => {
+test("attributes round-trip, whatever they contain", () => {
   const attribute = fc.tuple(fc.integer({ min: 1, max: 0x3fff }), fc.uint8Array({ maxLength: 300 }));
   fc.assert(
     fc.property(fc.array(attribute, { maxLength: 20 }), (attributes) => {
@@ -58,7 +58,7 @@ test("attributes come back as they went, whatever they hold", () => {
   );
 });
 
-test("bytes that are no messages are read without an error", () => {
+test("parsing invalid bytes does not throw", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
       for (const message of decodeMessages(Buffer.from(bytes))) attributeList(message.payload);
@@ -66,7 +66,7 @@ test("bytes that are no messages are read without an error", () => {
   );
 });
 
-test("the messages of one datagram are read one after the other, and one that is cut short is left out", () => {
+test("parses the messages of a datagram in order, and skips a truncated one", () => {
   const one = encodeMessage({ type: 16, flags: 0, header: Buffer.from([1, 2, 3, 4, 5]), attributes: [] }, 7);
   const two = encodeMessage({ type: 17, flags: 2, header: Buffer.alloc(4), attributes: [[1, "a"]] }, 8);
   assert.equal(one.length, 24);
@@ -81,7 +81,7 @@ test("the messages of one datagram are read one after the other, and one that is
   assert.equal(decodeMessages(both.subarray(0, -4)).length, 1);
 });
 
-test("addresses and numbers are in the order of the network", () => {
+test("addresses and numbers are in network byte order", () => {
   assert.equal(ipBytes("172.30.0.1").toString("hex"), "ac1e0001");
   assert.equal(ipText(Buffer.from("ac1e0001", "hex")), "172.30.0.1");
   assert.equal(mac("02:42:ac:1e:00:01").toString("hex"), "0242ac1e0001");
@@ -90,7 +90,7 @@ test("addresses and numbers are in the order of the network", () => {
   assert.equal(text(Buffer.from("eth0\0rest")), "eth0");
 });
 
-test("a bridge is asked for with its name, its address and no spanning tree", () => {
+test("requests a bridge with its name, its address and spanning tree disabled", () => {
   assert.equal(
     encoded(rtnetlink.makeBridge({ name: "br0", mtu: 1_500, mac: "02:42:0a:00:00:01" })),
     hex(`58000000 1000 0506 01000000 00000000
@@ -103,7 +103,7 @@ test("a bridge is asked for with its name, its address and no spanning tree", ()
   );
 });
 
-test("a veth is one message: the other end is made in the container's namespace", () => {
+test("one message creates a veth with its peer in the container's namespace", () => {
   const veth = { name: "v0", mtu: 1_500, master: 3, peer: { name: "eth0", mac: "02:42:0a:00:00:02", pid: 4_242 } };
   assert.equal(
     encoded(rtnetlink.makeVeth(veth)),
@@ -131,7 +131,7 @@ test("addresses and the default route name their link", () => {
   assert.equal(encoded(rtnetlink.deleteAddress(address)).slice(8, 16), hex("1500 0500"));
 });
 
-test("links and addresses are read from what the kernel lists", () => {
+test("parses links and addresses from the kernel's dump", () => {
   const link = {
     type: 16,
     flags: 2,
@@ -159,7 +159,7 @@ test("links and addresses are read from what the kernel lists", () => {
   assert.deepEqual(rtnetlink.addressesOf(received), [{ index: 9, address: "10.0.0.2", prefix: 16 }]);
 });
 
-test("a batch of nf_tables is framed so that it is taken whole or not at all", () => {
+test("an nf_tables batch is framed so that it applies atomically", () => {
   const [begin, rule, end] = nftables.batch([
     nftables.addRule(
       { family: nftables.FAMILY.IPV4, table: "t", chain: "c" },
@@ -193,7 +193,7 @@ test("a batch of nf_tables is framed so that it is taken whole or not at all", (
   });
 });
 
-test("elements of a map are read as they were sent", () => {
+test("map elements round-trip", () => {
   const name = { family: nftables.FAMILY.IPV4, table: "t", map: "m" };
   const elements = [1, 2].map((value) => ({ key: Buffer.alloc(8, value), data: Buffer.alloc(8, 16 * value) }));
   const sent = nftables.addElements(name, elements);
@@ -202,7 +202,7 @@ test("elements of a map are read as they were sent", () => {
   assert.deepEqual(nftables.elementsOf(decodeMessages(encodeMessage(nftables.dumpElements(name), 1))), []);
 });
 
-test("base chains tell their hook and policy, others are left out", () => {
+test("parses the hook and policy of base chains, and skips other chains", () => {
   const name = { family: nftables.FAMILY.INET, table: "t", chain: "forward" };
   const base = nftables.addBaseChain(name, { type: "filter", hook: nftables.HOOK.FORWARD, priority: -5 });
   const plain = { ...base, attributes: base.attributes.slice(0, 2) };

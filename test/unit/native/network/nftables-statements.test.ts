@@ -1,4 +1,4 @@
-// Expressions and messages of nf_tables that the mesh needs, byte by byte as the kernel's headers lay them out.
+// Tests the nf_tables expressions and messages that the mesh uses, byte by byte against the kernel's headers.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -11,12 +11,12 @@ import { packetOf } from "../../../../native/network/packet-queue.ts";
 const TABLE = { family: 1, table: "m" } as const;
 const KEY = { type: (sets.TYPE.PROTOCOL << 6) | sets.TYPE.SERVICE, length: 8 };
 
-/** Spaces and line ends are for the reader. */
+/** Whitespace is only for readability. */
 function hex(text: string): string {
   return text.replaceAll(/\s/g, "");
 }
 
-/** An expression's own attributes, without the envelope with its name. */
+/** Returns an expression's attributes without the envelope that has its name. */
 function inner(expression: Parameters<typeof encodeAttributes>[0][number], name: string): string {
   const bytes = encodeAttributes([expression]);
   const named = Buffer.from(`${name}\0`);
@@ -25,7 +25,7 @@ function inner(expression: Parameters<typeof encodeAttributes>[0][number], name:
   return bytes.subarray(head + 4).toString("hex");
 }
 
-test("a mark, a zone of one direction and bytes of a header are written from a register", () => {
+test("a mark, a one-directional zone and header bytes are written from a register", () => {
   assert.equal(inner(statements.setMeta(3, 8), "meta"), hex("0800 0200 00000003 0800 0300 00000008"));
   assert.equal(
     inner(statements.setConntrack({ key: statements.CT.ZONE, direction: statements.DIRECTION.ORIGINAL }, 8), "ct"),
@@ -45,7 +45,7 @@ test("a mark, a zone of one direction and bytes of a header are written from a r
   );
 });
 
-test("backends are counted through, and the packet goes to the one that a register holds", () => {
+test("backends are chosen round-robin, and the packet goes to the one in a register", () => {
   assert.equal(
     inner(statements.numberIncrement(6, 8), "numgen"),
     hex("0800 0100 00000008 0800 0200 00000006 0800 0300 00000000 0800 0400 00000000"),
@@ -65,7 +65,7 @@ test("backends are counted through, and the packet goes to the one that a regist
   );
 });
 
-test("routes are asked for, and what leads nowhere is answered at once", () => {
+test("encodes route lookups, and the immediate rejection of unroutable packets", () => {
   assert.equal(
     inner(statements.fibDestinationPresent(8), "fib"),
     hex("0800 0100 00000008 0800 0200 00000001 0800 0300 00000022"),
@@ -95,7 +95,7 @@ test("verdicts name their chain", () => {
   );
 });
 
-test("elements of a verdict map are read as they were sent, and many go in several messages", () => {
+test("verdict map elements round-trip, and many are split across messages", () => {
   const elements = Array.from({ length: 2_500 }, (_, index) => {
     const key = Buffer.alloc(8);
     key.writeUInt16BE(index, 4);
@@ -112,7 +112,7 @@ test("elements of a verdict map are read as they were sent, and many go in sever
   ]);
 });
 
-test("a map without a name is known by its number in its batch", () => {
+test("an anonymous map is identified by its number in the batch", () => {
   const [made, filled, ...rest] = sets.addAnonymousMap(TABLE, {
     id: 1_000,
     key: { type: sets.TYPE.INTEGER, length: 4 },
@@ -128,7 +128,7 @@ test("a map without a name is known by its number in its batch", () => {
   assert.ok(encodeMessage(filled, 1).toString("hex").endsWith(hex("0800 0400 000003e8")));
 });
 
-test("a chain of a device names it, and a chain is emptied before it goes", () => {
+test("a device chain names its device, and a chain is flushed before it is deleted", () => {
   const name = { family: sets.FAMILY_NETDEV, table: "m", chain: "e" };
   const egress = encodeMessage(sets.addDeviceChain(name, { hook: sets.DEVICE_HOOK.EGRESS, device: "vx0" }), 1);
   const hook = "1c00 0480 0800 0100 00000001 0800 0200 00000000 0800 0300 76783000";
@@ -144,7 +144,7 @@ test("a chain of a device names it, and a chain is emptied before it goes", () =
   );
 });
 
-test("packets are handed to a queue as nft says it, and as iptables does", () => {
+test("encodes the queue statement as nft does, and as iptables does", () => {
   // What nft 1.0.6 sends for "queue flags bypass to 4711".
   assert.equal(
     inner(statements.queue("queue", 4_711), "queue"),
@@ -156,7 +156,7 @@ test("packets are handed to a queue as nft says it, and as iptables does", () =>
   );
 });
 
-test("a packet that waits says where it came from and where it goes", () => {
+test("a queued packet has its source and destination", () => {
   const packet = (hook: number, payload: string): ReturnType<typeof packetOf> => {
     const header = Buffer.from([0, 0, 0, 7, 0x08, 0x00, hook]);
     const attributes = encodeAttributes([

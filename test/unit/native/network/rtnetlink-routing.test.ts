@@ -1,4 +1,4 @@
-// Routes, rules, neighbours and links of overlays, read back as they were told, and addresses of both families as text.
+// Tests round trips of overlay routes, rules, neighbours and links, and the text form of addresses of both families.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -17,7 +17,7 @@ function received(...messages: readonly Message[]): ReturnType<typeof decodeMess
   return decodeMessages(Buffer.concat(messages.map((each) => encodeMessage(each, 1))));
 }
 
-test("an IPv6 address has one text, its shortest, and comes back from it", () => {
+test("an IPv6 address round-trips through its shortest text form", () => {
   const known = {
     "::": "::",
     "::1": "::1",
@@ -41,7 +41,7 @@ test("an IPv6 address has one text, its shortest, and comes back from it", () =>
   );
 });
 
-test("routes of both families are read as they were told", () => {
+test("routes of both families round-trip", () => {
   const told: readonly routing.Route[] = [
     { to: "10.255.1.3/32", via: "10.255.0.2", index: 7, onlink: true },
     { to: "fd00:255::3/128", via: "fe80::aff:2", index: 7, onlink: true, metric: 1_024 },
@@ -63,7 +63,7 @@ test("routes of both families are read as they were told", () => {
   assert.deepEqual(routing.routesOf(received(...told.map(routing.deleteRoute))), []);
 });
 
-test("rules that ask for a mark are read as they were told", () => {
+test("rules that match a mark round-trip", () => {
   const rule = { family: rtnetlink.AF.INET6, priority: 100, table: 100, mark: 0xff0a, markMask: 0xffff };
   const { family, ...known } = rule;
   const message = routing.addRule(rule);
@@ -72,7 +72,7 @@ test("rules that ask for a mark are read as they were told", () => {
   assert.equal(routing.addRule({ family: 2, priority: 1, table: 5, from: "10.0.0.0/8" }).header[2], 8);
 });
 
-test("neighbours and forwarding entries are permanent, and are read as they were told", () => {
+test("neighbours and forwarding entries are permanent, and round-trip", () => {
   const neighbour = { index: 3, address: "fe80::aff:2", mac: "02:42:0a:ff:00:02" };
   const forward = { index: 3, mac: "02:42:0a:ff:00:02", underlay: "192.0.2.2" };
   const put = received(neighbours.putNeighbour(neighbour));
@@ -84,7 +84,7 @@ test("neighbours and forwarding entries are permanent, and are read as they were
   assert.equal(neighbours.putForward(forward).header[10], 2, "of the device itself, not of a bridge above it");
 });
 
-test("addresses of both families are read as they were told, and nobody is asked for an IPv6 one", () => {
+test("addresses of both families round-trip, and IPv6 skips duplicate address detection", () => {
   const told = [
     { index: 4, address: "10.255.0.1", prefix: 32 },
     { index: 4, address: "fd00:255::1", prefix: 128 },
@@ -100,7 +100,7 @@ test("addresses of both families are read as they were told, and nobody is asked
   );
 });
 
-test("a VXLAN device learns nothing, and has an address of either family to send from", () => {
+test("a VXLAN device has learning disabled, and a source address of either family", () => {
   const options = { name: "vx0", mtu: 1_450, mac: "02:42:0a:ff:00:01", vni: 4_096, local: "192.0.2.1", port: 4_789 };
   const hex = (message: Message): string => encodeMessage(message, 1).toString("hex");
   const v4 = hex(links.makeVxlan(options));

@@ -1,4 +1,4 @@
-// The request that breaks a socket off, byte by byte as linux/inet_diag.h lays it out.
+// Tests the request that destroys a socket, byte by byte against linux/inet_diag.h.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -7,7 +7,7 @@ import { destroySocket } from "../../../../native/network/sock-diag.ts";
 
 const PORTS = { sourcePort: 0x1234, destinationPort: 80, protocol: 6 };
 
-test("a socket is named by family, protocol, ports and addresses, in any state and whatever its cookie", () => {
+test("identifies a socket by family, protocol, ports and addresses, in any state and with any cookie", () => {
   const bytes = encodeMessage(destroySocket({ ...PORTS, source: "10.0.0.1", destination: "10.0.0.2" }), 1);
   assert.equal(bytes.readUInt32LE(0), 16 + 56);
   assert.equal(bytes.readUInt16LE(4), 21);
@@ -16,7 +16,7 @@ test("a socket is named by family, protocol, ports and addresses, in any state a
   assert.equal(request, `02060000ffffffff123400500a000001${none}0a000002${none}00000000${"ff".repeat(8)}`);
 });
 
-test("addresses of IPv6 fill their fields", () => {
+test("IPv6 addresses fill their fields", () => {
   const { header } = destroySocket({ ...PORTS, source: "fd00::1", destination: "fd00::2" });
   const request = Buffer.from(header);
   assert.equal(request[0], 10);

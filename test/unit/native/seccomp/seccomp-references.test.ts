@@ -1,5 +1,5 @@
-// The tables against independent ones: system call numbers against the machine's C headers, the default profile's rules
-// against the profile that Debian ships for other container tools (package golang-github-containers-common).
+// Checks the seccomp tables against independent sources: system call numbers against the host's C headers, and the
+// default profile against Debian's (package golang-github-containers-common).
 
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
@@ -25,11 +25,11 @@ test("x86 system call numbers are those of the C headers", { skip: headersMissin
   }
 });
 
-test("every call that the default profile names exists on some machine", () => {
+test("every call in the default profile exists on some architecture", () => {
   const known = new Set(
     ["x64", "arm64"].flatMap((machine) => syscallTables(machine).flatMap((t) => [...t.numbers.keys()])),
   );
-  // libseccomp's own names for calls that these machines multiplex or lack.
+  // libseccomp's names for calls that these architectures multiplex or lack.
   const elsewhere = ["epoll_ctl_old", "epoll_wait_old", "fstatat64", "riscv_hwprobe"];
   const named = [...ALLOWED, ...Object.values(ALLOWED_ON).flat(), ...Object.values(ALLOWED_WITH).flat()];
   assert.deepEqual(
@@ -50,7 +50,7 @@ interface Reference {
   }[];
 }
 
-/** Names allowed with any arguments on amd64 to who holds exactly `capabilities`. */
+/** Returns the calls allowed with any arguments on amd64 for a process with exactly `capabilities`. */
 function allowedBy(reference: Reference, capabilities: readonly string[]): ReadonlySet<string> {
   const rules = reference.syscalls.filter(
     ({ action, args, includes, excludes }) =>
@@ -63,12 +63,14 @@ function allowedBy(reference: Reference, capabilities: readonly string[]): Reado
   return new Set(rules.flatMap((rule) => rule.names));
 }
 
-/** Namespaces and mounts (that profile is made for user namespaces), key rings, memory policies, names that no call has. */
+/**
+ * Namespaces and mounts (that profile is meant for user namespaces), key rings, memory policies, and nonexistent calls.
+ */
 const THEIRS_ALONE =
   "clone clone3 fsconfig fsmount fsopen fspick get_mempolicy keyctl mbind mount mount_setattr move_mount open_tree " +
   "pidfd_getfd pivot_root readdir reboot set_mempolicy setns sigaction signal sigpending sigsuspend syscall syslog " +
   "timerfd umount umount2 unshare";
-/** Newer than Debian's file, save vmsplice. */
+/** Except for vmsplice, these are newer than Debian's file. */
 const OURS_ALONE =
   "cachestat fchmodat2 futex_requeue futex_wait futex_waitv futex_wake getxattrat io_pgetevents io_pgetevents_time64 " +
   "listmount listxattrat map_shadow_stack mseal removexattrat riscv_hwprobe setxattrat statmount uretprobe vmsplice";
@@ -89,13 +91,13 @@ test("the default profile differs from Debian's only where Docker's does", { ski
   assert.deepEqual([...ours].filter((name) => !theirs.has(name)).sort(), OURS_ALONE.split(" "));
 });
 
-test("capabilities open the calls that Debian's profile opens for them", { skip: profileMissing }, () => {
+test("capabilities allow the same calls as in Debian's profile", { skip: profileMissing }, () => {
   const reference = JSON.parse(readFileSync(PROFILE, "utf8")) as Reference;
   const base = allowedBy(reference, []);
   for (const [capability, names] of Object.entries(ALLOWED_WITH)) {
     const theirs = allowedBy(reference, [capability]);
     const missing = [...theirs].filter((name) => !base.has(name) && !names.includes(name) && !ALLOWED.includes(name));
-    // A call that Linux 2.6 took away.
+    // Linux 2.6 removed this call.
     const gone = capability === "CAP_SYS_MODULE" ? ["query_module"] : [];
     assert.deepEqual(missing, gone, `${capability} opens these elsewhere`);
   }

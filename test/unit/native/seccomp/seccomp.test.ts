@@ -1,5 +1,5 @@
-// The system call filter, run by an interpreter of classic BPF: any profile against its meaning read rule by rule, and
-// Docker's default profile against what containers may and may not do.
+// Runs seccomp filters in a classic BPF interpreter. Compares arbitrary profiles with evaluating their rules directly,
+// and checks what Docker's default profile allows.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -83,7 +83,7 @@ const profileOf: fc.Arbitrary<SpecSeccomp> = fc.record({
   ),
 });
 
-/** Than all that the profile lists. */
+/** Whether the call is newer than every call that the profile lists. */
 function isNewer(profile: SpecSeccomp, name: string): boolean {
   const numberOf = (each: string): number => X86_64.numbers.get(each) ?? -1;
   return profile.syscalls.every((rule) => rule.names.every((each) => numberOf(each) < numberOf(name)));
@@ -99,7 +99,7 @@ function meant(profile: SpecSeccomp, name: string, args: readonly bigint[]): num
   return rule.action === "SCMP_ACT_TRAP" ? 0x00030000 : retErrno(rule.errnoRet ?? 1);
 }
 
-test("a filter decides as its profile does when it is read rule by rule", () => {
+test("a filter agrees with evaluating its profile rule by rule", () => {
   const args = fc.array(
     number.map((value) => BigInt(value)),
     { minLength: 6, maxLength: 6 },
@@ -128,7 +128,7 @@ test("conditions on one argument are alternatives", () => {
   assert.equal(ask(profile, { table: X86_64, name: "socket", args: [3n] }), EPERM);
 });
 
-test("every call of the machine gets the default profile's verdict, whichever leaf it falls on", () => {
+test("every system call gets the default profile's verdict, whichever leaf it falls on", () => {
   const profile = defaultSeccomp({ machine: "x64", capabilities: DEFAULT_CAPABILITIES });
   for (const table of [X86_64, I386]) {
     const newest = defined(table.numbers.get("removexattrat"), "the newest call that the profile lists");
@@ -138,7 +138,7 @@ test("every call of the machine gets the default profile's verdict, whichever le
       const args = [0n, 0n];
       const got = runFilter(program, { number: value, auditArch: table.auditArch, args });
       const name = names.get(value);
-      // What the profile is too old to know, and what nobody knows, is not refused: it is not there.
+      // Unknown calls, and calls newer than the profile, fail with ENOSYS instead of being denied.
       const isThere = name !== undefined && value <= newest;
       const wanted = !isThere || name === "clone3" ? ENOSYS : meant(profile, name, args);
       assert.equal(got, wanted, `${table.architecture} ${value} ${name ?? ""}`);
@@ -146,7 +146,7 @@ test("every call of the machine gets the default profile's verdict, whichever le
   }
 });
 
-test("a container may make no namespaces, mounts, modules or raw hypervisor sockets by default", () => {
+test("by default a container cannot create namespaces, mounts, modules or raw hypervisor sockets", () => {
   const profile = defaultSeccomp({ machine: "x64", capabilities: DEFAULT_CAPABILITIES });
   const refused =
     "mount umount2 unshare setns bpf init_module reboot keyctl perf_event_open userfaultfd io_uring_setup";
@@ -155,7 +155,7 @@ test("a container may make no namespaces, mounts, modules or raw hypervisor sock
   assert.equal(ask(profile, { table: X86_64, name: "clone3" }), ENOSYS);
   assert.equal(ask(profile, { table: X86_64, name: "clone", args: [0x10000011n] }), EPERM);
   assert.equal(ask(profile, { table: X86_64, name: "clone", args: [0x00000011n] }), RET_ALLOW);
-  // DECnet, AF_ALG, AF_VSOCK; also where the kernel cuts a longer number down to it.
+  // DECnet, AF_ALG and AF_VSOCK, including larger numbers that the kernel truncates to these.
   for (const kind of [12n, 38n, 40n, 0x1_0000_0026n, 46n, -1n])
     assert.equal(ask(profile, { table: X86_64, name: "socket", args: [kind] }), EPERM, `${kind}`);
   for (const kind of [1n, 2n, 10n, 16n, 17n, 29n, 44n])
@@ -167,7 +167,7 @@ test("a container may make no namespaces, mounts, modules or raw hypervisor sock
   assert.equal(ask(profile, { table: I386, name: "socketcall" }), RET_ALLOW);
 });
 
-test("capabilities open the calls that need them, and only those", () => {
+test("capabilities allow the calls that need them, and only those", () => {
   const admin = defaultSeccomp({ machine: "x64", capabilities: ["CAP_SYS_ADMIN"] });
   assert.equal(ask(admin, { table: X86_64, name: "mount" }), RET_ALLOW);
   assert.equal(ask(admin, { table: X86_64, name: "clone3" }), RET_ALLOW);
@@ -190,7 +190,7 @@ test("x32 calls fail and other architectures are killed, also under a profile th
   assert.equal(runFilter(only64, { number: 0, auditArch: I386.auditArch }), RET_KILL_PROCESS);
 });
 
-test("arm64 machines filter their own and 32-bit programs", () => {
+test("arm64 hosts filter both native and 32-bit programs", () => {
   const [arm64, arm] = syscallTables("arm64") as readonly [SyscallTable, SyscallTable];
   const profile = defaultSeccomp({ machine: "arm64", capabilities: [] });
   assert.equal(ask(profile, { table: arm64, name: "openat" }), RET_ALLOW);
@@ -200,7 +200,7 @@ test("arm64 machines filter their own and 32-bit programs", () => {
   for (const table of [arm64, arm]) assert.equal(ask(profile, { table, name: "file_getattr" }), ENOSYS);
 });
 
-test("the default program is small, quick to walk and compiled once", () => {
+test("the default program is small, quick to evaluate and compiled once", () => {
   const first = defaultSeccomp({ machine: "x64", capabilities: DEFAULT_CAPABILITIES });
   const again = defaultSeccomp({ machine: "x64", capabilities: [...DEFAULT_CAPABILITIES] });
   assert.equal(first, again);
@@ -208,7 +208,7 @@ test("the default program is small, quick to walk and compiled once", () => {
   assert.ok(compileSeccomp(first, { machine: "x64" }).length / 8 < 900);
 });
 
-test("what a filter cannot do is refused by a sentence", () => {
+test("rejects a profile that a filter cannot implement, with a message", () => {
   const bad = (args: readonly SeccompArg[]): SpecSeccomp => ({
     defaultAction: "SCMP_ACT_ERRNO",
     syscalls: [{ names: ["read"], action: "SCMP_ACT_ALLOW", args }],

@@ -1,4 +1,4 @@
-// Every way in which archives are compressed, in pieces of any size, whole and damaged.
+// Tests every archive compression format, in chunks of any size, with both intact and corrupt data.
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -26,7 +26,7 @@ function plain(bytes: Uint8Array, size = 65_536): Promise<Buffer> {
   return all(decompress(pieces(bytes, size)));
 }
 
-/** For other readers than a decompressor: 0x184D2A50 to 0x184D2A5F, a length, and as much of anything. */
+/** A zstd skippable frame: a magic number from 0x184D2A50 to 0x184D2A5F, a length, and arbitrary content. */
 function skippable(last: number, content: Buffer): Buffer {
   const head = Buffer.from([0x50 + last, 0x2a, 0x4d, 0x18, 0, 0, 0, 0]);
   head.writeUInt32LE(content.length, 4);
@@ -38,7 +38,7 @@ const CHUNKED = Buffer.concat([
   ...PARTS.flatMap((part) => [zstdCompressSync(part), skippable(14, Buffer.alloc(0))]),
 ]);
 
-test("gzip of several members and zstd of several frames are read to their end", async () => {
+test("reads multi-member gzip and multi-frame zstd to the end", async () => {
   const members = Buffer.concat(PARTS.map((part) => gzipSync(part)));
   for (const bytes of [WHOLE, members, CHUNKED, zstdCompressSync(WHOLE)])
     for (const size of [1_000_000, 4_097, 7]) assert.ok((await plain(bytes, size)).equals(WHOLE), `pieces of ${size}`);
@@ -52,7 +52,7 @@ async function isDamaged(bytes: Uint8Array, what: string): Promise<void> {
   });
 }
 
-test("zstd data that ends anywhere but at a frame's end, or goes on with something else, is refused", async () => {
+test("rejects zstd data that ends inside a frame or has trailing garbage", async () => {
   const second = zstdCompressSync(Buffer.from("second"));
   const two = Buffer.concat([zstdCompressSync(NOISE), second]);
   for (let cut = 1; cut < second.length; cut++)
@@ -63,13 +63,13 @@ test("zstd data that ends anywhere but at a frame's end, or goes on with somethi
 for (const program of ["xz", "bzip2"] as const) {
   const packed = spawnSync(program, ["-c"], { input: WHOLE }).stdout as Buffer | null;
   const skip = packed === null ? `${program} is not installed` : false;
-  test(`${program} is undone by the machine's program`, { skip }, async () => {
+  test(`${program} is decompressed by the host's program`, { skip }, async () => {
     assert.ok(packed !== null);
     for (const size of [1_000_000, 97]) assert.ok((await plain(packed, size)).equals(WHOLE));
     await isDamaged(packed.subarray(0, packed.length - 30), program);
   });
 
-  test(`a machine without ${program} is told which package has it`, async () => {
+  test(`if ${program} is missing, the error names its package`, async () => {
     await assert.rejects(
       all(decompressExternally(pieces(WHOLE, 1_000), program, "/nowhere")),
       (error) =>
@@ -78,7 +78,7 @@ for (const program of ["xz", "bzip2"] as const) {
   });
 }
 
-test("an error of the source comes out as it is", async () => {
+test("passes through errors from the source", async () => {
   const lost = new Error("the other end is gone");
   async function* breaking(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
     yield* pieces(bytes, 100);

@@ -1,4 +1,4 @@
-// The tar reader: every form of header it knows, every kind of damage, and bytes that mean nothing.
+// Tests the tar reader on every supported header format, on corrupt archives and on random bytes.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -18,11 +18,11 @@ import {
 
 interface Found {
   readonly entry: TarEntry;
-  /** The file as it would be on disk, holes as zeros. */
+  /** The content as it would be on disk, with holes as zeros. */
   readonly content: string;
 }
 
-/** Reads an archive given in pieces of `step` bytes. */
+/** Reads an archive in chunks of `step` bytes. */
 function read(archive: Uint8Array, options: { readonly step?: number; readonly limits?: TarLimits } = {}): Found[] {
   const found: Found[] = [];
   let content = Buffer.alloc(0);
@@ -48,7 +48,7 @@ function read(archive: Uint8Array, options: { readonly step?: number; readonly l
   );
   const step = options.step ?? archive.length + 1;
   for (let at = 0; at < archive.length; at += step) {
-    // A copy that is spoiled afterwards: the reader may not keep the caller's bytes.
+    // The copy is overwritten afterwards, to check that the reader does not retain the caller's buffer.
     const piece = Buffer.from(archive.subarray(at, at + step));
     reader.push(piece);
     piece.fill(0xee);
@@ -75,7 +75,7 @@ function refusal(archive: Uint8Array, options: { readonly limits?: TarLimits } =
 
 const END = Buffer.alloc(1024);
 
-test("a tar is read the same in pieces of any size", () => {
+test("reads a tar the same in chunks of any size", () => {
   const archive = writeTar([
     { path: "dir", type: "5", mode: 0o1777 },
     { path: "dir/file", data: Buffer.from("hello"), uid: 1, gid: 2, mtimeS: 1_700_000_000 },
@@ -138,7 +138,7 @@ test("an extended header gives names, ids, times, sizes and attributes, all as b
   assert.equal(read(sized)[0]?.content, "xyz");
 });
 
-test("a global header holds for all entries after it, and an entry's own goes before it", () => {
+test("a global header applies to all later entries, and an entry's own header overrides it", () => {
   const archive = Buffer.concat([
     ...memberBlocks({
       path: "g",
@@ -186,7 +186,7 @@ test("GNU long names and links, old directories and the ustar prefix are underst
   );
 });
 
-test("numbers in base 256 are read, also negative ones", () => {
+test("reads base-256 numbers, including negative ones", () => {
   const block = tarHeader({ path: "big", size: 0 });
   block.fill(0, 108, 116);
   block[108] = 0x80;
@@ -252,7 +252,7 @@ test("sparse files of all four forms come out with their holes", () => {
   }
 });
 
-test("only files carry data, and what follows the end is not looked at", () => {
+test("only files carry data, and bytes after the end marker are ignored", () => {
   const dir = tarHeader({ path: "d", type: "5", size: 4096 });
   const found = read(Buffer.concat([dir, ...memberBlocks({ path: "f" }), END, Buffer.alloc(5000, "junk")]));
   assert.deepEqual(
@@ -263,7 +263,7 @@ test("only files carry data, and what follows the end is not looked at", () => {
   assert.deepEqual(read(END), []);
 });
 
-test("an archive that is cut off anywhere but between entries is refused, with the place", () => {
+test("rejects an archive truncated anywhere but between entries, and reports the position", () => {
   const first = Buffer.concat(memberBlocks({ path: "a", data: Buffer.from("x") }));
   const archive = Buffer.concat([first, ...memberBlocks({ path: "b", data: Buffer.alloc(600), pax: { uid: "1" } })]);
   for (let end = 1; end < archive.length; end++) {
@@ -277,7 +277,7 @@ test("an archive that is cut off anywhere but between entries is refused, with t
   assert.equal(read(archive).length, 2);
 });
 
-test("damaged headers are refused, saying what is wrong and where", () => {
+test("rejects corrupt headers with the problem and its position", () => {
   const bad = (change: (block: Buffer) => void): Buffer => {
     const block = tarHeader({ path: "a", size: 0 });
     change(block);
@@ -310,7 +310,7 @@ test("damaged headers are refused, saying what is wrong and where", () => {
   for (const [archive, words] of cases) assert.match(refusal(archive), words);
 });
 
-test("bad maps of sparse files are refused", () => {
+test("rejects invalid sparse file maps", () => {
   const one = (map: string, size = "100"): Buffer =>
     writeTar([{ path: "s", data: Buffer.from("0123456789"), pax: { "GNU.sparse.map": map, "GNU.sparse.size": size } }]);
   const text = (map: string): Buffer =>
@@ -328,7 +328,7 @@ test("bad maps of sparse files are refused", () => {
   assert.match(refusal(text("a".repeat(100))), /invalid number/);
 });
 
-test("an archive beyond a bound is refused as soon as it is", () => {
+test("rejects an archive as soon as it exceeds a limit", () => {
   const limits = { ...TAR_LIMITS, headerBytesMax: 1000, entriesMax: 2, archiveBytesMax: 4096, sparsePiecesMax: 1 };
   const members = ["a", "b", "c"].map((path) => ({ path }));
   assert.match(refusal(writeTar(members), { limits }), /more than 2 entries/);
@@ -340,7 +340,7 @@ test("an archive beyond a bound is refused as soon as it is", () => {
   assert.match(refusal(sparse, { limits }), /too many regions/);
 });
 
-test("whatever the bytes, the reader tells entries or throws SwarmError", () => {
+test("for any input, the reader yields entries or throws SwarmError", () => {
   const sample = writeTar([
     { path: "dir", type: "5" },
     { path: "file", data: Buffer.from("hello"), pax: { uid: "12", mtime: "1.5", "SCHILY.xattr.user.a": "b" } },
@@ -362,7 +362,7 @@ test("whatever the bytes, the reader tells entries or throws SwarmError", () => 
       for (const { at, value, reseal } of changes) {
         archive[at] = value;
         const block = at - (at % 512);
-        // With the checksum put right the damage gets past the first check.
+        // Fixing the checksum lets the corruption get past the first check.
         if (reseal && archive.toString("latin1", block + 257, block + 262) === "ustar") {
           withChecksum(archive.subarray(block, block + 512));
         }
