@@ -40,7 +40,7 @@ after(async () => {
   bed.remove();
 });
 
-/** In any mount namespace: the kernel refuses to open such a device exclusively. */
+/** Checks every mount namespace at once: the kernel refuses an exclusive open of a mounted device. */
 function isMounted(): boolean {
   try {
     closeSync(openSync(device, constants.O_RDONLY | constants.O_EXCL));
@@ -63,7 +63,7 @@ async function prepared(task: NormalizedTask, by = executor): Promise<Controller
   return controller;
 }
 
-test("the device is mounted from a task's start to its end, and not while its successor waits", async () => {
+test("the device is mounted only while a task runs, not while its replacement waits", async () => {
   const first = await prepared(taskOf("sleep 100"));
   assert.equal(isMounted(), false);
   assert.equal(executor.imagesInUse().get(image.id), 1);
@@ -78,7 +78,7 @@ test("the device is mounted from a task's start to its end, and not while its su
   assert.equal(executor.imagesInUse().size, 0);
 });
 
-test("a volume that was created on the node counts too, also when the daemon restarts before the start", async () => {
+test("a volume created on the node is handled the same way, also if the daemon restarts before the start", async () => {
   await volumes.create({ name: "by-hand", driver: "", labels: {}, options }, bound());
   const task = taskOf("test -d /data/lost+found", { ...DATA, source: "by-hand", volumeOptions: {} });
   (await prepared(task)).close();
@@ -89,7 +89,7 @@ test("a volume that was created on the node counts too, also when the daemon res
   assert.deepEqual([again.status().container?.exitCode, isMounted()], [0, false]);
 });
 
-test("a container that binds a folder above the volume does not keep the device mounted", async () => {
+test("a container that binds a directory above the volume does not keep the device mounted", async () => {
   const database = await prepared(taskOf("sleep 100"));
   await database.start(bound());
   const monitor = await prepared(

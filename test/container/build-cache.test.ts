@@ -1,4 +1,5 @@
-// The build cache: what is run again and what is not, on this node, after its restart, and on others by way of a registry.
+// The build cache: which steps rerun on the same node, after a restart, and on other nodes that import the cache from a
+// registry.
 
 import assert from "node:assert/strict";
 import { globSync, rmSync, writeFileSync } from "node:fs";
@@ -25,7 +26,7 @@ async function forget({ builder, images }: BuildNode): Promise<void> {
   await builder.prune({ all: true });
 }
 
-test("only what a change reaches is run again", async () => {
+test("reruns only the steps that a change affects", async () => {
   const { id } = await node.build(STAGES, { files });
   const same = await node.build(`# a note\n${STAGES.replace("COPY f", "copy ./f")}`, {
     files: { f: { data: Buffer.from("one"), mtimeS: 99 }, unused: "" },
@@ -39,14 +40,14 @@ test("only what a change reaches is run again", async () => {
   assert.deepEqual((await node.build(STAGES, { files, noCache: ["MAKE"] })).ran, ["COPY f /", MAKE]);
 });
 
-test("a step that changes no file counts for those after it, but not for COPY --link", async () => {
+test("a step that changes no file still invalidates later steps, except COPY --link", async () => {
   const after = async (word: string): Promise<readonly string[]> =>
     (await node.build(`FROM ${BASE}\nRUN ${word}\nCOPY --link f /d/\nRUN cat /d/f`, { files })).ran;
   await after("true");
   for (const word of ["echo", "touch /x"]) assert.deepEqual(await after(word), [`RUN ${word}`, "RUN cat /d/f"]);
 });
 
-test("builds at the same time run a common step once", async () => {
+test("concurrent builds run a shared step once", async () => {
   const all = await Promise.all([1, 2, 3].map(() => node.build(`FROM ${BASE}\nRUN date > /once`)));
   assert.deepEqual(
     all.flatMap(({ ran }) => ran),
@@ -66,7 +67,7 @@ test("with SOURCE_DATE_EPOCH a build without any cache gives the same digest", a
   assert.equal(await digestAt(2_000), await digestAt(3_000));
 });
 
-test("it outlasts its image and the daemon; what is lost of it is run again", async () => {
+test("the cache survives image removal and a daemon restart, and lost entries are rebuilt", async () => {
   let restarted = await openBuildNode("restart");
   const restart = async (meanwhile?: () => void): Promise<void> => {
     await restarted.images.remove("app", { force: false }, NEVER);
@@ -84,7 +85,7 @@ test("it outlasts its image and the daemon; what is lost of it is run again", as
   assert.equal((await restarted.build(STAGES, { files })).ran.length, 4);
 });
 
-test("the longest unused goes beyond its bound, and pruning spares images", async () => {
+test("evicts the least recently used entries over the limit, and pruning keeps images", async () => {
   const { build, builder, dir } = await openBuildNode("bound", 500_000);
   const kept = async (): Promise<readonly string[]> =>
     (await builder.cacheRecords()).map(({ description }) => description);
@@ -104,7 +105,7 @@ test("the longest unused goes beyond its bound, and pruning spares images", asyn
 });
 
 for (const mode of ["inline", "min", "max"]) {
-  test(`another node takes the steps from a registry: ${mode}`, async () => {
+  test(`another node imports cached steps from a registry: ${mode}`, async () => {
     const ref = `${registry.host}/app:${mode}`;
     await node.build(STAGES, {
       files,
@@ -124,7 +125,7 @@ for (const mode of ["inline", "min", "max"]) {
   });
 }
 
-test("a base is pulled when it is missing, and again only on demand", async () => {
+test("pulls a base image when it is missing, and again only on request", async () => {
   const name = `${registry.host}/base:1`;
   const publish = async (f: string): Promise<void> => {
     await node.build(`FROM ${BASE}\nCOPY f /`, { files: { f } });
@@ -144,7 +145,7 @@ test("a base is pulled when it is missing, and again only on demand", async () =
   assert.ok(other.images.digests().includes((await other.images.inspect("app")).digest));
 });
 
-test("the build's network, added hosts and hostname count for RUN alone", async () => {
+test("the build's network, added hosts and hostname affect the cache of RUN only", async () => {
   const ran = async (asked: Parameters<BuildNode["build"]>[1]): Promise<readonly string[]> =>
     (await node.build(`FROM ${BASE}\nCOPY f /\nRUN hostname`, { files, ...asked })).ran;
   const host = (address: string) => ({ run: { hosts: [{ name: "db", address }] } });
@@ -156,7 +157,7 @@ test("the build's network, added hosts and hostname count for RUN alone", async 
     assert.deepEqual(await ran(asked), []);
 });
 
-test("the login of a URL is in no step's title and no record", async () => {
+test("a URL's credentials appear in no step title and no record", async () => {
   const { ran } = await node.build(`FROM ${BASE}\nRUN true https://me:sesame@localhost/a`);
   assert.deepEqual(ran, ["RUN true https://xxxxx@localhost/a"]);
   assert.doesNotMatch(JSON.stringify(await node.builder.cacheRecords()), /sesame/);

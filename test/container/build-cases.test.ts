@@ -1,4 +1,4 @@
-// Every second conformance case of builds, but those whose base image has to be downloaded. All run in test/build.
+// Runs every second build conformance case, except those that need a downloaded base image. test/build runs them all.
 
 import { testCases } from "../build/support/cases.ts";
 import { openBuildNode } from "../build/support/node.ts";

@@ -1,4 +1,4 @@
-// The rules of COPY and ADD, and what they make of hostile contexts. Layers with owners and whiteouts need root.
+// The rules of COPY and ADD, including malicious contexts. Layers with owners and whiteouts need root.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -24,7 +24,7 @@ function layer(files: Files): string {
   return dir;
 }
 
-test("a key is of names, contents, modes, links and attributes, and not of times or other files", async () => {
+test("a cache key covers names, contents, modes, links and attributes, but not times or other files", async () => {
   const key = async (files: Files): Promise<string> => (await copy("COPY d /", { files })).key;
   assert.equal(await key({ "d/a": "", "d/b": "" }), await key({ "d/b": { mtimeS: 5, uid: 7 }, "d/a": "", other: "" }));
   const variants = [
@@ -42,7 +42,7 @@ test("a key is of names, contents, modes, links and attributes, and not of times
   assert.equal(keys.size, variants.length + 1);
 });
 
-test("links are followed inside their tree, and never out of it", async () => {
+test("follows symlinks only within their tree", async () => {
   writeFileSync(join(scratch, "outside"), "secret");
   const files = { "d/a": "1", "d/up": link("../../../d/a"), abs: link("/d"), out: link(scratch), loop: link("loop") };
   for (const asked of [{ files }, { from: { kind: "layers", layers: [layer(files)] } } as const]) {
@@ -69,7 +69,7 @@ test("a stage is read as overlayfs shows it", async () => {
   assert.partialDeepStrictEqual((await copy("COPY was /", { from })).entries, [{ sparse: true, sizeBytes: 2 ** 36 }]);
 });
 
-test("the destination follows the image's links, and its folders stay as they are", async () => {
+test("the destination follows the image's symlinks, and existing directories are unchanged", async () => {
   const layers = [layer({ tmp: { type: "5", mode: 0o1777, uid: 3 }, ln: link("../tmp"), file: "" })];
   const asked = { layers, files: { a: "", "d/file/x": "", "e/tmp": "" }, chown: "5", chmod: "600" };
   assert.equal(await copied("COPY a /ln/new/", asked, access), "tmp/(1777 3:0) tmp/new/(755 5:5) tmp/new/a(600 5:5)");
@@ -77,7 +77,7 @@ test("the destination follows the image's links, and its folders stay as they ar
   await assert.rejects(copy("COPY e /", asked), /cannot replace directory "\/tmp"/);
 });
 
-test("--chown goes by the image's names", async () => {
+test("--chown resolves names in the image", async () => {
   const layers = [layer({ "etc/passwd": link("/users"), users: "web:x:33:44::/:\n", "etc/group": "ops:x:9:\n" })];
   const owner = (chown: string): Promise<string> => copied("COPY a /", { layers, chown, files: { a: "" } }, access);
   for (const [chown, ids] of Object.entries({ web: "33:44", "web:ops": "33:9", "33": "33:33", "root:7": "0:7" }))
@@ -86,7 +86,7 @@ test("--chown goes by the image's names", async () => {
     await assert.rejects(owner(chown), /invalid --chown/);
 });
 
-test("--chmod does as chmod does", () => {
+test("--chmod behaves like chmod", () => {
   const path = join(scratch, "modes");
   writeFileSync(path, "");
   for (const text of ["0640", "u=rwX,go=rX", "u+x,g=u-w", "a+X", "ug+s,o+t", "go=", "a-x+X", "4755", "u=o"]) {
@@ -111,7 +111,7 @@ test("--exclude, --parents and .dockerignore choose files", async () => {
   await assert.rejects(copy("COPY a/none /", { files, parents: true }), /not found/);
 });
 
-test("SOURCE_DATE_EPOCH is the time of what is new or younger", async () => {
+test("SOURCE_DATE_EPOCH sets the time of new entries and clamps later times", async () => {
   const asked = {
     files: { old: { mtimeS: 5 }, young: { mtimeS: 500 } },
     heredocs: [{ name: "../END", content: "" }],
@@ -121,7 +121,7 @@ test("SOURCE_DATE_EPOCH is the time of what is new or younger", async () => {
   assert.equal(times, "d/@100 d/END@100 d/old@5 d/young@100");
 });
 
-test("archives are known by their content, and stay in their destination", async () => {
+test("archives are detected by content and cannot escape their destination", async () => {
   const tar = tarOf({ "../a": "1", root: link("/"), "root/b": "2", hard: { type: "1", linkPath: "../../a" } });
   for (const data of [tar, gzipSync(tar), zstdCompressSync(tar), execFileSync("xz", { input: tar })]) {
     const context = tarContext(gzipSync(tarOf({ x: { data } })));
@@ -132,7 +132,7 @@ test("archives are known by their content, and stay in their destination", async
   await assert.rejects(copy("ADD x /", { files: { x: { data: tar.subarray(0, 700) } } }), /invalid tar archive/);
 });
 
-test("a client's folder comes in mixed pieces", async () => {
+test("receives a client's directory in interleaved chunks", async () => {
   const file = { mode: 0o100644, sizeBytes: 2, mtimeNs: 0n, linkPath: "", xattrs: {} };
   const folder = {
     entries: [
@@ -151,7 +151,7 @@ test("a client's folder comes in mixed pieces", async () => {
   await assert.rejects(copy("COPY . /", { context }), /is outside the build context/);
 });
 
-test("hostile contexts are refused, and leave nothing", async () => {
+test("rejects malicious contexts and leaves nothing behind", async () => {
   const { pax, text: data } = blocking.sparseMap([], 2 ** 30 - 1);
   const refused: readonly (readonly [Files, RegExp])[] = [
     [{ "a/../../b": "" }, /is outside the build context/],
@@ -170,7 +170,7 @@ test("hostile contexts are refused, and leave nothing", async () => {
   assert.throws(() => draft.directoryAt(["a", "b", "c", "d", "e"], draft.root), /too many files/);
 });
 
-test("an upload that stalls can be broken off", async () => {
+test("a stalled upload can be aborted", async () => {
   const stream = new PassThrough();
   stream.write(Buffer.alloc(2 ** 21));
   await assert.rejects(copy("COPY . /", { context: { kind: "tar", stream }, signal: AbortSignal.timeout(50) }), {

@@ -1,4 +1,4 @@
-// URLs and git repositories, for ADD and as contexts, from a server of the test's own on the loopback interface.
+// URLs and git repositories as ADD sources and as contexts, served by a test server on loopback.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -74,7 +74,7 @@ git("init -q --bare -b main");
 const V1 = commit("tags/v1", tree({ a: blob("1") }));
 commit("heads/main", tree({ a: blob("2"), d: tree({ run: blob("x", "100755") }), out: blob(scratch, "120000") }));
 
-test("a URL is a file of mode 600 with the server's time, unpacked only when asked", async () => {
+test("a URL becomes a file with mode 600 and the server's time, and is unpacked only on request", async () => {
   const { entries } = await copy(`ADD ${BASE}/d/a%20b?x=1 /`);
   assert.partialDeepStrictEqual(entries, [{ path: "a b", mode: 0o600, mtimeNs: 7_000_000_000n }]);
   assert.equal(await copied(`ADD ${BASE}/ ${BASE}/..%2f..%2fup /d/`), "d/ d/__unnamed__=text d/up=text");
@@ -92,13 +92,13 @@ test("--checksum is checked", async () => {
   await assert.rejects(copy(`ADD ${BASE}/r.git /`, { checksum: V1 }), /expected checksum to match/);
 });
 
-test("a login goes to its own server alone, and into no message", async () => {
+test("credentials go only to their own server and appear in no message", async () => {
   assert.equal(await copied(`ADD http://me:p%40w@${HOST}/near http://me:pw@${HOST}/far /`), "far near=me:p@w");
   for (const path of ["private", "private.git", "loop", "local", "short"])
     await assert.rejects(copy(`ADD http://me:hidden@${HOST}/${path} /`), /^SwarmError(?!.*hidden).*xxxxx@/s);
 });
 
-test("a repository is taken at a branch, tag or commit, whole or a folder of it", async () => {
+test("checks out a branch, tag or commit, as a whole or one subdirectory", async () => {
   assert.equal(await copied(`ADD ${BASE}/r.git /`), `a=2 d/ d/run=x out->${scratch}`);
   assert.equal(await copied(`ADD ${BASE}/r.git#main:d /`, {}, access), "run(755 0:0)");
   for (const ref of [V1, V1.slice(0, 10)]) assert.equal(await copied(`ADD ${BASE}/r.git#${ref} /`), "a=1");
@@ -107,14 +107,14 @@ test("a repository is taken at a branch, tag or commit, whole or a folder of it"
   await assert.rejects(copy(`ADD ${BASE}/r.git#--all /`), /invalid git ref/);
 });
 
-test("a kept .git has the tag and no login", async () => {
+test("a kept .git has the tag and no credentials", async () => {
   const line = `ADD http://me:sesame@${HOST}/private.git#v1 /`;
   const kept = await copied(line, { keepGitDir: true });
   assert.ok(kept.includes(`.git/refs/tags/v1=${V1}`) && !kept.includes("sesame"));
   assert.equal((await copy(line, { keepGitDir: true })).key, (await copy(line, { keepGitDir: true })).key);
 });
 
-test("submodules come with the build's token, and not from the node's disk", async () => {
+test("fetches submodules with the build's token, and never from the node's disk", async () => {
   const secret = (id: string): Promise<Buffer | undefined> =>
     Promise.resolve(id === "GIT_AUTH_TOKEN" ? Buffer.from("sesame\r\n") : undefined);
   for (const [name, url] of Object.entries({ near: "../private2.git", disk: REPOSITORY }))
@@ -126,7 +126,7 @@ test("submodules come with the build's token, and not from the node's disk", asy
   await assert.rejects(copy(`ADD ${BASE}/r.git#disk /`), /'file' not allowed/);
 });
 
-test("a repository of a billion files is refused before it is checked out", async () => {
+test("rejects a repository of a billion files before checkout", async () => {
   let level = blob("x".repeat(2 ** 20));
   for (let depth = 0; depth < 3; depth++) {
     const inner = level;
@@ -137,7 +137,7 @@ test("a repository of a billion files is refused before it is checked out", asyn
 });
 
 test("git's ssh is given the client's agent", async () => {
-  // In place of ssh: asks the agent where the repository is, and serves it.
+  // A fake ssh that asks the agent for the repository's location and serves it.
   const ask = `"${process.execPath}" -e 'net.connect(process.env.SSH_AUTH_SOCK).pipe(process.stdout)' </dev/null`;
   mkdirSync(join(scratch, "bin"));
   writeFileSync(join(scratch, "bin/ssh"), `#!/bin/sh\nexec git upload-pack "$(${ask})"\n`, { mode: 0o755 });
@@ -153,7 +153,7 @@ test("a context is an archive, a Dockerfile or a repository", async () => {
   await assert.rejects(copy("COPY . /", { context: { kind: "url", url: REPOSITORY } }), /invalid URL/);
 });
 
-test("a server that stalls can be left", async () => {
+test("a fetch from a stalled server can be aborted", async () => {
   for (const path of ["stalls", "stalls.git"])
     await assert.rejects(copy(`ADD ${BASE}/${path} /`, { signal: AbortSignal.timeout(300) }), { name: "TimeoutError" });
 });

@@ -1,4 +1,4 @@
-// RUN in real containers: here-documents, mounts, stages side by side, and what is left when a build fails or is broken off.
+// RUN in real containers: here-documents, mounts, parallel stages, and cleanup after a failed or aborted build.
 
 import assert from "node:assert/strict";
 import { existsSync, globSync, readFileSync } from "node:fs";
@@ -56,7 +56,7 @@ RUN --mount=type=secret,id=a --mount=type=secret,id=a,dst=/var/run/x/y,uid=7,mod
   await assert.rejects(build(`${FROM}RUN --mount=type=secret,id=a,required true`), /secret a: not found/);
 });
 
-test("SSH_AUTH_SOCK leads to the client's agent while the step runs", async () => {
+test("SSH_AUTH_SOCK connects to the client's agent while the step runs", async () => {
   let answer = "";
   const ssh: BuildRequest["ssh"] = () => Promise.resolve((connection) => finished(connection.pipe(connection)));
   const progress: BuildRequest["progress"] = async ({ kind }) => {
@@ -80,7 +80,7 @@ RUN --mount=target=/c --mount=from=made,src=/d/f,dst=/etc/f --mount=from=more,ds
   assert.equal(await layerCount(id), 1);
 });
 
-test("a cache mount lasts from build to build, until one without the cache", async () => {
+test("a cache mount persists across builds until a no-cache build", async () => {
   const add = async (word: string, noCache = false): Promise<string> =>
     (
       await build(
@@ -95,7 +95,7 @@ test("a cache mount lasts from build to build, until one without the cache", asy
   );
 });
 
-test("stages run side by side, but take turns at a locked cache", async () => {
+test("stages run in parallel but take turns on a locked cache", async () => {
   const stage = (name: string): string => `FROM ${BASE} AS ${name}
 RUN --mount=type=cache,dst=/meet touch /meet/${name}; timeout 120 sh -c 'until [ -e /meet/a -a -e /meet/b ]; do sleep 0.01; done'
 RUN --mount=type=cache,dst=/alone,sharing=locked mkdir /alone/in && sleep 0.1 && rmdir /alone/in && touch /${name}\n`;
@@ -103,7 +103,7 @@ RUN --mount=type=cache,dst=/alone,sharing=locked mkdir /alone/in && sleep 0.1 &&
   assert.deepEqual([...(await files()).keys()], ["/a", "/b"]);
 });
 
-test("a step that fails is blamed, and ends the others", async () => {
+test("a failed step is reported and cancels the others", async () => {
   await assert.rejects(build(`${FROM}RUN sleep 600\n${FROM}RUN exit 3\nCOPY --from=0 /etc /etc`), (error) => {
     assert.ok(error instanceof BuildError);
     assert.equal(error.message, 'process "/bin/sh -c exit 3" did not complete successfully: exit code: 3');
@@ -114,7 +114,7 @@ test("a step that fails is blamed, and ends the others", async () => {
   await assert.rejects(build(`${FROM}RUN --security=insecure true`), /security\.insecure is not allowed/);
 });
 
-test("a build can be broken off at any event, also by a client that reads nothing", async () => {
+test("a build can be aborted at any event, also by a client that reads nothing", async () => {
   const before = (await images.list()).length;
   const dockerfile = `${FROM}COPY Dockerfile /\nRUN --mount=type=secret,id=a yes`;
   const seen = new Set<string>();
@@ -139,7 +139,7 @@ test("a build can be broken off at any event, also by a client that reads nothin
   assert.equal((await images.list()).length, before);
 });
 
-test("a daemon that stops ends its steps", async () => {
+test("stopping the daemon stops its steps", async () => {
   const node = await openBuildNode("stops");
   const begun = Promise.withResolvers<number>();
   const progress: BuildRequest["progress"] = ({ kind }) => {
@@ -155,7 +155,7 @@ test("a daemon that stops ends its steps", async () => {
   assert.deepEqual(globSync(`${node.dir}/run/*`), []);
 });
 
-test("large holes stay holes", async () => {
+test("large sparse files stay sparse", async () => {
   const { files, log } = await build(
     `${FROM}RUN echo a > /f && truncate -s 20G /f && echo z >> /f\nRUN head -c 2 /f; dd if=/f bs=1M skip=20480 2> /dev/null`,
   );

@@ -1,5 +1,5 @@
-// Control groups of the real kernel. Every test makes a parent of its own and removes it with all that is in it, also when it
-// fails. On a hybrid machine both drivers are tested: v1 with its controllers, v2 with what its empty hierarchy can do.
+// Tests cgroups on the real kernel. Each test creates its own parent cgroup and removes the whole tree, even on
+// failure. On a hybrid host both drivers are tested: v1 with its controllers, and v2 with the features that need none.
 
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
@@ -24,7 +24,7 @@ const DEVICES: readonly SpecDeviceRule[] = [
   { allow: true, type: "c", major: 1, minor: 5, access: "r" },
 ];
 
-/** A driver and a parent path that is gone, with all in it, when the test ends. */
+/** Returns a driver and a parent path whose tree is removed when the test ends. */
 function parent(t: TestContext, given = layout): { readonly driver: CgroupDriver; readonly path: string } {
   const driver = openCgroups({ layout: given });
   const path = `/tsswarm-test-${process.pid}-${t.name.replace(/[^a-z0-9]+/gi, "-").slice(0, 40)}`;
@@ -38,14 +38,14 @@ function procsFiles(cgroup: Cgroup): readonly string[] {
 
 const ENTER = 'while [ "$1" != -- ]; do echo 0 > "$1" || exit 99; shift; done; shift; exec "$@"';
 
-/** Runs a shell command inside the group, to its end. */
+/** Runs a shell command to completion inside the cgroup. */
 function runInside(cgroup: Cgroup, command: string): { readonly status: number | null; readonly output: string } {
   const args = ["-c", ENTER, "enter", ...procsFiles(cgroup), "--", "sh", "-c", command];
   const run = spawnSync("sh", args, { encoding: "utf8", timeout: 20_000 });
   return { status: run.status, output: run.stdout + run.stderr };
 }
 
-/** Starts a shell command inside the group; settles once it has printed a line. */
+/** Starts a shell command inside the cgroup and waits for its first line of output. */
 async function startInside(t: TestContext, cgroup: Cgroup, command: string): Promise<ChildProcess> {
   const args = ["-c", ENTER, "enter", ...procsFiles(cgroup), "--", "sh", "-c", `echo ready; ${command}`];
   const child = spawn("sh", args, { stdio: ["ignore", "pipe", "inherit"] });
@@ -79,7 +79,7 @@ test("v1 limits reach the kernel's files", { skip: withoutV1, ...BOUND }, async 
   assert.equal(driver.find(`${path}/a`), undefined);
 });
 
-test("a v1 group holds its processes to their number and devices", { skip: withoutV1, ...BOUND }, (t) => {
+test("a v1 group enforces process and device limits", { skip: withoutV1, ...BOUND }, (t) => {
   const { driver, path } = parent(t);
   const cgroup = driver.create(`${path}/a`, { pids: { limit: 5 }, devices: DEVICES });
   assert.deepEqual(runInside(cgroup, "echo x > /dev/null; head -c1 /dev/zero | wc -c"), { status: 0, output: "1\n" });
@@ -88,7 +88,7 @@ test("a v1 group holds its processes to their number and devices", { skip: witho
   assert.notEqual(runInside(cgroup, "for i in 1 2 3 4 5 6 7 8; do sleep 1 & done; wait").status, 0);
 });
 
-test("a v1 group that outgrows its memory is killed and counted", { skip: withoutV1, ...BOUND }, (t) => {
+test("a v1 group over its memory limit is killed and the kill is counted", { skip: withoutV1, ...BOUND }, (t) => {
   const { driver, path } = parent(t);
   const cgroup = driver.create(`${path}/a`, { memory: { limit: 16 * 2 ** 20, swap: 16 * 2 ** 20 } });
   const run = runInside(cgroup, "tail /dev/zero; echo ended $?");
@@ -99,7 +99,7 @@ test("a v1 group that outgrows its memory is killed and counted", { skip: withou
   assert.ok(cgroup.usage().cpu.totalNs > 0);
 });
 
-test("a frozen group stands still, goes on when thawed and dies when killed frozen", BOUND, async (t) => {
+test("a frozen group stops, resumes when thawed and can be killed while frozen", BOUND, async (t) => {
   const { driver, path } = parent(t);
   const cgroup = driver.create(`${path}/a`, {});
   const child = await startInside(t, cgroup, "sleep 100 & exec sleep 100");
@@ -116,7 +116,7 @@ test("a frozen group stands still, goes on when thawed and dies when killed froz
   assert.equal(driver.find(`${path}/a`), undefined);
 });
 
-test("a tree is removed with everything that runs in it, groups made inside included", BOUND, async (t) => {
+test("removing a tree kills its processes and removes nested groups", BOUND, async (t) => {
   const { driver, path } = parent(t);
   const cgroups = ["a", "b"].map((name) => driver.create(`${path}/${name}`, {}));
   const children = await Promise.all(cgroups.map((cgroup) => startInside(t, cgroup, "sleep 100 & sleep 100 & wait")));
@@ -129,7 +129,7 @@ test("a tree is removed with everything that runs in it, groups made inside incl
   await driver.removeTree(path, AbortSignal.timeout(1_000));
 });
 
-test("a group that exists is not made twice", BOUND, (t) => {
+test("an existing group cannot be created again", BOUND, (t) => {
   const { driver, path } = parent(t);
   const first = driver.create(`${path}/a`, {});
   assert.throws(
@@ -139,7 +139,7 @@ test("a group that exists is not made twice", BOUND, (t) => {
   assert.deepEqual(driver.find(`${path}/a`)?.joinPaths, first.joinPaths);
 });
 
-test("a v1 group that is refused a limit is gone from every hierarchy", { skip: withoutV1, ...BOUND }, (t) => {
+test("a v1 group with a rejected limit is removed from every hierarchy", { skip: withoutV1, ...BOUND }, (t) => {
   const { driver, path } = parent(t);
   assert.throws(
     () => driver.create(`${path}/a`, { cpu: { cpus: "4000" } }),
@@ -148,7 +148,7 @@ test("a v1 group that is refused a limit is gone from every hierarchy", { skip: 
   assert.equal(driver.find(`${path}/a`), undefined);
 });
 
-test("a tree that holds the one who asks is refused", BOUND, async (t) => {
+test("refuses to remove a tree that contains the caller", BOUND, async (t) => {
   const { driver, path } = parent(t);
   const cgroup = driver.create(`${path}/a`, {});
   const script = `
@@ -172,7 +172,7 @@ test("a tree that holds the one who asks is refused", BOUND, async (t) => {
   assert.match(output.join(""), /contains this process/);
 });
 
-test("v2 device rules are held by the kernel and can be replaced", { skip: withoutV2, ...BOUND }, (t) => {
+test("v2 device rules are enforced by the kernel and can be replaced", { skip: withoutV2, ...BOUND }, (t) => {
   assert.ok(v2Only !== undefined);
   const { driver, path } = parent(t, v2Only);
   const cgroup = driver.create(`${path}/a`, { devices: DEVICES });
@@ -183,7 +183,7 @@ test("v2 device rules are held by the kernel and can be replaced", { skip: witho
   assert.equal(runInside(cgroup, "head -c1 /dev/urandom | wc -c").output, "1\n");
 });
 
-test("a v2 group is frozen, and killed in one stroke while frozen", { skip: withoutV2, ...BOUND }, async (t) => {
+test("a v2 group can be frozen, and killed at once while frozen", { skip: withoutV2, ...BOUND }, async (t) => {
   assert.ok(v2Only !== undefined);
   const { driver, path } = parent(t, v2Only);
   const cgroup = driver.create(`${path}/a`, {});

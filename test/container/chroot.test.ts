@@ -1,5 +1,5 @@
-// A daemon whose "/" is a folder of the machine, as in a rescue system: its containers, and commands in them, have the
-// container's root, and volumes get what the image has. The tests of both run again in there.
+// Reruns the exec and volume tests with the daemon in a chroot, as in a rescue system. Containers and execs must get
+// the container's root, and volumes must get the image's content.
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -11,7 +11,7 @@ import { after, test } from "node:test";
 const root = mkdtempSync(join(tmpdir(), "chroot-"));
 after(() => rmdirSync(root));
 
-/** What each kind of root needs first; all of it ends with the mount namespace it is made in. */
+/** The setup for each kind of root. It disappears with its mount namespace. */
 const ROOTS = {
   "a mount": 'mount --rbind / "$1"',
   "a folder within a mount": [
@@ -25,7 +25,7 @@ const ROOTS = {
 const FILES = ["shim-exec.test.ts", "volumes.test.ts"].map((name) => join(import.meta.dirname, name));
 
 for (const [kind, make] of Object.entries(ROOTS)) {
-  test(`commands and volumes are right when the daemon's is ${kind}`, () => {
+  test(`exec and volumes work when the daemon's root is ${kind}`, () => {
     const script = `mount --make-rprivate /\n${make}\nexec chroot "$@"`;
     const { NODE_TEST_CONTEXT: _, ...env } = process.env;
     const run = spawnSync(

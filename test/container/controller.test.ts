@@ -1,5 +1,5 @@
-// Tasks as real containers: what the controller promises, over the real runtime and a tiny root. The network is left out here
-// (its own tests have it); who makes and takes addresses is watched by test/unit/agent/task/controller.test.ts.
+// The task controller with the real runtime and a tiny root file system, without networking.
+// test/unit/agent/task/controller.test.ts checks when addresses are attached and released.
 
 import assert from "node:assert/strict";
 import { readFileSync, readdirSync } from "node:fs";
@@ -45,7 +45,7 @@ before(() => {
 });
 
 after(async () => {
-  // Whatever a failed test left: no task is known any more.
+  // Sweeping with no known tasks removes whatever a failed test left.
   await openExecutor().sweep(new Set(), live);
   await openCgroups().removeTree(bed.cgroupParent, live);
   bed.remove();
@@ -103,7 +103,7 @@ async function exec(
   return result;
 }
 
-test("a task runs with its environment, hostname and files, its output is kept, and nothing but folder and log stay at its end", async () => {
+test("a task runs with its environment, hostname and files, is logged, and leaves only its directory and log", async () => {
   const of = task('echo "$TSSWARM_TASK_NAME $(hostname)"; cat /etc/hosts | head -1; echo oops >&2; exit 3');
   const controller = await up(of);
   await controller.wait(live);
@@ -120,7 +120,7 @@ test("a task runs with its environment, hostname and files, its output is kept, 
   assert.equal(readdirSync(join(bed.base, "containers")).includes(containerIdOf(of.id)), false);
 });
 
-test("a stop is polite first, and a container that does not listen is killed after its grace", async () => {
+test("a stop is graceful first, and kills a container that ignores it after the grace period", async () => {
   const polite = task("trap 'echo bye; exit 0' TERM; echo up; while :; do sleep 0.05; done");
   const deaf = task("trap '' TERM; echo up; while :; do sleep 0.05; done", { stopGraceMs: 300 });
   for (const [of, code] of [
@@ -128,7 +128,7 @@ test("a stop is polite first, and a container that does not listen is killed aft
     [deaf, 137],
   ] as const) {
     const controller = await up(of);
-    // The first line says that the trap is set.
+    // The first line shows that the trap is set.
     const following = controller.stream(
       { taskId: of.id, kind: { $case: "logs", value: { follow: true, sinceMs: 0, stdout: true, stderr: true } } },
       silence(),
@@ -141,7 +141,7 @@ test("a stop is polite first, and a container that does not listen is killed aft
   }
 });
 
-test("a program that does not exist is said to", async () => {
+test("reports a missing program", async () => {
   const of = task("", { command: ["/bin/nope"] });
   const controller = await executor.controller(of, live);
   await controller.prepare(live);
@@ -150,7 +150,7 @@ test("a program that does not exist is said to", async () => {
   await controller.remove(live);
 });
 
-test("a container that outgrows its memory is said to", async () => {
+test("reports a container that exceeds its memory limit", async () => {
   const of = task("tail /dev/zero", {}, 16 * 1024 * 1024);
   const controller = await up(of);
   await controller.wait(live);
@@ -199,7 +199,7 @@ test("commands run in a container, with and without a terminal, and their exit c
   await controller.remove(live);
 });
 
-test("a log is followed to the end of its container, in whole and by its last lines", async () => {
+test("follows a log until the container exits, in full and from its tail", async () => {
   const of = task("for i in $(seq 1 2000); do echo line $i; done; sleep 0.2; echo last", {});
   const controller = await up(of);
   const following = logs(controller, of, { follow: true });
@@ -211,7 +211,7 @@ test("a log is followed to the end of its container, in whole and by its last li
   await controller.remove(live);
 });
 
-test("a restarted agent adopts what runs, hears of its end, and finds what ended and what was lost meanwhile", async () => {
+test("a restarted agent adopts running containers, sees them exit, and detects those that exited or were lost meanwhile", async () => {
   const running = task("echo one; sleep 0.4; echo two; exit 5");
   const ended = task("exit 6");
   const gone = task("sleep 1000");
@@ -232,7 +232,7 @@ test("a restarted agent adopts what runs, hears of its end, and finds what ended
   assert.deepEqual(readdirSync(bed.runDir), []);
 });
 
-test("a sweep ends what belongs to no task", async () => {
+test("a sweep stops containers that belong to no task", async () => {
   const of = task("sleep 1000");
   const controller = await up(of);
   const pid = controller.status().container?.pid ?? 0;
@@ -245,7 +245,7 @@ test("a sweep ends what belongs to no task", async () => {
   assert.deepEqual(openCgroups().children(bed.cgroupParent), []);
 });
 
-/** As a machine's crash does, but for one container: its shim goes without a word, and takes the container with it. */
+/** Simulates a host crash for one container: its shim dies without a record and takes the container with it. */
 function killShim(of: NormalizedTask): void {
   const plan = join(folder(of), "plan");
   const shim = readdirSync("/proc").find((pid) => /^\d+$/.test(pid) && commandLine(pid).includes(plan));
@@ -257,13 +257,13 @@ function commandLine(pid: string): string {
   try {
     return readFileSync(`/proc/${pid}/cmdline`, "utf8");
   } catch (error) {
-    // It ended between the two looks.
+    // The process exited between the two reads.
     assert.ok(error instanceof Error);
     return "";
   }
 }
 
-test("an init is process 1: it runs the program, passes signals on, reaps orphans and ends as the program did", async () => {
+test("the init is PID 1, runs the program, forwards signals, reaps orphans and exits with the program's status", async () => {
   const script = 'trap "echo told; exit 9" TERM; (sleep 0.2 &); echo up; while true; do sleep 0.05; done';
   const of = task(script, { init: true });
   const controller = await up(of);
@@ -301,7 +301,7 @@ test("a health check runs in the container, and an unhealthy container is stoppe
   assert.notEqual(controller.status().container?.exitCode, undefined);
 });
 
-test("a check that takes too long is killed with what it started", async () => {
+test("a health check that times out is killed with its children", async () => {
   const check = { test: ["CMD-SHELL", "sleep 77 & sleep 78"], intervalMs: 20, timeoutMs: 100, retries: 1_000 };
   const of = task("exec sleep 1000", { healthcheck: check, stopGraceMs: 100 });
   const controller = await executor.controller(of, live);

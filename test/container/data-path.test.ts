@@ -1,5 +1,5 @@
-// What a node says of the path that its packets take to other nodes, in a network namespace with a device made for it. The file runs itself
-// again in that namespace.
+// What a node reports about its data path to other nodes. The file reruns itself in a network namespace with a test
+// device.
 
 import assert from "node:assert/strict";
 import { after, afterEach, beforeEach, test } from "node:test";
@@ -35,7 +35,7 @@ function tests(): void {
     assert.equal(await mtuOf("203.0.113.1"), 0, "an address that is translated on the way");
   });
 
-  test("a path that is narrower counts, and goes on to when the kernel has forgotten it", async () => {
+  test("a smaller path MTU applies, even after the kernel forgets it", async () => {
     const paths = new DataPaths(options);
     const mtuNow = async (): Promise<number> => (await paths.describe({ ...SELF, peers: PEERS })).mtu;
     assert.equal(await mtuNow(), 9_000);
@@ -47,7 +47,7 @@ function tests(): void {
     assert.equal(await mtuNow(), 1_500, "another device is measured anew");
   });
 
-  test("what no path can be is not believed, and a node that cannot be reached is no error", async () => {
+  test("ignores an impossible MTU, and an unreachable node is not an error", async () => {
     sh("ip route add 192.168.77.3/32 dev up0 mtu 600");
     const peers = [...PEERS, "203.0.113.9", "fd99::9"];
     assert.equal((await new DataPaths(options).describe({ ...SELF, peers })).mtu, 9_000);
@@ -57,25 +57,21 @@ function tests(): void {
     ["IPv4", { self: "192.168.77.1", peer: "192.168.77.2" }],
     ["IPv6", { self: "fd77::1", peer: "fd77::2" }],
   ] as const) {
-    test(
-      `a path that loses large packets and says nothing is found by measuring, over ${family}`,
-      { timeout: 60_000 },
-      async (t) => {
-        sh(`ip link set up0 mtu 1500
+    test(`probing detects a path that silently drops large packets, over ${family}`, { timeout: 60_000 }, async (t) => {
+      sh(`ip link set up0 mtu 1500
           ip netns add narrow; ip link set up1 netns narrow; ip -n narrow link set up1 up
           ip -n narrow addr add 192.168.77.2/24 dev up1; ip -n narrow -6 addr add fd77::2/64 dev up1 nodad
           ip netns exec narrow nft 'add table netdev narrow; add chain netdev narrow in { type filter hook ingress device up1 priority 0; }; add rule netdev narrow in meta length > 1404 drop'`);
-        t.after(() => sh("ip netns del narrow"));
-        const paths = new DataPaths(options);
-        t.after(() => paths.stop());
-        const mtuNow = async (): Promise<number> =>
-          (await paths.describe({ ...SELF, advertised: addresses.self, peers: [addresses.peer] })).mtu;
-        assert.equal(await mtuNow(), 1_500, "before anything was measured");
-        while ((await mtuNow()) !== 1_404) await setTimeout(100);
-        // The node that made the path so narrow leaves the cluster.
-        assert.equal((await paths.describe({ ...SELF, advertised: addresses.self, peers: [] })).mtu, 1_500);
-      },
-    );
+      t.after(() => sh("ip netns del narrow"));
+      const paths = new DataPaths(options);
+      t.after(() => paths.stop());
+      const mtuNow = async (): Promise<number> =>
+        (await paths.describe({ ...SELF, advertised: addresses.self, peers: [addresses.peer] })).mtu;
+      assert.equal(await mtuNow(), 1_500, "before anything was measured");
+      while ((await mtuNow()) !== 1_404) await setTimeout(100);
+      // The node with the small path MTU leaves the cluster.
+      assert.equal((await paths.describe({ ...SELF, advertised: addresses.self, peers: [] })).mtu, 1_500);
+    });
   }
 }
 

@@ -1,4 +1,4 @@
-// What Docker puts into every container's root besides mounts, for programs that look for it.
+// The files that Docker adds to every container's root besides mounts, which some programs look for.
 
 import assert from "node:assert/strict";
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
@@ -12,14 +12,14 @@ after(() => harness.close());
 
 const LOOK = ["sh", "-c", "readlink /etc/mtab; grep -c ' / ' /etc/mtab; stat -c '%F %s %a' /.dockerenv"];
 
-test("a container has a list of its mounts in /etc/mtab, and says that it is one, also with a read-only root", async () => {
+test("a container has /etc/mtab and the container marker file, also with a read-only root", async () => {
   for (const readonlyRoot of [false, true]) {
     const { stdout } = await harness.run({ args: LOOK, readonlyRoot });
     assert.equal(stdout, "/proc/mounts\n1\nregular empty file 0 755\n");
   }
 });
 
-test("what an image or a mount has in the place stays", async () => {
+test("keeps what an image or a mount has at those paths", async () => {
   const own = join(harness.bed.base, "own");
   mkdirSync(join(own, "etc"), { recursive: true });
   symlinkSync("/own/list", join(own, "etc/mtab"));
@@ -29,7 +29,7 @@ test("what an image or a mount has in the place stays", async () => {
   writeFileSync(source, "mine\n");
   const mount = { destination: "/etc/mtab", type: "bind", source, options: ["rbind"] };
   assert.equal((await harness.run({ args: ["cat", "/etc/mtab"], mounts: [mount] })).stdout, "mine\n");
-  // A folder of the machine's that covers /etc gets nothing.
+  // Nothing is written to a host directory that is mounted over /etc.
   const etc = join(harness.bed.base, "etc");
   mkdirSync(etc);
   const over = { destination: "/etc", type: "bind", source: etc, options: ["rbind"] };

@@ -1,4 +1,4 @@
-// People's containers from their making to their removal, on the real kernel.
+// The lifecycle of standalone containers on the real kernel.
 
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
@@ -33,7 +33,7 @@ function actionsOf({ id }: { readonly id: string }): string {
     .join(" ");
 }
 
-test("who attaches and waits before the start misses nothing of a container that removes itself", async () => {
+test("a client that attaches and waits before start misses nothing of an auto-removed container", async () => {
   const options = { openStdin: true, stdinOnce: true };
   const container = await create("echo $FROM; cat; echo bad >&2; exit 3", { autoRemove: true, options });
   const attached = await container.attach({ stdin: true }, NEVER);
@@ -47,7 +47,7 @@ test("who attaches and waits before the start misses nothing of a container that
   assert.equal(existsSync(container.view().dir), false);
 });
 
-test("files and log stay from one run to the next, and the image stays in use", async () => {
+test("files and log persist across runs, and the image stays in use", async () => {
   const container = await run("echo x >> /runs; wc -l < /runs");
   await container.wait("not-running", NEVER);
   assert.deepEqual(await Promise.all([container.start(), container.start()]), [true, false]);
@@ -57,7 +57,7 @@ test("files and log stay from one run to the next, and the image stays in use", 
   assert.equal(engine.imagesInUse().get("sha256:1"), engine.list().length);
 });
 
-test("a start that fails says why and lets go of who attached", async () => {
+test("a failed start reports the reason and releases attached clients", async () => {
   const container = await create("", { container: { args: ["nothing"] } });
   const { stdout } = await container.attach({ stdin: false }, NEVER);
   await assert.rejects(container.start(), { code: "InvalidArgument", message: /executable file not found/ });
@@ -65,7 +65,7 @@ test("a start that fails says why and lets go of who attached", async () => {
   assert.partialDeepStrictEqual(container.view().state, { status: "created", exitCode: 127 });
 });
 
-test("a name is given once, and is free after a refusal, a renaming and a removal", async () => {
+test("a name is unique, and is released by a failed create, a rename and a removal", async () => {
   const mounts = [
     Mount.create({ type: Mount_Type.VOLUME, target: "/v" }),
     Mount.create({ source: join(bed.base, "none"), target: "/b" }),
@@ -85,7 +85,7 @@ test("a name is given once, and is free after a refusal, a renaming and a remova
   for (const ref of ["two", "/two", second.id.slice(0, 12)]) assert.equal(engine.find(ref), second);
 });
 
-test("a kill overtakes a stop without end, and a paused container can be stopped", async () => {
+test("a kill overrides a stop without timeout, and a paused container can be stopped", async () => {
   const container = await run(IDLE);
   await assert.rejects(container.remove({ force: false, volumes: false }), /container is running/);
   await Promise.all([container.stop({ graceMs: -1 }), container.kill(9)]);
@@ -97,7 +97,7 @@ test("a kill overtakes a stop without end, and a paused container can be stopped
   assert.partialDeepStrictEqual(container.view().state, { status: "exited", exitCode: 137, pid: 0 });
 });
 
-test("a restart does not remove a container that removes itself", async () => {
+test("a restart does not trigger auto-removal", async () => {
   const container = await run(IDLE, { autoRemove: true });
   assert.equal(await exec(container, "sh", "-c", "echo kept > /note; exit 4"), "4");
   await container.restart({ graceMs: 0 });
@@ -128,7 +128,7 @@ test("an unhealthy container runs on and recovers", async () => {
   await container.remove(FORCE);
 });
 
-test("a volume without a name goes with the last container that has it, and only when that is asked", async () => {
+test("an anonymous volume is removed with its last container, and only on request", async () => {
   const mounts = [{ target: "/own" }, { source: "named", target: "/named" }].map((each) =>
     Mount.create({ ...each, type: Mount_Type.VOLUME }),
   );
@@ -149,7 +149,7 @@ test("a volume without a name goes with the last container that has it, and only
   assert.equal(volumes.list().length, 2);
 });
 
-test("a removal waits for who holds the files", async () => {
+test("removal waits until the container's files are released", async () => {
   const container = await run("echo here > /file");
   await container.wait("not-running", NEVER);
   const held = await container.hold(NEVER);
@@ -161,7 +161,7 @@ test("a removal waits for who holds the files", async () => {
   await assert.rejects(container.start(), /No such container/);
 });
 
-test("the next daemon removes what a build had, and leaves the files of a damaged record alone", async () => {
+test("the next daemon removes build containers and keeps the files of a damaged record", async () => {
   const first = await openEngine(bed, "again");
   const [damaged, sound] = [await first.run("echo mine > /file"), await first.create("")];
   const built = await first.run(IDLE, { owner: "build" });

@@ -1,4 +1,4 @@
-// The demo's HTTP server, built with sanitizers and talked to over loopback: its answers, its bounds, its leave-taking.
+// The demo HTTP server, built with sanitizers and called over loopback: responses, limits and shutdown.
 
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
@@ -21,13 +21,13 @@ before(() => {
 interface Server {
   readonly port: number;
   readonly child: ChildProcess;
-  /** Settles when its output holds the word. */
+  /** Resolves when the output contains the word. */
   readonly said: (word: string) => Promise<void>;
-  /** Status and signal; resolves when it has ended. */
+  /** Resolves with the exit status and signal. */
   readonly ended: Promise<readonly [number | null, NodeJS.Signals | null]>;
 }
 
-/** Starts it on a free port (tried from a number of this process) and waits until it listens. */
+/** Starts the server on a free port, searching from one derived from this PID, and waits until it listens. */
 async function start(t: TestContext, env: Readonly<Record<string, string>> = {}): Promise<Server> {
   for (let port = 20_000 + (process.pid % 20_000); port < 60_000; port += 1) {
     const child = spawn(BINARY, [], { env: { PORT: String(port), ...env }, stdio: ["ignore", "pipe", "pipe"] });
@@ -82,7 +82,7 @@ function get(
   });
 }
 
-/** A raw connection, and all it has received. */
+/** Opens a raw connection and collects all data received. */
 async function dial(
   t: TestContext,
   port: number,
@@ -104,7 +104,7 @@ test("the first page names host, task, client and version", BOUND, async (t) => 
   assert.match((await get(port, "/", { host: "::1" })).body, /client: \[::1\]:\d+/);
 });
 
-test("every path answers as it says, and others with 404", BOUND, async (t) => {
+test("serves each known path, and 404 for others", BOUND, async (t) => {
   const { port } = await start(t, { COLOUR: "blue" });
   assert.deepEqual((await get(port, "/health")).body, "ok\n");
   assert.match((await get(port, "/env")).body, /^COLOUR=blue$/m);
@@ -118,7 +118,7 @@ test("every path answers as it says, and others with 404", BOUND, async (t) => {
   assert.deepEqual([post.status, post.headers["allow"]], [405, "GET, HEAD"]);
 });
 
-test("a connection serves many requests, also those sent ahead", BOUND, async (t) => {
+test("a connection serves many requests, including pipelined ones", BOUND, async (t) => {
   const { port } = await start(t);
   const { socket, received } = await dial(t, port);
   socket.write("GET /health HTTP/1.1\r\n\r\n".repeat(20) + "GET /health HTTP/1.1\r\nConnection: close\r\n\r\n");
@@ -130,7 +130,7 @@ test("a connection serves many requests, also those sent ahead", BOUND, async (t
   assert.match(old.received(), /Connection: close\r\n\r\nok\n$/);
 });
 
-test("a head that comes byte by byte is read, and what is no request is refused", BOUND, async (t) => {
+test("reads a request head sent byte by byte, and rejects malformed requests", BOUND, async (t) => {
   const { port } = await start(t);
   const slow = await dial(t, port);
   for (const byte of "GET /health HTTP/1.1\r\nConnection: close\r\n\r\n") {
@@ -160,7 +160,7 @@ test("a head that comes byte by byte is read, and what is no request is refused"
   }
 });
 
-test("hundreds of connections are served side by side", BOUND, async (t) => {
+test("serves hundreds of concurrent connections", BOUND, async (t) => {
   const { port } = await start(t);
   const answers = await Promise.all(
     Array.from({ length: 300 }, (_, index) => get(port, index % 2 === 0 ? "/" : "/bytes?n=300000")),
@@ -187,7 +187,7 @@ test("on TERM it takes no new connections, finishes open requests and exits with
   assert.deepEqual(await ended, [0, null]);
 });
 
-test("it ends with the status it is asked for, and a bad port is refused", BOUND, async (t) => {
+test("exits with the requested status, and rejects an invalid port", BOUND, async (t) => {
   const { port, ended } = await start(t);
   assert.equal((await get(port, "/exit?code=42")).body, "bye\n");
   assert.deepEqual(await ended, [42, null]);

@@ -1,4 +1,5 @@
-// What images take of the disk, `image prune`, and a disk that fills up: what goes, in which order, and what never does.
+// Image disk usage, `image prune`, and cleanup on a filling disk: which content is removed, in what order, and which
+// never is.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -23,7 +24,7 @@ import {
 } from "./support/image-archives.ts";
 import { base, dockerArchive, layerOf, upper, webOne, webTwo } from "./support/image-recipes.ts";
 
-test("what images take is told as shared, their own, and to be had back", async () => {
+test("reports disk usage as shared, unique and reclaimable", async () => {
   const { store, used } = await openStore();
   await load(store, dockerArchive([webOne, webTwo]));
   const [one, two] = [await store.inspect("web:1"), await store.inspect("web:2")];
@@ -31,14 +32,14 @@ test("what images take is told as shared, their own, and to be had back", async 
   const usage = await store.usage();
   const ofOne = usage.images.find(({ id }) => id === one.id);
   const ofTwo = usage.images.find(({ id }) => id === two.id);
-  // The layer that both have, unpacked (4 bytes in a file) and as it came.
+  // The shared layer counts both unpacked (4 bytes in a file) and as downloaded.
   assert.equal(ofOne?.sharedBytes, 4 + base.length);
   assert.equal(ofTwo?.sharedBytes, ofOne.sharedBytes);
   assert.equal(usage.sizeBytes, ofOne.sizeBytes + ofTwo.uniqueBytes);
   assert.deepEqual([usage.reclaimableBytes, ofOne.containers], [ofTwo.uniqueBytes, 1]);
 });
 
-test("prune takes what has no name, or all that no container uses, as the filters say", async () => {
+test("prune removes dangling or all unused images, according to the filters", async () => {
   const { store, used, dir } = await openStore();
   const labelled = { layers: [base], tags: ["keep:1"], config: { Labels: { keep: "yes" } } };
   await load(store, dockerArchive([webOne, webTwo, labelled]));
@@ -67,19 +68,19 @@ test("prune takes what has no name, or all that no container uses, as the filter
   assertClean(dir);
 });
 
-/** Bytes that no compression makes shorter, the same for the same name. */
+/** Incompressible bytes, determined by the name. */
 function noise(name: string, length = 1_000_000): Buffer {
   const key = createHash("sha256").update(name).digest();
   return createCipheriv("aes-256-ctr", key, Buffer.alloc(16)).update(Buffer.alloc(length));
 }
 
 interface SmallDisk extends Opened {
-  /** Hours since the beginning; a test moves it. */
+  /** Hours since the start. Tests advance it. */
   readonly time: { hours: number };
   readonly names: () => Promise<string[]>;
 }
 
-/** A store on a disk of 20 MB of its own, of which 10 MB may be used. */
+/** A store on its own 20 MB disk, of which it may use 10 MB. */
 async function smallDisk(t: TestContext, more: Partial<ImageStoreOptions>): Promise<SmallDisk> {
   const folder = scratch();
   execFileSync("mount", ["-t", "tmpfs", "-o", "size=20m", "tmpfs", folder]);
@@ -95,7 +96,7 @@ async function smallDisk(t: TestContext, more: Partial<ImageStoreOptions>): Prom
   return { ...opened, time, names };
 }
 
-test("of a disk that fills up compressed copies go first, then what was used longest ago, and what came by hand stays", async (t) => {
+test("on a filling disk, compressed copies go first, then the least recently used images, and manually added ones stay", async (t) => {
   const registry = new FakeOrigin();
   const wanted: string[] = [];
   const { store, used, time, names } = await smallDisk(t, { registryOf: () => registry, named: () => wanted });
@@ -107,18 +108,18 @@ test("of a disk that fills up compressed copies go first, then what was used lon
   for (const name of ["running", "wanted", "a", "b", "c"]) await add(name);
   used.set((await store.inspect("running:1")).id, 1);
   wanted.push("wanted:1", "not-even/here:1");
-  // 12 MB: the copies of the pulled ones are enough.
+  // At 12 MB, removing the compressed copies of the pulled images is enough.
   time.hours += 2;
   assert.ok((await store.disk()).usedPercent > 50);
   await store.clean(signal);
   assert.deepEqual(await names(), ["a:1", "b:1", "c:1", "mine:1", "running:1", "wanted:1"]);
   const { usedPercent } = await store.disk();
   assert.ok(usedPercent < 41, `${usedPercent} %`);
-  // What is gone is fetched again when it has to go out.
+  // Removed copies are fetched again when the image is exported.
   registry.asked.length = 0;
   const [, layer] = (await store.outgoing("a:1", signal)).blobs;
   assert.ok(layer !== undefined && (await bytesOf(layer.read())).length > 1_000_000);
-  // Younger ones come, and with them the end of what is not needed, the longest unused first.
+  // Newer images arrive and evict unused ones, least recently used first.
   await store.resolve("a:1");
   for (const name of ["d", "e", "f"]) await add(name);
   await load(store, dockerArchive([{ layers: [layerOf("yours", noise("yours"))], tags: ["yours:1"] }]));
@@ -128,14 +129,14 @@ test("of a disk that fills up compressed copies go first, then what was used lon
   for (const name of ["d", "e", "f", "mine", "yours", "running", "wanted"]) assert.ok(left.includes(`${name}:1`), name);
 });
 
-test("a pull that finds no room makes some first, and is refused with a sentence where it cannot", async (t) => {
+test("a pull frees space first, and fails with an error if it cannot", async (t) => {
   const registry = new FakeOrigin();
   const { store, names } = await smallDisk(t, { registryOf: () => registry });
   const add = async (name: string, length: number): Promise<void> => {
     const root = registry.image([layerOf(name, noise(name, length))]);
     await pull(store, { root, origins: [registry], name: `${name}:1` });
   };
-  // Each lies there twice.
+  // Each image is stored twice.
   await add("a", 4_000_000);
   await add("b", 4_000_000);
   await add("c", 5_000_000);
@@ -144,7 +145,7 @@ test("a pull that finds no room makes some first, and is refused with a sentence
   assert.deepEqual(await names(), ["a:1", "b:1", "c:1"]);
 });
 
-test("an image that other nodes gave goes only where its registry has it too", async (t) => {
+test("an image from other nodes is removed only if its registry has it too", async (t) => {
   const registry = new FakeOrigin();
   const node = new FakeOrigin({ name: "node w2", repository: undefined });
   const { store, time, names } = await smallDisk(t, { registryOf: () => registry });
@@ -162,7 +163,7 @@ test("an image that other nodes gave goes only where its registry has it too", a
   );
 });
 
-test("a cleaning asks the registry again, and keeps all of an image that it has deleted since the pull", async (t) => {
+test("cleanup rechecks the registry, and keeps all of an image that was deleted there after the pull", async (t) => {
   const registry = new FakeOrigin();
   const { store, time, names } = await smallDisk(t, { registryOf: () => registry });
   const shared = layerOf("shared", noise("shared"));
@@ -179,7 +180,7 @@ test("a cleaning asks the registry again, and keeps all of an image that it has 
   assert.deepEqual(store.digests(), [deleted.digest], "it can still be sent to other nodes");
 });
 
-test("a cleaning keeps a pulled image that a service pins under a name that no registry has", async (t) => {
+test("cleanup keeps a pulled image that a service pins under a name that no registry has", async (t) => {
   const registry = new FakeOrigin();
   const root = registry.image([layerOf("base", noise("base", 6_000_000))]);
   const needs = [{ service: "web", container: { image: "mine:1", imageDigest: root.digest }, forRollback: true }];
@@ -196,7 +197,7 @@ test("a cleaning keeps a pulled image that a service pins under a name that no r
   assert.deepEqual(store.digests(), []);
 });
 
-test("a registry that cannot be reached is asked once in a cleaning, not for each image", async (t) => {
+test("cleanup queries an unreachable registry once, not once per image", async (t) => {
   const node = new FakeOrigin({ name: "node w2", repository: undefined });
   let asked = 0;
   const down: Origin = {
@@ -223,7 +224,7 @@ test("a registry that cannot be reached is asked once in a cleaning, not for eac
   assert.deepEqual(await names(), ["a:1", "b:1", "c:1"]);
 });
 
-test("when images were used last is known after a restart", async () => {
+test("last-used times survive a restart", async () => {
   const time = { ms: 1_800_000_000_000 };
   const clock = { ...systemClock, now: () => time.ms };
   const { store, dir } = await openStore(undefined, { clock });

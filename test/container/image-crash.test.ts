@@ -1,5 +1,5 @@
-// A daemon that is killed with -9 at any of its calls to the disk while an image is pulled, loaded, pruned or packed: the next start is
-// clean, has each image whole or not at all, and the same work done again succeeds.
+// Kills the process at disk calls during a pull, load, prune or pack. The next start must be clean, each image must be
+// complete or absent, and repeating the operation must succeed.
 
 import assert from "node:assert/strict";
 import { cpSync, readdirSync, readFileSync } from "node:fs";
@@ -20,10 +20,10 @@ import {
   signal,
 } from "./support/image-archives.ts";
 
-/** Deaths per kind of work, spread over its calls. */
+/** Kills per operation, spread over its disk calls. */
 const DEATHS = 8;
 
-/** All that is listed is whole: its layers are there, and all that is kept has the digest that it is kept under. */
+/** Asserts that every listed image has its layers and that all stored content matches its digest. */
 async function assertWhole(store: ImageStore, dir: string): Promise<readonly string[]> {
   assertClean(dir);
   const images = await store.list();
@@ -43,7 +43,7 @@ async function assertWhole(store: ImageStore, dir: string): Promise<readonly str
 
 const { archive, origin, root } = crashImages();
 
-/** What each kind of work begins with, and which images there may be after it was cut off. */
+/** Each operation's initial state, and the images that may exist after it is interrupted. */
 const CASES = {
   pull: { before: ["loaded:1"], after: [["loaded:1"], ["loaded:1", "pulled:1"]] },
   load: { before: ["pulled:1"], after: [["pulled:1"], ["loaded:1", "pulled:1"]] },

@@ -1,4 +1,4 @@
-// What goes wrong with images: damaged archives, loads side by side, aborts, crashes, a full disk. Nothing half-made is left.
+// Image failures: damaged archives, concurrent loads, aborts, crashes and a full disk. None may leave partial state.
 
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
@@ -20,7 +20,7 @@ import {
 } from "./support/image-archives.ts";
 import { base, configOf, dockerArchive, layerOf, webOne, webTwo } from "./support/image-recipes.ts";
 
-test("what is no sound image is refused and leaves nothing", async () => {
+test("rejects an invalid image and leaves nothing", async () => {
   const { store, dir } = await openStore();
   const good = dockerArchive([webOne]);
   const manifest = (value: unknown, ...more: TarMember[]): Buffer =>
@@ -55,7 +55,7 @@ test("what is no sound image is refused and leaves nothing", async () => {
   await refused(store.resolve("web:1"), /No such image: web:1/, "NotFound");
 });
 
-test("two loads of the same image at once are both right", async () => {
+test("two concurrent loads of the same image both succeed", async () => {
   const { store, dir } = await openStore();
   const big = layerOf("big", Buffer.alloc(3_000_000, "x"));
   const archive = dockerArchive([{ layers: [base, big], tags: ["web:1"] }]);
@@ -82,7 +82,7 @@ test("a load of an image while another with the same layers is removed keeps its
   }
 });
 
-test("a load that is aborted, also while its stream stands still, leaves nothing", async () => {
+test("an aborted load leaves nothing, even if its stream is stalled", async () => {
   const { store, dir } = await openStore();
   const abort = new AbortController();
   async function* stalled(): AsyncGenerator<Uint8Array> {
@@ -101,7 +101,7 @@ test("a load that is aborted, also while its stream stands still, leaves nothing
   assert.deepEqual(layerFolders(dir), []);
 });
 
-test("what a crash leaves is swept at the start, and an image that lost a part is left out", async () => {
+test("startup removes crash leftovers and skips an incomplete image", async () => {
   const { store, dir } = await openStore();
   await load(store, dockerArchive([webOne]));
   await load(store, dockerArchive([webTwo]));
@@ -133,7 +133,7 @@ test("what a crash leaves is swept at the start, and an image that lost a part i
   await refused(openStore(dir), /failed to read .*index.json .* load the images again/, "FailedPrecondition");
 });
 
-test("a load killed with -9 while it unpacks leaves nothing half-made", async () => {
+test("a load killed during unpacking leaves no partial state", async () => {
   const dir = join(scratch(), "images");
   mkdirSync(join(dir, "layers"), { recursive: true });
   const file = join(scratch(), "archive.tar");
@@ -158,7 +158,7 @@ test("a load killed with -9 while it unpacks leaves nothing half-made", async ()
     stdio: ["ignore", "ignore", "inherit"],
   });
   const ended = once(child, "exit");
-  // The second layer's temporary folder appears: it is being unpacked.
+  // The second layer's temporary directory appears while it is being unpacked.
   let seen = new Set<string>();
   watcher.on("change", (_event, name) => {
     const match = /^([0-9a-f]{64})\.tmp-/.exec(String(name));
@@ -179,7 +179,7 @@ test("a load killed with -9 while it unpacks leaves nothing half-made", async ()
   assert.deepEqual(await load(store, readFileSync(file)), ["Loaded image: big:1"]);
 });
 
-test("a full disk is said so, and leaves what was there before", async (t) => {
+test("reports a full disk and keeps the existing content", async (t) => {
   const folder = scratch();
   execFileSync("mount", ["-t", "tmpfs", "-o", "size=3m", "tmpfs", folder]);
   t.after(() => execFileSync("umount", ["-l", folder]));
@@ -187,7 +187,7 @@ test("a full disk is said so, and leaves what was there before", async (t) => {
   await load(store, dockerArchive([webOne]));
   const free = (): number => Number(execFileSync("stat", ["-f", "-c", "%f", folder], { encoding: "utf8" }));
   const before = free();
-  // Once while the archive comes in, once while its layer (a small archive of a long file) is unpacked.
+  // The disk fills once while the archive is received, and once while its layer (a highly compressed file) is unpacked.
   const long = layerOf("long", Buffer.alloc(8_000_000, "x"));
   const gzipLayer = { layers: [long], tags: ["long:1"] };
   const manifest = [{ Config: "c", RepoTags: ["long:1"], Layers: ["l"] }];

@@ -1,4 +1,4 @@
-// Prune and rmi keep the images that services need and that no registry has, also when no manager can be asked.
+// Prune and rmi keep the images that services need and that no registry has, even when no manager is reachable.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -16,12 +16,12 @@ interface Cluster {
   isMember: boolean;
   needs: ImageNeed[];
   tasks: ImageNeed[];
-  /** The leader's answer to every question. */
+  /** If set, the leader fails every request with this error. */
   failure?: SwarmError;
   afterAnswer?: () => Promise<void> | void;
 }
 
-/** Has web:1 and web:2, which were loaded. */
+/** A node with web:1 and web:2 loaded. */
 async function node(): Promise<{ store: ImageStore; cluster: Cluster; registry: FakeOrigin }> {
   const cluster: Cluster = { isMember: true, needs: [], tasks: [] };
   const registry = new FakeOrigin();
@@ -104,7 +104,7 @@ test("without a manager only what a registry has is removed, until the node leav
   assert.deepEqual(await afterPrune(store), []);
 });
 
-test("under an older leader the node's own tasks say what is needed", async () => {
+test("under an older leader, the node's own tasks determine which images are needed", async () => {
   const { store, cluster } = await node();
   cluster.failure = new SwarmError("FailedPrecondition", "does not know this call");
   cluster.tasks = [need("web:1", (await store.inspect("web:1")).digest)];

@@ -1,5 +1,5 @@
-// Unpacking real layers in the real Worker: equal to what GNU tar makes of them, whiteouts in overlayfs' form, and hostile
-// archives that stay inside.
+// Unpacks real layers in the real Worker. Results match GNU tar, whiteouts take overlayfs form, and malicious archives
+// cannot escape.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -43,7 +43,7 @@ function scratch(): string {
   return folder;
 }
 
-/** Unpacks an archive into a fresh root and answers the root's path. */
+/** Unpacks an archive into a fresh root and returns the root's path. */
 async function unpack(archive: Uint8Array, below: readonly string[] = []): Promise<string> {
   const folder = scratch();
   const root = join(folder, "root");
@@ -56,7 +56,7 @@ async function unpack(archive: Uint8Array, below: readonly string[] = []): Promi
   return root;
 }
 
-test("a folder that a layer does not list keeps what the layers below it say of it", async () => {
+test("a directory that a layer does not list inherits its metadata from lower layers", async () => {
   const lowest = await unpack(
     writeTar([
       { path: "tmp", type: "5", mode: 0o1777, mtimeS: 1_000 },
@@ -80,7 +80,7 @@ test("a folder that a layer does not list keeps what the layers below it say of 
   for (const path of ["gone", "link", "fresh"]) assert.deepEqual(factsOf(path), [0o755, 0, 0], path);
 });
 
-test("an unpacked layer is packed to what unpacks to the same again", async () => {
+test("packing an unpacked layer round-trips", async () => {
   const source = join(scratch(), "tree");
   execFileSync("sh", [
     "-ec",
@@ -114,7 +114,7 @@ async function refusal(members: readonly TarMember[]): Promise<string> {
   return error.message;
 }
 
-/** Every entry below `root` with all that a layer keeps of it. */
+/** Lists every entry below `root` with all metadata that a layer stores. */
 function listing(root: string): string[] {
   const script =
     "find . -printf '%p|%y|%m|%U|%G|%T@|%l|%n\\n' | sort; find . -type f -print0 | sort -z | xargs -0r sha256sum; find . \\( -type c -o -type b \\) -exec stat -c '%n %t %T' {} + | sort";
@@ -126,7 +126,7 @@ function listing(root: string): string[] {
   return [...lines, ...attributes.sort()];
 }
 
-test("a layer is unpacked as GNU tar would, in every kind, owner, mode, time and attribute", async () => {
+test("unpacks every file type, owner, mode, time and attribute as GNU tar does", async () => {
   const source = join(scratch(), "tree");
   execFileSync("sh", [
     "-ec",
@@ -178,7 +178,7 @@ line'
   }
 });
 
-test("gzip and zstd layers are the same layer, and a wrong one is refused by its diff id", async () => {
+test("gzip and zstd give the same layer, and a wrong diff ID is rejected", async () => {
   const tar = writeTar([{ path: "a", data: Buffer.from("a".repeat(100_000)) }]);
   const diffId = `sha256:${createHash("sha256").update(tar).digest("hex")}`;
   const folder = scratch();
@@ -189,7 +189,7 @@ test("gzip and zstd layers are the same layer, and a wrong one is refused by its
   ] as const) {
     const root = join(folder, name);
     mkdirSync(root);
-    // Somewhere in the middle of a file, as in an image archive.
+    // The layer is in the middle of a file, as in an image archive.
     writeFileSync(join(folder, "archive"), Buffer.concat([Buffer.alloc(777, "x"), bytes, Buffer.alloc(99, "y")]));
     const request = {
       file: join(folder, "archive"),
@@ -217,7 +217,7 @@ test("gzip and zstd layers are the same layer, and a wrong one is refused by its
   }
 });
 
-test("whiteouts become what overlayfs understands, wherever in the layer they stand", async () => {
+test("converts whiteouts to overlayfs form wherever they appear in the layer", async () => {
   const root = await unpack(
     writeTar([
       { path: "dir/.wh.gone" },
@@ -269,7 +269,7 @@ test("later entries replace earlier ones, and directories are merged", async () 
   assert.equal(readFileSync(join(root, "not/yet/x"), "utf8"), "3");
 });
 
-test("a hostile layer writes nothing outside of its root", async () => {
+test("a malicious layer writes nothing outside its root", async () => {
   const outside = scratch();
   writeFileSync(join(outside, "secret"), "secret");
   const data = Buffer.from("owned");
@@ -301,7 +301,7 @@ test("a hostile layer writes nothing outside of its root", async () => {
   assert.equal(existsSync("/dots"), false);
 });
 
-test("what can only be meant as an attack or a mistake is refused", async () => {
+test("rejects entries that can only be an attack or a mistake", async () => {
   assert.match(await refusal([{ path: "/.", type: "2", linkPath: "/etc" }]), /would replace the root/);
   assert.match(await refusal([{ path: "..", data: Buffer.from("x") }]), /would replace the root/);
   assert.match(
@@ -329,7 +329,7 @@ test("what can only be meant as an attack or a mistake is refused", async () => 
   assert.match(await refusal([{ path: "d/.wh.." }]), /whiteout/);
 });
 
-test("a tree nested deeper than a path can name is removed", async () => {
+test("removes a tree nested deeper than the path length limit", async () => {
   const members: TarMember[] = [];
   const name = "n".repeat(200);
   for (let round = 0; round < 3; round++) {
@@ -374,7 +374,7 @@ test("an aborted layer stops in the middle and leaves no descriptor open", async
   assert.ok(fds() <= before, `${fds()} descriptors, ${before} before`);
 });
 
-test("the Worker ends when it has been idle, and comes back for the next layer", async () => {
+test("the Worker exits when idle and restarts for the next layer", async () => {
   const idle = new LayerUnpacker({
     clock: { ...systemClock, after: (_ms, action) => (queueMicrotask(action), () => undefined) },
     idleMs: 1,

@@ -1,4 +1,4 @@
-// Archives that hold more than one image for one machine: platforms, signatures, names; in Docker's form and as OCI layouts.
+// Archives with several platforms, signatures or names, in Docker format and as OCI layouts.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -16,7 +16,7 @@ interface Entry {
   readonly annotations?: object;
 }
 
-/** An OCI layout that is put together piece by piece. */
+/** Builds an OCI layout incrementally. */
 class Layout {
   readonly #blobs = new Map<string, Buffer>();
 
@@ -26,7 +26,7 @@ class Layout {
     return `sha256:${hex(bytes)}`;
   }
 
-  /** A manifest for "linux/amd64" and the like, whose one layer holds a file of that name. */
+  /** Adds a manifest for a platform such as "linux/amd64". Its single layer holds a file named after the platform. */
   image(platform: string, more: Partial<Entry> = {}): Entry & { readonly config: string; readonly layer: string } {
     const [os = "", architecture = "", variant] = platform.split("/");
     const content = layerOf(platform.replaceAll("/", "-"));
@@ -62,7 +62,7 @@ const named = (name: string): Partial<Entry> => ({
   annotations: { "io.containerd.image.name": `docker.io/library/${name}` },
 });
 
-/** What the loaded images were made for: the store is an amd64 machine's. */
+/** Returns the platforms of the loaded images. The store is for amd64. */
 async function loaded(archive: Buffer): Promise<readonly string[]> {
   const { store } = await openStore();
   await load(store, archive);
@@ -70,12 +70,12 @@ async function loaded(archive: Buffer): Promise<readonly string[]> {
   return images.map(({ os, architecture, tags }) => [`${os}/${architecture}`, ...tags].join(" ")).sort();
 }
 
-test("of an image for several platforms this machine's is taken, wherever they are listed", async () => {
+test("loads the host's platform from a multi-platform image, wherever the platforms are listed", async () => {
   const layout = new Layout();
   const all = ["windows/amd64", "linux/arm64", "linux/amd64/v3", "linux/amd64", "unknown/unknown"];
   const entries = all.map((platform) => layout.image(platform));
   assert.deepEqual(await loaded(layout.archive([layout.index(entries, named("web:1"))])), ["linux/amd64 web:1"]);
-  // Platforms in index.json itself, of two images.
+  // Two images whose platforms are listed directly in index.json.
   const top = ["web:1", "db:2"].flatMap((name) => all.map((platform) => layout.image(platform, named(name))));
   assert.deepEqual(await loaded(layout.archive(top)), ["linux/amd64 db:2 web:1"]);
   assert.deepEqual(await loaded(layout.archive(entries)), ["linux/amd64"]);
@@ -85,7 +85,7 @@ test("of an image for several platforms this machine's is taken, wherever they a
   );
 });
 
-test("signatures and attestations beside an image are passed over", async () => {
+test("skips signatures and attestations", async () => {
   const layout = new Layout();
   const image = layout.image("linux/amd64", named("web:1"));
   const signed = {
@@ -106,7 +106,7 @@ test("signatures and attestations beside an image are passed over", async () => 
   await refused(loaded(layout.archive(beside)), /nothing for amd64/);
 });
 
-test("what docker has saved on another machine is this machine's, where the archive has it", async () => {
+test("loads the host's platform from an archive that docker saved on another host, if present", async () => {
   const layout = new Layout();
   const [arm, amd] = [layout.image("linux/arm64"), layout.image("linux/amd64")];
   const path = (digest: string): string => digest.replace("sha256:", "blobs/sha256/");
@@ -118,7 +118,7 @@ test("what docker has saved on another machine is this machine's, where the arch
     "linux/amd64 web:1 web:latest",
   ]);
   assert.deepEqual(await loaded(layout.archive([layout.index([arm, amd])], [saved(null)])), ["linux/amd64"]);
-  // Saved for one platform, the index lists what is not there.
+  // When saved for one platform, the index lists manifests that are not in the archive.
   const partial = new Layout();
   const alone = partial.image("linux/arm64");
   const listed = partial.index([alone, { ...amd, digest: `sha256:${"0".repeat(64)}` }], named("web:1"));

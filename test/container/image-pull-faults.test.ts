@@ -1,5 +1,5 @@
-// Pulls that go wrong: registries that lie, break off or send what harms, full disks, people who give up. Nothing wrong stays, and what
-// only broke off is gone on from.
+// Failed pulls: wrong, truncated or malicious registry content, full disks and cancellation. No bad content is stored,
+// and interrupted downloads resume.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -14,7 +14,7 @@ import { digestOf, FakeOrigin, OCI } from "../support/fake-origin.ts";
 import { assertClean, layerFolders, load, openStore, pull, refused, scratch } from "./support/image-archives.ts";
 import { base, dockerArchive, layerOf, upper, webOne } from "./support/image-recipes.ts";
 
-/** Bytes that no compression makes shorter. */
+/** Incompressible bytes. */
 const noise = Buffer.concat(
   Array.from({ length: 20_000 }, (_, index) => createHash("sha256").update(String(index)).digest()),
 );
@@ -23,7 +23,7 @@ function contentOf(dir: string): string[] {
   return ["sha256", "incoming"].flatMap((folder) => readdirSync(join(dir, "content", folder)));
 }
 
-/** An image whose parts do not fit together as `change` says. */
+/** An image that `change` makes inconsistent. */
 function lying(change: (parts: { config: Descriptor; layers: Descriptor[]; registry: FakeOrigin }) => object): {
   readonly registry: FakeOrigin;
   readonly root: Descriptor;
@@ -41,7 +41,7 @@ function lying(change: (parts: { config: Descriptor; layers: Descriptor[]; regis
   return { registry, root };
 }
 
-test("an image that is not what it says is refused, and nothing of it stays", async () => {
+test("rejects an image that does not match its metadata and stores none of it", async () => {
   const cases: readonly (readonly [Parameters<typeof lying>[0], RegExp])[] = [
     [
       ({ layers }) => ({ layers: layers.map((layer) => ({ ...layer, size: 10 })) }),
@@ -58,7 +58,7 @@ test("an image that is not what it says is refused, and nothing of it stays", as
     [({ layers }) => ({ config: { ...layers[0], mediaType: OCI.config } }), /is not valid JSON/],
     [
       ({ layers, registry }) => {
-        // The right length, another byte.
+        // The right length, but one byte differs.
         const { digest = "" } = layers[1] ?? {};
         registry.blobs.set(digest, Buffer.from(registry.blobs.get(digest) ?? []).fill(1, 20, 21));
         return {};
@@ -97,7 +97,7 @@ test("an image that is not what it says is refused, and nothing of it stays", as
   await refused(pull(store, { root: none, origins: [registry] }), /manifest for .* not found/, "NotFound");
 });
 
-test("a pull that broke off goes on where it was, also after a restart", async () => {
+test("an interrupted pull resumes, also after a restart", async () => {
   const { store, dir } = await openStore();
   const registry = new FakeOrigin({ pieceBytes: 100_000 });
   const root = registry.image([base, layerOf("long", noise)]);
@@ -117,7 +117,7 @@ test("a pull that broke off goes on where it was, also after a restart", async (
   assert.deepEqual(registry.asked, [`manifest ${root.digest}`, `blob ${long} 400000`]);
 });
 
-test("a pull that nobody waits for any more ends, and others of the same image go on", async () => {
+test("a pull with no remaining waiter stops, and other pulls of the same image continue", async () => {
   const { store, dir } = await openStore();
   const registry = new FakeOrigin();
   const root = registry.image([base, upper]);
@@ -143,7 +143,7 @@ test("a pull that nobody waits for any more ends, and others of the same image g
   assertClean(dir);
 });
 
-test("an image that does not fit on the disk is refused, and all that was there works", async (t) => {
+test("rejects an image that does not fit on the disk, and existing images still work", async (t) => {
   const folder = scratch();
   execFileSync("mount", ["-t", "tmpfs", "-o", "size=3m", "tmpfs", folder]);
   t.after(() => execFileSync("umount", ["-l", folder]));
@@ -152,7 +152,7 @@ test("an image that does not fit on the disk is refused, and all that was there 
   const registry = new FakeOrigin();
   const long = Buffer.concat([noise, noise, noise, noise, noise]);
   const zeros = layerOf("zeros", Buffer.alloc(8_000_000));
-  // Too long as it comes; short as it comes, too long unpacked.
+  // One layer is too large as downloaded, the other only when unpacked.
   for (const layer of [layerOf("long", long), zeros]) {
     const root = registry.image([layer]);
     await refused(pull(store, { root, origins: [registry] }), /^no space left on the device/, "ResourceExhausted");

@@ -1,4 +1,4 @@
-// Pulling an image from origins in memory: what is chosen, what is kept, what is said, and who is asked for what.
+// Pulls from in-memory origins: platform selection, storage, progress output, and the requests that each origin gets.
 
 import assert from "node:assert/strict";
 import { readFileSync, readdirSync } from "node:fs";
@@ -11,7 +11,7 @@ import { base, dockerArchive, layerOf, upper, webOne } from "./support/image-rec
 
 const short = (descriptor: Descriptor | undefined): string => descriptor?.digest.slice(7, 19) ?? "";
 
-test("an image is pulled, named, kept as it came, and there after a restart", async () => {
+test("a pulled image is tagged, stored as downloaded, and survives a restart", async () => {
   const { store, dir } = await openStore();
   const registry = new FakeOrigin();
   const root = registry.image([base, upper], { config: { Cmd: ["/a"] } });
@@ -37,7 +37,7 @@ test("an image is pulled, named, kept as it came, and there after a restart", as
   assertClean(dir);
 });
 
-test("a stop right after a pull leaves nothing that counts as lost when the machine starts again", async () => {
+test("stopping right after a pull leaves nothing that counts as lost after a reboot", async () => {
   const { store, dir } = await openStore();
   const registry = new FakeOrigin();
   await pull(store, { root: registry.image([base, upper]), origins: [registry] });
@@ -49,7 +49,7 @@ test("a stop right after a pull leaves nothing that counts as lost when the mach
   assert.deepEqual(readdirSync(join(dir, "content", "incoming")), []);
 });
 
-test("a digest that stands for several platforms is this machine's image, also when another came first", async () => {
+test("a multi-platform digest resolves to the host's platform, even if another was pulled first", async () => {
   const { store } = await openStore();
   const registry = new FakeOrigin();
   const manifests = ["arm64", "amd64"].map((architecture) => ({
@@ -67,7 +67,7 @@ test("a digest that stands for several platforms is this machine's image, also w
   assert.equal(own?.isForeign, undefined);
 });
 
-test("of an index this machine's image is taken, and what is no image passed over", async () => {
+test("selects the host's platform from an index and skips non-image entries", async () => {
   const registry = new FakeOrigin();
   const images = new Map(
     ["s390x", "arm64", "amd64", "386"].map((name) => [name, registry.image([layerOf(name)], { architecture: name })]),
@@ -114,7 +114,7 @@ test("of an index this machine's image is taken, and what is no image passed ove
   );
 });
 
-test("a layer that is there is not fetched again, and one that an image has twice once", async () => {
+test("skips layers that are present, and fetches a repeated layer once", async () => {
   const { store, dir } = await openStore();
   const registry = new FakeOrigin();
   const first = registry.image([base]);
@@ -126,7 +126,7 @@ test("a layer that is there is not fetched again, and one that an image has twic
   assert.equal(registry.asked.filter((line) => line.startsWith("blob")).length, 2, "the configuration and one layer");
   assert.equal((await store.resolve("a:2")).layers.length, 3);
   assert.equal(layerFolders(dir).length, 3);
-  // The same files, loaded from an archive: nothing of the layers is fetched.
+  // The same layers were loaded from an archive, so none is fetched.
   const other = await openStore();
   await load(other.store, dockerArchive([webOne]));
   registry.asked.length = 0;
@@ -134,7 +134,7 @@ test("a layer that is there is not fetched again, and one that an image has twic
   assert.equal(registry.asked.filter((line) => line.startsWith("blob")).length, 1);
 });
 
-test("a name that is pulled again moves, and the old image keeps its digest", async () => {
+test("pulling a tag again moves it, and the old image keeps its digest", async () => {
   const { store } = await openStore();
   const registry = new FakeOrigin();
   const [old, fresh] = [registry.image([base]), registry.image([upper])];
@@ -149,7 +149,7 @@ test("a name that is pulled again moves, and the old image keeps its digest", as
   assert.equal((await store.find("registry.example/web:1"))?.from, "here");
 });
 
-test("several origins are asked in order, each for what the others lack", async () => {
+test("tries origins in order, each for the content that is still missing", async () => {
   const { store } = await openStore();
   const registry = new FakeOrigin();
   const root = registry.image([base, upper]);
@@ -162,7 +162,7 @@ test("several origins are asked in order, each for what the others lack", async 
   assert.equal(short(root).length, 12);
 });
 
-test("what is here, and what is still coming in, is given on by its digest", async () => {
+test("serves stored and still-downloading content by digest", async () => {
   const { store } = await openStore();
   const registry = new FakeOrigin({ pieceBytes: 10 });
   const root = registry.image([base]);
@@ -183,7 +183,7 @@ test("what is here, and what is still coming in, is given on by its digest", asy
         go.resolve(undefined);
       }
     } catch (error) {
-      // It has not begun to come.
+      // Its download has not started.
       assert.match(String(error), /content \S+ not found on this node/);
       await new Promise((resolve) => setImmediate(resolve));
     }
@@ -199,7 +199,7 @@ test("what is here, and what is still coming in, is given on by its digest", asy
   );
 });
 
-test("pulls of one image at once fetch it once", async () => {
+test("concurrent pulls of one image fetch it once", async () => {
   const { store } = await openStore();
   const registry = new FakeOrigin();
   const root = registry.image([base, upper]);

@@ -1,4 +1,4 @@
-// Images that leave a node: to a registry, into an archive, and what of them is packed anew when it is no longer here as it came.
+// Exports images to a registry or an archive, repacking layers whose original form is no longer stored.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -12,7 +12,10 @@ import { digestOf, FakeOrigin, OCI } from "../support/fake-origin.ts";
 import { bytesOf, load, openStore, pull, refused, scratch, signal } from "./support/image-archives.ts";
 import { base, dockerArchive, upper, webOne, webTwo } from "./support/image-recipes.ts";
 
-/** As a registry takes it: everything is there before what refers to it, and has the digest and length that it is said to have. */
+/**
+ * Receives the image as a registry does: content must arrive before references to it, with the declared digest and
+ * size.
+ */
 async function taken(image: OutgoingImage): Promise<FakeOrigin> {
   const registry = new FakeOrigin();
   for (const blob of image.blobs) {
@@ -35,14 +38,14 @@ async function taken(image: OutgoingImage): Promise<FakeOrigin> {
   return registry;
 }
 
-/** Text of a file of the image, in whichever layer it is. */
+/** Reads a file of the image from whichever layer has it. */
 function fileOf(layers: readonly string[], path: string): string {
   return execFileSync("sh", ["-c", `cat ${layers.map((layer) => `${layer}/${path}`).join(" ")} 2>/dev/null || true`], {
     encoding: "utf8",
   });
 }
 
-test("what was pulled goes out with the same digests, and says where it can be mounted from", async () => {
+test("a pulled image is exported with the same digests and with sources for cross-repository mounts", async () => {
   const { store } = await openStore();
   const registry = new FakeOrigin();
   const manifest = registry.image([base, upper]);
@@ -62,7 +65,7 @@ test("what was pulled goes out with the same digests, and says where it can be m
   await refused(store.outgoing("nope", signal), /No such image/, "NotFound");
 });
 
-test("of an image for several platforms the one that is here goes out, which is said", async () => {
+test("exports only the local platform of a multi-platform image, and reports that", async () => {
   const { store } = await openStore();
   const registry = new FakeOrigin();
   const manifest = registry.image([base]);
@@ -84,7 +87,7 @@ test("of an image for several platforms the one that is here goes out, which is 
   assert.equal((await store.find(root.digest))?.digest, manifest.digest);
 });
 
-test("plain layers of an archive go to registries compressed, the same way each time", async () => {
+test("compresses an archive's plain layers deterministically for a registry", async () => {
   const { store } = await openStore();
   await load(store, dockerArchive([webOne]));
   const { digest } = await store.inspect("web:1");
@@ -102,13 +105,13 @@ test("plain layers of an archive go to registries compressed, the same way each 
   assert.equal((await elsewhere.store.inspect("web:1")).digest, digest, "the same archive is the same image anywhere");
   await store.pushed("web:1", parseImageReference("registry.example/team/web:1"), out.root.digest);
   assert.deepEqual((await store.inspect("web:1")).repoDigests, [`registry.example/team/web@${out.root.digest}`]);
-  // From now on names stand for what others can get, and the registry says what they mean.
+  // From now on the name resolves to the pushed digest, and the registry is authoritative for it.
   const found = { id: (await store.inspect("web:1")).id, digest: out.root.digest };
   assert.deepEqual(await store.find("web:1"), { ...found, from: "registry" });
   assert.equal((await store.find(digest))?.id, found.id, "services that name the other digest still find it");
 });
 
-/** A store as an earlier release leaves it: nothing of what the images came as. */
+/** A store as an earlier release leaves it, without the images' original blobs. */
 async function forgotten(...archives: readonly Buffer[]): Promise<ImageStore> {
   const { store, dir } = await openStore();
   for (const archive of archives) await load(store, archive);
@@ -117,7 +120,7 @@ async function forgotten(...archives: readonly Buffer[]): Promise<ImageStore> {
   return (await openStore(dir)).store;
 }
 
-test("an image that an earlier release loaded is packed anew, which is said, and runs the same elsewhere", async () => {
+test("an image loaded by an earlier release is repacked with a notice, and runs the same elsewhere", async () => {
   const store = await forgotten(dockerArchive([webOne]));
   const before = await store.inspect("web:1");
   assert.equal(before.digest, "");
@@ -148,7 +151,7 @@ test("a saved image is a docker archive and an OCI layout, and has the same dige
   for (const name of ["pulled:3", "web:1", "web:2"]) {
     const [one, other] = [await store.inspect(name), await elsewhere.store.inspect(name)];
     assert.equal(other.id, one.id, name);
-    // Of this one only what was missing was pulled: the layers are those of web:1.
+    // For pulled:3 only missing content was pulled, so it has the layers of web:1.
     if (name !== "pulled:3") assert.equal(other.digest, one.digest, name);
   }
   const folder = scratch();

@@ -1,4 +1,5 @@
-// The image store on a real disk with the real unpacking Worker: every way in, names, sharing, removal, the door, the demo.
+// The image store on a real disk with the real unpacking Worker: load and import, tags, layer sharing, removal, upload
+// handlers and the demo image.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -26,7 +27,7 @@ import {
 } from "./support/image-archives.ts";
 import { base, configOf, dockerArchive, hex, upper, webOne, webTwo } from "./support/image-recipes.ts";
 
-test("a saved image is loaded, resolved to its layers, and there again after a restart", async () => {
+test("a saved image is loaded, resolves to its layers, and survives a restart", async () => {
   const { store, dir } = await openStore();
   assert.deepEqual(await load(store, dockerArchive([webOne])), ["Loaded image: web:1"]);
   const image = await store.inspect("web:1");
@@ -52,7 +53,7 @@ test("a saved image is loaded, resolved to its layers, and there again after a r
   assert.deepEqual(await again.store.inspect("web:1"), { ...image, lastUsedAtMs });
 });
 
-test("an archive is taken in any order, compressed or not, with layers as links", async () => {
+test("loads an archive in any member order, compressed or not, with layers as links", async () => {
   const { store } = await openStore();
   for (const archive of [
     dockerArchive([webOne], "manifest first"),
@@ -74,7 +75,7 @@ test("an archive is taken in any order, compressed or not, with layers as links"
   assert.deepEqual(await load(store, archive), ["Loaded image: linked:1"]);
 });
 
-test("an OCI layout is loaded, for this machine's platform, with compressed layers", async () => {
+test("loads the host's platform from an OCI layout with compressed layers", async () => {
   const { store } = await openStore();
   const blobs = new Map<string, Buffer>();
   const blob = (bytes: Buffer): string => (blobs.set(hex(bytes), bytes), `sha256:${hex(bytes)}`);
@@ -111,7 +112,7 @@ test("an OCI layout is loaded, for this machine's platform, with compressed laye
   await refused(load(store, layout({})), /does not match its digest/);
 });
 
-test("images share the layers they have in common, and a layer goes with the last image that has it", async () => {
+test("images share common layers, and a layer is removed with the last image that uses it", async () => {
   const { store, dir } = await openStore();
   await load(store, dockerArchive([webOne, webTwo]));
   assert.equal(layerFolders(dir).length, 3);
@@ -128,7 +129,7 @@ test("images share the layers they have in common, and a layer goes with the las
   await refused(store.remove("web:2", { force: true }, signal), /^No such image: web:2$/, "NotFound");
 });
 
-test("a name moves with a newer load, and the old image stays without a name", async () => {
+test("a newer load moves the tag and leaves the old image untagged", async () => {
   const { store } = await openStore();
   await load(store, dockerArchive([webOne]));
   const old = (await store.inspect("web:1")).id;
@@ -185,7 +186,7 @@ test("a root file system is imported with its changes", async () => {
   assertClean(dir);
 });
 
-test("the door takes uploads as the Local service brings them", async () => {
+test("the handlers accept uploads from the Local service", async () => {
   const { store } = await openStore();
   const registries = new RegistryClient({
     settings: { mirrors: [], insecure: [] },
@@ -233,7 +234,7 @@ test("the door takes uploads as the Local service brings them", async () => {
   await refused(statuses(door.loadImage(oversized(), context)), /larger than 262144 bytes/);
 });
 
-test("the demo's image is the same each time it is built, loads, and has what its programs need", async () => {
+test("the demo image builds reproducibly, loads, and has what its programs need", async () => {
   const httpdPath = join(scratch(), "httpd");
   writeFileSync(httpdPath, "#!/bin/sh\n");
   const outDir = scratch();

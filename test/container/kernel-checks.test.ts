@@ -1,4 +1,5 @@
-// The checks of `tsswarm doctor` on this machine, which runs containers, and that they leave nothing.
+// Runs the kernel checks of `tsswarm doctor` on this host, which can run containers, and verifies that they leave
+// nothing behind.
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -10,7 +11,7 @@ import { openCgroups } from "../../native/cgroup/cgroup.ts";
 import { checkKernel } from "../../native/kernel-checks.ts";
 import { inTempNetworkNamespace, probeLink } from "../../native/kernel-probe-net.ts";
 
-test("every feature is found here and nothing stays of looking", { timeout: 30_000 }, async (t) => {
+test("finds every feature on this host and leaves nothing behind", { timeout: 30_000 }, async (t) => {
   const dir = mkdtempSync(join(tmpdir(), "tsswarm-checks-"));
   t.after(() => rmSync(dir, { recursive: true, force: true }));
   const seen = (): unknown => ({
@@ -43,21 +44,21 @@ test("every feature is found here and nothing stays of looking", { timeout: 30_0
   assert.equal(openCgroups().find(`/tsswarm-check-${process.pid}`), undefined);
 });
 
-test("a kind of device that no kernel has is told by its errno", { timeout: 30_000 }, () => {
+test("reports an unknown device type with its errno", { timeout: 30_000 }, () => {
   assert.equal(
     inTempNetworkNamespace(() => probeLink("nonesuch")),
     95,
   );
 });
 
-test("a folder that carries no overlays is named with the fix", { timeout: 30_000 }, async () => {
+test("reports a directory that does not support overlays, with the fix", { timeout: 30_000 }, async () => {
   const checks = await checkKernel(AbortSignal.timeout(20_000), { dir: "/proc" });
   const overlay = checks.find(({ name }) => name === "overlayfs");
   assert.equal(overlay?.ok, false);
   assert.match(overlay.detail, /cannot write to \/proc .*; use a directory/);
 });
 
-test("who is not root is told so and nothing is tried", { timeout: 30_000 }, () => {
+test("tells a non-root user that root is needed and runs no checks", { timeout: 30_000 }, () => {
   const script = `
     import { checkKernel } from ${JSON.stringify(new URL("../../native/kernel-checks.ts", import.meta.url).href)};
     process.setuid(65534);

@@ -1,4 +1,5 @@
-// That a test which fails before it stops its programs ends all the same, and they with it: one hung file would stop the whole run.
+// A test that fails before stopping its helper processes must still exit, and they with it. One hung file would block
+// the whole run.
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -11,7 +12,7 @@ const PROGRAMS = {
 } as const;
 
 for (const [file, name] of Object.entries(PROGRAMS)) {
-  test(`a ${name} that nobody stops ends with the process that started it`, { timeout: 30_000 }, () => {
+  test(`a ${name} that is never stopped exits with its parent`, { timeout: 30_000 }, () => {
     const url = JSON.stringify(new URL(`./support/${file}`, import.meta.url).href);
     const script = `const { ${name} } = await import(${url}); console.log((await ${name}.start({})).pid);`;
     const { stdout, status } = spawnSync(process.execPath, ["--input-type=module", "-e", script], {

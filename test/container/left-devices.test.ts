@@ -1,5 +1,5 @@
-// A container's devices go with it, although something still holds its network namespace, as a connection does whose other end has
-// stopped reading; and who gets its addresses next has them at once. On every kind of network.
+// A container's devices are removed even while something holds its network namespace, such as a connection whose peer
+// stopped reading. The next container can use its addresses at once. Tested on every kind of network.
 
 import assert from "node:assert/strict";
 import { closeSync, mkdtempSync, openSync, rmSync } from "node:fs";
@@ -24,7 +24,7 @@ const BARE: NetworkEntry = { ...DIRECT, id: "bare", name: "bare", subnets: ["10.
 
 let lab: OverlayLab;
 
-/** Ends a task whose namespace lives on. The answer: what devices are left in it. */
+/** Ends a task while its namespace is held, and passes the remaining devices to `whileHeld`. */
 async function end(task: OverlayTask, whileHeld: (devices: string) => Promise<void>): Promise<void> {
   const held = openSync(`/proc/${task.peer.pid}/ns/net`, "r");
   try {
@@ -58,7 +58,7 @@ function tests(): void {
     ["a network without encapsulation", 0, BARE],
   ];
   for (const [kind, node, network] of kinds)
-    test(`on ${kind} the devices of a container are gone with it, and its successor has its address`, async () => {
+    test(`on ${kind}, a container's devices are removed with it, and its replacement gets its address`, async () => {
       const beside = await lab.addTask("web", node, network);
       const task = await lab.addTask("web", node, network);
       await lab.apply();
@@ -72,7 +72,7 @@ function tests(): void {
       });
     });
 
-  test("so it is where the container ended while no daemon was there", async () => {
+  test("devices are also removed if the container exited while the daemon was down", async () => {
     for (const network of [APP, PHYSICAL]) {
       const beside = await lab.addTask("web", 0, network);
       const task = await lab.addTask("web", 0, network);

@@ -1,5 +1,5 @@
-// A daemon that dies while it makes its node's part of the mesh: whatever was made by then, the next one ends with the whole. In a
-// network namespace of its own.
+// Kills the daemon while it sets up its node's mesh. The next daemon must complete the setup from any partial state.
+// Runs in its own network namespace.
 
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -12,12 +12,12 @@ import { inOwnNetwork } from "./support/own-network.ts";
 import { numberInEnv } from "../support/whole-number.ts";
 
 const CLIENT = "192.168.77.10";
-/** A few of the steps in each run, other ones in the next: one in so many. */
+/** Each run tests every nth step, from a different offset. */
 const STEPS_APART = 7;
 const STEPS_MAX = 500;
 
 function tests(): void {
-  test("a daemon that dies in the middle of any step starts well the next time", async (t) => {
+  test("the daemon recovers from a crash at any step", async (t) => {
     const dir = mkdtempSync(join(tmpdir(), "tsswarm-crash-"));
     const lab = await MeshLab.start({ nodes: 2, dir });
     t.after(async () => {

@@ -1,4 +1,5 @@
-// Ports that a program of a node had before a service published them, and those that the cluster needs itself: their clients keep them.
+// Publishing a port does not take it from a host process that already has it. Also covers ports that the cluster itself
+// needs.
 
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -25,7 +26,7 @@ function tests(): void {
     rmSync(dir, { recursive: true, force: true });
   });
 
-  /** Who answers a client of node 1 on this port. */
+  /** Returns the name that responds on this port of node 1. */
   const answers = async (port: number, host?: string): Promise<string> => {
     const [node] = lab.nodes;
     assert.ok(node !== undefined);
@@ -37,7 +38,7 @@ function tests(): void {
     return said.join();
   };
 
-  test("a program keeps its port on its node, and the service gets it when the program has ended", async () => {
+  test("a host process keeps its port, and the service gets it when the process exits", async () => {
     const program = await MeshPeer.start({ netnsOf: lab.node(1).host.pid });
     await program.serve({ port: 22, name: "sshd" });
     const local = await MeshPeer.start({ netnsOf: lab.node(1).host.pid });
@@ -56,7 +57,7 @@ function tests(): void {
     await local.stop();
   });
 
-  test("a service keeps the port for images that it had before there was one, and the node gives none", async () => {
+  test("a service that published the image port first keeps it, and the node serves no images", async () => {
     lab.publish("serf", "7946");
     await lab.addTask("serf", lab.node(2));
     await lab.apply();

@@ -1,4 +1,5 @@
-// A node that forwards for its tasks goes on hearing its routers, and takes no task for one. In a network namespace of its own.
+// A node that forwards for its tasks still accepts router advertisements, but never from a task. Runs in its own
+// network namespace.
 
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -9,7 +10,7 @@ import { MeshLab, inside } from "./support/mesh-lab.ts";
 import { inOwnNetwork } from "./support/own-network.ts";
 
 function tests(): void {
-  test("a node hears its routers on, and none where tasks are", async (t) => {
+  test("a node still accepts router advertisements, except on task-facing devices", async (t) => {
     const dir = mkdtempSync(join(tmpdir(), "tsswarm-routers-"));
     const lab = await MeshLab.start({ nodes: 1, dir });
     t.after(async () => {

@@ -1,6 +1,6 @@
-// The mesh with real packets: three nodes and a client machine are network namespaces on one bridge, tasks are processes in namespaces
-// of their own. The file runs itself again in a namespace of its own, so nothing of the host's network is touched, and every pin and
-// link ends with it.
+// The mesh with real packets. Three nodes and a client host are network namespaces on one bridge, and tasks are
+// processes in their own namespaces. The file reruns itself in a new namespace, so the host's network is untouched and
+// every pin and link is cleaned up.
 
 import assert from "node:assert/strict";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
@@ -29,7 +29,7 @@ function nameOf(said: string): string {
   return said.split(" ")[0] ?? "";
 }
 
-/** Tasks of one service on these nodes, published on 8080, TCP and UDP. */
+/** Starts tasks of one service on these nodes, published on 8080 for TCP and UDP. */
 async function tasksOn(t: TestContext, ...nodes: readonly number[]): Promise<readonly LabTask[]> {
   t.after(() => lab.clear());
   lab.publish("web", "8080", "8080/udp");
@@ -39,7 +39,7 @@ async function tasksOn(t: TestContext, ...nodes: readonly number[]): Promise<rea
   return tasks;
 }
 
-/** In the ingress namespace of a node. */
+/** Runs a script in a node's ingress namespace. */
 function inIngress(node: LabNode, script: string): string {
   return inside(node.host, `nsenter --net=${node.dir}/ingress sh -ec '${script}'`);
 }
@@ -56,7 +56,7 @@ function tests(): void {
     rmSync(dir, { recursive: true, force: true });
   });
 
-  test("a published port answers on every node, by turns, and each task sees its client's own address", async (t) => {
+  test("a published port is balanced round robin on every node, and each task sees the client's address", async (t) => {
     const tasks = await tasksOn(t, 2, 3);
     for (const node of lab.nodes)
       for (const family of FAMILIES)
@@ -69,7 +69,7 @@ function tests(): void {
         }
   });
 
-  test("turns are exact for any number of tasks, some of them on the entry node", async (t) => {
+  test("round robin is exact for any number of tasks, including some on the entry node", async (t) => {
     const tasks = await tasksOn(t, 1, 1, 2, 2, 3);
     for (const family of FAMILIES) {
       const counts = new Map<string, number>();
@@ -84,7 +84,7 @@ function tests(): void {
     }
   });
 
-  test("a node is a client by its own addresses, by 127.0.0.1 and by ::1", async (t) => {
+  test("a node reaches the port through its own addresses, 127.0.0.1 and ::1", async (t) => {
     const tasks = await tasksOn(t, 1, 2);
     const names = tasks.map(({ name }) => name).sort();
     for (const node of lab.nodes)
@@ -107,7 +107,7 @@ function tests(): void {
     assert.match(said, /^web\d+ 192\.168\.77\.3 /);
   });
 
-  test("a task reaches its own service by any node, and the world by its node's address", async (t) => {
+  test("a task reaches its own service through any node, and external hosts from its node's address", async (t) => {
     const tasks = await tasksOn(t, 1, 2);
     await lab.client.serve({ port: 7000, name: "world" });
     for (const task of tasks)
@@ -126,7 +126,7 @@ function tests(): void {
       }
   });
 
-  test("a task that has a device of the node's bridge too is reached by both, and goes out by the mesh", async (t) => {
+  test("a task that is also on the node's bridge is reachable both ways, and sends through the mesh", async (t) => {
     t.after(() => lab.clear());
     const node = lab.node(1);
     const task = await lab.addTask("web", node, { unattached: true });
@@ -159,7 +159,7 @@ function tests(): void {
     }
   });
 
-  test("one client address and port through three nodes to one task are three connections", async (t) => {
+  test("one client address and port makes three distinct connections to one task through three nodes", async (t) => {
     await tasksOn(t, 3);
     for (const [family, localPort] of [
       ["v4", 40_001],
@@ -178,7 +178,7 @@ function tests(): void {
     }
   });
 
-  test("a connection stays with its task while others come and go, and while its own takes no more clients", async (t) => {
+  test("a connection stays with its task while other tasks change and while that task drains", async (t) => {
     const [task, other] = await tasksOn(t, 2, 3);
     assert.ok(task !== undefined && other !== undefined);
     const opened = [];
@@ -219,7 +219,7 @@ function tests(): void {
         for (let call = 0; call < 2; call += 1)
           opened.push({ node, family, ...(await lab.client.open({ host: node.address[family], port: 8080 })) });
     await lab.cutTask(task);
-    // The first node hears of it only later: its packets go to a node that does not have the task any more.
+    // The first node gets the update late, so its packets go to a node that no longer has the task.
     await lab.apply(lab.nodes.slice(1));
     for (const { connection, said, node, family } of opened) {
       const expected: string = nameOf(said) === task.name ? "ECONNRESET" : "hello";
@@ -231,7 +231,7 @@ function tests(): void {
         assert.doesNotMatch(await lab.client.call({ host: node.address.v4, port: 8080 }), new RegExp(task.name));
   });
 
-  test("a client that uses a port again, whose task is gone, is led to one that is there", async (t) => {
+  test("a client that reuses a source port after its task is gone reaches a live task", async (t) => {
     const [task] = await tasksOn(t, 2);
     assert.ok(task !== undefined);
     inside(lab.client, "sysctl -qw net.ipv4.tcp_tw_reuse=1");
@@ -243,18 +243,18 @@ function tests(): void {
       })),
     );
     for (const target of targets) assert.equal(nameOf(await lab.client.call(target)), task.name);
-    // A connection that is cut before it has closed stays tracked, and the next one from its port is reset.
+    // A connection cut before it closes stays in conntrack, and the next one from the same port is reset.
     const closing = `ss -Htn exclude time-wait '( ${targets.map(({ localPort }) => `sport = :${localPort}`).join(" or ")} )'`;
     await spinUntil(() => inside(lab.client, closing) === "");
     await lab.cutTask(task);
     const next = await lab.addTask("web", lab.node(3));
     await lab.apply();
-    // The client's own kernel gives a port out again after a second.
+    // The client's kernel allows a port to be reused after a second.
     await setTimeout(1_100);
     for (const target of targets) assert.equal(nameOf(await lab.client.call(target)), next.name, target.host);
   });
 
-  test("a UDP client that goes on sending is led to another task when its own is gone, and to one when its port is published", async (t) => {
+  test("a steady UDP client moves to another task when its own is gone, and reaches one once the port is published", async (t) => {
     const tasks = [...(await tasksOn(t, 2, 3))];
     for (const [family, localPort] of [
       ["v4", 41_001],
@@ -307,10 +307,10 @@ function tests(): void {
     await reaches(next.name);
   });
 
-  test("a port that no task answers for refuses at once, and one that is no longer published is the node's again", async (t) => {
+  test("a port without tasks refuses at once, and an unpublished port returns to the node", async (t) => {
     const [task] = await tasksOn(t, 2);
     assert.ok(task !== undefined);
-    // Nor does any at a link-local address, which means something on one wire only.
+    // No task answers on a link-local address either, since it is valid on one link only.
     const [, linkLocal = ""] = /inet6 (fe80:\S+)\//.exec(inside(lab.node(1).host, "ip -6 addr show eth0")) ?? [];
     for (const client of [lab.client, lab.node(1).host])
       assert.equal(await client.call({ host: `${linkLocal}%eth0`, port: 8080 }), "ECONNREFUSED");
@@ -334,7 +334,7 @@ function tests(): void {
     assert.equal(nameOf(await lab.client.call({ host: lab.node(1).address.v4, port: 8080 })), task.name);
   });
 
-  test("tasks are reached by published ports alone, and encapsulated packets come from nodes alone", async (t) => {
+  test("tasks are reachable only through published ports, and only nodes can send encapsulated packets", async (t) => {
     const [task] = await tasksOn(t, 2);
     assert.ok(task !== undefined);
     inside(lab.client, `ip route add 10.255.0.0/16 via ${lab.node(2).address.v4}`);
@@ -345,7 +345,7 @@ function tests(): void {
     assert.equal(seen(await lab.client.call(direct)), `${task.name} ${CLIENT.v4}`, "without our rule it is reached");
     inside(lab.client, "ip route del 10.255.0.0/16; ip route add 10.255.0.0/16 dev lo");
 
-    // The client machine pretends to be a node.
+    // The client host pretends to be a node.
     inside(
       lab.client,
       `ip link add fake address 02:42:0a:ff:00:09 type vxlan id 4096 dstport 4789 local ${CLIENT.v4} remote ${lab.node(2).address.v4}
@@ -367,7 +367,7 @@ function tests(): void {
     assert.equal(arrived(), after);
   });
 
-  test("the mesh passes a host's firewall that drops what is forwarded", async (t) => {
+  test("the mesh works with a host firewall that drops forwarded packets", async (t) => {
     const tasks = await tasksOn(t, 1, 2);
     const names = tasks.map(({ name }) => name).sort();
     const node = lab.node(1);
@@ -388,7 +388,7 @@ function tests(): void {
     assert.deepEqual(await lab.repair(node), []);
   });
 
-  test("what somebody else takes away is told in words and made again", async (t) => {
+  test("reports and repairs state that was removed externally", async (t) => {
     const tasks = await tasksOn(t, 1, 2);
     const names = tasks.map(({ name }) => name).sort();
     const node = lab.node(1);
@@ -436,7 +436,7 @@ function tests(): void {
     }
   });
 
-  test("a daemon that starts anew takes up what there is: connections go on, and nothing is made twice", async (t) => {
+  test("a restarted daemon adopts the existing state, keeps connections and duplicates nothing", async (t) => {
     const [task] = await tasksOn(t, 2);
     assert.ok(task !== undefined);
     const opened = [];
@@ -455,7 +455,7 @@ function tests(): void {
     assert.equal(inIngress(lab.node(2), "ip -br link"), links);
     for (const { connection } of opened) assert.equal(await lab.client.say({ connection, text: "on" }), "on");
     for (const node of lab.nodes) assert.deepEqual(await lab.repair(node), []);
-    // One whose end no daemon was there to see.
+    // A task that ended while the daemon was down.
     await lab.startMesh(task.node);
     lab.forgetTask(task);
     await lab.apply();
@@ -464,7 +464,7 @@ function tests(): void {
     assert.deepEqual(await lab.repair(task.node), []);
   });
 
-  test("nothing is left of a node's mesh when it is taken away", async (t) => {
+  test("tearing down a node's mesh leaves nothing behind", async (t) => {
     const node = lab.node(3);
     const state = (): string =>
       inside(node.host, "ip -br link; ip addr; ip route; ip -6 route; ip rule; nft list ruleset").replaceAll(

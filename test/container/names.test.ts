@@ -1,5 +1,4 @@
-// Names as a container asks for them: the DNS server of this node in a network namespace that plays the container, asked by a
-// resolver that runs in it.
+// The node's DNS server, queried by a resolver in a network namespace that stands in for a container.
 
 import assert from "node:assert/strict";
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
@@ -53,7 +52,7 @@ const names = new ClusterDns({
   machineServers: () => Promise.resolve(servers),
 });
 
-/** What a program in the container is answered, or the error's code. */
+/** Returns the answer that a program in the container gets, or the error code. */
 function resolve(call: string, tries = 1): Promise<unknown> {
   const script = `
     const { Resolver } = require("node:dns/promises");
@@ -73,7 +72,7 @@ async function inContainer(script: string): Promise<unknown> {
   return JSON.parse(text);
 }
 
-/** Packets that came to a UDP port of the container that nobody listens at. */
+/** Counts UDP packets that arrived at a closed port of the container. */
 function unheard(): number {
   const words = ["-t", `${container.pid}`, "-n", "cat", "/proc/net/snmp"];
   const [names = "", counts = ""] = execFileSync("nsenter", words, { encoding: "utf8" }).match(/^Udp: .*$/gm) ?? [];
@@ -109,7 +108,7 @@ after(async () => {
   await worker.stop();
 });
 
-test("a container finds services, tasks and addresses by the server in its own namespace", async () => {
+test("a container resolves services, tasks and addresses through the server in its namespace", async () => {
   await names.attach(wiring(), tableOf("t1", "t2"), live);
   assert.deepEqual(await resolve(`resolve4("web")`), ["10.1.0.2"]);
   assert.deepEqual(new Set((await resolve(`resolve4("tasks.web")`)) as string[]), new Set(["10.1.0.11", "10.1.0.12"]));
@@ -117,7 +116,7 @@ test("a container finds services, tasks and addresses by the server in its own n
   assert.equal(await resolve(`resolve6("web")`), "ENODATA");
 });
 
-test("a task that has left the table is answered no more, at once", async () => {
+test("a task removed from the table stops resolving at once", async () => {
   await names.apply(tableOf("t1"), {
     networks: new Set(),
     nodes: new Set(),
@@ -128,12 +127,12 @@ test("a task that has left the table is answered no more, at once", async () => 
   assert.equal(await resolve(`resolve4("web.t2")`), "ENOTFOUND");
 });
 
-test("a container may serve names on port 53 itself", () => {
+test("a container can run its own server on port 53", () => {
   const script = `require("node:dgram").createSocket("udp4").bind(53, "0.0.0.0", () => process.exit(0))`;
   execFileSync("nsenter", ["-t", `${container.pid}`, "-n", process.execPath, "-e", script]);
 });
 
-test("other names are asked for from this machine, or from the container's servers, and not at all from an internal network", async () => {
+test("forwards other names from the host or to the container's servers, but not from an internal network", async () => {
   const server = createSocket("udp4");
   server.on("message", (bytes, from) => {
     const query = decode(bytes);
@@ -155,8 +154,8 @@ test("other names are asked for from this machine, or from the container's serve
   }
 });
 
-test("a container's own servers are asked from where it is, over UDP and TCP, also on an internal network", async () => {
-  // In the container's namespace alone: it cuts what comes by UDP short, so that it is asked again over TCP.
+test("queries a container's own servers from its namespace, over UDP and TCP, also on an internal network", async () => {
+  // This server exists only in the container's namespace. It truncates UDP answers to force a retry over TCP.
   const script = `
     const { decode, encode } = require("dns-packet");
     const answers = [{ type: "A", name: "own.example", ttl: 0, data: "192.0.2.8" }];
@@ -180,7 +179,7 @@ test("a container's own servers are asked from where it is, over UDP and TCP, al
   }
 });
 
-test("a name that is asked for while no daemon runs is answered by the next one", async () => {
+test("a query sent while the daemon is down is answered by the next daemon", async () => {
   await names.attach(wiring(), tableOf("t1"), live);
   assert.deepEqual(await resolve(`resolve4("web")`), ["10.1.0.2"]);
   await names.stop();
@@ -191,7 +190,7 @@ test("a name that is asked for while no daemon runs is answered by the next one"
   assert.deepEqual(await asked, ["10.1.0.2"]);
 });
 
-test("a query that the kernel still leads to a port of the past is refused, and not left waiting", async () => {
+test("a query that the kernel still redirects to an old port is refused instead of timing out", async () => {
   const fromOnePort = `
     const say = (what) => { console.log(JSON.stringify(what)); process.exit(); };
     const socket = require("node:dgram").createSocket("udp4");
@@ -200,20 +199,20 @@ test("a query that the kernel still leads to a port of the past is refused, and 
     setTimeout(say, 3000, "silence");`;
   assert.equal(await inContainer(fromOnePort), "answered");
   await names.stop();
-  // Without the rules the next server takes another port, as the first release does at each start.
+  // Without the rules the next server picks another port, as the first release does on each start.
   execFileSync("nsenter", ["-t", `${container.pid}`, "-n", "nft", "flush", "table", "ip", "tsswarm-names"]);
   await names.attach(wiring(), tableOf("t1"), live);
   assert.equal(await inContainer(fromOnePort), "ECONNREFUSED");
 });
 
-test("a way to the server that somebody took away is mended, and told", async () => {
+test("repairs and reports a deleted redirect to the server", async () => {
   assert.deepEqual(await names.repair(tableOf("t1")), []);
   execFileSync("nsenter", ["-t", `${container.pid}`, "-n", "nft", "delete", "table", "ip", "tsswarm-names"]);
   assert.deepEqual(await names.repair(tableOf("t1")), ["the DNS redirect rules of task t1"]);
   assert.deepEqual(await resolve(`resolve4("web")`), ["10.1.0.2"]);
 });
 
-test("a container that has ended, and is soon detached, needs no mending", async () => {
+test("an exited container that is about to be detached needs no repair", async () => {
   const other = await startContainer();
   await names.attach(wiring({ containerId: "c2", taskId: "t2", pid: other.pid ?? 0 }), tableOf("t1", "t2"), live);
   await end(other);

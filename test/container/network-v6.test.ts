@@ -1,5 +1,5 @@
-// IPv6 of a node's bridge with real packets: what is protected, and what goes on where a container, the host or an earlier daemon has none.
-// The file runs itself again in a network namespace of its own, which plays the node.
+// IPv6 on a node's bridge with real packets: isolation, and the fallback when a container, the host or an earlier
+// daemon has no IPv6. The file reruns itself in a network namespace that acts as the node.
 
 import assert from "node:assert/strict";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -19,7 +19,7 @@ function tests(): void {
 
   after(() => lab.stop());
 
-  test("nothing but published ports is reached by IPv6 either, and link-local addresses refuse at once", async (t) => {
+  test("only published ports are reachable over IPv6, and link-local addresses refuse at once", async (t) => {
     const { addressV6, id } = await lab.container(t, "8081:80");
     inside(lab.outside.pid, `ip route add fd00:254:1::/64 via ${NODE_V6}`);
     t.after(() => inside(lab.outside.pid, "ip route del fd00:254:1::/64"));
@@ -27,7 +27,7 @@ function tests(): void {
     assert.equal(await lab.outside.call(direct), "lost");
     assert.equal(await lab.outside.call({ ...direct, host: NODE_V6, port: 80 }), "ECONNREFUSED");
     assert.equal(await lab.outside.call({ ...direct, host: NODE_V6, port: 8081 }), `${id} ${OUTSIDE_V6}`);
-    // The kernel gives them some time after both ends are up.
+    // The kernel assigns link-local addresses some time after both ends are up.
     const hasOne = (device: string): string =>
       `timeout 5 sh -c "until ip -6 addr show dev ${device} scope link | grep -q fe80; do sleep 0.01; done"`;
     sh(hasOne("wire"));
@@ -41,7 +41,7 @@ function tests(): void {
     assert.equal(await lab.outside.call(direct), "lost");
   });
 
-  test("a container without IPv6 of its own is published by IPv4 alone, and [::1] leads to it still", async (t) => {
+  test("a container without IPv6 is published on IPv4 only, but is still reachable through [::1]", async (t) => {
     const peer = await Peer.start();
     const id = "a6".padEnd(64, "0");
     t.after(async () => {
@@ -61,7 +61,7 @@ function tests(): void {
     assert.deepEqual(lab.logged, []);
   });
 
-  test("containers of a daemon that knew no IPv6 on the bridge are taken up as they are, and later ones have it", async (t) => {
+  test("adopts containers from a daemon without bridge IPv6 unchanged, and gives new ones IPv6", async (t) => {
     const file = join(lab.dir, "reservations.json");
     rmSync(file, { force: true });
     await lab.network.start(bound());
@@ -85,7 +85,7 @@ function tests(): void {
     assert.equal(await lab.outside.call({ ...target, port: 8096, host: NODE_V6 }), `${next.id} ${OUTSIDE_V6}`);
   });
 
-  test("a host without IPv6 has all of it by IPv4", async (t) => {
+  test("everything works over IPv4 on a host without IPv6", async (t) => {
     await lab.network.stop({ remove: true }, bound());
     sh("echo 1 > /proc/sys/net/ipv6/conf/all/disable_ipv6");
     t.after(() => sh("echo 0 > /proc/sys/net/ipv6/conf/all/disable_ipv6"));

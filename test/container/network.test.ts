@@ -1,5 +1,5 @@
-// The network of a node with real packets. The file runs itself again in a network namespace of its own, which plays the node;
-// a second machine and the containers are processes in further namespaces. Nothing of the host's network is touched.
+// A node's network with real packets. The file reruns itself in a network namespace that acts as the node. A second
+// host and the containers are processes in further namespaces, so the real host's network is untouched.
 
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
@@ -25,7 +25,7 @@ function tests(): void {
 
   after(() => lab.stop());
 
-  test("a container has an address on the bridge, reaches its gateway and other containers, and the world by its node's address", async (t) => {
+  test("a container has a bridge address and reaches its gateway, other containers, and external hosts from its node's address", async (t) => {
     const one = await lab.container(t);
     const two = await lab.container(t);
     assert.match(one.address, /^172\.30\.0\.\d+$/);
@@ -58,14 +58,14 @@ function tests(): void {
         const target = { protocol, port: 8080 };
         const answer = new RegExp(`^${served.id} `);
         for (const { node, other: client } of FAMILIES) {
-          // Another machine, which the container sees by its own address.
+          // From another host, whose own address the container sees.
           assert.equal(await lab.outside.call({ ...target, host: node }), `${served.id} ${client}`);
           assert.equal(await call({ ...target, host: node }), `${served.id} ${node}`, "the node by its own address");
         }
-        // The node itself, by each of its other addresses.
+        // From the node itself, on each of its other addresses.
         for (const host of ["127.0.0.1", "127.0.0.2", "172.30.0.1", "::1", "fd00:254:1::1"])
           assert.match(await call({ ...target, host }), answer, `${protocol} from the node to ${host}`);
-        // Containers of the node, the serving one among them.
+        // From the node's containers, including the serving one.
         for (const { peer, id } of [other, served]) {
           for (const host of FAMILIES.flatMap(({ node, gateway }) => [node, gateway]))
             assert.match(await peer.call({ ...target, host }), answer, `${protocol} from ${id} to ${host}`);
@@ -74,7 +74,7 @@ function tests(): void {
     });
   }
 
-  test("nothing but published ports is reached from another machine, and nothing of the node's loopback from a container", async (t) => {
+  test("another host reaches only published ports, and a container cannot reach the node's loopback", async (t) => {
     const { address, id, peer } = await lab.container(t, "8081:80");
     inside(lab.outside.pid, `ip route add 172.30.0.0/16 via ${NODE}`);
     t.after(() => inside(lab.outside.pid, "ip route del 172.30.0.0/16"));
@@ -102,7 +102,7 @@ function tests(): void {
     assert.equal(await peer.call(guarded), "lost");
   });
 
-  test("a port that is taken is refused with the name of who has it, and takes nothing with it", async (t) => {
+  test("rejects a port in use, names its owner, and reserves nothing", async (t) => {
     await lab.container(t, "8082:80");
     const taken = { taskId: "taken".padEnd(64, "0"), ports: ports("8090:80", "8082:80") };
     await assert.rejects(lab.network.reserve(taken), {
@@ -137,7 +137,7 @@ function tests(): void {
     program.close();
   });
 
-  test("a port that is left to the node is one that nobody has", async (t) => {
+  test("an automatically assigned port is a free one", async (t) => {
     const program = createServer();
     await once(program.listen(32_769, "0.0.0.0"), "listening");
     t.after(() => program.close());
@@ -212,8 +212,8 @@ function tests(): void {
     });
   }
 
-  test("a firewall that keeps its table to itself is named once with what to do, and the network starts and goes on", async (t) => {
-    // Its owner is the program whose socket made it: nft, as long as it runs.
+  test("a firewall with an owned table is reported once with advice, and the network keeps working", async (t) => {
+    // The table belongs to the process whose socket created it, which is nft for as long as it runs.
     const owner = spawn("nft", ["-i"], { stdio: ["pipe", "ignore", "inherit"] });
     const ended = once(owner, "exit");
     t.after(async () => {
@@ -236,7 +236,7 @@ function tests(): void {
     assert.match(check?.detail ?? "", /table firewalld is owned by the host's firewall .*: set NftablesTableOwner=no/);
   });
 
-  test("what somebody else takes away is made again: the ruleset, the bridge, forwarding", async (t) => {
+  test("restores the ruleset, the bridge and forwarding after external removal", async (t) => {
     const { id, peer } = await lab.container(t, "8084:80");
     const breakings = [
       "nft flush ruleset",
@@ -274,7 +274,7 @@ function tests(): void {
     assert.doesNotMatch(sh("nft list map ip tsswarm ports"), /9999/);
   });
 
-  test("a container that ends before it is detached is no drift", async (t) => {
+  test("a container that exits before it is detached does not count as drift", async (t) => {
     const { peer } = await lab.container(t, "8092:80");
     await peer.stop();
     await spinUntil(() => !sh("ip -br link show").includes("ts0"));
@@ -284,7 +284,7 @@ function tests(): void {
     assert.deepEqual(lab.logged, []);
   });
 
-  test("an agent that starts again adopts what runs, while it serves on", async (t) => {
+  test("a restarted agent adopts running containers without interrupting them", async (t) => {
     const lives = await lab.container(t, "8085:80");
     const ends = await lab.container(t, "8086:80");
     const neverMade = "e".repeat(64);
@@ -293,7 +293,7 @@ function tests(): void {
     const reached = { protocol: "tcp", host: NODE, port: 8085 } as const;
     assert.equal(await lab.outside.call(reached), `${lives.id} ${OUTSIDE}`, "without an agent");
     await ends.peer.stop();
-    // A program that took the port in the meantime is told of, and the container keeps it.
+    // A process that took the port meanwhile is reported, and the container keeps the port.
     const program = createServer((socket) => socket.end("program"));
     await once(program.listen(8_085, "0.0.0.0"), "listening");
     t.after(() => program.close());
@@ -318,10 +318,10 @@ function tests(): void {
     await lab.network.detach(neverMade, bound());
   });
 
-  test("200 containers that come and go leave nothing behind", async (t) => {
+  test("attaching and detaching 200 containers leaks nothing", async (t) => {
     const holder = await Peer.start();
     t.after(() => holder.stop());
-    // Names alone: a bridge takes a moment to notice that its last port is gone.
+    // Compare only names, because a bridge takes a moment to notice that its last port is gone.
     const state = (): string =>
       `${sh("ip -br link show | cut -d' ' -f1; nft list ruleset")}${readdirSync("/proc/self/fd").length}`;
     const once1 = async (number: number): Promise<void> => {
@@ -338,7 +338,7 @@ function tests(): void {
     assert.match(readFileSync(join(lab.dir, "reservations.json"), "utf8"), /"reserved":\{\}/);
   });
 
-  test("a change of the kernel that fails is told with the kernel's reason", async (t) => {
+  test("a failed kernel change is reported with the kernel's reason", async (t) => {
     await assert.rejects(lab.network.attach("b".repeat(64), process.pid, bound()), /task b+ has no address reserved/);
     const task = { taskId: "b".repeat(64), ports: ports("8089:80") };
     t.after(() => lab.network.detach(task.taskId, bound()));
@@ -352,7 +352,7 @@ function tests(): void {
     assert.doesNotMatch(sh("ip -br link show; nft list ruleset"), /tsb|8089/);
   });
 
-  test("what is left of the node's network at its end is nothing, also in the host's firewall", async (t) => {
+  test("tearing down the node's network leaves nothing, also in the host's firewall", async (t) => {
     sh(
       "nft add table ip filter; nft 'add chain ip filter FORWARD { type filter hook forward priority 0; policy drop; }'",
     );
@@ -373,7 +373,7 @@ function tests(): void {
     await once(createServer().listen(8_080, "0.0.0.0").unref(), "listening");
   });
 
-  test("a subnet that a route of the host overlaps is not the node's", async () => {
+  test("does not use a subnet that overlaps a host route", async () => {
     rmSync(join(lab.dir, "reservations.json"), { force: true });
     sh(`ip route add 172.30.128.0/20 via ${OUTSIDE}; ip route add fd00:254:1:0:8000::/65 via ${OUTSIDE_V6}`);
     await lab.network.start(bound());
@@ -384,7 +384,7 @@ function tests(): void {
   });
 }
 
-/** br_netfilter shows bridged packets to IP's tables where it is loaded, which changes the way of a packet that comes back. */
+/** When loaded, br_netfilter passes bridged packets through the IP tables, which changes the path of replies. */
 function bridgeFilterStates(): readonly { readonly name: string; readonly set: () => void }[] {
   const paths = ["iptables", "ip6tables"].map((name) => `/proc/sys/net/bridge/bridge-nf-call-${name}`);
   if (!readdirSync("/proc/sys/net").includes("bridge")) return [{ name: "without br_netfilter", set: () => undefined }];

@@ -1,5 +1,5 @@
-// A network without encapsulation between two nodes that are network namespaces on one bridge, with the parts of a node's networks run in each.
-// The file runs itself again in a namespace of its own, so that every link ends with it.
+// A network without encapsulation between two nodes, which are network namespaces on one bridge that each run a node's
+// network components. The file reruns itself in a new namespace, so every link is cleaned up.
 
 import assert from "node:assert/strict";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
@@ -13,7 +13,7 @@ const ROUTES = "ip route show table 7877";
 
 let lab: OverlayLab;
 
-/** What the part has made on a node, as the kernel lists it. */
+/** Lists the kernel objects that the component created on a node. */
 function leftOn(index: number): string {
   const { host } = lab.node(index);
   return inside(
@@ -42,7 +42,7 @@ function tests(): void {
     rmSync(dir, { recursive: true, force: true });
   });
 
-  test("containers reach each other on one node and across nodes, seen by their own addresses, and nothing is encapsulated", async () => {
+  test("containers reach each other within and across nodes, with their own source addresses and no encapsulation", async () => {
     const [first, other] = await pair();
     const beside = await lab.addTask("web", 0);
     await lab.apply();
@@ -60,13 +60,13 @@ function tests(): void {
 
   test("a container cannot make itself its node's router", async () => {
     const { host } = lab.node(0);
-    // As a node with a mesh has it, which goes on hearing its own router.
+    // The setting of a node with a mesh, which still accepts its router's advertisements.
     inside(host, "echo 2 > /proc/sys/net/ipv6/conf/default/accept_ra");
     await lab.addTask("web", 0);
     assert.equal(inside(host, "cat /proc/sys/net/ipv6/conf/tsd*/accept_ra"), "0\n");
   });
 
-  test("the virtual address of a service leads to its tasks by turns", async () => {
+  test("a service's virtual IP balances its tasks round robin", async () => {
     const [first, other] = await pair();
     const client = await lab.addTask("client", 1);
     await lab.apply();
@@ -75,7 +75,7 @@ function tests(): void {
     assert.deepEqual(said.sort(), [first.name, first.name, other.name, other.name]);
   });
 
-  test("an address that nobody has is told to be unreachable, and does not leave the node", async () => {
+  test("an unassigned address is reported unreachable, and packets for it stay on the node", async () => {
     const [first, other] = await pair();
     assert.equal(await lab.ask(first, "10.60.0.200"), "EHOSTUNREACH");
     await lab.endTask(other);
@@ -84,7 +84,7 @@ function tests(): void {
     assert.equal(await lab.ask(first, other.v4), "EHOSTUNREACH");
   });
 
-  test("the firewall of a host that drops what it forwards lets containers pass", async () => {
+  test("containers work with a host firewall that drops forwarded packets", async () => {
     const [first, other] = await pair();
     for (const index of [0, 1])
       inside(
@@ -100,7 +100,7 @@ function tests(): void {
     }
   });
 
-  test("routes, rules and veths that somebody took away are mended, and told", async () => {
+  test("repairs and reports deleted routes, rules and veths", async () => {
     const [first, other] = await pair();
     const { host } = lab.node(0);
     assert.deepEqual(await lab.repair(0), []);
@@ -118,7 +118,7 @@ function tests(): void {
     assert.deepEqual(await lab.repair(0), []);
   });
 
-  test("a daemon that starts anew finds all as it was, and clears what nobody needs any more", async () => {
+  test("a restarted daemon adopts the existing state and removes what is unused", async () => {
     const [first, other] = await pair();
     await lab.restart(0);
     assert.equal(await lab.ask(first, other.v4), other.name);
@@ -138,7 +138,7 @@ function tests(): void {
     for (const index of [0, 1]) assert.equal(leftOn(index).trim(), "0");
   });
 
-  test("a container is refused where another node of the network is behind a router", async () => {
+  test("rejects a container if another node on the network is behind a router", async () => {
     await lab.addTask("web", 0);
     lab.move(0, "192.168.78.1");
     try {

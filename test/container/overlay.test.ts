@@ -1,5 +1,5 @@
-// Overlay networks and virtual addresses between two nodes that are network namespaces on one bridge, with the parts of a node's networks
-// run in each. The file runs itself again in a namespace of its own, so that every link ends with it.
+// Overlay networks and virtual IPs between two nodes, which are network namespaces on one bridge that each run a node's
+// network components. The file reruns itself in a new namespace, so every link is cleaned up.
 
 import assert from "node:assert/strict";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
@@ -33,7 +33,7 @@ function tests(): void {
     rmSync(dir, { recursive: true, force: true });
   });
 
-  test("containers of one network reach each other on one node and across nodes, by both families", async () => {
+  test("containers on one network reach each other within and across nodes, over IPv4 and IPv6", async () => {
     const [first, beside, other] = [
       await lab.addTask("web", 0),
       await lab.addTask("web", 0),
@@ -47,7 +47,7 @@ function tests(): void {
       }
   });
 
-  test("devices, entries and addresses that somebody took away are mended, and told", async () => {
+  test("repairs and reports deleted devices, entries and addresses", async () => {
     const [first, other] = [await lab.addTask("web", 0), await lab.addTask("web", 1)];
     await lab.apply();
     assert.deepEqual(await lab.repair(0), []);
@@ -64,7 +64,7 @@ function tests(): void {
     assert.deepEqual(await lab.repair(0), []);
   });
 
-  test("who has the network's VXLAN number already is named: a device of the node, one of Docker's, one elsewhere", async (t) => {
+  test("names the existing user of a VXLAN ID: a device on the node, one of Docker's, or one elsewhere", async (t) => {
     const [{ host }, { host: other }] = [lab.node(0), lab.node(1)];
     const refused = (holder: string): Promise<void> =>
       assert.rejects(lab.addTask("web", 0), (error: Error) => {
@@ -86,7 +86,7 @@ function tests(): void {
     await refused("Docker's device theirs in /run/docker/netns/1-q7");
   });
 
-  test("where the kernel makes no macvlan devices, containers have veths into a bridge, which is mended as well", async () => {
+  test("without macvlan support, containers use veths on a bridge, which is also repaired", async () => {
     const [first, other, beside] = [
       await lab.addTask("web", 0),
       await lab.addTask("web", 1),
@@ -109,7 +109,7 @@ function tests(): void {
     assert.deepEqual(await lab.repair(1), []);
   });
 
-  test("a daemon that starts anew finds networks as they are, and clears those that nobody is on", async () => {
+  test("a restarted daemon adopts existing networks and removes unused ones", async () => {
     const [first, other] = [await lab.addTask("web", 0), await lab.addTask("web", 1)];
     await lab.apply();
     await lab.restart(0);
@@ -122,14 +122,14 @@ function tests(): void {
     assert.ok(!existsSync(lab.pin(0)));
   });
 
-  test("a network goes with the last container on it", async () => {
+  test("a network is removed with its last container", async () => {
     const task = await lab.addTask("web", 0);
     assert.ok(existsSync(lab.pin(0)));
     await lab.endTask(task);
     assert.ok(!existsSync(lab.pin(0)));
   });
 
-  test("where a veth leads to the other nodes, the device of a network leaves packets as they come", async () => {
+  test("when a veth connects to the other nodes, the network's device leaves incoming packets as they are", async () => {
     await lab.addTask("web", 0);
     const worker = new NetworkWorker();
     try {
@@ -149,7 +149,7 @@ function tests(): void {
     }
   });
 
-  test("a virtual address leads to the tasks of its service by turns, by both families and protocols, also from its own tasks", async () => {
+  test("a virtual IP balances its tasks round robin, for both families and protocols, also from its own tasks", async () => {
     const [first, second, client] = await webAndClient();
     for (const from of [client, first])
       for (const address of Object.values(VIRTUAL))
@@ -160,7 +160,7 @@ function tests(): void {
         }
   });
 
-  test("a container has the rules of what it asked for and of nothing else, also when a daemon starts anew", async () => {
+  test("a container has rules only for the services it has called, also after a daemon restart", async () => {
     const [first, second, client] = await webAndClient();
     const knows = (task: OverlayTask): readonly string[] => {
       const list = inside(task.peer, "nft -j list map inet tsswarm-services leads4");
@@ -180,7 +180,7 @@ function tests(): void {
     for (let call = 0; call < 3; call += 1) assert.equal(await lab.ask(client, VIRTUAL.v4), first.name);
   });
 
-  test("a task that serves is told when a client is gone, by what it sends next", async () => {
+  test("a serving task learns that a client is gone when it next sends", async () => {
     const [first, second, client] = await webAndClient();
     for (const host of [first.v4, first.v6]) await second.peer.open({ host, port: 80 });
     await client.peer.open({ host: first.v4, port: 80 });
@@ -192,7 +192,7 @@ function tests(): void {
     assert.doesNotMatch(refused(), new RegExp(`\\b${client.v4}\\b`));
   });
 
-  test("open connections stay where they are while tasks come and take no more clients", async () => {
+  test("open connections stay with their task while tasks are added and drained", async () => {
     const [first, second, client] = await webAndClient();
     const opened: { readonly connection: number }[] = [];
     for (let call = 0; call < 2; call += 1)
@@ -210,16 +210,16 @@ function tests(): void {
     for (let call = 0; call < 3; call += 1) assert.equal(await lab.ask(client, VIRTUAL.v4), third.name);
   });
 
-  test("what is connected to a task that is gone is reset, and a service without tasks refuses", async () => {
+  test("connections to a removed task are reset, and a service without tasks refuses connections", async () => {
     const [first, second, client] = await webAndClient();
     const opened: { readonly connection: number; readonly said: string }[] = [];
     for (let call = 0; call < 2; call += 1)
       for (const host of Object.values(VIRTUAL)) opened.push(await client.peer.open({ host, port: 80 }));
-    // As when its node lost its power: nobody answers, and the table does not have it any more.
+    // Simulates a power loss: the task stops responding and leaves the table.
     inside(second.peer, "ip link set eth1 down");
     lab.forget(second);
     await lab.apply();
-    // Those who only listen are told as well.
+    // Clients that only read are reset too.
     const dead = opened.filter(({ said }) => said.startsWith(`${second.name} `));
     assert.equal(dead.length, 2);
     for (const { connection } of dead) assert.equal(await client.peer.hear(connection), "ECONNABORTED");
@@ -233,7 +233,7 @@ function tests(): void {
         assert.equal(await lab.ask(client, address, protocol), "ECONNREFUSED", `${address} ${protocol}`);
   });
 
-  test("a UDP client that goes on sending from one port is led to a task that serves", async () => {
+  test("a UDP client that keeps sending from one port is moved to a serving task", async () => {
     const [first, second, client] = await webAndClient();
     const ask = async (): Promise<string> => {
       const said = await client.peer.call({ host: VIRTUAL.v4, port: 80, protocol: "udp", localPort: 4_000 });
@@ -282,7 +282,7 @@ function tests(): void {
     }
   });
 
-  test("rules of virtual addresses that somebody took away are made again, and told", async () => {
+  test("restores and reports deleted virtual IP rules", async () => {
     const [, , client] = await webAndClient();
     const broken = [
       "flush ruleset",

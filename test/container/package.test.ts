@@ -1,4 +1,5 @@
-// The archive for machines without npm, installed, upgraded and removed in a mount namespace of its own, so that nothing of it stays here.
+// Installs, upgrades and removes the archive for hosts without npm, in a private mount namespace that keeps the real
+// host clean.
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
@@ -11,7 +12,7 @@ import { type Ran, runProgram } from "../cluster/support/program.ts";
 
 const MAIN = fileURLToPath(new URL("../../deploy/packaging/package/main.ts", import.meta.url));
 const PACK_MS_MAX = 280_000;
-/** What the script below sees of a machine: nothing is installed, and no systemd runs. */
+/** Makes the host look fresh to the script below: nothing installed and no systemd running. */
 const MACHINE = "for dir in /usr/local /var/lib /run; do mount -t tmpfs none $dir; done; cd $0/tsswarm-*/";
 
 const folder = mkdtempSync(join(tmpdir(), "tsswarm-packages-"));
@@ -31,7 +32,7 @@ function onMachine(script: string): Promise<Ran> {
 const archive = (await must([process.execPath, MAIN, "--out", folder])).split("\n")[0] ?? "";
 await must(["tar", "-C", folder, "-xzf", archive]);
 
-test("install.sh installs, does so again, and removes all but what the daemon kept", async () => {
+test("install.sh installs, reinstalls, and removes everything except the daemon's state", async () => {
   const { code, stdout, stderr } = await onMachine(`./install.sh
     mkdir /var/lib/tsswarm
     tsswarm --version; tsswarmd --version
@@ -46,7 +47,7 @@ test("install.sh installs, does so again, and removes all but what the daemon ke
   );
 });
 
-test("the Debian package gives way to the archive, and a purge leaves alone what came in its place", async () => {
+test("the archive can replace the Debian package, and a purge leaves the archive's files alone", async () => {
   const { code, stdout, stderr } = await onMachine(`for dir in usr etc; do
       mkdir -p /run/new/$dir /run/work/$dir
       mount -t overlay -o lowerdir=/$dir,upperdir=/run/new/$dir,workdir=/run/work/$dir none /$dir
@@ -65,9 +66,9 @@ test("the Debian package gives way to the archive, and a purge leaves alone what
     dpkg --purge tsswarm
     find /etc/systemd/system -name tsswarmd.service; ls /var/lib/tsswarm`);
   assert.equal(code, 0, stderr);
-  // A clone's daemon may run under the same name: to start that one would do nothing.
+  // A daemon from a clone may run under the same name, so starting the unit would do nothing.
   assert.match(stdout, /^asked to restart tsswarmd.service$/m);
-  // No mask is left, which would keep the archive's service from starting, and the link that starts it stays.
+  // No mask remains to block the archive's service, and the link that enables it stays.
   assert.deepEqual(
     stdout.match(/^\/etc.*|^images$/gm),
     [...Array<string>(2).fill("/etc/systemd/system/multi-user.target.wants/tsswarmd.service"), "images"],
@@ -75,14 +76,14 @@ test("the Debian package gives way to the archive, and a purge leaves alone what
   );
 });
 
-test("install.sh refuses a machine that cannot run containers, by what is missing, and leaves it as it was", async () => {
+test("install.sh rejects a host that cannot run containers, names what is missing, and changes nothing", async () => {
   const { code, stderr, stdout } = await onMachine(`mount --bind /bin/false /usr/bin/unshare
     ./install.sh || ls /usr/local; exit 3`);
   assert.match(stderr, /^MISSING +namespaces [^]*nothing was installed$/m);
   assert.deepEqual([code, stdout], [3, ""]);
 });
 
-test("install.sh refuses other machines, other users and other words with a sentence", async () => {
+test("install.sh rejects unsupported hosts, non-root users and unknown arguments", async () => {
   const refusals = {
     "rm -r files/usr/local/lib/tsswarm/node_modules; ./install.sh": /this archive is for another architecture/,
     "setpriv --reuid 65534 --clear-groups sh ./install.sh": /root is required; run it again with sudo/,

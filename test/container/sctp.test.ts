@@ -1,5 +1,5 @@
-// SCTP to published ports with real packets: on the ports of one node, and on those of every node. Kernels mostly have no sockets of it, so
-// the packets are made by hand. The file runs itself again in namespaces of its own.
+// SCTP to host-mode and ingress ports with real packets. Most kernels have no SCTP sockets, so the packets are built by
+// hand. The file reruns itself in new namespaces.
 
 import assert from "node:assert/strict";
 import { closeSync } from "node:fs";
@@ -27,11 +27,11 @@ function tests(): void {
     await lab.stop();
   });
 
-  test("the checksum of these tests is SCTP's", () => {
+  test("the tests compute SCTP's checksum correctly", () => {
     assert.equal(crc32c(Buffer.from("123456789")), 0xe3069283);
   });
 
-  test("a port of the node leads SCTP to its container, which sees the client's own address, and the answer comes from the port", async (t) => {
+  test("a host port forwards SCTP to its container with the client's address, and replies come from that port", async (t) => {
     const { peer, address, addressV6 } = await lab.container(t, "3868:80/sctp");
     const served = await SctpPeer.start({ netnsOf: peer.pid });
     t.after(() => served.stop());
@@ -41,7 +41,7 @@ function tests(): void {
     assert.deepEqual(await served.seen(), [`${OUTSIDE} 20000`, `${OUTSIDE_V6} 20001`]);
     const listed = sh("nft list map ip tsswarm ports; nft list map ip6 tsswarm ports");
     for (const own of [address, addressV6]) assert.ok(listed.includes(`sctp . 3868 : ${own} . 80`), listed);
-    // The same number of another protocol is another port, and a packet that was damaged on its way is led nowhere.
+    // The same number with another protocol is a different port, and a corrupted packet is not forwarded.
     const target = { host: NODE, port: 3868, withinMs: LOST_MS } as const;
     assert.equal(await client.call({ ...target, localPort: 20_002, broken: true }), "lost");
     assert.equal(await client.call({ ...target, localPort: 20_003, port: 80 }), "lost");
@@ -49,7 +49,7 @@ function tests(): void {
     assert.equal((await served.seen()).length, 2);
   });
 
-  test("a container calls out by SCTP with its node's address", async (t) => {
+  test("outgoing SCTP from a container uses its node's address", async (t) => {
     const { peer } = await lab.container(t);
     const caller = await SctpPeer.start({ netnsOf: peer.pid });
     const server = await SctpPeer.start({ netnsOf: lab.outside.pid });
@@ -64,7 +64,7 @@ function tests(): void {
     assert.deepEqual(addresses, [NODE, NODE_V6]);
   });
 
-  test("a port of every node leads SCTP to a task elsewhere, and a client that begins anew to one that is there", async (t) => {
+  test("an ingress port forwards SCTP to a remote task, and a reconnecting client to a live one", async (t) => {
     const mesh = await MeshLab.start({ nodes: 2, dir: lab.dir });
     t.after(() => mesh.stop());
     const from = await SctpPeer.start({ netnsOf: mesh.client.pid });
@@ -77,7 +77,7 @@ function tests(): void {
       await served.serve(80);
       await mesh.apply();
       const { v4, v6 } = mesh.node(1).address;
-      // The same ports again, as SCTP's clients mostly have theirs for good.
+      // Reuse the same ports, as SCTP clients usually have fixed ones.
       assert.equal(await from.call({ host: v4, port: 3868, localPort: 3868 }), `${v4} 3868`);
       assert.equal(await from.call({ host: v6, port: 3868, localPort: 3869 }), `${v6} 3868`);
       assert.deepEqual(await served.seen(), ["192.168.77.10 3868", "fd77::10 3869"], `the task on node ${number}`);
@@ -85,9 +85,9 @@ function tests(): void {
     }
   });
 
-  test("a port of a protocol that Node has no sockets for is held for as long as it is published, where the kernel has any", async (t) => {
+  test("reserves a published port of a protocol that Node has no sockets for, if the kernel has them", async (t) => {
     const { worker } = lab.network;
-    // Of TCP every kernel has some, and IP tells it by a number too.
+    // Uses TCP by its protocol number, because every kernel has TCP sockets.
     const fd = await worker.holdPort({ protocol: 6, port: 3868 });
     assert.ok(fd !== undefined);
     const program = createServer();
@@ -102,7 +102,7 @@ function tests(): void {
     assert.equal(await worker.holdPort({ protocol: NOBODYS_PROTOCOL, port: 3868 }), undefined);
   });
 
-  test("a node whose kernel does not track SCTP refuses the port in so many words, and takes nothing", async (t) => {
+  test("a node without SCTP connection tracking rejects the port with a clear error and reserves nothing", async (t) => {
     const settings = "/proc/sys/net/netfilter";
     sh(`mount -t tmpfs none ${settings}`);
     t.after(() => sh(`umount ${settings}`));

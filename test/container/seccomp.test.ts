@@ -1,4 +1,4 @@
-// The default filter under the real kernel: a process of its own loads it and tries what it should and should not do.
+// The default seccomp filter on the real kernel. A child process loads it and tries allowed and forbidden calls.
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -42,7 +42,7 @@ const SCRIPT = `
   process.kill(process.pid, "SIGKILL");
 `;
 
-test("the kernel takes the default filter and holds a process to it", { skip: unsupported, timeout: 30_000 }, () => {
+test("the kernel accepts and enforces the default filter", { skip: unsupported, timeout: 30_000 }, () => {
   const run = spawnSync(process.execPath, ["--input-type=module", "-e", SCRIPT], {
     cwd: new URL("../..", import.meta.url),
     encoding: "utf8",

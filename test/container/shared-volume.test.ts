@@ -1,4 +1,5 @@
-// Several nodes fill one shared volume. Each node has a volume store of its own, and a bind of one folder stands in for the share.
+// Several nodes populate one shared volume. Each node has its own volume store, and a bind of one directory stands in
+// for the share.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -35,7 +36,7 @@ function makeShare(name: string): string {
   return join(bed.base, name);
 }
 
-/** Starts a container on a new node; answers how many files it finds. Without a path it asks for no copy. */
+/** Starts a container on a new node and returns how many files it finds. Without a path it requests no copy. */
 async function start(share: string, path: string | undefined): Promise<number> {
   const dir = join(bed.base, `node${nodes.length}`);
   const volumes = new LocalVolumes({ dir, clock: systemClock, random: systemRandom, logger: silentLogger });
@@ -49,7 +50,7 @@ async function start(share: string, path: string | undefined): Promise<number> {
     .length;
 }
 
-/** The processes that work on the share's copy: the one that copies, then the one that renews its lease. */
+/** The processes that populate the share: the one that copies, then the one that renews its lease. */
 async function fillerOf(share: string): Promise<readonly [number, number]> {
   const signal = bound();
   while (!readdirSync(share).some((name) => name.startsWith(".tsswarm-filling"))) await systemClock.sleep(1, signal);
@@ -70,7 +71,7 @@ test("nodes that start at once on an empty share each find all files, and leave 
   assert.deepEqual(readdirSync(share).sort(), FOLDERS);
 });
 
-test("a container that asks for no copy waits for the one that is under way", async () => {
+test("a container that requests no copy waits for the one in progress", async () => {
   const share = makeShare("waiting");
   const first = start(share, "/site");
   await fillerOf(share);
@@ -93,7 +94,7 @@ test("an empty share that cannot be written is used as it is when there is nothi
   await assert.rejects(start(share, "/site"), /volume-nocopy.*operation not permitted/);
 });
 
-test("an empty folder of the image gives a share its owner", async () => {
+test("an empty directory in the image sets the share's owner", async () => {
   const share = makeShare("owned");
   await start(share, "/empty");
   assert.deepEqual([statSync(share).uid, statSync(share).gid, readdirSync(share)], [70, 71, []]);

@@ -1,4 +1,4 @@
-// Commands in a running container, its terminal, and attaching to it.
+// Exec, terminals and attach for a running container.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -22,7 +22,7 @@ test("a command's exit code and both streams come back", async () => {
   assert.deepEqual(result, { code: 42, stdout: "out\n", stderr: "err\n" });
 });
 
-test("a command has the container's environment and folder, and what is asked over them", async () => {
+test("a command has the container's environment and working directory, with the requested overrides", async () => {
   const same = await execIn(long.container, ["sh", "-c", "echo $A $B $HOME; pwd"]);
   assert.equal(same.stdout, "1 2 /root\n/tmp\n");
   const other = await execIn(long.container, ["sh", "-c", "echo $A $B $C $HOME; pwd; id -u; id -g; id -G"], {
@@ -33,7 +33,7 @@ test("a command has the container's environment and folder, and what is asked ov
   assert.equal(other.stdout, "1 3 4 /home/bob\n/bin\n1000\n1001\n1001 2000\n");
 });
 
-test("a command is in the container's namespaces and control groups", async () => {
+test("a command is in the container's namespaces and cgroups", async () => {
   const { stdout } = await execIn(long.container, ["sh", "-c", "hostname; cat /proc/1/comm; cat /proc/self/cgroup"]);
   const lines = stdout.trim().split("\n");
   assert.deepEqual(lines.slice(0, 2), ["tiny", "sleep"]);
@@ -41,7 +41,7 @@ test("a command is in the container's namespaces and control groups", async () =
   assert.match(pids ?? "", /:\/$/);
 });
 
-test("a command that cannot be run is refused with its reason", async () => {
+test("a command that cannot run is rejected with the reason", async () => {
   await assert.rejects(execIn(long.container, ["nope"]), {
     code: "NotFound",
     message: 'exec: "nope": executable file not found in $PATH',
@@ -51,18 +51,18 @@ test("a command that cannot be run is refused with its reason", async () => {
   await assert.rejects(execIn(long.container, ["a\0b"]), /contains a NUL byte/);
 });
 
-test("input reaches a command whole and ends when it is ended", async () => {
+test("a command receives all input and its EOF", async () => {
   const input = "0123456789abcdef".repeat(200_000);
   const { stdout } = await execIn(long.container, ["wc", "-c"], { input });
   assert.equal(stdout, `${input.length}\n`);
 });
 
-test("input for a command that reads none does not hold anything up", async () => {
+test("input for a command that never reads it blocks nothing", async () => {
   const { code } = await execIn(long.container, ["true"], { input: "x".repeat(10) });
   assert.equal(code, 0);
 });
 
-test("a slow reader holds the command back and loses nothing", async () => {
+test("a slow reader applies backpressure and loses nothing", async () => {
   const session = await long.container.exec(
     {
       args: ["sh", "-c", "head -c 8000000 /dev/zero"],
@@ -77,7 +77,7 @@ test("a slow reader holds the command back and loses nothing", async () => {
   );
   session.stderr.resume();
   await once(session.stdout, "readable");
-  // Meanwhile others are served.
+  // Other sessions are still served.
   assert.equal((await execIn(long.container, ["echo", "hi"])).stdout, "hi\n");
   assert.equal((await collect(session.stdout)).length, 8_000_000);
   assert.equal(await session.wait(), 0);
@@ -115,7 +115,7 @@ test("a slow reader does not use up the time that a child has to write", async (
   assert.equal((await collect(session.stdout)).length, 3_000_000);
 });
 
-test("a command with a terminal has its size, follows a resize, and its end ends the session", async () => {
+test("a command with a terminal has its size, follows a resize, and ends the session when it exits", async () => {
   const session = await long.container.exec(
     {
       args: ["sh", "-c", "test -t 0 && test -t 1 && stty size; read line; stty size; exit 7"],
@@ -129,7 +129,7 @@ test("a command with a terminal has its size, follows a resize, and its end ends
     bound(),
   );
   let output = "";
-  // Before anybody reads: what is there already is handed out with the first read.
+  // Register before anything reads, because the first read delivers the buffered output.
   session.stdout.on("data", (chunk: Buffer) => {
     output += chunk.toString();
     if (output.includes("33 101") && !output.includes("go")) {
@@ -144,7 +144,7 @@ test("a command with a terminal has its size, follows a resize, and its end ends
   assert.match(output, /33 101\r\n[^]*25 80\r\n/);
 });
 
-test("a command at a terminal knows what kind it is, unless the container says otherwise", async () => {
+test("a command with a terminal gets TERM, unless the container sets it", async () => {
   const script = ["sh", "-c", "echo $TERM"];
   assert.equal((await execIn(long.container, script, { tty: true })).stdout, "xterm\r\n");
   assert.equal((await execIn(long.container, script, { tty: true, env: ["TERM=dumb"] })).stdout, "dumb\r\n");
@@ -154,7 +154,7 @@ test("a command at a terminal knows what kind it is, unless the container says o
   await harness.remove(made);
 });
 
-test("a session that is closed hangs its command up", async () => {
+test("closing a session hangs up its command", async () => {
   const session = await long.container.exec(
     { args: ["sh", "-c", "echo $$; sleep 1000"], env: [], cwd: "", user: "", tty: true, stdin: true, size: undefined },
     bound(),
@@ -179,7 +179,7 @@ test("a signal can be sent to a command", async () => {
   assert.equal(await session.wait(), 137);
 });
 
-test("a container's end ends the commands in it", async () => {
+test("a container's exit ends its commands", async () => {
   const made = await harness.start({ args: ["sleep", "1000"] });
   const session = await made.container.exec(
     { args: ["sleep", "1000"], env: [], cwd: "", user: "", tty: false, stdin: false, size: undefined },
@@ -194,11 +194,11 @@ test("a container's end ends the commands in it", async () => {
   await harness.remove(made);
 });
 
-test("a paused container stands still, refuses commands, and goes on", async () => {
+test("a paused container stops running, rejects commands, and can be resumed", async () => {
   const made = await harness.start({ args: ["sh", "-c", "while :; do echo x; sleep 0.01; done"] });
   await made.container.pause(bound());
   await assert.rejects(execIn(made.container, ["true"]), /is paused/);
-  // What it had written before is still on its way to the log.
+  // Output from before the pause is still on its way to the log.
   await execIn(long.container, ["sleep", "0.1"]);
   const { totalNs } = made.container.usage().cpu;
   const lines = (await logOf(made)).length;
@@ -210,7 +210,7 @@ test("a paused container stands still, refuses commands, and goes on", async () 
   await harness.remove(made);
 });
 
-test("whoever attaches sees the output from then on, and may write where standard input is open", async () => {
+test("an attached client sees output from then on, and can write if stdin is open", async () => {
   const made = await harness.make({
     args: ["sh", "-c", "read a; echo got $a; echo bad >&2; cat > /dev/null; exit 9"],
     annotations: { [STDIN_ANNOTATION]: "true" },
@@ -228,7 +228,7 @@ test("whoever attaches sees the output from then on, and may write where standar
   await harness.remove(made);
 });
 
-test("an attached client that does not read is cut off and the container goes on", async () => {
+test("an attached client that does not read is disconnected, and the container keeps running", async () => {
   const made = await harness.make({
     args: ["sh", "-c", "head -c 6000000 /dev/zero | tr '\\0' 'x'; echo; echo done; exit 4"],
   });

@@ -1,4 +1,4 @@
-// What a container's program may see and do.
+// Container isolation: what a container's program can see and do.
 
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -63,7 +63,7 @@ test("a file can be bound over one that is missing, and over one that is there",
   assert.equal(stdout, "boundbound");
 });
 
-test("rights are those asked for and no more", async () => {
+test("a container has exactly the requested privileges", async () => {
   const set = ["CAP_CHOWN", "CAP_NET_BIND_SERVICE"];
   const status = "grep -E '^(Cap|NoNewPrivs|Seccomp:)' /proc/self/status | tr '\\t' ' '";
   const root = await harness.run({
@@ -98,7 +98,7 @@ test("rights are those asked for and no more", async () => {
   assert.match(ambient.stdout, new RegExp(`CapEff: ${bits}\nCapBnd: ${bits}\nCapAmb: ${bits}\n`));
 });
 
-test("the seccomp filter is in force, in commands run later too", async () => {
+test("the seccomp filter is enforced, also for exec", async () => {
   assert.ok(compileSeccomp(defaultSeccomp({ capabilities: [] })).length > 0);
   const made = await harness.start({
     args: ["sleep", "1000"],
@@ -115,7 +115,7 @@ test("the seccomp filter is in force, in commands run later too", async () => {
   await harness.remove(made);
 });
 
-test("limits, umask, folder, groups and settings of the kernel are as the specification says", async () => {
+test("limits, umask, working directory, groups and sysctls match the spec", async () => {
   const { stdout } = await harness.run({
     args: sh(
       "ulimit -n; umask; pwd; id -G; cat /proc/sys/net/ipv4/ip_forward; cat /proc/self/oom_score_adj; stat -c %a:%u /made/here",
@@ -131,7 +131,7 @@ test("limits, umask, folder, groups and settings of the kernel are as the specif
   assert.equal(stdout, "200\n0027\n/made/here\n0 7 8\n1\n250\n755:0\n");
 });
 
-test("devices are those of every container and those asked for", async () => {
+test("a container has the default devices and the requested ones", async () => {
   const { stdout } = await harness.run({
     args: sh("ls /dev | tr '\\n' ' '; echo; stat -c %t:%T:%a /dev/null /dev/net/mine; echo x > /dev/full || echo full"),
     linux: { devices: [{ path: "/dev/net/mine", type: "c", major: 1, minor: 5, fileMode: 0o640 }] },
@@ -142,7 +142,7 @@ test("devices are those of every container and those asked for", async () => {
   );
 });
 
-test("a container that takes more memory than it may is killed and the record says so", async () => {
+test("a container over its memory limit is killed, and the exit record shows it", async () => {
   const made = await harness.start({
     args: sh("tail /dev/zero"),
     linux: { resources: { memory: { limit: 16 * 1024 * 1024, swap: 16 * 1024 * 1024 } } },
@@ -177,7 +177,7 @@ test("a joined network namespace is that of the other container", async () => {
   await harness.remove(first);
 });
 
-test("the control groups are mounted where the specification asks for them", async () => {
+test("cgroups are mounted where the spec requests", async () => {
   const { stdout } = await harness.run({
     args: sh("cat /sys/fs/cgroup/pids/pids.max || cat /sys/fs/cgroup/pids.max"),
     mounts: [

@@ -1,4 +1,4 @@
-// The log a shim writes and the reader of it: rotation, following, tails, long lines, what was lost.
+// The shim's log and its reader: rotation, following, tails, long lines and lost lines.
 
 import assert from "node:assert/strict";
 import { readdirSync, statSync } from "node:fs";
@@ -40,7 +40,7 @@ function numbers(lines: readonly LogLineRecord[]): number[] {
   return textOf(lines, false).trim().split("\n").map(Number);
 }
 
-test("a log is rotated by size, keeps so many files and reads as one", async () => {
+test("a log rotates by size, keeps the configured number of files and reads as one", async () => {
   const made = await ended("seq 1 2000", { maxBytes: 4000, maxFiles: 4 });
   const files = readdirSync(dirname(made.logPath)).filter((name) => name.startsWith(basename(made.logPath)));
   assert.equal(files.length, 4);
@@ -55,14 +55,14 @@ test("a log is rotated by size, keeps so many files and reads as one", async () 
   await harness.remove(made);
 });
 
-test("with one file only a rotation begins it anew", async () => {
+test("with a single file, rotation starts the log over", async () => {
   const made = await ended("seq 1 1000", { maxBytes: 4000, maxFiles: 1 });
   assert.ok(statSync(made.logPath).size < 4100);
   assert.equal(numbers(await logOf(made)).at(-1), 1000);
   await harness.remove(made);
 });
 
-test("a tail is the last lines, over files and by stream", async () => {
+test("a tail returns the last lines, across files and by stream", async () => {
   const made = await ended("seq 1 2000; seq 1 5 >&2; printf open", { maxBytes: 4000, maxFiles: 10 });
   const last = numbers(await logOf(made, { tail: 500 })).filter((number) => !Number.isNaN(number));
   assert.ok(last.length >= 494 && last[0] !== undefined && last[0] > 1490);
@@ -153,7 +153,7 @@ test("following stops when its reader does", async () => {
   await harness.remove(made);
 });
 
-test("a container that writes without end is never held up and its log keeps its bounds", async () => {
+test("a container that writes constantly is never blocked, and its log stays within its limits", async () => {
   const made = await harness.start({
     args: sh("timeout 1 yes some words to fill the log with; exit 0"),
     log: { maxBytes: 200_000, maxFiles: 3 },
@@ -161,7 +161,7 @@ test("a container that writes without end is never held up and its log keeps its
   await made.container.wait(bound());
   const lines = await logOf(made);
   assert.ok(lines.length > 5000);
-  // The last one is where the program was stopped.
+  // The last line may be cut where the program was stopped.
   const whole = lines.filter((line) => line.kind === "line" && !line.stderr && !line.partial);
   assert.ok(whole.length >= lines.length - 2);
   for (const line of whole)

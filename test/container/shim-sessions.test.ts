@@ -1,4 +1,4 @@
-// What people's containers need of a shim beyond what tasks do: readers that are waited for, commands that run on, shared mounts.
+// Shim features that only standalone containers need: waiting for slow readers, detached execs and shared mounts.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -12,7 +12,7 @@ import { Harness, bound, collect, execIn } from "./support/harness.ts";
 const harness = new Harness();
 after(() => harness.close());
 
-test("a reader that is waited for loses nothing, also when the container is removed at its end", async () => {
+test("a slow reader that the shim waits for loses nothing, even if the container is removed on exit", async () => {
   const made = await harness.make({ args: ["head", "-c", "6000000", "/dev/zero"] });
   const session = await made.container.attach({ stdin: false, patienceMs: 600_000 }, bound());
   await made.container.start(bound());
@@ -23,7 +23,7 @@ test("a reader that is waited for loses nothing, also when the container is remo
   await removed;
 });
 
-test("patience ends, and the container goes on", async () => {
+test("the wait for a stalled reader times out, and the container continues", async () => {
   const { container } = await harness.make({ args: ["head", "-c", "6000000", "/dev/zero"] });
   const session = await container.attach({ stdin: false, patienceMs: 1 }, bound());
   await container.start(bound());
@@ -56,7 +56,7 @@ test("a command may have every capability, and outlive its session", async () =>
   assert.equal(stdout, /^CapBnd.*\n/m.exec(readFileSync("/proc/self/status", "utf8"))?.[0]);
 });
 
-test("what is mounted in a shared bind is seen outside, and in a slave it is not", async (t) => {
+test("a mount in a shared bind propagates to the host, and one in a slave bind does not", async (t) => {
   const source = join(harness.bed.base, "shared");
   mkdirSync(source);
   execFileSync("mount", ["-t", "tmpfs", "--make-shared", "tmpfs", source]);

@@ -1,4 +1,4 @@
-// What outlives what: containers their agent, records their container, nothing a removal.
+// Containers outlive their agent, records outlive their container, and nothing outlives a removal.
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -33,12 +33,12 @@ async function until(condition: () => boolean): Promise<void> {
   }
 }
 
-/** Neither running nor waiting to be reaped by whoever adopts orphans here. */
+/** True if the process is neither running nor an unreaped zombie. */
 function isGone(pid: number): boolean {
   return !existsSync(`/proc/${pid}`) || /^State:\s+Z/m.test(readFileSync(`/proc/${pid}/status`, "utf8"));
 }
 
-test("a container goes on when its agent is killed, and the next agent adopts it with its log whole", async () => {
+test("a container survives a kill of its agent, and the next agent adopts it with a complete log", async () => {
   const id = newId();
   const dir = harness.bed.dirOf(id);
   const { layer, runDir, cgroupParent } = harness.bed;
@@ -83,7 +83,7 @@ test("a container goes on when its agent is killed, and the next agent adopts it
   await container.remove(bound());
 });
 
-test("a container that ended while nobody held it is found with its exit", async () => {
+test("a container that exited without an agent is found with its exit status", async () => {
   const made = await harness.start({ args: ["sh", "-c", "exit 11"] });
   made.container.close();
   await until(() => existsSync(join(made.dir, "exit.json")));
@@ -92,7 +92,7 @@ test("a container that ended while nobody held it is found with its exit", async
   assert.equal(openCgroups().find(`${harness.bed.cgroupParent}/${made.id}`), undefined);
 });
 
-test("a container that waits at its barrier is found as made, and can be started", async () => {
+test("a container waiting at its start barrier is found as created, and can be started", async () => {
   const made = await harness.make({ args: ["sh", "-c", "exit 12"] });
   made.container.close();
   const adopted = await adopt(made);
@@ -103,7 +103,7 @@ test("a container that waits at its barrier is found as made, and can be started
   await container.remove(bound());
 });
 
-test("a container whose shim is killed dies with it and is told as lost", async () => {
+test("a container dies with its killed shim and is reported as lost", async () => {
   const made = await harness.start({ args: ["sh", "-c", "trap '' HUP TERM; sleep 1000 & wait"] });
   const { pid } = made.container;
   const shim = parentOf(pid);
@@ -117,7 +117,7 @@ test("a container whose shim is killed dies with it and is told as lost", async 
   await harness.remove(made);
 });
 
-test("a user's program dies with its shim though it gave up its rights", async () => {
+test("a non-root program dies with its shim even after dropping privileges", async () => {
   const made = await harness.start({ args: ["sleep", "1000"], process: { user: { uid: 1000, gid: 1001 } } });
   const { pid } = made.container;
   process.kill(parentOf(pid), "SIGKILL");
@@ -125,12 +125,12 @@ test("a user's program dies with its shim though it gave up its rights", async (
   await harness.remove(made);
 });
 
-test("a shim takes less than 1 MB of memory and cannot be looked into", async () => {
+test("a shim uses less than 1 MB of memory and cannot be inspected", async () => {
   const made = await harness.start({ args: ["sleep", "1000"] });
   const shim = parentOf(made.container.pid);
   const rssKb = Number(/^VmRSS:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${shim}/status`, "utf8"))?.[1]);
   assert.ok(rssKb > 0 && rssKb < 1000, `${rssKb} kB`);
-  // The binary runs from a mount of its own, which is read-only (its path there is "/").
+  // The binary runs from its own read-only mount, where its path is "/".
   assert.equal(readlinkSync(`/proc/${shim}/exe`), "/");
   assert.throws(() => openSync(`/proc/${shim}/exe`, constants.O_WRONLY | constants.O_TRUNC), { code: "EROFS" });
   await harness.remove(made);
@@ -181,7 +181,7 @@ function machine(): Machine {
     }
   });
   return {
-    // Without network namespaces, which other programs of the machine pin meanwhile.
+    // Ignores network namespaces, which other processes on the host may pin meanwhile.
     mounts: readFileSync("/proc/self/mountinfo", "utf8")
       .split("\n")
       .filter((line) => !line.includes(" - nsfs ")).length,
@@ -192,7 +192,7 @@ function machine(): Machine {
   };
 }
 
-test("200 containers in a row leave the machine as it was", async () => {
+test("200 containers in a row leave the host unchanged", async () => {
   await harness.run({ args: ["true"] });
   const before = machine();
   for (let index = 0; index < 200; index++) {
@@ -202,7 +202,7 @@ test("200 containers in a row leave the machine as it was", async () => {
   assert.deepEqual(machine(), before);
 });
 
-test("20 containers at once are all what they should be", async () => {
+test("20 concurrent containers all run correctly", async () => {
   const results = await Promise.all(
     Array.from({ length: 20 }, (_, index) => harness.run({ args: ["sh", "-c", `echo ${index}; exit ${index}`] })),
   );

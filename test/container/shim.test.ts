@@ -1,4 +1,4 @@
-// The life of a container under its shim: made, started, ended, and the reasons when it cannot be.
+// A container's lifecycle under its shim: create, start and exit, and the errors of each.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -21,7 +21,7 @@ test("a container's exit code, its output and its streams are those of its progr
   assert.equal(stderr, "err\n");
 });
 
-test("lines of both streams come in the order in which they were written, the last one though it has no newline", async () => {
+test("lines of both streams arrive in write order, including a last line without a newline", async () => {
   const made = await harness.start({
     args: ["sh", "-c", "for i in 1 2 3; do echo o$i; sleep 0.05; echo e$i >&2; sleep 0.05; done; printf end"],
   });
@@ -40,7 +40,7 @@ test("lines of both streams come in the order in which they were written, the la
   await harness.remove(made);
 });
 
-test("a signal that ends the program is told, and one it handles is not", async () => {
+test("reports a fatal signal, but not one that the program handles", async () => {
   const killed = await harness.start({ args: ["sleep", "1000"] });
   await killed.container.kill(9, bound());
   const exit = await killed.container.wait(bound());
@@ -68,7 +68,7 @@ test("nothing runs before the start, and a container that was never started can 
 
 const PLAIN = { env: [], cwd: "", user: "", tty: false, stdin: false, size: undefined };
 
-test("a program that cannot be run is refused with Docker's sentence and leaves an exit record", async () => {
+test("a program that cannot run is rejected with Docker's message and leaves an exit record", async () => {
   const cases = [
     { args: ["nope"], code: "127", says: 'exec: "nope": executable file not found in $PATH' },
     { args: ["/nope"], code: "127", says: 'exec: "/nope": stat /nope: no such file or directory' },
@@ -85,7 +85,7 @@ test("a program that cannot be run is refused with Docker's sentence and leaves 
   }
 });
 
-test("a user or group that the image does not know is refused at the start", async () => {
+test("a user or group unknown to the image is rejected at start", async () => {
   const cases = [
     { username: "eve", says: "unable to find user eve: no matching entries in passwd file" },
     { username: "bob:nogroup", says: "unable to find group nogroup: no matching entries in group file" },
@@ -98,7 +98,7 @@ test("a user or group that the image does not know is refused at the start", asy
   }
 });
 
-test("a mount that cannot be made fails the creation, says why and leaves nothing", async () => {
+test("a failed mount fails the creation with the reason and leaves nothing", async () => {
   const cgroups = openCgroups();
   const before = cgroups.children(harness.bed.cgroupParent);
   await assert.rejects(
@@ -123,7 +123,7 @@ test("a mount that cannot be made fails the creation, says why and leaves nothin
   assert.deepEqual(readdirSync(harness.bed.runDir), []);
 });
 
-test("the layers of an image lie over each other, and many of them are no trouble", async () => {
+test("image layers stack in order, even when there are many", async () => {
   const layers: string[] = [];
   for (let index = 0; index < 100; index++) {
     const layer = join(harness.bed.base, `layers,with:odd names ${index}`.padEnd(120, "x"));
@@ -140,7 +140,7 @@ test("the layers of an image lie over each other, and many of them are no troubl
   assert.equal(stdout, "0\n100\n");
 });
 
-test("what a container writes stays in its own folder and out of the layer", async () => {
+test("a container's writes go to its own directory, not to the layer", async () => {
   const made = await harness.start({ args: ["sh", "-c", "echo new > /made; echo changed > /etc/passwd"] });
   assert.equal((await made.container.wait(bound())).code, 0);
   assert.equal(existsSync(join(harness.bed.layer, "made")), false);
@@ -148,7 +148,7 @@ test("what a container writes stays in its own folder and out of the layer", asy
   await harness.remove(made);
 });
 
-test("hostile links in an image do not lead a mount out of the container", async () => {
+test("malicious symlinks in an image cannot redirect a mount out of the container", async () => {
   const evil = join(harness.bed.base, "evil");
   makeTinyLayer(evil);
   const outside = join(harness.bed.base, "outside");
@@ -185,7 +185,7 @@ test("hostile links in an image do not lead a mount out of the container", async
   );
 });
 
-test("an image whose passwd is no file does not hold the start up", async () => {
+test("an image whose passwd is not a regular file does not block the start", async () => {
   const odd = join(harness.bed.base, "odd");
   makeTinyLayer(odd);
   rmSync(join(odd, "etc", "passwd"));

@@ -1,4 +1,4 @@
-// The document that a task becomes, run for real: what the program in the container sees of it.
+// Runs the container spec generated for a task, and checks what the program inside sees.
 
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -37,11 +37,11 @@ interface Given {
 interface Ran {
   readonly code: number;
   readonly output: string;
-  /** Its control groups, seen from outside. */
+  /** The container's cgroups, as seen from the host. */
   readonly groups: string;
 }
 
-/** Runs a shell script as the task's program, to its end. */
+/** Runs a shell script to completion as the task's program. */
 async function run(script: string, given: Given = {}): Promise<Ran> {
   const containerId = newId();
   const dir = bed.dirOf(containerId);
@@ -97,7 +97,7 @@ test("a task's program knows its host, its names and itself", async () => {
   assert.match(output, /\n10\.0\.0\.7\tdb\n10\.9\.8\.7\tbox\nbox\n1\|box\|web\.1\.t1\n\/made\/for\/it\n$/);
 });
 
-test("a plain task is held by capabilities, the system call filter and masks", async () => {
+test("a default task is confined by capabilities, seccomp and masked paths", async () => {
   const { output } = await run(
     "grep -E 'CapEff|Seccomp:|NoNewPrivs' /proc/self/status; cat /proc/timer_list | wc -c; umask",
   );
@@ -110,7 +110,7 @@ test("a plain task is held by capabilities, the system call filter and masks", a
   assert.equal(writes.output.match(/Read-only file system/g)?.length, 2);
 });
 
-test("a task is in a control group of its own in every hierarchy, and sees no other", async () => {
+test("a task has its own cgroup in every hierarchy, and sees no other", async () => {
   const { groups, output } = await run("cat /proc/self/cgroup");
   const lines = groups.trim().split("\n");
   assert.ok(lines.length > 0);
@@ -118,20 +118,20 @@ test("a task is in a control group of its own in every hierarchy, and sees no ot
   for (const line of output.trim().split("\n")) assert.match(line, /^\d+:[^:]*:\/$/);
 });
 
-test("only the devices of every container can be used", async () => {
+test("only the default devices can be used", async () => {
   const { output } = await run(
     "head -c 2 /dev/urandom | wc -c; echo x > /dev/null && echo null; ls /dev | tr '\\n' ' '; ls -l /dev/fd | wc -l",
   );
   assert.match(output, /^2\nnull\n/);
   for (const name of ["fd", "full", "mqueue", "null", "ptmx", "pts", "random", "shm", "tty", "urandom", "zero"])
     assert.match(output, new RegExp(`\\b${name}\\b`));
-  // As root with CAP_MKNOD a node of the machine's first disk can be made, but not opened.
+  // Root with CAP_MKNOD can create a node for the host's first disk, but cannot open it.
   const disk = await run("/bin/busybox mknod /tmp/disk b 254 0 && echo made; head -c 1 /tmp/disk");
   assert.match(disk.output, /^made\n/);
   assert.match(disk.output, /not permitted/i);
 });
 
-test("limits, ulimits, settings and users are the ones asked for", async () => {
+test("applies the requested limits, ulimits, sysctls and users", async () => {
   const { output } = await run(
     "ulimit -n; cat /proc/sys/net/core/somaxconn; id; cat /proc/sys/net/ipv4/ip_unprivileged_port_start",
     {
@@ -152,7 +152,7 @@ test("limits, ulimits, settings and users are the ones asked for", async () => {
   assert.match(eaten.output, /ended 137/);
 });
 
-test("binds and tmpfs are there as asked, and a read-only root is one", async () => {
+test("applies the requested binds, tmpfs and read-only root", async () => {
   const data = join(bed.base, "data");
   mkdirSync(data);
   writeFileSync(join(data, "in"), "from outside\n");

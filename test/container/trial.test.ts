@@ -54,7 +54,7 @@ function standby(): NormalizedTask {
 /** One run of a daemon with one task. */
 class Daemon {
   readonly manager: TaskManager;
-  /** Of its containers that were connected to the network, each with its number of ports. */
+  /** The containers that were connected to the network, each with its number of ports. */
   readonly connected: string[] = [];
   readonly ended: Promise<unknown>;
   readonly #stopping = new AbortController();

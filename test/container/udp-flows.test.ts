@@ -14,10 +14,10 @@ const SENDERS = [
   ...[NODE, NODE_V6, "127.0.0.1", "127.0.0.2", "::1"].map((host) => ({ host, send: call })),
 ].map((sender, at) => ({ ...sender, localPort: 20_000 + at }));
 
-/** Every kind of sender gets this answer: a container's name, or an error. */
+/** Asserts that every kind of sender gets this result: a container's name, or an error. */
 async function allReach(port: number, expected: string): Promise<void> {
   for (const { send, host, localPort } of SENDERS) {
-    // The relay on ::1 passes no errors on.
+    // The relay on ::1 does not forward errors.
     if (host === "::1" && expected === "ECONNREFUSED") continue;
     const answer = await send({ protocol: "udp", host, port, localPort });
     assert.equal(answer.split(" ")[0], expected, `from port ${localPort}, to ${host}`);

@@ -1,4 +1,5 @@
-// Programs that are not root: their standard streams and terminals are theirs, also by name, and their groups are Docker's.
+// Non-root programs own their standard streams and terminals, can open them by path, and get the same groups as in
+// Docker.
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
@@ -14,7 +15,7 @@ before(async () => {
 });
 after(() => harness.close());
 
-/** Each stream opened by each of its names, in turn. */
+/** Opens each stream by each of its paths. */
 const BY_NAME = [
   "for out in /dev/stdout /dev/fd/1 /proc/self/fd/1; do echo $out > $out; done",
   "for err in /dev/stderr /dev/fd/2 /proc/self/fd/2; do echo $err > $err; done",
@@ -22,7 +23,7 @@ const BY_NAME = [
 const OUT = "/dev/stdout\n/dev/fd/1\n/proc/self/fd/1\n";
 const ERR = "/dev/stderr\n/dev/fd/2\n/proc/self/fd/2\n";
 
-test("a program of any user opens its standard streams by name", async () => {
+test("a program of any user opens its standard streams by path", async () => {
   for (const username of ["1234", "bob", ""]) {
     const user = { uid: 0, gid: 0, username };
     const { exit, stdout, stderr } = await harness.run({ args: ["sh", "-c", BY_NAME], process: { user } });
@@ -30,7 +31,7 @@ test("a program of any user opens its standard streams by name", async () => {
   }
 });
 
-test("so does a command in the container, its input included", async () => {
+test("an exec opens its standard streams by path, including stdin", async () => {
   for (const user of ["", "bob", "0"]) {
     const script = `${BY_NAME}; cat /dev/stdin`;
     const result = await execIn(long.container, ["sh", "-c", script], { user, input: "from input\n" });
@@ -38,12 +39,12 @@ test("so does a command in the container, its input included", async () => {
   }
 });
 
-test("the machine's null device, which stands for an input that nobody gives, stays root's", async () => {
+test("the host's null device stays owned by root when used as stdin", async () => {
   const { stdout } = await execIn(long.container, ["sh", "-c", "stat -Lc '%u %a' /proc/self/fd/0"]);
   assert.equal(stdout, "0 666\n");
 });
 
-test("a terminal belongs to the user, of a container and of a command", async () => {
+test("the terminal of a container and of an exec belongs to the user", async () => {
   const script = "stat -Lc '%u %g' /proc/self/fd/0; echo by name > /dev/tty; echo again > $(readlink /proc/self/fd/0)";
   const made = await harness.make({
     args: ["sh", "-c", `${script}; stat -c %u /dev/console`],
@@ -59,7 +60,7 @@ test("a terminal belongs to the user, of a container and of a command", async ()
   assert.equal(stdout, "1000 5\r\nby name\r\nagain\r\n");
 });
 
-test("the primary group is among the supplementary ones, and those of the service stay with every user", async () => {
+test("supplementary groups include the primary group, and the service's groups for every user", async () => {
   const groups = ["grep", "Groups", "/proc/self/status"];
   const of = async (user: string): Promise<string> => {
     const { stdout } = await execIn(long.container, groups, { user });
@@ -74,7 +75,7 @@ test("the primary group is among the supplementary ones, and those of the servic
   assert.match(stdout, /^Groups:\s+5678\s*\n$/);
 });
 
-test("a number is a user's id, also where another user has it for a name", async () => {
+test("a numeric user is a UID, even if another user has that number as a name", async () => {
   const passwd = "1000:x:7:7::/seven:/bin/sh\nbob:x:1000:1001::/home/bob:/bin/sh\n";
   const { stdout } = await execIn(long.container, ["sh", "-c", `printf '${passwd}' > /etc/passwd; cat /etc/passwd`], {
     user: "0",

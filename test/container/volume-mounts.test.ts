@@ -1,4 +1,4 @@
-// Volumes as tasks see them: real containers over the real volumes of a machine.
+// Volumes as tasks see them, with real containers and real volumes.
 
 import assert from "node:assert/strict";
 import { chownSync, existsSync, mkdirSync, readFileSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
@@ -29,7 +29,7 @@ interface Node {
   readonly volumes: LocalVolumes;
 }
 
-/** What a daemon that starts on this machine makes its tasks with. */
+/** Creates the task dependencies as a starting daemon would. */
 async function openNode(): Promise<Node> {
   const volumes = new LocalVolumes({ dir, clock: systemClock, random: systemRandom, logger: silentLogger });
   await volumes.open();
@@ -76,7 +76,7 @@ async function up(task: NormalizedTask): Promise<Controller> {
   return controller;
 }
 
-/** Runs it to its end; the exit code. */
+/** Runs the task to completion and returns its exit code. */
 async function run(task: NormalizedTask): Promise<number | undefined> {
   const controller = await up(task);
   await controller.wait(bound());
@@ -85,7 +85,7 @@ async function run(task: NormalizedTask): Promise<number | undefined> {
   return code;
 }
 
-test("a VOLUME of the image is the container's own, and goes when the task is removed and not when it ends", async () => {
+test("an image's VOLUME is private to the container, and is deleted when the task is removed, not when it exits", async () => {
   const task = taskOf("grep v1 /var/db/schema && echo data > /var/db/new && test ! -w /cache");
   const controller = await up(task);
   await controller.wait(bound());
@@ -98,12 +98,12 @@ test("a VOLUME of the image is the container's own, and goes when the task is re
   assert.deepEqual(node.volumes.list(), []);
 });
 
-test("a named volume outlives its task, and the next one of that slot finds it, whatever the image has there", async () => {
+test("a named volume outlives its task, and the slot's next task finds it whatever the image has at that path", async () => {
   const data = mount("data-{{.Task.Slot}}", "/var/db");
   assert.equal(await run(taskOf("echo v2 > /var/db/schema || echo v2 > /var/db/mine", [data])), 0);
   assert.equal(readFileSync(join(dir, "data-1/_data/mine"), "utf8"), "v2\n");
   assert.equal(await run(taskOf("grep v1 /var/db/schema && grep v2 /var/db/mine", [data])), 0);
-  // Mounted above the image's own volume, which would hide it and go with the container.
+  // Mounted above the image's own volume, which would otherwise hide it and be deleted with the container.
   const above = mount("all", "/var", { volumeLabels: { tier: "gold" } });
   assert.equal(await run(taskOf("echo kept > /var/db/mine", [above])), 0);
   assert.equal(readFileSync(join(dir, "all/_data/db/mine"), "utf8"), "kept\n");
@@ -120,7 +120,7 @@ test("a named volume outlives its task, and the next one of that slot finds it, 
   assert.equal(await run(taskOf("cat /var/db/mine && ! echo x > /var/db/mine", [readOnly])), 0);
 });
 
-test("a volume that a running task uses is not removed, whichever daemon is asked", async () => {
+test("a volume used by a running task cannot be removed, through any daemon", async () => {
   const task = taskOf("sleep 60", [mount("busy", "/var/db")]);
   const controller = await up(task);
   const refusal = { message: `remove busy: volume is in use - [web.1 (${task.id})]` };
@@ -131,13 +131,13 @@ test("a volume that a running task uses is not removed, whichever daemon is aske
   await assert.rejects(node.volumes.remove("busy", bound()), refusal);
   const adopted = await node.executor.controller(task, bound());
   await adopted.shutdown(bound());
-  // The next task of the slot may be on its way to the data.
+  // The slot's next task may be about to use the data.
   await assert.rejects(node.volumes.remove("busy", bound()), /in use/);
   await adopted.remove(bound());
   await node.volumes.remove("busy", bound());
 });
 
-test("a folder of a volume is mounted alone, and no link in it leads to anything else", async () => {
+test("a volume subpath is mounted alone, and symlinks cannot escape it", async () => {
   const whole = mount("tree", "/var/db");
   assert.equal(await run(taskOf("mkdir -p /var/db/a/b && echo inner > /var/db/a/b/file", [whole])), 0);
   const below = (volumeSubpath: string): readonly Mount[] => [mount("tree", "/sub", { volumeSubpath })];
@@ -153,7 +153,7 @@ test("a folder of a volume is mounted alone, and no link in it leads to anything
   assert.deepEqual(readdirSync(join(dir, ".users")), []);
 });
 
-test("a task whose volume cannot be had fails with the reason, and leaves nothing", async () => {
+test("a task with an unavailable volume fails with the reason and leaves nothing", async () => {
   const before = node.volumes.list().length;
   const bad = mount("{{.Node.Hostname}}/x", "/data");
   await assert.rejects(run(taskOf("true", [bad])), { message: /"w1\/x" includes invalid characters/ });

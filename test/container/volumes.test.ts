@@ -1,4 +1,5 @@
-// The volumes of a machine on a real disk: made whole, filled from images, mounted, kept while in use, and found again by the next daemon.
+// Local volumes on a real disk: atomic creation, population from images, mounting, protection while in use, and
+// recovery by the next daemon.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -40,7 +41,7 @@ after(async () => {
   bed.remove();
 });
 
-/** The volumes in a folder, as a daemon that starts finds them. */
+/** Opens the volumes in a directory as a starting daemon would. */
 async function open(name: string): Promise<LocalVolumes> {
   const dir = join(bed.base, name);
   const volumes = new LocalVolumes({ dir, clock: systemClock, random: systemRandom, logger: silentLogger });
@@ -58,7 +59,7 @@ async function hold(volumes: LocalVolumes, containerId: string, wanted: VolumeUs
   return folder;
 }
 
-/** An image of two layers: the upper one changes and hides what the lower one has in /data. */
+/** A two-layer image whose upper layer changes and hides files in the lower layer's /data. */
 function makeImage(name: string): readonly string[] {
   const [upper, lower] = [join(bed.base, name, "upper"), join(bed.base, name, "lower")];
   const data = join(lower, "srv/data");
@@ -83,7 +84,7 @@ function makeImage(name: string): readonly string[] {
   return [upper, lower];
 }
 
-test("an empty volume gets what the image has there, with everything that makes its files what they are", async () => {
+test("an empty volume is populated from the image with all file metadata", async () => {
   const volumes = await open("fill");
   const image = { layers: makeImage("image"), path: "/data" };
   const folder = await hold(volumes, "a", use("db", { image }));
@@ -102,7 +103,7 @@ test("an empty volume gets what the image has there, with everything that makes 
   assert.ok(sparse.blocks * 512 < 1_000_000, "holes stay holes");
   assert.deepEqual(readdirSync(join(folder, "..")).sort(), ["_data", "volume.json"]);
 
-  // What is there is never filled again, and a second one may wait for the same volume.
+  // A populated volume is never populated again, and a second container may wait for the same volume.
   writeFileSync(of("old"), "mine");
   await hold(volumes, "b", use("db", { image }));
   assert.equal(readFileSync(of("old"), "utf8"), "mine");
@@ -112,17 +113,17 @@ test("an empty volume gets what the image has there, with everything that makes 
   assert.deepEqual([readdirSync(nowhere), statSync(nowhere).mode & 0o7777], [[], 0o755]);
 });
 
-test("containers that begin at once with an empty volume find the same whole content", async () => {
+test("containers that start together on an empty volume see the same complete content", async () => {
   const volumes = await open("together");
   const image = { layers: makeImage("shared"), path: "/data" };
-  // The first has nothing to give: what the others bring reaches it too.
+  // The first container has no content to copy, but sees what the others copy.
   const first = await hold(volumes, "first", use("site"));
   const folders = await Promise.all(["x", "y", "z"].map((id) => hold(volumes, id, use("site", { image }))));
   assert.deepEqual(new Set(folders), new Set([first]));
   assert.equal(readFileSync(join(first, "old"), "utf8"), "upper");
 });
 
-test("a daemon that died while it filled a volume leaves all of it or none, and the next one brings it to its end", async () => {
+test("a crash while populating a volume leaves all content or none, and the next daemon finishes the work", async () => {
   const before = await open("crash");
   const image = { layers: makeImage("crashed"), path: "/data" };
   const folder = await hold(before, "a", use("db"));
@@ -136,7 +137,7 @@ test("a daemon that died while it filled a volume leaves all of it or none, and 
   assert.equal(readFileSync(join(folder, "old"), "utf8"), "upper");
   while (readdirSync(join(bed.base, "crash/.tmp")).length > 0) await systemClock.sleep(1, bound());
 
-  // Copied whole, and one of two files moved into place.
+  // The copy is complete, and one of two files was moved into place.
   const moved = await hold(again, "b", use("moved"));
   mkdirSync(join(moved, "../.tsswarm-filled"), { mode: 0o750 });
   writeFileSync(join(moved, "../.tsswarm-filled/second"), "2");
@@ -148,7 +149,7 @@ test("a daemon that died while it filled a volume leaves all of it or none, and 
   assert.equal(existsSync(join(moved, "../.tsswarm-filled")), false);
 });
 
-test("a fill that is broken off kills its process, and the next begins anew", async () => {
+test("an aborted copy kills its process, and the next one starts over", async () => {
   const volumes = await open("abort");
   const layers = makeImage("large");
   for (let index = 0; index < 3_000; index++) writeFileSync(join(layers[1] ?? "", `srv/data/file${index}`), "x");
@@ -163,7 +164,7 @@ test("a fill that is broken off kills its process, and the next begins anew", as
   assert.equal(readdirSync(folder).length, 3_005);
 });
 
-test("who gives up waiting for a volume is not kept, and nothing comes of what was asked", async () => {
+test("a caller that stops waiting for a volume returns, and its request has no effect", async () => {
   const volumes = await open("impatient");
   const layers = makeImage("long");
   for (let index = 0; index < 3_000; index++) writeFileSync(join(layers[1] ?? "", `srv/data/file${index}`), "x");
@@ -176,7 +177,7 @@ test("who gives up waiting for a volume is not kept, and nothing comes of what w
   assert.equal(readdirSync(await filling).length, 3_005);
 });
 
-test("a volume that cannot be made leaves nothing behind", async () => {
+test("a failed volume creation leaves nothing behind", async () => {
   const volumes = await open("damaged");
   mkdirSync(join(bed.base, "damaged/db/_data"), { recursive: true });
   await assert.rejects(hold(volumes, "a", use("db")), {
@@ -186,7 +187,7 @@ test("a volume that cannot be made leaves nothing behind", async () => {
   assert.deepEqual(readdirSync(join(bed.base, "damaged/.tmp")), []);
 });
 
-test("a volume without a name stays while another container has it by the name that it got", async () => {
+test("an anonymous volume stays while another container uses it by its generated name", async () => {
   const volumes = await open("borrowed");
   const own = await hold(volumes, "a", use(""));
   const [name = ""] = volumes.list().map((volume) => volume.name);
@@ -198,7 +199,7 @@ test("a volume without a name stays while another container has it by the name t
   assert.equal(existsSync(own), false);
 });
 
-test("a volume in use is not removed, also after a restart; those without a name go with their container", async () => {
+test("a volume in use is not removed, also after a restart, and anonymous volumes are removed with their container", async () => {
   const volumes = await open("users");
   const data = await hold(volumes, "db", use("data", { labels: { tier: "gold" } }));
   const own = await hold(volumes, "db2", use(""));
@@ -218,7 +219,7 @@ test("a volume in use is not removed, also after a restart; those without a name
       [1, { tier: "gold" }],
     ],
   );
-  // It has ended, but is not removed: what it had can still be looked at.
+  // The container has exited but is not removed, so its volumes can still be inspected.
   await again.release("db2", bound());
   assert.ok(existsSync(own));
   await again.forget("db2", bound());
@@ -231,7 +232,7 @@ test("a volume in use is not removed, also after a restart; those without a name
   assert.deepEqual(readdirSync(join(bed.base, "users")).sort(), [".removed", ".tmp", ".users"]);
 });
 
-test("a volume of another file system is mounted while it is used, and what lies there is never removed with it", async () => {
+test("a volume on another file system is mounted while in use, and removing it never deletes the data", async () => {
   const volumes = await open("mounts");
   const tmpfs = { type: "tmpfs", device: "tmpfs", o: "size=1m,mode=710,noexec" };
   const one = await hold(volumes, "a", use("memory", { options: tmpfs }));
@@ -247,7 +248,7 @@ test("a volume of another file system is mounted while it is used, and what lies
   await again.release("b", bound());
   assert.deepEqual(readdirSync(one), []);
 
-  // What does not fit is not left there half, for the next task to take it for whole.
+  // A copy that does not fit must leave no partial content that the next task would treat as complete.
   const image = { layers: makeImage("mounted"), path: "/data" };
   writeFileSync(join(image.layers[1] ?? "", "srv/data/large"), Buffer.alloc(2_000_000));
   await again.release("a", bound());
@@ -281,7 +282,7 @@ test("an empty volume that is read-only is mounted as it is", async () => {
   assert.throws(() => writeFileSync(join(folder, "new"), "x"), /EROFS/);
 });
 
-test("nobody on the machine can read the password of a file server while it is mounted", async () => {
+test("no process on the host can read a file server's password during the mount", async () => {
   const tool = new VolumeTool({ clock: systemClock });
   const target = join(bed.base, "secret");
   mkdirSync(target);
@@ -300,7 +301,7 @@ test("nobody on the machine can read the password of a file server while it is m
   assert.doesNotMatch(seen.join(), /0751/);
 });
 
-test("what is no name of a volume makes no folder anywhere", async () => {
+test("an invalid volume name creates no directory", async () => {
   const volumes = await open("names");
   for (const name of ["..", ".users", "a/../../b", "/etc", "a", "-x", "x".repeat(256), "a\0b"]) {
     const made = volumes.create({ name, driver: "", labels: {}, options: {} }, bound());
@@ -312,7 +313,7 @@ test("what is no name of a volume makes no folder anywhere", async () => {
   assert.ok(lstatSync(join(bed.base, "names", name, "_data")).isDirectory());
 });
 
-test("pruning removes what nobody uses and says how much it was", async () => {
+test("prune removes unused volumes and reports the space reclaimed", async () => {
   const volumes = await open("prune");
   writeFileSync(join(await hold(volumes, "a", use("used")), "file"), "12345");
   writeFileSync(join(await hold(volumes, "b", use("free")), "file"), "12345");
@@ -341,7 +342,7 @@ test("on a disk without a free block or inode, a removal is remembered and frees
   assert.deepEqual((await open("full")).removals(), [{ name: "data" }]);
 });
 
-test("a removed volume whose data folder cannot be moved does not keep the daemon from starting", async (t) => {
+test("a removed volume whose data directory cannot be moved does not keep the daemon from starting", async (t) => {
   const volumes = await open("stuck");
   const { mountpoint } = await volumes.create(use("data"), bound());
   execFileSync("mount", ["-t", "tmpfs", "tmpfs", mountpoint]);

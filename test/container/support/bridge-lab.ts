@@ -1,5 +1,5 @@
-// A node with its bridge for tests with real packets: the calling process's network namespace plays the node, a second machine on a wire to
-// it and the containers are processes in namespaces of their own.
+// A node and its bridge for tests with real packets. The caller's network namespace acts as the node. A directly
+// connected second host and the containers are processes in their own namespaces.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -21,12 +21,12 @@ interface Ends {
   readonly other: string;
   readonly gateway: string;
 }
-/** Addresses of the node and of the other machine on the wire between them. */
+/** Addresses of the node and the other host on the link between them. */
 export const NODE = "10.9.0.1";
 export const OUTSIDE = "10.9.0.2";
 export const NODE_V6 = "fd99::1";
 export const OUTSIDE_V6 = "fd99::2";
-/** The node, the other machine and the bridge, by family. */
+/** Addresses of the node, the other host and the bridge, by family. */
 export const FAMILIES: readonly [Ends, Ends] = [
   { node: NODE, other: OUTSIDE, gateway: "172.30.0.1" },
   { node: NODE_V6, other: OUTSIDE_V6, gateway: "fd00:254:1::1" },
@@ -41,7 +41,7 @@ export interface BridgeContainer {
   readonly id: string;
   readonly peer: Peer;
   readonly address: string;
-  /** Empty: it has none. */
+  /** Empty if the container has no IPv6. */
   readonly addressV6: string;
 }
 
@@ -68,7 +68,7 @@ export class BridgeLab {
   static async start(): Promise<BridgeLab> {
     const lab = new BridgeLab(await Peer.start());
     const { outside } = lab;
-    // Link-local addresses are there at once instead of after a second of asking whether somebody else has them.
+    // Disables duplicate address detection, which delays link-local addresses by a second.
     const atOnce = (device: string): string => `echo 0 > /proc/sys/net/ipv6/conf/${device}/accept_dad`;
     sh(`ip link set lo up; ip link add wire type veth peer name eth0 netns ${outside.pid}; ${atOnce("wire")}
         ip addr add ${NODE}/24 dev wire; ip addr add ${NODE_V6}/64 dev wire nodad; ip link set wire up`);
@@ -77,7 +77,7 @@ export class BridgeLab {
       `${atOnce("eth0")}; ip addr add ${OUTSIDE}/24 dev eth0; ip addr add ${OUTSIDE_V6}/64 dev eth0 nodad
        ip link set eth0 up; ip link set lo up`,
     );
-    // The kernel gives both ends their link-local addresses a moment after the wire is up, and tries them out first.
+    // The kernel assigns link-local addresses shortly after the link is up, and they are tentative at first.
     const usable = "ip -6 -o addr show scope link -tentative";
     await spinUntil(() => [sh(usable), inside(outside.pid, usable)].every((addresses) => addresses !== ""));
     await outside.serve({ protocol: "tcp", port: 7000, name: "outside" });
@@ -92,7 +92,7 @@ export class BridgeLab {
     rmSync(this.dir, { recursive: true, force: true });
   }
 
-  /** As a daemon that starts again does it; the network is to be started. */
+  /** Recreates the network object as a restarted daemon would. The caller must start it. */
   renew(): void {
     this.clock = new ManualClock();
     this.network = this.#makeNetwork();
@@ -116,7 +116,7 @@ export class BridgeLab {
     return { id: name, peer, address, addressV6 };
   }
 
-  /** Lets the periodic look at the kernel happen, and waits for its end. */
+  /** Triggers the periodic check of the kernel's state and waits for it to finish. */
   async check(): Promise<void> {
     assert.equal(this.clock.pending, 1, "one check is waited for");
     await this.clock.advance(CHECK_MS);
@@ -140,7 +140,7 @@ export function bound(): AbortSignal {
   return AbortSignal.timeout(60_000);
 }
 
-/** "8080:80/udp", "0:80". */
+/** Parses ports such as "8080:80/udp" and "0:80". */
 export function ports(...texts: readonly string[]): readonly PortConfig[] {
   return texts.map((text) => {
     const [numbers = "", protocol = "tcp"] = text.split("/");

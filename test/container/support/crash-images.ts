@@ -1,4 +1,4 @@
-// The images that are on their way when a store is killed: the same in the program that dies and in the test.
+// The images for the crash tests, shared by the test and the process that it kills.
 
 import type { Descriptor } from "../../../agent/index.ts";
 import { writeTar } from "../../../deploy/packaging/demo-image/tar-writer.ts";

@@ -1,4 +1,4 @@
-// An engine on a test's ground: the real runtime and volumes, one image, and no network, which has tests of its own.
+// An engine on a test bed, with the real runtime and volumes, one image and no network.
 
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
@@ -44,11 +44,11 @@ export interface TestEngine {
   readonly volumes: LocalVolumes;
   readonly create: (script: string, asked?: Asked) => Promise<EngineContainer>;
   readonly run: (script: string, asked?: Asked) => Promise<EngineContainer>;
-  /** As when the daemon ends. */
+  /** Simulates the daemon's exit. */
   readonly close: () => void;
 }
 
-/** With the same `state`, as the daemon's next start. */
+/** Reusing `state` simulates a daemon restart. */
 export async function openEngine(bed: TestBed, state: string): Promise<TestEngine> {
   const stopping = new AbortController();
   const image = { id: "sha256:1", config: { config: { Env: ["FROM=image"] } }, layers: [bed.layer] };
@@ -82,7 +82,7 @@ export async function openEngine(bed: TestBed, state: string): Promise<TestEngin
   return { engine, volumes, create, run, close: () => stopping.abort() };
 }
 
-/** All of it, once this run has ended. */
+/** Returns the full log after the current run ends. */
 export async function logOf(container: EngineContainer): Promise<readonly string[]> {
   const all = { follow: true, tail: undefined, sinceMs: 0, untilMs: 0, stdout: true, stderr: true };
   const lines: string[] = [];
@@ -96,7 +96,7 @@ export function execOf(...args: string[]): ExecConfig {
   return { ...streams, args, env: [], cwd: "", user: "", privileged: false, detachKeys: "" };
 }
 
-/** Exit code and output. */
+/** Returns the exit code and output. */
 export async function exec(container: EngineContainer, ...args: string[]): Promise<string> {
   const made = container.createExec(execOf(...args));
   const { stderr, stdout } = await made.start({}, NEVER);

@@ -1,4 +1,4 @@
-// What makes tasks on a test's ground: the real runtime, one image, and no network, which has tests of its own.
+// A task executor on a test bed, with the real runtime, one image and no network.
 
 import { join } from "node:path";
 import { CapsuleStore } from "../../../agent/task/capsule-store.ts";
@@ -21,7 +21,7 @@ export const noNetwork: ContainerNetwork = {
   reconcile: () => Promise.resolve(),
 };
 
-/** As a daemon that starts on this machine has it; `image` is what every name stands for. */
+/** Creates an executor as a starting daemon would. Every image name resolves to `image`. */
 export function makeExecutor(
   bed: TestBed,
   { image, ...parts }: { readonly image: ContainerImage } & Pick<TaskDeps, "volumes"> & Partial<TaskDeps>,

@@ -1,4 +1,4 @@
-// Containers for tests: made through the real runtime, remembered, and removed at the end whatever happened.
+// Creates test containers through the real runtime, tracks them, and always removes them at the end.
 
 import { join } from "node:path";
 
@@ -8,7 +8,7 @@ import { openCgroups } from "../../../native/cgroup/cgroup.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import { type SpecChange, type TestBed, makeTestBed, newId, tinySpec } from "./tiny-root.ts";
 
-/** Longest that anything in one test may take. */
+/** The timeout for any operation in a test. */
 const BOUND_MS = 60_000;
 
 export function bound(): AbortSignal {
@@ -29,7 +29,7 @@ export interface MakeChange extends SpecChange {
 
 export class Harness {
   readonly bed: TestBed = makeTestBed();
-  /** TSSWARM_TEST_SHIM runs the tests with another build of the shim, as the one that checks itself. */
+  /** TSSWARM_TEST_SHIM selects another build of the shim, such as the one with sanitizers. */
   readonly runtime: ContainerRuntime = openContainerRuntime({
     clock: systemClock,
     shimPath: process.env["TSSWARM_TEST_SHIM"] ?? defaultShimPath(),
@@ -58,14 +58,14 @@ export class Harness {
     return made;
   }
 
-  /** Makes and starts. */
+  /** Creates and starts a container. */
   async start(change: MakeChange): Promise<Made> {
     const made = await this.make(change);
     await made.container.start(bound());
     return made;
   }
 
-  /** Runs to the end. */
+  /** Runs a container to completion. */
   async run(
     change: MakeChange,
   ): Promise<{ readonly exit: ExitRecord; readonly stdout: string; readonly stderr: string }> {
@@ -81,7 +81,7 @@ export class Harness {
     this.#made.delete(made);
   }
 
-  /** Takes everything away, cgroups included. */
+  /** Removes everything, including cgroups. */
   async close(): Promise<void> {
     for (const made of this.#made) await this.remove(made);
     await openCgroups().removeTree(this.bed.cgroupParent, bound());
@@ -113,7 +113,7 @@ export interface ExecResult {
   readonly stderr: string;
 }
 
-/** A command in a running container, to its end. */
+/** Runs a command to completion in a running container. */
 export async function execIn(
   container: Container,
   args: readonly string[],

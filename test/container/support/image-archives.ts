@@ -1,4 +1,4 @@
-// Image stores on folders of a test's own, and what tests do with them.
+// Image stores in temporary directories, and helpers for using them.
 
 import assert from "node:assert/strict";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
@@ -31,7 +31,7 @@ export function scratch(): string {
 export interface Opened {
   readonly store: ImageStore;
   readonly dir: string;
-  /** Containers per image id; a test changes it. */
+  /** Container counts by image ID, set by the test. */
   readonly used: Map<string, number>;
 }
 
@@ -64,12 +64,12 @@ export function load(store: ImageStore, archive: Uint8Array): Promise<string[]> 
 export interface Pull {
   readonly root: Descriptor;
   readonly origins: readonly Origin[];
-  /** Absent: registry.example/web:1. */
+  /** Defaults to registry.example/web:1. */
   readonly name?: string;
   readonly platform?: string;
 }
 
-/** The lines, "layer: status" each. */
+/** Returns the progress lines as "layer: status". */
 export async function pull(
   store: ImageStore,
   { name = "registry.example/web:1", ...rest }: Pull,
@@ -92,7 +92,7 @@ export function layerFolders(dir: string): string[] {
   return readdirSync(join(dir, "layers")).sort();
 }
 
-/** Nothing half-made, nothing on its way in. */
+/** Asserts that the store has no partial or temporary content. */
 export function assertClean(dir: string): void {
   assert.deepEqual(readdirSync(join(dir, "tmp")), []);
   for (const name of layerFolders(dir)) assert.match(name, /^[0-9a-f]{64}$/);

@@ -1,5 +1,5 @@
-// A program that does one thing with an image store and is killed with -9 at a certain call to the disk. Arguments: the store's folder,
-// what to do, and the number of the call (0: never). Prints how many there were.
+// A program that runs one image store operation and kills itself at a given disk call. Arguments: the store directory,
+// the operation, and the call number (0 for never). Prints the number of calls.
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -13,7 +13,7 @@ const [program, dir = "", action = "", crashAt = "0"] = process.argv.slice(1);
 let calls = 0;
 let counts = false;
 
-/** Counts a call before it is made: half of the deaths are just before a change, half just after the one before it. */
+/** Counts before each call, so a kill falls just before one change and just after the previous one. */
 function counted<T extends (...words: never[]) => unknown>(call: T): T {
   return ((...words: never[]) => {
     if (counts && ++calls === Number(crashAt)) process.kill(process.pid, "SIGKILL");
@@ -21,7 +21,7 @@ function counted<T extends (...words: never[]) => unknown>(call: T): T {
   }) as T;
 }
 
-/** Runs it. */
+/** Runs this file as a child process. */
 export function killedAt(
   crashAt: number,
   work: { readonly dir: string; readonly action: string },
@@ -66,7 +66,7 @@ async function main(): Promise<void> {
     case "push":
       await store.outgoing("loaded:1", signal);
   }
-  // What goes on in the background is part of it.
+  // Background work counts as part of the operation.
   await store.close();
   process.stdout.write(String(calls));
 }

@@ -1,4 +1,4 @@
-// Image archives of a few bytes, as `docker save` writes them.
+// Tiny image archives in `docker save` format.
 
 import { createHash } from "node:crypto";
 import { writeTar, type TarMember } from "../../../deploy/packaging/demo-image/tar-writer.ts";
@@ -26,7 +26,7 @@ export function configOf(recipe: Recipe): Buffer {
   );
 }
 
-/** As `docker save` writes it, the manifest first or last. */
+/** Builds an archive with the manifest first or last. */
 export function dockerArchive(
   recipes: readonly Recipe[],
   order: "manifest first" | "manifest last" = "manifest last",

@@ -1,5 +1,5 @@
-// An agent in a process of its own, for tests that kill it: makes and starts one container, says so, and holds on to it.
-// Arguments: id, folder, layer, run folder, cgroup parent, then the program.
+// A stand-in agent process for tests to kill. It creates and starts one container, reports that, and stays attached.
+// Arguments: ID, directory, layer, run directory, cgroup parent, then the program.
 
 import { join } from "node:path";
 

@@ -1,5 +1,5 @@
-// A small cluster for tests of the mesh: nodes and a client machine as network namespaces on one bridge, tasks as processes, and the
-// table that managers would send. Everything ends with the processes and the namespaces that the tests run in.
+// A small cluster for mesh tests. Nodes and a client host are network namespaces on one bridge, tasks are processes,
+// and the lab supplies the managers' table. Everything disappears with the test's processes and namespaces.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -14,7 +14,7 @@ import { MeshPeer } from "./mesh-peer.ts";
 import { Remote } from "./remote.ts";
 
 const NODE_PROGRAM = fileURLToPath(new URL("./mesh-node.ts", import.meta.url));
-/** What every service of the lab listens on in its tasks. */
+/** The port that every task listens on. */
 export const TARGET_PORT = 80;
 
 const CLIENT_NUMBER = 10;
@@ -45,7 +45,7 @@ export interface LabTask {
 export interface LabNode {
   readonly id: string;
   readonly address: { readonly v4: string; readonly v6: string };
-  /** Holds the namespace that plays the node, and is a client in it. */
+  /** Holds the node's namespace and acts as a client in it. */
   readonly host: MeshPeer;
   readonly dir: string;
   mesh: Remote;
@@ -55,7 +55,7 @@ export class MeshLab {
   readonly nodes: LabNode[] = [];
   readonly client: MeshPeer;
   readonly #dir: string;
-  /** Added to a node's number where it would meet a node of another lab. */
+  /** Added to node numbers to avoid collisions with another lab. */
   readonly #shift: number;
   #services: ServiceEntry[] = [];
   #endpoints: EndpointEntry[] = [];
@@ -69,8 +69,8 @@ export class MeshLab {
   }
 
   /**
-   * In the namespace of the calling process, which is the bridge between all. The client has the addresses 192.168.77.10 and fd77::10.
-   * `beside`: another lab on the same bridge, with the same client.
+   * Starts in the caller's namespace, which holds the bridge. The client has the addresses 192.168.77.10 and fd77::10.
+   * `beside` shares the bridge and client with another lab.
    */
   static async start(options: {
     readonly nodes: number;
@@ -105,7 +105,7 @@ export class MeshLab {
     return this.nodes[number - 1] ?? assert.fail(`there is no node ${number}`);
   }
 
-  /** The part of a daemon: a new process in the node's namespace. `dieAt`: see MeshNodeStart. */
+  /** Starts the daemon's mesh component as a new process in the node's namespace. See MeshNodeStart for `dieAt`. */
   async startMesh(node: LabNode, dieAt?: number): Promise<void> {
     await node.mesh.stop();
     node.mesh = await Remote.start({ program: NODE_PROGRAM, netnsOf: node.host.pid });
@@ -119,7 +119,7 @@ export class MeshLab {
     await node.mesh.ask("start", start);
   }
 
-  /** Publishes "8080", "8080/udp" or "8080/sctp"; known to every node with the next `apply`. */
+  /** Publishes "8080", "8080/udp" or "8080/sctp". Nodes learn of it at the next `apply`. */
   publish(service: string, ...ports: readonly string[]): void {
     const configs = ports.map((text) => {
       const [number, protocol = "tcp"] = text.split("/");
@@ -135,7 +135,7 @@ export class MeshLab {
     this.#services = configs.length === 0 ? others : [...others, entry];
   }
 
-  /** A task of the service that serves its name on TCP and UDP, or nothing; known to every node with the next `apply`. */
+  /** Adds a task that serves its name on TCP and UDP, or serves nothing. Nodes learn of it at the next `apply`. */
   async addTask(
     service: string,
     node: LabNode,
@@ -167,7 +167,7 @@ export class MeshLab {
     return task;
   }
 
-  /** Again, as a daemon does that has started anew. */
+  /** Attaches the task again, as a restarted daemon does. */
   async attach(task: LabTask): Promise<void> {
     await task.node.mesh.ask("attach", { taskId: task.id, pid: task.peer.pid, rows: this.rows });
   }
@@ -176,12 +176,12 @@ export class MeshLab {
     this.#endpoints = this.#endpoints.map((each) => (each.taskId === task.id ? { ...each, serving } : each));
   }
 
-  /** Out of the table; its program goes on, and its veth is there. */
+  /** Removes the task from the table, but keeps its process and veth. */
   forgetTask(task: LabTask): void {
     this.#endpoints = this.#endpoints.filter((each) => each.taskId !== task.id);
   }
 
-  /** Off the network, as with a machine that loses power: it can say no farewell to its clients. */
+  /** Disconnects the task as a power loss would, without closing its connections. */
   async cutTask(task: LabTask): Promise<void> {
     this.forgetTask(task);
     await task.node.mesh.ask("detach", task.id);
@@ -193,17 +193,17 @@ export class MeshLab {
     await task.peer.stop();
   }
 
-  /** Tells every node of the table as it is; or these only. */
+  /** Sends the current table to the given nodes, by default all. */
   async apply(nodes: readonly LabNode[] = this.nodes): Promise<void> {
     for (const node of nodes) await node.mesh.ask("apply", this.rows);
   }
 
-  /** What was not as it should be on a node. */
+  /** Repairs a node and returns the drift found. */
   async repair(node: LabNode): Promise<readonly string[]> {
     return (await node.mesh.ask("repair", this.rows)) as readonly string[];
   }
 
-  /** Ends every task and service. */
+  /** Removes every task and service. */
   async clear(): Promise<void> {
     this.#services = [];
     for (const task of [...this.#tasks.values()]) await this.endTask(task);
@@ -223,7 +223,7 @@ export class MeshLab {
   async #addNode(number: number): Promise<void> {
     const host = await MeshPeer.start();
     plug(`node${number}`, { pid: host.pid, number });
-    // As most distributions have it.
+    // The default of most distributions.
     inside(host, "echo 1 > /proc/sys/net/ipv4/conf/all/rp_filter; ip link set lo up");
     const dir = join(this.#dir, `node${number}`);
     mkdirSync(dir, { recursive: true });
@@ -233,7 +233,7 @@ export class MeshLab {
   }
 }
 
-/** One end of a veth is a port of the bridge, the other is eth0 there. */
+/** Creates a veth with one end on the bridge and the other as eth0 in the target. */
 function plug(name: string, to: { readonly pid: number; readonly number: number }): void {
   sh(`ip link add ${name} type veth peer name eth0 netns ${to.pid}; ip link set ${name} master lan; ip link set ${name} up
       nsenter -t ${to.pid} -n sh -ec '
@@ -245,7 +245,7 @@ export function sh(script: string): string {
   return execFileSync("sh", ["-ec", script], { encoding: "utf8", stdio: ["ignore", "pipe", "inherit"] });
 }
 
-/** In the network namespace of a node or task. */
+/** Runs a script in the network namespace of a node or task. */
 export function inside(peer: { readonly pid: number }, script: string): string {
   return execFileSync("nsenter", ["-t", `${peer.pid}`, "-n", "sh", "-ec", script], {
     encoding: "utf8",

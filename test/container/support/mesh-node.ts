@@ -1,5 +1,5 @@
-// The mesh of one node as a program, for tests: it runs in the network namespace that plays the node, and is told what a daemon
-// would tell it. On request it dies in the middle of a step, as a daemon does whose machine loses power.
+// Runs one node's mesh as a test process in the node's network namespace, driven by the test in place of a daemon. It
+// can kill itself in the middle of a step to simulate a crash.
 
 import { type NetworkJob, NetworkWorker } from "../../../native/index.ts";
 import { Mesh } from "../../../agent/index.ts";
@@ -22,7 +22,7 @@ export interface MeshNodeStart {
   readonly nodeId: string;
   readonly addr: string;
   readonly rows: MeshRows;
-  /** The process kills itself when it is to ask the kernel for the n-th time; absent: never. */
+  /** The process kills itself before its nth kernel request. By default it never does. */
   readonly dieAt?: number;
 }
 
@@ -107,7 +107,7 @@ answerCalls({
   detach: (taskId: string) => started().detach(taskId, bound()),
   repair: (rows: MeshRows) => started().repair(tableOf(rows), bound()),
   stop: ({ remove }: { readonly remove: boolean }) => started().stop({ remove }, bound()),
-  /** It dies no more. */
+  /** Cancels the planned crash. */
   live: () => void (worker.left = Number.POSITIVE_INFINITY),
   logged: () => logged.splice(0),
 });

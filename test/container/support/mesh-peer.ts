@@ -1,5 +1,5 @@
-// A machine or container of the mesh's tests: serves TCP and UDP on every address of both families, makes single calls, and keeps
-// connections open to talk on them later. A server says its name and the address and port that it sees its client at.
+// A host or container for mesh tests. It serves TCP and UDP on all IPv4 and IPv6 addresses, makes single calls, and
+// holds connections open for later use. A server replies with its name and the client's address and port.
 
 import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
@@ -8,7 +8,7 @@ import { type Socket, connect, createServer } from "node:net";
 import { fileURLToPath } from "node:url";
 import { Remote, answerCalls } from "./remote.ts";
 
-/** A call that is not answered within this is lost. Generous: the machine may be busy. */
+/** A call without a reply in this time counts as lost. Generous, because the host may be busy. */
 const ANSWER_MS = 3_000;
 /** For calls that are expected to be lost. */
 export const LOST_MS = 500;
@@ -17,7 +17,7 @@ export interface MeshTarget {
   readonly protocol?: "tcp" | "udp";
   readonly host: string;
   readonly port: number;
-  /** The client's own. */
+  /** The client's source port. */
   readonly localPort?: number;
   readonly withinMs?: number;
 }
@@ -25,16 +25,16 @@ export interface MeshTarget {
 export interface MeshService {
   readonly port: number;
   readonly name: string;
-  /** Absent: all addresses. */
+  /** Defaults to all addresses. */
   readonly address?: string;
 }
 
-/** Below those that the kernel chooses. */
+/** Below the kernel's ephemeral range. */
 let nextPort = 10_000;
 
 /**
- * Never the same again: where a test took rules or devices away, connection tracking has not seen connections end, and leads a client that
- * happens upon the port of one to the task of then.
+ * Never reuses a port. After a test deletes rules or devices, conntrack keeps stale entries that would send a reused
+ * port to an old task.
  */
 function freshPort(): number {
   nextPort += 1;
@@ -72,7 +72,7 @@ function callUdp({ host, port, localPort = 0, withinMs = ANSWER_MS }: MeshTarget
   });
 }
 
-/** IPv4 clients of a socket for both families are seen with a prefix. */
+/** A dual-stack socket reports IPv4 clients with a prefix. */
 function plain(address: string): string {
   return address.replace(/^::ffff:/, "");
 }
@@ -91,7 +91,7 @@ async function serve({ port, name, address = "::" }: MeshService): Promise<void>
   await once(udp.bind(port, address), "listening");
 }
 
-/** Connections that are kept open, with what came in and was not read yet. */
+/** Open connections and their unread data. */
 const kept = new Map<number, { readonly socket: Socket; said: string; waiting: (() => void) | undefined }>();
 
 function open(target: MeshTarget): Promise<{ readonly connection: number; readonly said: string }> {
@@ -109,7 +109,7 @@ function open(target: MeshTarget): Promise<{ readonly connection: number; readon
   return line(connection).then((said) => ({ connection, said }));
 }
 
-/** Says a line on a connection and answers with the next that comes. */
+/** Sends a line on a connection and returns the next line received. */
 function say({ connection, text }: { readonly connection: number; readonly text: string }): Promise<string> {
   const { socket } = kept.get(connection) ?? assert.fail("no such connection");
   if (!socket.destroyed) socket.write(`${text}\n`);
@@ -144,7 +144,7 @@ export class MeshPeer {
     this.#remote = remote;
   }
 
-  /** In a namespace of its own, or in that of another process. */
+  /** Starts in a new namespace, or in that of another process. */
   static async start(options: { readonly netnsOf?: number } = {}): Promise<MeshPeer> {
     return new MeshPeer(await Remote.start({ program: fileURLToPath(import.meta.url), ...options }));
   }
@@ -165,7 +165,7 @@ export class MeshPeer {
     return (await this.#remote.ask("open", target)) as { readonly connection: number; readonly said: string };
   }
 
-  /** The next line that comes on a connection, without saying any. */
+  /** Returns the next line received on a connection, without sending. */
   async hear(connection: number): Promise<string> {
     return (await this.#remote.ask("hear", connection)) as string;
   }

@@ -1,5 +1,5 @@
-// A process in a network namespace of its own, as a container or another machine has it: it serves and calls on request. Also
-// the calls themselves, for use from the test's own namespace.
+// A process in its own network namespace that stands in for a container or another host. It serves and calls on
+// request. The call functions also work from the test's own namespace.
 
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
@@ -9,7 +9,7 @@ import { createServer, connect } from "node:net";
 import { fileURLToPath } from "node:url";
 import { waitFor } from "./remote.ts";
 
-/** A call that is not answered within this is lost. Generous: the machine may be busy. */
+/** A call without a reply in this time counts as lost. Generous, because the host may be busy. */
 const ANSWER_MS = 3_000;
 /** For calls that are expected to be lost. */
 export const LOST_MS = 400;
@@ -23,7 +23,7 @@ export interface Target {
   readonly withinMs?: number;
 }
 
-/** What the server says ("NAME CLIENT-ADDRESS"), or the errno's name, or "lost". */
+/** Returns the server's reply ("NAME CLIENT-ADDRESS"), an errno name, or "lost". */
 export async function call(target: Target): Promise<string> {
   return target.protocol === "tcp" ? callTcp(target) : callUdp(target);
 }
@@ -63,12 +63,12 @@ interface Service {
   readonly name: string;
 }
 
-/** IPv4 clients of a socket for both families are seen with a prefix. */
+/** A dual-stack socket reports IPv4 clients with a prefix. */
 function plain(address: string): string {
   return address.replace(/^::ffff:/, "");
 }
 
-/** On every address of both families. */
+/** Listens on all IPv4 and IPv6 addresses. */
 async function serve({ protocol, port, name }: Service): Promise<void> {
   if (protocol === "tcp") {
     const server = createServer((socket) => socket.end(`${name} ${plain(socket.remoteAddress ?? "")}`));
@@ -115,7 +115,7 @@ export class Peer {
     return this.#ask({ kind: "call", target, id: this.#nextId++ });
   }
 
-  /** Its namespace goes with it. */
+  /** Also destroys its namespace. */
   async stop(): Promise<void> {
     if (this.#child.exitCode !== null || this.#child.signalCode !== null) return;
     const ended = once(this.#child, "exit");

@@ -1,5 +1,5 @@
-// Two nodes for tests of overlay networks: network namespaces on one bridge, tasks as processes, and the table that managers would
-// send. Everything ends with the processes, and with the namespaces that the tests run in.
+// Two nodes for overlay network tests. Nodes are network namespaces on one bridge, tasks are processes, and the lab
+// supplies the managers' table. Everything disappears with the test's processes and namespaces.
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
@@ -24,7 +24,7 @@ export const APP: NetworkEntry = {
   mtu: 1_450,
 };
 
-/** The same without encapsulation, which is of IPv4. */
+/** The same network without encapsulation, which is IPv4 only. */
 export const DIRECT: NetworkEntry = {
   ...APP,
   subnets: APP.subnets.slice(0, 1),
@@ -33,7 +33,7 @@ export const DIRECT: NetworkEntry = {
 };
 
 const VIRTUAL_NUMBER = 2;
-/** Of the service "web", as containers reach it. */
+/** The virtual IPs of the service "web". */
 export const VIRTUAL = { v4: "10.60.0.2", v6: "fd00:60::2" } as const;
 
 export interface OverlayTask {
@@ -65,7 +65,10 @@ export class OverlayLab {
     this.#networks = networks;
   }
 
-  /** In the namespace of the calling process, which is the bridge between the nodes. Tasks are on the first network, unless they say. */
+  /**
+   * Starts in the caller's namespace, which holds the bridge between the nodes. Tasks join the first network by
+   * default.
+   */
   static async start(dir: string, network: NetworkEntry = APP, ...others: NetworkEntry[]): Promise<OverlayLab> {
     const lab = new OverlayLab([network, ...others]);
     sh("ip link set lo up; ip link add lan type bridge; ip link set lan up");
@@ -102,7 +105,7 @@ export class OverlayLab {
     return this.#nodes[index] ?? assert.fail(`there is no node ${index}`);
   }
 
-  /** Where the network's namespace is on a node. */
+  /** The path that pins the network's namespace on a node. */
   pin(index: number): string {
     return join(this.node(index).dir, `overlay-${this.#networks[0].id}`);
   }
@@ -123,7 +126,7 @@ export class OverlayLab {
     return task;
   }
 
-  /** A task on the same node with the addresses of one that has ended. */
+  /** Adds a task with the node and addresses of one that has ended. */
   async addSuccessor({ name, node, v4 }: OverlayTask, network?: NetworkEntry): Promise<OverlayTask> {
     const next = this.#next;
     this.#next = Number(v4.split(".").at(-1));
@@ -138,7 +141,7 @@ export class OverlayLab {
     await this.node(node).part.ask("attach", { taskId: name, pid: peer.pid, rows: this.rows });
   }
 
-  /** The name of who answers. */
+  /** Returns the responder's name. */
   async ask(from: OverlayTask, address: string, protocol: "tcp" | "udp" = "tcp"): Promise<string> {
     const said = await from.peer.call({ host: address, port: PORT, protocol });
     return said.split(" ")[0] ?? "";
@@ -156,7 +159,7 @@ export class OverlayLab {
     await this.node(index).part.stop();
   }
 
-  /** A daemon that starts where another was. */
+  /** Simulates a daemon restart. */
   async restart(index: number): Promise<void> {
     const node = this.node(index);
     await node.part.stop();
@@ -164,17 +167,17 @@ export class OverlayLab {
     await this.#begin(index);
   }
 
-  /** Another address of a node, as the next table says. */
+  /** Changes a node's address in the next table. */
   move(index: number, addr: string): void {
     this.#nodes[index] = { ...this.node(index), addr };
   }
 
-  /** Whether a service leads to it. */
+  /** Sets whether the service routes to the task. */
   setServing(task: OverlayTask, serving: boolean): void {
     this.#endpoints = this.#endpoints.map((each) => (each.taskId === task.name ? { ...each, serving } : each));
   }
 
-  /** Out of the table. */
+  /** Removes the task from the table. */
   forget(task: OverlayTask): void {
     this.#endpoints = this.#endpoints.filter(({ taskId }) => taskId !== task.name);
   }
@@ -206,7 +209,7 @@ export class OverlayLab {
   }
 }
 
-/** The addresses with this number, of the families that the network has. */
+/** The addresses with this host number, in each of the network's families. */
 function placed({ id, subnets }: NetworkEntry, number: number): EndpointEntry["addresses"] {
   return subnets.map((subnet) => ({
     networkId: id,

@@ -1,5 +1,5 @@
-// The overlay networks and virtual addresses of one node as a program, for tests: it runs in the network namespace that plays the node,
-// and is told what a daemon would tell it.
+// Runs one node's overlay networks and virtual IPs as a test process in the node's network namespace, driven by the
+// test in place of a daemon.
 
 import { NetworkWorker } from "../../../native/index.ts";
 import { DirectNetworks, Macvlans, Overlay, VirtualAddresses } from "../../../agent/index.ts";
@@ -28,7 +28,7 @@ answerCalls({
   async start({ dir, nodeId, addr, rows }: MeshNodeStart) {
     const dataPath = { addr, port: 4_789, mtu: 1_500 };
     parts = [
-      // One node of the two as if its kernel made no macvlan devices, and handed no packets over.
+      // One of the two nodes acts as if its kernel could neither create macvlan devices nor pass packets to user space.
       new Overlay({ worker, dir, nodeId, dataPath, ...(nodeId === "n2" ? { hasMacvlan: false } : {}) }),
       new DirectNetworks({ worker, nodeId, dataPath }),
       new Macvlans({ worker }),

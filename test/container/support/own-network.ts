@@ -1,5 +1,4 @@
-// A test file in namespaces of its own: it runs itself again there, so nothing of the host's network is touched, and every link and pin ends
-// with it.
+// Reruns a test file in new namespaces, so that the host's network is untouched and every link and pin is cleaned up.
 
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
@@ -9,12 +8,12 @@ import { fileURLToPath } from "node:url";
 
 const HOME = "TSSWARM_TEST_HOME_NETNS";
 
-/** Is this the run in namespaces of its own? */
+/** Whether this is the run inside the new namespaces. */
 export function isInOwnNetwork(): boolean {
   return process.env[HOME] !== undefined;
 }
 
-/** `url`: of the file; to be called at its end. `mounts`: also in a mount namespace. */
+/** Call this at the end of the file, with the file's `url`. `mounts` adds a mount namespace. */
 export async function inOwnNetwork(
   { url, mounts = false }: { readonly url: string; readonly mounts?: boolean },
   tests: () => void,

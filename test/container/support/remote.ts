@@ -1,5 +1,5 @@
-// A program of a test in another process, in a network namespace of its own or of another: methods are called by name, arguments and
-// answers go as JSON.
+// Runs a test helper in a child process, in a new or an existing network namespace. Methods are called by name, with
+// arguments and results as JSON.
 
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
@@ -19,10 +19,12 @@ interface Answer {
   readonly error?: string;
 }
 
-/** How many wait for an answer of a child. */
+/** The number of pending calls per child. */
 const waits = new WeakMap<ChildProcess, number>();
 
-/** The test's process stays for the child only while somebody waits for it: one that a failed test leaves behind ends with that process. */
+/**
+ * The child keeps the test process alive only while a call is pending, so a child left by a failed test exits with it.
+ */
 export async function waitFor<T>(child: ChildProcess, answer: Promise<T>): Promise<T> {
   waits.set(child, (waits.get(child) ?? 0) + 1);
   child.ref();
@@ -47,7 +49,10 @@ export class Remote {
     this.#child = child;
   }
 
-  /** `program`: a file that calls `answerCalls`. `netnsOf`: a process whose network namespace it gets; absent: a new one. */
+  /**
+   * `program` is a file that calls `answerCalls`. `netnsOf` is a process whose network namespace it joins, by default a
+   * new one.
+   */
   static async start(options: {
     readonly program: string;
     readonly netnsOf?: number;
@@ -71,7 +76,7 @@ export class Remote {
     return this.#child.exitCode !== null || this.#child.signalCode !== null;
   }
 
-  /** Rejects with what the method threw, or because the program has ended. */
+  /** Rejects if the method throws or the child has exited. */
   ask(method: string, argument: unknown = {}): Promise<unknown> {
     const answer = new Promise((resolve, reject) => {
       const id = this.#nextId++;
@@ -97,7 +102,7 @@ export class Remote {
     return waitFor(this.#child, answer);
   }
 
-  /** Its namespace goes with it, where nobody else is in it. */
+  /** Also destroys its namespace, unless another process is in it. */
   async stop(): Promise<void> {
     if (this.hasEnded) return;
     const ended = once(this.#child, "exit");
@@ -106,7 +111,7 @@ export class Remote {
   }
 }
 
-/** Makes this process the other end of a Remote, where it was started as one. */
+/** Serves calls from a Remote, if this process was started by one. */
 export function answerCalls(methods: Methods): void {
   if (!process.argv.includes("--answer-calls")) return;
   const answer = (message: Answer): void => void process.send?.(message);

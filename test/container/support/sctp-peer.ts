@@ -1,5 +1,5 @@
-// A client or server of SCTP without the kernel's help, which few kernels have: packets made by hand, over raw sockets. A server answers the
-// first packet of a connection as RFC 9260 wants it and remembers what it saw; that is enough to tell whose packets are led where.
+// An SCTP client and server on raw sockets, because few kernels have SCTP. The server answers a connection's first
+// packet as RFC 9260 specifies and records its clients, which is enough to check forwarding.
 
 import assert from "node:assert/strict";
 import { setTimeout } from "node:timers/promises";
@@ -27,7 +27,7 @@ const receiveFrom = libc<
   (fd: number, data: Buffer, size: number, flags: number, from: Buffer, length: Buffer) => number
 >("long recvfrom(int fd, void *data, size_t size, int flags, void *from, void *length)");
 
-/** CRC32c, as SCTP has it (RFC 9260, appendix A). */
+/** SCTP's CRC32c (RFC 9260, appendix A). */
 export function crc32c(bytes: Uint8Array): number {
   let crc = 0xffffffff;
   for (const byte of bytes) {
@@ -40,7 +40,7 @@ export function crc32c(bytes: Uint8Array): number {
 interface Packet {
   readonly sourcePort: number;
   readonly destinationPort: number;
-  /** What the other side asked for in its INIT; 0 in an INIT. */
+  /** The tag from the peer's INIT, or 0 in an INIT. */
   readonly tag: number;
   readonly chunk: number;
   readonly initiateTag: number;
@@ -63,7 +63,7 @@ function encode({ sourcePort, destinationPort, tag, chunk, initiateTag }: Packet
   return packet;
 }
 
-/** Undefined: its checksum is wrong. */
+/** Returns undefined if the checksum is wrong. */
 function decode(bytes: Buffer): Packet | undefined {
   const unsigned = Buffer.from(bytes);
   unsigned.writeUInt32LE(0, 8);
@@ -98,7 +98,7 @@ class RawSocket {
     check(sendTo(this.#fd, packet, packet.length, 0, address, address.length), `sending to ${to}`);
   }
 
-  /** The next packet with a right checksum, or undefined: there is none now. */
+  /** Returns the next packet with a valid checksum, or undefined if none is waiting. */
   receive(): { readonly from: string; readonly packet: Packet } | undefined {
     const data = Buffer.alloc(2_048);
     const address = Buffer.alloc(28);
@@ -111,7 +111,7 @@ class RawSocket {
         return undefined;
       }
       const isV4 = this.#family === "v4";
-      // With IPv4 the kernel gives the header too.
+      // For IPv4 the kernel includes the IP header.
       const packet = decode(data.subarray(isV4 ? ((data[0] ?? 0) & 15) * 4 : 0, size));
       if (packet !== undefined) return { from: ipText(address.subarray(...(isV4 ? [4, 8] : [8, 24]))), packet };
     }
@@ -123,13 +123,13 @@ export interface SctpTarget {
   readonly port: number;
   readonly localPort: number;
   readonly withinMs?: number;
-  /** The checksum is wrong. */
+  /** Sends a wrong checksum. */
   readonly broken?: boolean;
 }
 
 const seen: string[] = [];
 
-/** Answers on every address of both families from now on. */
+/** Starts answering on all IPv4 and IPv6 addresses. */
 async function serve(port: number): Promise<void> {
   const sockets = [new RawSocket("v4"), new RawSocket("v6")];
   const answer = async (): Promise<void> => {
@@ -149,7 +149,7 @@ async function serve(port: number): Promise<void> {
   return Promise.resolve();
 }
 
-/** Who answered: "ADDRESS PORT", or "lost". */
+/** Returns the responder as "ADDRESS PORT", or "lost". */
 async function call({ host, port, localPort, withinMs = ANSWER_MS, broken = false }: SctpTarget): Promise<string> {
   const socket = new RawSocket(host.includes(":") ? "v6" : "v4");
   const first = { sourcePort: localPort, destinationPort: port, tag: 0, chunk: CHUNK.INIT, initiateTag: localPort };

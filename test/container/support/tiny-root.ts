@@ -1,5 +1,5 @@
-// The root file system of container tests: Debian's static busybox and a few files, made once per test file in a folder that
-// the test removes. Also a specification to run in it, as small as a real one gets.
+// The root file system for container tests: Debian's static busybox and a few files, created once per test file in a
+// temporary directory. Also provides a minimal container spec.
 
 import { randomBytes } from "node:crypto";
 import { chmodSync, copyFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
@@ -46,7 +46,7 @@ const APPLETS = [
   "cp",
 ];
 
-/** A layer folder with busybox, passwd and group. */
+/** Creates a layer directory with busybox, passwd and group. */
 export function makeTinyLayer(dir: string): void {
   for (const folder of ["bin", "etc", "tmp", "root", "proc", "sys", "dev", "home/bob"]) {
     mkdirSync(join(dir, folder), { recursive: true });
@@ -63,12 +63,12 @@ export interface TestBed {
   readonly layer: string;
   readonly runDir: string;
   readonly cgroupParent: string;
-  /** Folder of a container to be, made. */
+  /** Creates and returns the directory for a new container. */
   dirOf(id: string): string;
   remove(): void;
 }
 
-/** Folders for the containers of one test file. */
+/** Creates the directories for one test file's containers. */
 export function makeTestBed(): TestBed {
   const base = mkdtempSync(join(tmpdir(), "tsswarm-test-"));
   const layer = join(base, "layer");
@@ -139,7 +139,7 @@ export interface SpecChange {
   readonly annotations?: Readonly<Record<string, string>>;
 }
 
-/** A specification with all namespaces of its own. */
+/** A spec in which every namespace is private. */
 export function tinySpec(
   place: { readonly id: string; readonly dir: string; readonly cgroupParent: string },
   change: SpecChange,

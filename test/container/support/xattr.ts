@@ -1,4 +1,4 @@
-// Reads extended attributes as a test sees them on disk, without the tools a machine may lack.
+// Reads and writes extended attributes without tools that a host may lack.
 
 import { check, libc } from "../../../native/ffi.ts";
 
@@ -9,7 +9,7 @@ const lgetxattr = libc<(path: Uint8Array, name: Uint8Array, value: Uint8Array, s
   "long lgetxattr(const void *path, const void *name, void *value, size_t size)",
 );
 
-/** Attributes of `path` itself (a symlink's own), as "name=hex" in order of name. */
+/** The attributes of `path`, without following symlinks, as "name=hex" sorted by name. */
 export function xattrsOf(path: string | Buffer): string[] {
   const file = Buffer.concat([Buffer.from(path as string), Buffer.of(0)]);
   const list = Buffer.alloc(65_536);
@@ -29,7 +29,7 @@ const lsetxattr = libc<(path: Uint8Array, name: Uint8Array, value: Uint8Array, s
   "int lsetxattr(const void *path, const void *name, const void *value, size_t size, int flags)",
 );
 
-/** Sets one extended attribute of `path` itself. */
+/** Sets one extended attribute of `path`, without following symlinks. */
 export function setXattrOf(path: string, attribute: { readonly name: string; readonly value: Uint8Array }): void {
   const { name, value } = attribute;
   check(lsetxattr(Buffer.from(`${path}\0`), Buffer.from(`${name}\0`), value, value.length, 0), `cannot set ${name}`);
