@@ -1,4 +1,4 @@
-// Command lines are read by the rules of docker's flags, and what cannot be read is refused in its words, with the usage.
+// Tests that command lines are parsed by docker's flag rules, and that invalid ones get docker's errors and the usage.
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -13,7 +13,7 @@ import { addCreateFlags } from "../../../../deploy/cli/container/flags/request.t
 import { addSwarm } from "../../../../deploy/cli/swarm/swarm.ts";
 import { UsageError } from "../../../../deploy/cli/usage.ts";
 
-/** Its verbs are read and explained, never run. */
+/** Its subcommands are parsed and described, but never run. */
 function program(): Command {
   const made = new Command("tsswarm").version("1", "-v, --version").enablePositionalOptions();
   made.option("-H, --host <string>", "Daemon socket to connect to");
@@ -27,7 +27,7 @@ function read(...words: readonly string[]): readonly string[] {
   return readCommandLine(program(), words).argv;
 }
 
-/** The first line of the refusal, and the exit status. */
+/** Returns the first line of the error, and the exit status. */
 function refused(...words: readonly string[]): readonly [string, number] {
   try {
     readCommandLine(program(), words);
@@ -38,13 +38,13 @@ function refused(...words: readonly string[]): readonly [string, number] {
   throw new assert.AssertionError({ message: `${words.join(" ")} was taken` });
 }
 
-test("a flag's value may stand apart, behind = or, of a letter, right behind it", () => {
+test("a flag's value can be a separate argument, follow =, or directly follow a short flag", () => {
   for (const words of [["--publish", "80:80"], ["--publish=80:80"], ["-p", "80:80"], ["-p80:80"], ["-p=80:80"]])
     assert.deepEqual(read("service", "create", ...words, "web"), ["service", "create", "--publish=80:80", "--", "web"]);
   assert.deepEqual(read("service", "create", "--hostname", "-x", "web").slice(2), ["--hostname=-x", "--", "web"]);
 });
 
-test("switches are joined, turned off and turned on again; the last word counts", () => {
+test("boolean flags can be combined, turned off and turned on again, and the last one wins", () => {
   assert.deepEqual(read("service", "ps", "-qfname=a", "web").slice(2), ["--filter=name=a", "--quiet", "--", "web"]);
   assert.deepEqual(read("service", "create", "-dt=false", "web").slice(2), ["--detach", "--no-tty", "--", "web"]);
   assert.deepEqual(read("service", "ps", "--no-trunc=true", "web").slice(2), ["--no-trunc", "--", "web"]);
@@ -52,7 +52,7 @@ test("switches are joined, turned off and turned on again; the last word counts"
   assert.match(refused("service", "update", "--detach=maybe", "web")[0], /"maybe" for "-d, --detach" flag: it must be/);
 });
 
-test("flags stand before and behind arguments, but those of a service's own command are its own", () => {
+test("flags can come before or after arguments, but those in a service's command belong to it", () => {
   assert.deepEqual(read("service", "update", "web", "--replicas", "3").slice(2), ["--replicas=3", "--", "web"]);
   const words = ["web:1", "httpd", "-p", "80", "--host=x", "--", "y"];
   assert.deepEqual(read("-H", "unix:///s", "service", "create", "--host", "db:10.0.0.1", ...words), [
@@ -65,7 +65,7 @@ test("flags stand before and behind arguments, but those of a service's own comm
   ]);
 });
 
-test("what cannot be read is refused in docker's words and with its exit status", () => {
+test("rejects an invalid command line with docker's message and exit status", () => {
   const cases: readonly (readonly [string, string, number])[] = [
     ["service create --foo x", "unknown flag: --foo", 125],
     ["service ls -qx", "unknown shorthand flag: 'x' in -qx", 125],
@@ -88,7 +88,7 @@ test("what cannot be read is refused in docker's words and with its exit status"
   });
 });
 
-test("a value that no service can have is refused by its flag, before anybody is asked", () => {
+test("rejects a value that is invalid for any service by its flag, before any request", () => {
   const cases: readonly (readonly [flag: string, value: string, message: RegExp])[] = [
     ["--restart-delay", "5", /^invalid argument "5" for "--restart-delay" flag: expected numbers with units/],
     ["--replicas", "-1", /^invalid argument "-1" for "--replicas" flag: it must be a whole number from 0 to/],
@@ -102,11 +102,11 @@ test("a value that no service can have is refused by its flag, before anybody is
     assert.match(text, message);
     assert.equal(status, 125);
   }
-  // Whether it can be depends on the service.
+  // Whether this value is valid depends on the service.
   assert.deepEqual(read("service", "update", "--max-concurrent", "3", "web").slice(2, 3), ["--max-concurrent=3"]);
 });
 
-test("docker's flags and verbs for what is not here say why, without the usage", () => {
+test("unsupported docker flags and subcommands explain why, without the usage", () => {
   const made = program();
   addSwarm(made.command("swarm"), { signal: new AbortController().signal } as Context);
   const run = (...words: readonly string[]): unknown =>
@@ -122,14 +122,14 @@ test("docker's flags and verbs for what is not here say why, without the usage",
   assert.doesNotMatch(helpText(readCommandLine(made, ["swarm"]).command, 80), /unlock/);
 });
 
-test("help is asked for with a word, a letter or a noun alone", () => {
+test("shows help for the long form, the short flag or a bare command group", () => {
   for (const words of [["service"], ["service", "create", "--help"], ["service", "rm", "-h"], []])
     assert.ok(readCommandLine(program(), words).wantsHelp, words.join(" "));
   assert.ok(!readCommandLine(program(), ["service", "create", "web", "--help"]).wantsHelp);
   assert.ok(!readCommandLine(program(), ["-v"]).wantsHelp);
 });
 
-test("help has docker's shape", () => {
+test("help has docker's layout", () => {
   const help = (...words: readonly string[]): string => helpText(readCommandLine(program(), words).command, 80);
   assert.equal(
     help("service", "rollback", "--help"),
@@ -163,7 +163,7 @@ Examples:
   );
 });
 
-test("the program as it is installed takes flags of a service neither for Node's nor for its own", () => {
+test("the installed CLI does not mistake a service's flags for Node's or its own", () => {
   const bin = fileURLToPath(new URL("../../../../deploy/bin/tsswarm", import.meta.url));
   const run = (...words: readonly string[]): string =>
     spawnSync(bin, ["service", "create", ...words, "web"], {

@@ -1,4 +1,4 @@
-// What the command says when its output cannot be written: `tsswarm save web:1 > web.tar` on a full disk must not look like a success.
+// Tests output write errors: `tsswarm save web:1 > web.tar` on a full disk must not look like a success.
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -12,7 +12,7 @@ const run = (output: string): { readonly status: number | null; readonly stderr:
   return spawnSync("bash", ["-c", script, process.execPath, PROGRAM], { encoding: "utf8" });
 };
 
-test("output that finds no room is a failure, a reader that goes away is none", () => {
+test("a full disk is a failure, but a closed pipe is not", () => {
   const { status, stderr } = run("> /dev/full");
   assert.equal(status, 1);
   assert.match(stderr, /^cannot write the output: .*no space left on device/);

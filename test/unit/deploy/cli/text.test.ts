@@ -1,4 +1,4 @@
-// Text that people hand in: the same result however a file was saved, or a message that names the line and the encoding.
+// Tests reading user-supplied text: the same result however a file was saved, or an error with the line and encoding.
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -9,14 +9,14 @@ import { linesOf } from "../../../../deploy/cli/text.ts";
 const CLEAN = ["A=Grüße", "B=2", ""];
 const TEXT = CLEAN.join("\n");
 
-test("marks and line ends of any editor read alike", () => {
+test("byte order marks and line endings do not change the text", () => {
   for (const text of [TEXT, `\uFEFF${TEXT}`, TEXT.replaceAll("\n", "\r\n"), TEXT.replaceAll("\n", "\r")])
     assert.deepEqual(linesOf(Buffer.from(text), "x"), CLEAN);
   assert.deepEqual(linesOf(Buffer.alloc(0), "x"), [""]);
   assert.deepEqual(linesOf(Buffer.from("A=\uFFFD"), "x"), ["A=\uFFFD"], "the letter itself is text");
 });
 
-test("another encoding is refused with the line and its name", () => {
+test("rejects another encoding with the line and the encoding's name", () => {
   const refused = (bytes: Buffer, words: RegExp): void =>
     assert.throws(() => linesOf(bytes, "--env-file env"), { code: "InvalidArgument", message: words });
   refused(Buffer.from(`B=2\n${TEXT}`, "latin1"), /^--env-file env: line 2 is not UTF-8 but looks like Latin-1 /);
@@ -26,7 +26,7 @@ test("another encoding is refused with the line and its name", () => {
   refused(Buffer.from("A=1\nB=\0"), /line 2 has a zero byte/);
 });
 
-test("a word of the command line that is not UTF-8 is refused, not garbled", () => {
+test("rejects an argument that is not UTF-8 instead of garbling it", () => {
   const program = fileURLToPath(new URL("../../../../deploy/cli/main.ts", import.meta.url));
   const run = (letter: string): string => {
     const script = `exec "$0" "$1" service create --env "X=$(printf 'Gr${letter}n')" --name`;

@@ -1,4 +1,4 @@
-// What `tsswarm why` prints for people.
+// Tests the human-readable output of `tsswarm why`.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -7,7 +7,7 @@ import type { WhyResponse } from "../../../../proto/gen/control.ts";
 import { Task, TaskStatus } from "../../../../proto/gen/objects.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 
-test("a task is told for how long it has been as it is, and an ended one when that was", () => {
+test("shows how long a task has been in its state, or when it ended", () => {
   const firstLine = (state: TaskState, hostname: string): string => {
     const task = Task.create({
       id: "t",

@@ -1,10 +1,10 @@
-// The flags of the daemon: what its containers get, and where it gives images to others.
+// Tests the daemon's flags for container defaults and the image sharing port.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseDaemonOptions } from "../../../../deploy/daemon/options.ts";
 
-test("a default ulimit is read as docker's, the last of a name wins, and what cannot be is refused", () => {
+test("parses default ulimits as docker does, with the last of a name winning, and rejects invalid ones", () => {
   const flags = (...texts: readonly string[]): readonly string[] => texts.flatMap((text) => ["--default-ulimit", text]);
   assert.deepEqual(parseDaemonOptions([]).defaultUlimits, []);
   assert.deepEqual(parseDaemonOptions(flags("nofile=1:2", "core=-1", "nofile=1024:524288")).defaultUlimits, [
@@ -16,7 +16,7 @@ test("a default ulimit is read as docker's, the last of a name wins, and what ca
   assert.throws(() => parseDaemonOptions(flags("nofile")), /NAME=SOFT\[:HARD\]/);
 });
 
-test("the port for images is 7946 unless another one is given, or none", () => {
+test("the image port defaults to 7946, and can be changed or disabled", () => {
   assert.equal(parseDaemonOptions([]).imagePort, 7_946);
   assert.equal(parseDaemonOptions(["--image-port", "0"]).imagePort, 0);
   assert.throws(() => parseDaemonOptions(["--image-port", "70000"]), /invalid --image-port "70000"/);

@@ -1,4 +1,4 @@
-// Disks that are nearly full: when a node says so, and how people hear of it.
+// Tests when a node reports disk pressure, and how users see it.
 
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
@@ -27,7 +27,7 @@ test("a disk with free space and few free inodes is nearly full", async () => {
   assert.deepEqual([await look(101), await look(100)], [false, true]);
 });
 
-test("managers store it in a cluster that uses nothing else of its level", async () => {
+test("managers store disk pressure in a cluster that uses no other feature of its level", async () => {
   const store = memoryStore(new ManualClock());
   await addCluster(store);
   await addNode(store, "n1");
@@ -38,7 +38,7 @@ test("managers store it in a cluster that uses nothing else of its level", async
   assert.equal(store.view().nodes.get("n1")?.description.diskNearlyFull, true);
 });
 
-test("node ls names them", async () => {
+test("node ls names the nodes with disk pressure", async () => {
   const nodes = ["a", "b", "c", "d", "e", "f", "g"].map((hostname) =>
     Node.create({ id: hostname, description: { hostname, diskNearlyFull: hostname !== "a" } }),
   );

@@ -1,4 +1,4 @@
-// The port where a node gives images to others: it is told to the leader, and where somebody else has it the node goes on without.
+// Tests the image sharing port: it is reported to the leader, and the node runs without it if it is in use.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -15,7 +15,7 @@ import { makeClusterCa } from "../../../support/cluster-ca.ts";
 import { spinUntil } from "../../../support/spin-until.ts";
 import { Shelf } from "../../../support/image-nodes.ts";
 
-test("a port that is taken costs the node nothing but the giving of images, and the leader hears why", async () => {
+test("a port in use disables only image sharing, and the leader is told why", async () => {
   const surroundings = { clock: systemClock, random: seededRandom(1), logger: silentLogger };
   const peers = new ImagePeers({ ...surroundings, held: new Shelf(), images: () => [] });
   const told: Partial<TellImagesRequest>[] = [];

@@ -1,4 +1,5 @@
-// A machine that came back with another address: found anew where the daemon had found it, left alone where it may be a router's.
+// Tests a host that restarts with another address. A detected address is detected again, and one that may be a router's
+// is kept.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -18,7 +19,7 @@ function followed(addresses: NodeAddresses, flag = "", networks = [ETH0]): strin
   return answer.kind === "moved" ? answer.addresses.advertiseAddr : answer.kind;
 }
 
-test("an address that was found by the daemon, or by its interface, is found anew with its port", () => {
+test("an address that was detected, or chosen by interface, is detected again and keeps its port", () => {
   assert.equal(followed(known("192.168.9.5:2400", { askedAddr: "" })), "192.168.1.7:2400");
   assert.equal(followed(known("192.168.9.5:2377", { askedAddr: "eth1" }), "", [ETH0, ETH1]), "10.0.0.7:2377");
   assert.equal(followed(known("192.168.1.7:2377", { askedAddr: "" }), "", [ETH0, ETH1]), "same");
@@ -29,18 +30,18 @@ test("an address that was found by the daemon, or by its interface, is found ane
   assert.equal(both.kind === "moved" && both.addresses.dataPathAddr, "192.168.1.7");
 });
 
-test("one that a person chose stays, until the daemon is given another", () => {
+test("an address that the user chose stays until the daemon is given another", () => {
   assert.equal(followed(known("203.0.113.9:2377", { askedAddr: "203.0.113.9" })), "foreign");
   assert.equal(followed(known("203.0.113.9:2377", { askedAddr: "203.0.113.9" }), "eth0"), "192.168.1.7:2377");
   assert.equal(followed(known("swarm.example.org:2377")), "same");
 });
 
-test("a file that does not say who chose is followed where the address can only have been this machine's", () => {
+test("if the file does not record who chose, the address is updated when it can only have been this host's", () => {
   assert.equal(followed(known("192.168.1.5:2377")), "192.168.1.7:2377");
   assert.equal(followed(known("203.0.113.9:2377")), "foreign");
 });
 
-test("nobody guesses among several addresses, or without any", () => {
+test("does not guess when there are several addresses or none", () => {
   for (const networks of [[ETH0, ETH1], []]) {
     const answer = checkAdvertisedAddress(known("172.20.0.5:2377", { askedAddr: "" }), {
       flag: "",
@@ -51,7 +52,7 @@ test("nobody guesses among several addresses, or without any", () => {
   }
 });
 
-test("a manager is reached on its own machine whatever it listens on", () => {
+test("a manager is reachable from its own host whatever it listens on", () => {
   const listeners = ["0.0.0.0:2377", "[::]:2377", "10.0.0.7:99", ":2377"];
   assert.deepEqual(listeners.map(localListenerAddr), ["127.0.0.1:2377", "[::1]:2377", "10.0.0.7:99", "127.0.0.1:2377"]);
 });

@@ -1,4 +1,4 @@
-// The daemon's small decisions: which address a node is known by, what the version is.
+// Tests how the daemon chooses the node's addresses and determines its version.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -18,11 +18,11 @@ function choose(wanted: string, addresses = one): string {
   return chooseAdvertiseAddr({ wanted, listenPort: 2377, addresses });
 }
 
-test("one address is taken without a question", () => {
+test("a single address is chosen automatically", () => {
   assert.equal(choose(""), "10.0.0.1:2377");
 });
 
-test("the data path takes an address or an interface of this machine, or what is advertised", () => {
+test("the data path uses an address or interface of this host, or the advertised address", () => {
   const addresses = [
     { interfaceName: "eth0", address: "10.0.0.1" },
     { interfaceName: "eth1", address: "10.1.0.1" },
@@ -41,7 +41,7 @@ test("the data path takes an address or an interface of this machine, or what is
   });
 });
 
-test("several addresses and none chosen are refused with the list", () => {
+test("with several addresses and none chosen, the error lists them", () => {
   assert.throws(() => choose("", two), {
     code: "FailedPrecondition",
     message: /10\.0\.0\.1 on eth0, 192\.168\.0\.1 on eth1.*--advertise-addr/,
@@ -65,7 +65,7 @@ test("a manager to join is named with or without its port", () => {
     assert.throws(() => managerAddr(wrong), { code: "InvalidArgument", message: /^invalid manager address "/ });
 });
 
-test("what is no address of anything is refused", () => {
+test("rejects an invalid address", () => {
   assert.throws(() => choose("eth9", two), { message: /"eth9" is neither an IP address nor an interface.*eth0/ });
   assert.throws(() => choose("0.0.0.0", two), { message: /non-zero/ });
   assert.throws(() => splitHostPort("a:b:c", { flag: "--listen-addr" }), { message: /invalid --listen-addr "a:b:c"/ });

@@ -1,4 +1,4 @@
-// What an operator says of registries, by flags or in the file that people have from Docker.
+// Tests registry settings from flags and from dockerd's configuration file.
 
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -24,7 +24,7 @@ async function read(text: string, flags: readonly string[] = []): Promise<readon
 
 const FILE = `\uFEFF{\r\n "log-driver": "json-file",\r\n "registry-mirrors": ["https://mirror.example"],\r\n "insecure-registries": ["10.0.0.0/8"]\r\n}\r\n`;
 
-test("dockerd's file counts as it is, and a flag instead of its key", async () => {
+test("uses dockerd's file as it is, and a flag overrides its key", async () => {
   assert.deepEqual(await read(FILE), [["https://mirror.example/"], ["10.0.0.0/8"]]);
   const flags = ["--registry-mirror", "http://a:5000", "--registry-mirror", "http://b:5000"];
   assert.deepEqual(await read(FILE, flags), [["http://a:5000/", "http://b:5000/"], ["10.0.0.0/8"]]);
@@ -45,12 +45,12 @@ test("a bad file is named in a warning, and the daemon starts without it", async
   }
 });
 
-test("a bad flag is refused", () => {
+test("rejects an invalid flag", () => {
   assert.throws(() => parseDaemonOptions(["--registry-mirror", "mirror.example"]), /invalid mirror/);
   assert.throws(() => parseDaemonOptions(["--insecure-registry", "a/b/c"]), /insecure registry a\/b\/c is not valid/);
 });
 
-test("the proxies of dockerd's file count before those of the environment", async () => {
+test("the proxies in dockerd's file override those in the environment", async () => {
   const file = join(folder, "proxies.json");
   const proxies = { "https-proxy": "http://b:3128", "no-proxy": ".corp.example", "http-proxy": "" };
   writeFileSync(file, JSON.stringify({ proxies }));

@@ -1,4 +1,4 @@
-// A state folder that a newer program has changed is refused in words, and otherwise left as it is.
+// Checks that a state directory modified by a newer version is rejected with a message and left unchanged.
 
 import assert from "node:assert/strict";
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { claimStateLevel } from "../../../../deploy/daemon/state-level.ts";
 import { VERSION } from "../../../../proto/model/levels.ts";
 
-test("a folder that a newer program has changed is refused, one of this or an older program taken", async () => {
+test("rejects a directory modified by a newer version, and accepts one from this or an older version", async () => {
   const dir = await mkdtemp(join(tmpdir(), "level-"));
   const path = join(dir, "level.json");
   try {

@@ -1,4 +1,4 @@
-// What systemd hears of the daemon: ready once all of it answers, alive only as long as that is so.
+// Tests systemd notifications: the daemon is ready once every component responds, and alive only while they all do.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -8,7 +8,7 @@ import { ManualClock, settled } from "../../../support/manual-clock.ts";
 
 const SUPERVISOR = { socket: "/run/notify", everyMs: 30_000 };
 
-/** A daemon whose health the test decides, and all that was said. */
+/** A daemon with scripted health, and the notifications that it sent. */
 function daemon(health: () => Promise<string>): {
   readonly clock: ManualClock;
   readonly said: string[];
@@ -37,7 +37,7 @@ function daemon(health: () => Promise<string>): {
   return { clock, said, logged, stop };
 }
 
-test("a daemon is ready when it answers, gives signs of life while it does, and says that it stops", async () => {
+test("a daemon reports ready when it responds, pings the watchdog while it does, and reports stopping", async () => {
   let status = "Not in a cluster";
   const { clock, said, stop } = daemon(() => Promise.resolve(status));
   await settled();
@@ -50,7 +50,7 @@ test("a daemon is ready when it answers, gives signs of life while it does, and 
   assert.equal(clock.pending, 0);
 });
 
-test("a part that fails or does not answer keeps the signs of life back, and the log says so", async () => {
+test("a failed or unresponsive component suppresses watchdog pings, and this is logged", async () => {
   let health = (): Promise<string> => Promise.reject(new Error("no socket"));
   const { clock, said, logged, stop } = daemon(() => health());
   await clock.advance(2_000);
@@ -66,7 +66,7 @@ test("a part that fails or does not answer keeps the signs of life back, and the
   await stop();
 });
 
-test("who started the daemon is heard of in its environment, which programs started by it do not see", () => {
+test("detects the supervisor from the environment, and hides those variables from child processes", () => {
   const env = { NOTIFY_SOCKET: "/run/notify", WATCHDOG_USEC: "120000000", WATCHDOG_PID: "7", HOME: "/" };
   assert.deepEqual(takeSupervisor(env, 7), { socket: "/run/notify", everyMs: 30_000 });
   assert.deepEqual(env, { HOME: "/" });

@@ -34,7 +34,7 @@ async function swarm({ control }: StackCluster, line: string, input = ""): Promi
   return ran;
 }
 
-test("a webhook's secret is shown once, and the same URL again changes only what is said", async () => {
+test("a webhook's secret is shown once, and setting the same URL again changes only the specified fields", async () => {
   const cluster = new StackCluster();
   const stored = (): unknown =>
     cluster.fake.view.webhooks.all().map(({ events, secret, url }) => [url, secret, events]);
@@ -48,7 +48,7 @@ test("a webhook's secret is shown once, and the same URL again changes only what
   assert.deepEqual(stored(), []);
 });
 
-test("wrong webhook flags are refused without the URL, and before a swarm is made", async () => {
+test("rejects invalid webhook flags without printing the URL, and before creating a swarm", async () => {
   const cases = [
     ["init --webhook a.example/hush", /invalid webhook URL/],
     ["init --webhook ftp://a.example/hush", /invalid webhook URL/],
@@ -64,7 +64,7 @@ test("wrong webhook flags are refused without the URL, and before a swarm is mad
   for (const [line, reason] of cases) assert.match((await swarm(new StackCluster(), line, "hush")).err, reason);
 });
 
-test("an update that is refused half way says which flags took effect", async () => {
+test("an update that is rejected halfway reports which flags took effect", async () => {
   const cluster = new StackCluster();
   await addCluster(cluster.fake.store);
   const late = await swarm(cluster, "update --task-history-limit 7 --webhook-rm none");
@@ -85,7 +85,7 @@ function post(url: string, { caPem = "", environment = {} } = {}): Promise<unkno
   return poster({ url, caPem, headers: {}, body: "é" }, LOCAL.signal);
 }
 
-test("a POST has the URL's login, follows no redirect, and waits for no body", async (t) => {
+test("a POST sends the URL's credentials, follows no redirect, and waits for no body", async (t) => {
   const seen: unknown[] = [];
   const server = createServer(({ headers, url }, response) => {
     seen.push([url, headers.authorization, headers["content-length"]]);
@@ -95,7 +95,7 @@ test("a POST has the URL's login, follows no redirect, and waits for no body", a
   assert.deepEqual(seen, [["/x?y", `Basic ${btoa("me:a@b%")}`, "2"]]);
 });
 
-test("a private CA counts where it is named, also through a proxy, whose password no error tells", async (t) => {
+test("a private CA is trusted where configured, also through a proxy, and no error has the proxy's password", async (t) => {
   const { caPem, server: pair } = await makeCertificates({ names: ["hook.invalid"] });
   const server = createTlsServer({ cert: pair.certPem, key: pair.keyPem }, (_request, response) => response.end());
   const url = `https://${await listen(t, server)}/hush`;

@@ -21,7 +21,7 @@ function holds(range: string, address: string): boolean {
   return isInRange(address, parsed);
 }
 
-test("an address is in a subnet when its leading bits are", () => {
+test("an address is in a subnet when its leading bits match", () => {
   assert.ok(holds("10.0.0.0/8", "10.255.1.2"));
   assert.ok(!holds("10.0.0.0/8", "11.0.0.1"));
   assert.ok(holds("0.0.0.0/0", "11.0.0.1:2377"));
@@ -32,7 +32,7 @@ test("an address is in a subnet when its leading bits are", () => {
   assert.ok(!holds("10.0.0.0/8", ""), "a node without an address is in no subnet");
 });
 
-test("what is an address is what the platform takes for one", () => {
+test("accepts the same addresses as the platform", () => {
   const part = fc.oneof(
     fc.nat(300).map(String),
     fc.integer({ min: 0, max: 70_000 }).map((n) => n.toString(16)),
@@ -46,7 +46,7 @@ test("what is an address is what the platform takes for one", () => {
   );
   fc.assert(
     fc.property(texts, (text) => {
-      // A zero before a decimal part is octal to some and refused by others: it is taken as decimal here.
+      // Some parsers treat a leading zero as octal and others reject it. This one treats it as decimal.
       fc.pre(!/(^|\.)0\d/.test(text));
       assert.equal(parseIpRange(text) !== undefined, isIP(text) !== 0, text);
     }),

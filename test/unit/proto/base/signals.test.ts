@@ -1,4 +1,4 @@
-// Signals by name and number.
+// Tests parsing signals by name and number.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -14,7 +14,7 @@ test("a signal is read by its name with or without SIG, in any case, or by its n
   assert.equal(signalName(15), "SIGTERM");
 });
 
-test("what is no signal is refused by a sentence that names it and the valid forms", () => {
+test("the error for an invalid signal names it and the valid forms", () => {
   for (const text of ["", "0", "65", "-9", "SIGFOO", "RTMIN+40", "15.0"]) {
     assert.throws(
       () => parseSignal(text),

@@ -1,10 +1,10 @@
-// Moments as people write them, in several time zones and on the days when clocks are changed.
+// Tests parsing user-supplied times in several time zones, and across daylight saving changes.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseTimestamp, printTimestamp } from "../../../../proto/base/timestamp.ts";
 
-/** Nothing waits in here, so no other test sees the zone. */
+/** This is synchronous, so no other test sees the changed zone. */
 function check(zone: string, now: string, cases: Readonly<Record<string, string>>): void {
   const before = process.env["TZ"];
   process.env["TZ"] = zone;
@@ -17,7 +17,7 @@ function check(zone: string, now: string, cases: Readonly<Record<string, string>
   }
 }
 
-test("durations, time stamps and seconds are moments", () => {
+test("parses durations, timestamps and seconds as times", () => {
   check("UTC", "2026-01-05T12:00:00Z", {
     now: "2026-01-05T12:00:00Z",
     "10m": "2026-01-05T11:50:00Z",
@@ -42,7 +42,7 @@ test("a time of day is the last such local time, and days begin at local midnigh
   });
 });
 
-test("times that a day has twice or not at all are the last that the clock showed", () => {
+test("a repeated or skipped time of day resolves to the last time the clock showed it", () => {
   check("Europe/Berlin", "2026-10-25T02:20:00+01:00", {
     "02:10": "2026-10-25T02:10:00+01:00",
     "02:30": "2026-10-25T02:30:00+02:00",
@@ -54,7 +54,7 @@ test("times that a day has twice or not at all are the last that the clock showe
   });
 });
 
-test("what is no moment is refused by the name of its flag", () => {
+test("rejects an invalid time and names the flag", () => {
   for (const text of ["", "-", "24:00", "3:1", "yesterday noon", "2026-02-30", "2026-01-02T25:00", "9".repeat(20)])
     assert.throws(() => parseTimestamp(text, { name: "at", nowMs: 0 }), /invalid value for "at"/, text);
 });

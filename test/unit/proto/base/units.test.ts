@@ -1,4 +1,4 @@
-// Sizes, durations and CPUs: what Docker's command accepts and prints.
+// Tests parsing and printing of sizes, durations and CPUs in the docker CLI's formats.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -43,7 +43,7 @@ test("sizes are read in powers of 1024, whatever the case of the unit", () => {
   for (const [text, bytes] of cases) assert.equal(parseBytes(text), bytes, text);
 });
 
-test("a text that is no size is refused with the valid forms", () => {
+test("the error for an invalid size lists the valid forms", () => {
   refuses(parseBytes, ["", "m", "-1", "1x", "1e3", "64 m b", "0x10", "1..5g", "NaN", "9".repeat(50)], /64m or 1GiB/);
   refuses(parseBytes, ["9007199254740993p"], /at most/);
 });
@@ -73,7 +73,7 @@ test("durations are read as Go reads them", () => {
   for (const [text, ms] of cases) assert.equal(parseDuration(text), ms, text);
 });
 
-test("a text that is no duration is refused with the valid forms", () => {
+test("the error for an invalid duration lists the valid forms", () => {
   refuses(parseDuration, ["", "10", "s", "-5s", "1d", "1 s", "5s5", "1e3s", "9".repeat(70) + "s"], /such as 10s/);
   refuses(parseDuration, ["10us", "1ns"], /at least 1ms/);
   refuses(parseDuration, ["99999999999999999h"], /duration/);
@@ -91,7 +91,7 @@ test("a printed duration is read back as the same number", () => {
   assert.equal(printDuration(0), "0s");
 });
 
-test("lengths of time are told as Docker's tables tell them", () => {
+test("durations are described as in Docker's tables", () => {
   const minute = 60_000;
   const hour = 60 * minute;
   const day = 24 * hour;

@@ -1,4 +1,4 @@
-// The small tools that long-lived things wait with: groups, notices, queues, slots, deadlines.
+// Tests the concurrency primitives: groups, notices, queues, slots and deadlines.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -56,7 +56,7 @@ test("several notices before a wait count as one", async () => {
   await again;
 });
 
-test("a full queue holds its producer back, and an ended one gives what is left", async () => {
+test("a full queue blocks its producer, and an ended one yields its remaining items", async () => {
   const queue = new Queue<number>(2);
   const put: number[] = [];
   const producing = (async () => {
@@ -76,7 +76,7 @@ test("a full queue holds its producer back, and an ended one gives what is left"
   assert.equal(queue.size, 0);
 });
 
-test("a queue that ends with an error throws it after what is left", async () => {
+test("a queue that ends with an error throws it after the remaining items", async () => {
   const queue = new Queue<number>(2);
   await queue.put(1, live);
   queue.end({ error: new Error("broken off") });
@@ -87,7 +87,7 @@ test("a queue that ends with an error throws it after what is left", async () =>
   assert.deepEqual(got, [1]);
 });
 
-test("slots bound what goes on at once, keep the order, and let go of who gives up", async () => {
+test("slots limit concurrency, keep the order, and drop cancelled waiters", async () => {
   const slots = new Semaphore(2);
   const order: number[] = [];
   const gates = [0, 1, 2, 3].map(() => Promise.withResolvers<undefined>());
@@ -113,7 +113,7 @@ test("slots bound what goes on at once, keep the order, and let go of who gives 
   assert.equal(await slots.run(() => Promise.resolve("free again"), live), "free again");
 });
 
-test("a deadline breaks off with its name, and leaves no timer when the work is done", async () => {
+test("a deadline aborts with its name, and leaves no timer when the work is done", async () => {
   const clock = new ManualClock();
   const options = { clock, ms: 1_500, what: "the work" };
   assert.equal(await withDeadline(options, () => Promise.resolve(1)), 1);
@@ -124,7 +124,7 @@ test("a deadline breaks off with its name, and leaves no timer when the work is 
   await outcome;
 });
 
-test("a child aborts with its parent or alone, and a released one no more with its parent", () => {
+test("a child aborts with its parent or alone, and a released child no longer follows its parent", () => {
   const parent = new AbortController();
   const [alone, released, child] = [childSignal(parent.signal), childSignal(parent.signal), childSignal(parent.signal)];
   alone.abort(new Error("alone"));
@@ -137,7 +137,7 @@ test("a child aborts with its parent or alone, and a released one no more with i
   );
 });
 
-test("delays grow to the longest, with jitter, and begin anew after a reset", () => {
+test("delays grow to the maximum with jitter, and start over after a reset", () => {
   const backoff = new Backoff({ firstMs: 100, maxMs: 8_000, random: seededRandom(1) });
   const delays = Array.from({ length: 50 }, () => backoff.nextMs());
   for (const [index, delay] of delays.entries()) {

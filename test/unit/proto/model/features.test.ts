@@ -1,5 +1,5 @@
-// Every field that came to the stored objects since an earlier release is in the list of features, so that no manager of that release is
-// ever given one.
+// Checks that every stored field added since an earlier release is listed as a feature, so that managers of that
+// release never receive it.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -10,7 +10,7 @@ import { RELEASES } from "../../../releases/releases.ts";
 import { protoFields } from "../../../support/proto-fields.ts";
 
 const messages = protoFields();
-/** The mark itself, which the store sets and keeps. */
+/** The level marker itself, which the store maintains. */
 const MARK = "Cluster.needsLevel";
 
 interface Way {
@@ -18,7 +18,7 @@ interface Way {
   readonly steps: string;
 }
 
-/** The stored fields that the release of this level knows: each file lists those that its release added. */
+/** Returns the stored fields known to the release of this level. Each file lists the fields that its release added. */
 function knownAt(level: number): ReadonlySet<string> {
   const files = RELEASES.filter((release) => release.level <= level).map(
     (release) => new URL(`../../../releases/fields-${release.level}.txt`, import.meta.url),
@@ -26,7 +26,7 @@ function knownAt(level: number): ReadonlySet<string> {
   return new Set(files.flatMap((file) => readFileSync(file, "utf8").trim().split("\n")));
 }
 
-/** The first field on each way into the stored objects that a release does not know. */
+/** Returns the first field that a release does not know on each path into the stored objects. */
 function newFields(known: ReadonlySet<string>): readonly Way[] {
   const kinds = messages.get("StoreChange")?.filter(({ steps }) => steps[0] === "object") ?? [];
   assert.ok(kinds.length >= 6, "the kinds of stored objects are found");
@@ -76,7 +76,7 @@ test("each level but the current one has a release, and each feature a level", (
   for (const { level, what } of FEATURES) assert.ok(level > 1 && level <= LEVEL, `the level of ${what}`);
 });
 
-test("a feature is found wherever it is said, and can be left out", () => {
+test("a feature is detected wherever it is set, and can be stripped", () => {
   const of = (...fields: readonly string[]): Feature => ({
     level: 2,
     what: fields.join(),
@@ -104,7 +104,7 @@ test("a feature is found wherever it is said, and can be left out", () => {
   assert.deepEqual(finder.without("task", task({ oomScoreAdj: 5 }), adjusted), task({ oomScoreAdj: undefined }));
 });
 
-test("a node takes a task when its program knows all that the task has", () => {
+test("a node accepts a task if its version supports all of the task's features", () => {
   const finder = new FeatureFinder([
     { level: 2, what: "init", otherwise: "refuse", fields: ["TaskSpec.container.init"], onNodes: true },
     { level: 2, what: "tty", otherwise: "refuse", fields: ["TaskSpec.container.tty"] },
@@ -113,7 +113,7 @@ test("a node takes a task when its program knows all that the task has", () => {
   assert.equal(levelForTask({ container: { init: false, tty: true } }, finder), 1);
 });
 
-test("a version tells its level, and what cannot be read counts as the first release", () => {
+test("a version determines its level, and an unparsable one counts as the first release", () => {
   assert.equal(levelOfVersion(VERSION), LEVEL);
   const levels = {
     "0.1.0": 1,

@@ -1,4 +1,4 @@
-// How the values of a filter combine, and which are refused.
+// Tests how filter values combine, and which are rejected.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -80,7 +80,7 @@ test("keys and values combine as in Docker, whether or not the labels are sent s
   }
 });
 
-test("invalid filters are refused, even with nothing to select from", () => {
+test("rejects invalid filters, even with nothing to select from", () => {
   for (const [given, message] of [
     [{ size: [] }, /invalid filter 'size': valid filters are label, label!, name/],
     [{ old: ["yes"] }, /'old=\[yes\]': it must be true or false/],
@@ -95,7 +95,7 @@ test("invalid filters are refused, even with nothing to select from", () => {
     assert.throws(() => select(filtersOf(given), []), { code: "InvalidArgument", message });
 });
 
-test("a pattern that backtracks without end is refused", () => {
+test("rejects a pattern with catastrophic backtracking", () => {
   const items = [{ name: "a".repeat(60), labels: {}, atMs: 0 }];
   assert.throws(() => select(filtersOf({ name: ["^(a+)+b"] }), items), {
     code: "InvalidArgument",

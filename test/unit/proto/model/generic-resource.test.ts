@@ -20,7 +20,7 @@ test("a node declares a number or names", () => {
   assert.deepEqual(parseDaemonOptions(flags).genericResources, declared);
 });
 
-test("what cannot be declared or asked for is refused by name", () => {
+test("rejects an invalid declaration or request by name", () => {
   for (const [texts, message] of [
     [["gpu"], /"gpu": it must have the form KIND=NUMBER or KIND=NAME/],
     [["gpu=1", "gpu=UUID1"], /gpu is already declared as a number/],
@@ -34,7 +34,7 @@ test("what cannot be declared or asked for is refused by name", () => {
   assert.throws(() => parseRequestedResource("gpu=UUID1"), { message: /a service must request a number/ });
 });
 
-test("a container is told what it was given as docker tells it", () => {
+test("a container sees its assigned resources in docker's format", () => {
   const given = [
     { kind: "gpu", count: 0, names: ["A", "B"] },
     { kind: "license", count: 2, names: [] },

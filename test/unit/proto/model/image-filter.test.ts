@@ -1,4 +1,4 @@
-// Lists of images by Docker's filters.
+// Tests Docker's filters for image lists.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -21,7 +21,7 @@ function names(...filters: readonly (readonly [key: string, ...values: string[]]
   );
 }
 
-test("images are chosen by name, label and time", () => {
+test("selects images by name, label and time", () => {
   assert.deepEqual(names(["reference", "web"]), ["web:1", "web@sh"]);
   assert.deepEqual(names(["reference", "*/web"]), ["team/web:1"]);
   assert.deepEqual(names(["reference", "*:[12]", "*/*/*"]), ["web:1"]);
@@ -35,7 +35,7 @@ test("images are chosen by name, label and time", () => {
   assert.deepEqual(names(["until", "4h"], ["dangling", "true"]), ["dd"]);
 });
 
-test("what is no filter, or names no image, is refused", () => {
+test("rejects an invalid filter, or one that refers to a missing image", () => {
   assert.throws(() => names(["size", "1"]), /valid filters are before, dangling, label, reference, since, until/);
   assert.throws(() => names(["before", "other"]), /No such image: other/);
   assert.throws(() => names(["reference", "[b-a]"]), /bad pattern syntax/);

@@ -1,4 +1,4 @@
-// Names of images: what Docker accepts, refuses and shortens.
+// Tests that image references are accepted, rejected and shortened as in Docker.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -37,7 +37,7 @@ test("an image name is completed with docker.io, library and latest, and shown s
   assert.equal(familiarRepository(parseImageReference("docker.io/library/web:1")), "web");
 });
 
-test("names that Docker refuses are refused with its words", () => {
+test("rejects the names that Docker rejects, with its messages", () => {
   const cases: readonly (readonly [string, RegExp])[] = [
     ["", /^invalid reference format/],
     ["Web", /repository name \(library\/Web\) must be lowercase/],
@@ -72,7 +72,7 @@ test("names that Docker refuses are refused with its words", () => {
   }
 });
 
-test("any text either is refused as InvalidArgument or parses to the same reference from its short form", () => {
+test("any text is either rejected with InvalidArgument or round-trips through its short form", () => {
   const texts = fc.oneof(fc.string({ maxLength: 60 }), fc.stringMatching(/^[a-z0-9./:@_-]{1,40}$/));
   fc.assert(
     fc.property(texts, (text) => {

@@ -1,4 +1,4 @@
-// Join tokens: SwarmKit's form, there and back, and what is said of a text that is none.
+// Tests round trips of join tokens in SwarmKit's format, and the errors for invalid tokens.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -21,12 +21,12 @@ test("a token keeps its digest and its secret", () => {
   );
 });
 
-test("a digest is written as a number of base 36", () => {
+test("a digest is encoded in base 36", () => {
   const text = formatJoinToken({ caDigest: `sha256:${"0".repeat(62)}24`, secret: "0".repeat(25) });
   assert.equal(text, `SWMTKN-1-${"0".repeat(48)}10-${"0".repeat(25)}`);
 });
 
-test("what is no token is refused with what is wrong", () => {
+test("rejects an invalid token with the reason", () => {
   const good = newJoinToken(`sha256:${"ab".repeat(32)}`, seededRandom(1));
   const cases: readonly (readonly [string, RegExp])[] = [
     ["", /it is empty/],
@@ -49,7 +49,7 @@ test("what is no token is refused with what is wrong", () => {
   }
 });
 
-test("an error never holds the secret", () => {
+test("an error never contains the secret", () => {
   const good = newJoinToken(`sha256:${"ab".repeat(32)}`, seededRandom(1));
   const secret = good.slice(-25);
   assert.throws(

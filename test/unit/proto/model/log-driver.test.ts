@@ -1,10 +1,10 @@
-// Log drivers and their options: Docker's words, its defaults, and what is refused.
+// Tests log drivers and their options: Docker's names, defaults and validation.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { logLimits } from "../../../../proto/model/task/log-driver.ts";
 
-test("who says nothing keeps five files of ten megabytes, and options say otherwise", () => {
+test("defaults to five files of ten megabytes, which options override", () => {
   assert.deepEqual(logLimits({ logDriver: "", logOptions: {} }), { maxBytes: 10_485_760, maxFiles: 5 });
   assert.deepEqual(logLimits({ logDriver: "local", logOptions: { "max-size": "1m", "max-file": "3" } }), {
     maxBytes: 1_048_576,
@@ -13,7 +13,7 @@ test("who says nothing keeps five files of ten megabytes, and options say otherw
   assert.equal(logLimits({ logDriver: "none", logOptions: {} }), undefined);
 });
 
-test("what is not known or not possible is refused with what would be", () => {
+test("the error for an unknown or invalid setting lists the valid ones", () => {
   const refused: readonly (readonly [string, Record<string, string>, RegExp])[] = [
     ["syslog", {}, /^unknown log driver "syslog": valid drivers are json-file, local, none, redis$/],
     [

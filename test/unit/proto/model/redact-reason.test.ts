@@ -1,4 +1,4 @@
-// What leaves the cluster of the reason for a failure.
+// Tests how failure reasons are redacted before they leave the cluster.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -7,7 +7,7 @@ import { capsuleFromRecord, offerCapsule } from "../../../../proto/model/monitor
 import { redactReason } from "../../../../proto/model/monitoring/redact-reason.ts";
 import { MemoryArchive } from "../../../support/memory-sink.ts";
 
-test("a reason keeps the program and the device, without arguments and login", () => {
+test("a reason keeps the program and the device, without arguments and credentials", () => {
   const plain = 'exec: "db": executable file not found in $PATH';
   for (const [reason, told] of [
     [plain, plain],
@@ -19,7 +19,7 @@ test("a reason keeps the program and the device, without arguments and login", (
     assert.equal(redactReason(reason), told);
 });
 
-test("so does a capsule whose health check could not be run", () => {
+test("redacts a capsule whose health check could not be run", () => {
   const archive = new MemoryArchive();
   const error = 'exec: "ping -p hunter2": executable file not found in $PATH';
   offerCapsule(archive, {

@@ -1,4 +1,4 @@
-// URLs of Redis: what is written is read back, and no password comes out of one, however it is mistyped.
+// Tests that Redis URLs round-trip, and that even a mistyped URL never leaks its password.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -20,7 +20,7 @@ test("ports have defaults, and passwords need little escaping", () => {
   }
 });
 
-test("what is wrong with a URL is said", () => {
+test("explains why a URL is invalid", () => {
   for (const [text, message] of [
     ["cache:6379", /must start with redis:/],
     ["redis://a\nredis://b", /one line/],
@@ -37,7 +37,7 @@ test("what is wrong with a URL is said", () => {
     assert.throws(() => parseRedisUrl(text), { code: "InvalidArgument", message });
 });
 
-test("any escaped login is read back", () => {
+test("any escaped credentials round-trip", () => {
   const word = fc.string({ unit: fc.integer({ min: 0, max: 255 }).map((code) => String.fromCodePoint(code)) });
   const check = fc.property(word, word, word, (username, password, other) => {
     const [user = "", first = "", second = ""] = [username, password, other].map(encodeURIComponent);
@@ -48,7 +48,7 @@ test("any escaped login is read back", () => {
   fc.assert(check, RUNS);
 });
 
-test("a password that is not escaped is in no address and no error", () => {
+test("an unescaped password appears in no address and no error", () => {
   const password = fc.string({ unit: fc.constantFrom("hush", "hush", ..."@:/?&,%#=[]1".split("")) });
   const check = fc.property(password, (word) => {
     for (const text of [`redis://u:${word}@a`, `redis+sentinel://:${word}@a/m?sentinelPassword=${word}`]) {

@@ -1,4 +1,4 @@
-// A service's image as people see it: with its digest where docker shows that, and without where docker does not.
+// Tests that a service's image is displayed with its digest exactly where docker displays it.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -6,7 +6,7 @@ import { imageDigestOf, imageWithDigest, shortImageName } from "../../../../prot
 
 const DIGEST = `sha256:${"ab".repeat(32)}`;
 
-test("an image is its name and its digest; tables have the tag alone", () => {
+test("an image is shown with its name and digest, and tables show only the tag", () => {
   const cases: readonly (readonly [string, string | undefined, string | undefined, string, string])[] = [
     ["web:1", undefined, undefined, "web:1", "web:1"],
     ["web:1", DIGEST, DIGEST, `web:1@${DIGEST}`, "web:1"],

@@ -1,4 +1,4 @@
-// The difference between two specs, as people read it.
+// Tests the human-readable diff of two specs.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -21,7 +21,7 @@ function spec(change: Partial<ServiceSpec> = {}, container: Partial<ContainerSpe
   return { ...ServiceSpec.create(), name: "web", mode, task, ...change };
 }
 
-test("a changed value, one that came and one that went have a line each, with the path that refusals name", () => {
+test("changed, added and removed values get a line each, with the path used in errors", () => {
   const before = spec({ labels: { tier: "front" } }, { env: ["A=1", "B=2"], stopGraceMs: 10_000 });
   const after = spec({ labels: {} }, { image: "web:2", env: ["A=3", "B=2", "C=x y"], dir: "/srv" });
   assert.deepEqual(specDifferences(before, after), [
@@ -44,7 +44,7 @@ test("digests of images are shown where the name is the same", () => {
   assert.deepEqual(changes({ imageDigest: old }), []);
 });
 
-test("values are printed as the flags take them", () => {
+test("values are printed in flag syntax", () => {
   const limits = { ...Resources.create(), nanoCpus: 500_000_000, memoryBytes: 64 * 1_048_576 };
   const before = spec();
   const update = { ...UpdateConfig.create(), order: UpdateConfig_Order.START_FIRST, delayMs: 90_000, parallelism: 0 };
@@ -70,7 +70,7 @@ test("lists are compared by their items, a command as a whole", () => {
   ]);
 });
 
-test("another mode is told with its fields", () => {
+test("a mode change is shown with its fields", () => {
   const after = spec({ mode: { $case: "global", value: {} } });
   assert.deepEqual(specDifferences(spec(), after), [
     "~ mode: replicated -> global",
@@ -79,7 +79,7 @@ test("another mode is told with its fields", () => {
   ]);
 });
 
-test("without a spec before, all that is said is new", () => {
+test("without a previous spec, every specified field is new", () => {
   assert.deepEqual(specDifferences(undefined, spec({}, { env: ["A=1"] })), [
     "+ name: web",
     "+ task.container.image: web:1",

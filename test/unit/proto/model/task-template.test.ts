@@ -1,4 +1,4 @@
-// Templates of services: what they may speak of, what becomes of them, and what is broken off.
+// Tests service templates: available fields, expansion and resource limits.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -26,7 +26,7 @@ function task(hostname: string, env: readonly string[] = [], mount: Partial<Moun
   return { ...made, serviceLabels: FACTS.Service.Labels, spec: { ...made.spec, container } };
 }
 
-test("what Docker's templates may speak of is filled in", () => {
+test("expands the fields that Docker's templates support", () => {
   const text =
     '{{.Service.Name}}-{{.Task.Slot}} {{.Node.Hostname}}/{{.Node.Platform.OS}} {{index .Service.Labels "com.example.zone"}} {{.Service.Labels.tier | upper}}';
   checkTemplate(text);
@@ -37,7 +37,7 @@ test("what Docker's templates may speak of is filled in", () => {
   assert.equal(renderTemplate(variables, FACTS), "3 com.example.zone=a tier=front");
 });
 
-test("what is not there is refused by name, and so is what is no template", () => {
+test("rejects an unknown field by name, and an invalid template", () => {
   assert.throws(() => checkTemplate("{{.Task.Number}}"), {
     code: "InvalidArgument",
     message: /unknown field \.Task\.Number; valid fields are \.Service\.ID, .*\.Task\.Slot$/,
@@ -49,7 +49,7 @@ test("what is not there is refused by name, and so is what is no template", () =
   assert.throws(() => checkTemplate("{{nosuch .Task.ID}}"), { message: /function "nosuch" is not defined/ });
 });
 
-test("what would take for ever, or all memory, is broken off", () => {
+test("aborts a template that would use unbounded time or memory", () => {
   const labels = Object.fromEntries(Array.from({ length: 50 }, (_, index) => [`l${index}`, "x"]));
   const facts = { ...FACTS, Service: { ...FACTS.Service, Labels: labels } };
   const open = "{{range .Service.Labels}}";
@@ -69,7 +69,7 @@ test("what would take for ever, or all memory, is broken off", () => {
   });
 });
 
-test("environment, hostname and mounts of a task are filled in on its node", () => {
+test("a task's environment, hostname and mounts are expanded on its node", () => {
   const filled = expandTask(
     task("{{.Service.Name}}-{{.Task.Slot}}", ["NODE={{.Node.Hostname}}"], { target: "/data/{{.Task.Name}}" }),
     NODE,
@@ -81,7 +81,7 @@ test("environment, hostname and mounts of a task are filled in on its node", () 
   assert.equal(expandTask(plain, NODE), plain);
 });
 
-test("a template that becomes no host name, or no path, is refused", () => {
+test("rejects a template that expands to an invalid host name or path", () => {
   const named = { ...task("{{.Service.Name}}"), serviceName: "test_nginx" };
   assert.equal(expandTask(named, NODE).spec.container.hostname, "test_nginx");
   assert.throws(() => expandTask(task("{{.Node.Hostname}} x"), NODE), {

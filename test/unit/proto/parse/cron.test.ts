@@ -1,4 +1,4 @@
-// Cron expressions: what they match, when they come next, and what they do where a zone moves its clock.
+// Tests cron expressions: matching, the next run, and daylight saving changes.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -25,7 +25,7 @@ function runs(expression: string, from: string, options: { readonly zone?: strin
   return found;
 }
 
-test("fields, steps, lists, names and words mean what cron means by them", () => {
+test("fields, steps, lists, names and keywords have their cron meaning", () => {
   const from = "2026-11-23T09:31:20Z";
   const cases: readonly (readonly [string, readonly string[]])[] = [
     ["*/5 * * * *", ["2026-11-23T09:35", "2026-11-23T09:40", "2026-11-23T09:45"]],
@@ -35,7 +35,7 @@ test("fields, steps, lists, names and words mean what cron means by them", () =>
     ["0 0 * * 7", ["2026-11-29T00:00", "2026-12-06T00:00", "2026-12-13T00:00"]],
     ["0 0 * * fri-sun", ["2026-11-27T00:00", "2026-11-28T00:00", "2026-11-29T00:00"]],
     ["0 0 29 FEB *", ["2028-02-29T00:00", "2032-02-29T00:00", "2036-02-29T00:00"]],
-    // Both fields of days are narrowed: either will do. A star in one: the other decides.
+    // If both day fields are restricted, either may match. If one has a star, the other decides.
     ["0 0 25 * tue", ["2026-11-24T00:00", "2026-11-25T00:00", "2026-12-01T00:00"]],
     ["0 0 */10 * mon", ["2026-12-21T00:00", "2027-01-11T00:00", "2027-02-01T00:00"]],
     ["@hourly", ["2026-11-23T10:00", "2026-11-23T11:00", "2026-11-23T12:00"]],
@@ -48,7 +48,7 @@ test("fields, steps, lists, names and words mean what cron means by them", () =>
   for (const [expression, expected] of cases) assert.deepEqual(runs(expression, from), expected, expression);
 });
 
-test("what is no schedule is refused with a sentence that names the field", () => {
+test("rejects an invalid schedule and names the field", () => {
   const cases: readonly (readonly [string, RegExp])[] = [
     ["", /"": it must have five fields/],
     ["* * * *", /five fields/],
@@ -71,7 +71,7 @@ test("what is no schedule is refused with a sentence that names the field", () =
   assert.throws(() => zoneOffset("Mars/Olympus"), { code: "InvalidArgument", message: /invalid time zone "Mars\/Ol/ });
 });
 
-test("a time on the wall that the clock skips is run once when it has jumped", () => {
+test("a skipped wall clock time runs once, right after the jump", () => {
   const zone = "Europe/Berlin";
   // 2027-03-28: 02:00 CET is 03:00 CEST, 01:00 UTC.
   assert.deepEqual(runs("*/15 2 * * *", "2027-03-27T12:00:00Z", { zone }), [
@@ -81,7 +81,7 @@ test("a time on the wall that the clock skips is run once when it has jumped", (
   ]);
 });
 
-test("a time on the wall that comes twice is run the first time", () => {
+test("a repeated wall clock time runs at its first occurrence", () => {
   const zone = "Europe/Berlin";
   // 2026-10-25: 03:00 CEST is 02:00 CET, 01:00 UTC.
   assert.deepEqual(runs("30 2 * * *", "2026-10-24T12:00:00Z", { zone }), [
@@ -91,7 +91,7 @@ test("a time on the wall that comes twice is run the first time", () => {
   ]);
 });
 
-test("a schedule of every hour goes by the time that passes", () => {
+test("a schedule for every hour follows elapsed time", () => {
   const zone = "America/New_York";
   assert.deepEqual(runs("0 * * * *", "2026-11-01T04:30:00Z", { zone, count: 4 }), [
     "2026-11-01T05:00",
@@ -119,7 +119,7 @@ const field = (min: number, max: number): fc.Arbitrary<string> =>
   );
 const days = fc.tuple(field(1, 31), field(1, 12), field(0, 7));
 const ZONES = ["", "Europe/Berlin", "America/New_York", "Australia/Lord_Howe", "America/Asuncion", "Asia/Kathmandu"];
-/** About each of the changes of a year. */
+/** Times around each clock change of a year. */
 const time = fc
   .tuple(
     fc.constantFrom("2024-03-10", "2024-03-31", "2024-04-07", "2024-10-06", "2024-10-27", "2024-11-03", "2024-02-29"),
@@ -139,7 +139,7 @@ function matches(cron: Cron, local: number): boolean {
   );
 }
 
-test("a schedule of every hour comes at exactly the minutes whose clock matches", () => {
+test("a schedule for every hour fires at exactly the matching minutes", () => {
   fc.assert(
     fc.property(field(0, 59), days, fc.constantFrom(...ZONES), time, (minute, date, zone, after) => {
       const cron = parseCron(`${minute} * ${date.join(" ")}`);
@@ -158,7 +158,7 @@ test("a schedule of every hour comes at exactly the minutes whose clock matches"
   );
 });
 
-test("a schedule that names hours comes once for each time on the wall, and on time where the clock is steady", () => {
+test("a schedule with specific hours fires once per wall clock time, and on time if the clock does not change", () => {
   fc.assert(
     fc.property(field(0, 59), fc.integer({ min: 0, max: 23 }), days, fc.constantFrom(...ZONES), time, (...given) => {
       const [minute, hour, date, zone, from] = given;

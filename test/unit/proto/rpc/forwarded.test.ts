@@ -1,4 +1,4 @@
-// Calls in the name of another, over TLS on loopback: who may make them, and what the other end is told.
+// Tests forwarded calls over TLS on loopback: who may forward, and which caller the handler sees.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -45,7 +45,7 @@ interface Ends {
   readonly manager: Door;
   readonly worker: Door;
   readonly nobody: Door;
-  /** What the handlers were told, in order. */
+  /** The contexts that the handlers received, in order. */
   readonly told: readonly CallContext[];
 }
 
@@ -110,7 +110,7 @@ async function withDoors(body: (ends: Ends) => Promise<void>): Promise<void> {
 const { signal } = new AbortController();
 const request = { sessionId: "s" };
 
-test("the other end is told who made the call and which manager passed it on, whatever the kind of call", async () => {
+test("the handler sees the original caller and the forwarding manager, for every kind of call", async () => {
   await withDoors(async ({ manager, told }) => {
     await manager.heartbeat(request, { signal, forwardedFor: { kind: "local" } });
     await manager.updateTaskStatus(
@@ -138,7 +138,7 @@ test("the other end is told who made the call and which manager passed it on, wh
   });
 });
 
-test("the access table looks at who made the call, not at the manager that passed it on", async () => {
+test("the access table checks the original caller, not the forwarding manager", async () => {
   await withDoors(async ({ manager, told }) => {
     await assert.rejects(manager.heartbeat(request, { signal, forwardedFor: MANAGER }), {
       code: "PermissionDenied",
@@ -152,7 +152,7 @@ test("the access table looks at who made the call, not at the manager that passe
   });
 });
 
-test("nobody but a manager may call in the name of another", async () => {
+test("only a manager may forward a call", async () => {
   await withDoors(async ({ worker, nobody, told }) => {
     const refused = {
       code: "PermissionDenied",
@@ -169,7 +169,7 @@ test("nobody but a manager may call in the name of another", async () => {
   });
 });
 
-test("who leaves a stream that was passed on ends it at the other end", async () => {
+test("closing a forwarded stream also ends it on the server", async () => {
   await withDoors(async ({ manager, told }) => {
     for await (const _ of manager.session({ ...request, description: undefined }, { signal, forwardedFor: WORKER }))
       break;
@@ -177,7 +177,7 @@ test("who leaves a stream that was passed on ends it at the other end", async ()
   });
 });
 
-test("a header that does not say who called is refused", () => {
+test("rejects a header that does not identify the caller", () => {
   const read = (value: string): ReturnType<typeof originalCaller> => {
     const headers = new Metadata();
     headers.set("tsswarm-forwarded-from", value);

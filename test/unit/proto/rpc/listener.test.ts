@@ -1,5 +1,5 @@
-// What a listener does with connections: all end when it closes, nobody's message is read who may not call, and those who show no
-// certificate cannot use them up.
+// Tests a listener's connections: all end when it closes, messages of unauthorized callers are not read, and clients
+// without a certificate cannot exhaust them.
 
 import assert from "node:assert/strict";
 import { connect as connectHttp2 } from "node:http2";
@@ -52,13 +52,13 @@ async function serving(
   }
 }
 
-test("closing ends connections whose other end does not", async () => {
+test("closing ends connections that the peer keeps open", async () => {
   await serving(async ({ port, server, ca }) => {
     const { caPem, certPem, keyPem } = await ca.certify({ role: "worker", nodeId: "w1" });
     const identity = { ca: caPem, cert: certPem, key: keyPem, rejectUnauthorized: false };
     const session = connectHttp2(`https://127.0.0.1:${port}`, identity);
     session.on("error", () => undefined);
-    // Half a call: the server waits for the rest.
+    // An incomplete call, so the server waits for the rest.
     const call = session.request({ ":method": "POST", ":path": "/tsswarm.v1.Dispatcher/Heartbeat", ...HEADERS });
     call.on("error", () => undefined);
     call.write(Buffer.from([0, 0]));
@@ -67,12 +67,12 @@ test("closing ends connections whose other end does not", async () => {
     const beforeMs = performance.now();
     await server.close(50);
     await spinUntil(() => session.destroyed);
-    // By itself it ends after ten seconds.
+    // The connection would time out by itself after ten seconds.
     assert.ok(performance.now() - beforeMs < 5_000);
   });
 });
 
-test("who may not call is told at the headers, before a message came", async () => {
+test("rejects an unauthorized caller at the headers, before any message", async () => {
   await serving(async ({ port }) => {
     const session = connectHttp2(`https://127.0.0.1:${port}`, { rejectUnauthorized: false });
     const call = session.request({ ":method": "POST", ":path": "/tsswarm.v1.Dispatcher/Heartbeat", ...HEADERS });
@@ -84,7 +84,7 @@ test("who may not call is told at the headers, before a message came", async () 
   });
 });
 
-test("connections on which no node calls give way to new ones, and a node's stays", async () => {
+test("new connections evict those without a node's calls, and a node's connection stays", async () => {
   await serving(async ({ port, ca }) => {
     const identity = await ca.certify({ role: "worker", nodeId: "w1" });
     const channel = tlsChannel(`127.0.0.1:${port}`, clientCredentials(identity));
@@ -112,7 +112,7 @@ test("connections on which no node calls give way to new ones, and a node's stay
   });
 });
 
-test("a command that stands still, as behind a terminal that was stopped, keeps its connection", async (context) => {
+test("a suspended CLI, as behind a stopped terminal, keeps its connection", async (context) => {
   const dir = await mkdtemp(join(tmpdir(), "tsswarm-still-"));
   const path = join(dir, "s");
   context.mock.timers.enable({ apis: ["setTimeout"] });

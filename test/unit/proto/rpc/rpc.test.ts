@@ -1,4 +1,4 @@
-// The plumbing under every call, over a real unix socket: values, errors, streams with back-pressure, cancellation, access.
+// Tests the RPC layer over a real unix socket: values, errors, streams with backpressure, cancellation and access.
 
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -81,13 +81,13 @@ function frame(text: string): StreamFrame {
   return { frame: { $case: "stdin", value: new TextEncoder().encode(text) } };
 }
 
-test("a unary call answers", async () => {
+test("a unary call returns its response", async () => {
   await withServer({}, async (client) => {
     assert.equal((await client.heartbeat({ sessionId: "s" }, { signal })).periodMs, 5);
   });
 });
 
-test("an error keeps its code and its sentence over the wire", async () => {
+test("an error keeps its code and message over the wire", async () => {
   const heartbeat = (): Promise<never> => Promise.reject(new SwarmError("OutOfSequence", "update out of sequence"));
   await withServer({ heartbeat }, async (client) => {
     await assert.rejects(client.heartbeat({ sessionId: "s" }, { signal }), {
@@ -112,7 +112,7 @@ test("an error in the middle of a stream arrives after the messages before it", 
   });
 });
 
-test("a caller that the table does not name is refused before the handler runs", async () => {
+test("rejects a caller that is not in the access table before the handler runs", async () => {
   await withServer({}, async (client) => {
     await assert.rejects(client.updateTaskStatus({ sessionId: "s", updates: [] }, { signal }), {
       code: "PermissionDenied",
@@ -149,7 +149,7 @@ test("streams that are full in both directions finish, with tiny frames and larg
   });
 });
 
-test("a producer runs only as far ahead as the transport takes", async () => {
+test("a producer runs only as far ahead as the transport buffers", async () => {
   let produced = 0;
   const payload = new Uint8Array(60_000);
   const stream: DispatcherHandlers["stream"] = async function* (_requests, context) {
@@ -172,14 +172,14 @@ test("a producer runs only as far ahead as the transport takes", async () => {
   });
 });
 
-test("a stream that nobody reads is no call, and its failure nobody's", async () => {
+test("a stream that is never read makes no call and raises no error", async () => {
   await withServer({ session: () => assert.fail("nobody asked") }, (client) => {
     client.session({ description: undefined, sessionId: "" }, { signal });
     return Promise.resolve();
   });
 });
 
-test("an aborted stream tells the server", async () => {
+test("aborting a stream notifies the server", async () => {
   let told: () => void = () => undefined;
   const aborted = new Promise<void>((resolve) => (told = resolve));
   const session: DispatcherHandlers["session"] = async function* (_request, context) {
@@ -202,7 +202,7 @@ test("an aborted stream tells the server", async () => {
 });
 
 for (const what of ["gives its upload up", "cannot read what it uploads"]) {
-  test(`a caller that ${what} is not taken for one that has uploaded all of it`, async () => {
+  test(`the upload of a caller that ${what} is not treated as complete`, async () => {
     const arrived = Promise.withResolvers<undefined>();
     const outcome = Promise.withResolvers<{ readonly error: unknown; readonly aborted: boolean }>();
     const stream: DispatcherHandlers["stream"] = async function* (requests, context) {
@@ -236,7 +236,7 @@ for (const what of ["gives its upload up", "cannot read what it uploads"]) {
   });
 }
 
-test("an upload of nothing is whole", async () => {
+test("an empty upload is complete", async () => {
   const nothing = async function* (): AsyncGenerator<StreamFrame> {};
   await withServer({}, async (client) => {
     let answers = 0;
@@ -245,7 +245,7 @@ test("an upload of nothing is whole", async () => {
   });
 });
 
-test("a missing socket is a sentence that names it", async () => {
+test("the error for a missing socket names it", async () => {
   const channel = unixChannel("/nonexistent/tsswarmd.sock");
   const client = createClient(DispatcherService, channel);
   await assert.rejects(client.heartbeat({ sessionId: "s" }, { signal }), (error: SwarmError) => {
@@ -256,7 +256,7 @@ test("a missing socket is a sentence that names it", async () => {
   channel.close();
 });
 
-test("why a connection did not come to be is said in plain words", () => {
+test("explains connection failures in plain language", () => {
   const wrapped = (text: string): string =>
     describeConnectionError(`No connection established. Last error: Error: connect ${text}. Resolution note: `);
   assert.equal(wrapped("ECONNREFUSED 10.0.0.1:2377"), "connection refused");
@@ -274,7 +274,7 @@ test("why a connection did not come to be is said in plain words", () => {
   assert.equal(describeConnectionError("the manager is stopping"), "the manager is stopping");
 });
 
-test("pieces of images that are written by hand are read as the generated code's", () => {
+test("hand-encoded image chunks decode like those of the generated code", () => {
   for (const length of [0, 1, 127, 128, 16_383, 16_384, 1_048_576])
     for (const mediaType of ["", "a manifest"]) {
       const chunk = { data: Buffer.alloc(length, "x"), mediaType };

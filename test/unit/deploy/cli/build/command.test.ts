@@ -1,4 +1,4 @@
-// `tsswarm build` without a daemon: what it offers of a folder, what it refuses, and what it shows.
+// Tests `tsswarm build` without a daemon: the context it sends, argument errors and progress output.
 
 import assert from "node:assert/strict";
 import * as fs from "node:fs";
@@ -26,18 +26,18 @@ function offered(paths: readonly string[], excludes: readonly string[] = []): st
   return Array.from(directoryLister(root)({ paths, excludes }), ({ stat }) => stat.path).join(" ");
 }
 
-test("what is asked for is offered, with what its links lead to within the context", () => {
+test("sends the requested files, and their symlink targets within the context", () => {
   assert.equal(offered(["a/*.ts", "none", "Dockerfile/x", "loop"]), "Dockerfile a a/x.ts loop");
   assert.equal(offered(["a/up"]), "a a/up etc etc/passwd out");
   assert.equal(offered(["../out/*"]), "etc etc/passwd out");
 });
 
-test("what is ignored is not offered, but for the folders of exceptions", () => {
+test("does not send ignored files, except for the directories of exceptions", () => {
   assert.equal(offered([], ["*", "!**/z"]), "a a/deep a/deep/z");
   assert.equal(offered(["a/up"], ["etc"]), "a a/up out");
 });
 
-test("mistakes are found before the daemon is asked", async () => {
+test("detects errors before calling the daemon", async () => {
   const mistakes: readonly (readonly [readonly string[], RegExp])[] = [
     [[`${root}/none`], /unable to prepare context: path ".*none" not found/],
     [[`${root}/a`], /a\/Dockerfile: no such file/],
@@ -61,7 +61,7 @@ const completed = { seconds: 2, nanos: 0 };
 const log = (data: string): VertexLog =>
   VertexLog.create({ vertex: "make", timestamp: { seconds: 1 }, data: Buffer.from(data, "latin1") });
 
-test("plain progress keeps steps apart, and ends with the failed one's output and line", async () => {
+test("plain progress separates steps, and ends with the failed step's output and line", async () => {
   const stderr = new PassThrough({ encoding: "utf8" });
   const display = new Display({ stderr, env: {}, now: () => 0 }, "plain");
   const reports = [
@@ -98,7 +98,7 @@ Dockerfile:2
   );
 });
 
-test("a small terminal shows what runs", () => {
+test("a small terminal shows the running steps", () => {
   const running = new Step(1, vertex("make everything there is"));
   running.addLog(log("cc a.c\n"));
   const steps = [running, ...["a", "b"].map((name) => new Step(2, vertex(name, { cached: true, completed })))];

@@ -1,4 +1,4 @@
-// The command's end of an attach or an exec, when the daemon closes it over input that nobody has read.
+// Tests the CLI's side of an attach or exec when the daemon closes the connection with unread input.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -11,7 +11,7 @@ import { folderOf } from "../../daemon/http/served.ts";
 
 for (const inputBytes of [10, 5_000_000])
   for (const outputBytes of [10, 150_000])
-    test(`a late reader gets all ${outputBytes} bytes, though ${inputBytes} of input were not taken`, async (t) => {
+    test(`a late reader gets all ${outputBytes} bytes, although ${inputBytes} bytes of input were not read`, async (t) => {
       const path = `${folderOf(t)}/socket`;
       const server = createServer({ pauseOnConnect: true }).listen(path);
       t.after(() => server.close());

@@ -1,4 +1,4 @@
-// `tsswarm volume` over the real volumes of a folder: what it prints is what Docker prints.
+// Tests that `tsswarm volume` prints the same output as Docker, using real volumes in a directory.
 
 import assert from "node:assert/strict";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
@@ -66,7 +66,7 @@ async function run(words: readonly string[], input = ""): Promise<Said> {
   return { out: text(stdout), err: text(stderr), code };
 }
 
-test("volumes are made, listed, shown and removed in docker's words", async () => {
+test("creates, lists, inspects and removes volumes with docker's output", async () => {
   const options = ["--label", "tier=db", "-o", "type=tmpfs", "-o", "device=tmpfs", "-o", "o=size=1m,uid=5"];
   assert.equal((await run(["create", ...options, "memory"])).out, "memory\n");
   assert.equal((await run(["create", "--name", "data"])).out, "data\n");
@@ -106,7 +106,7 @@ test("volumes are made, listed, shown and removed in docker's words", async () =
   await assert.rejects(run(["ls", "--filter", "size=1"]), /valid filters are dangling, driver, label, name/);
 });
 
-test("prune takes those without a name, with --all every one that nobody uses, and asks first", async () => {
+test("prune removes anonymous volumes, or all unused ones with --all, after confirmation", async () => {
   const name = (await run(["create"])).out.trim();
   assert.match(name, /^[0-9a-f]{64}$/);
   await writeFile(join(dir, "data/_data/file"), "x".repeat(1_500));

@@ -1,4 +1,4 @@
-// What is suggested for a line that is being typed, and that real shells put it in.
+// Tests completion suggestions, and that real shells insert them.
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -17,7 +17,7 @@ const NAMES: Readonly<Record<string, readonly string[]>> = {
   image: ["web:1", "web:2"],
 };
 
-/** The words that may stand where the last one is. */
+/** Returns the suggestions for the last word. */
 async function words(...typed: readonly string[]): Promise<readonly string[]> {
   const context = { signal: new AbortController().signal } as Context;
   const found = await suggest(createProgram(), typed, {
@@ -27,16 +27,16 @@ async function words(...typed: readonly string[]): Promise<readonly string[]> {
   return found.map(({ word }) => word);
 }
 
-test("nouns, verbs and flags come from the commands themselves", async () => {
+test("command groups, subcommands and flags come from the command definitions", async () => {
   assert.deepEqual(await words("ser"), ["service"]);
   assert.deepEqual(await words("-H", "unix:///s", "node", "de"), ["demote"]);
   assert.deepEqual(await words("service", "create", "--publ"), ["--publish"]);
   assert.ok((await words("service", "")).includes("create"));
-  // Those of docker's that are not here are no help.
+  // Unsupported docker flags are not suggested.
   assert.deepEqual(await words("service", "create", "--isol"), []);
 });
 
-test("names of what there is stand for arguments and for values of flags", async () => {
+test("suggests object names for arguments and flag values", async () => {
   assert.deepEqual(await words("service", "rm", "api", ""), ["api", "web"]);
   assert.deepEqual(await words("service", "logs", ""), ["api", "web", "web.1"]);
   assert.deepEqual(await words("service", "create", "--name", "x", "--network", "a"), ["app"]);
@@ -47,7 +47,7 @@ test("names of what there is stand for arguments and for values of flags", async
   assert.deepEqual(await words("swarm", "join-token", "m"), ["manager"]);
 });
 
-test("where the line leads nowhere, or into somebody else's command, nothing is suggested", async () => {
+test("suggests nothing for an unknown command or inside another program's command", async () => {
   for (const typed of [
     ["nowhere", ""],
     ["service", "nowhere", ""],
@@ -57,7 +57,7 @@ test("where the line leads nowhere, or into somebody else's command, nothing is 
     assert.deepEqual(await words(...typed), [], typed.join(" "));
 });
 
-/** Bash's own answer to the tab key, with its breaks of words. */
+/** Returns bash's own completions, with its word breaks applied. */
 function inBash(line: string): readonly string[] {
   const script = `source <(tsswarm completion bash)
     COMP_LINE=$1 COMP_POINT=\${#1}; shift
@@ -70,13 +70,13 @@ function inBash(line: string): readonly string[] {
   return ran.stdout.trimEnd().split("\n");
 }
 
-test("bash puts in what is suggested, also behind the signs at which it breaks words", () => {
+test("bash inserts suggestions, also after word break characters", () => {
   assert.deepEqual(inBash("tsswarm service cr"), ["create"]);
   assert.deepEqual(inBash("tsswarm service create --endpoint-mode=vip --publ"), ["--publish"]);
   assert.deepEqual(inBash("tsswarm service rm "), [""], "without a daemon there are no names, and no complaint");
 });
 
-test("the other shells read their scripts, and fish puts in what is suggested", (context) => {
+test("the other shells parse their scripts, and fish inserts suggestions", (context) => {
   const env = { ...process.env, PATH: `${BIN}:${process.env["PATH"] ?? ""}` };
   const scripts = {
     zsh: "tsswarm completion zsh > $TMPPREFIX-$$ && zsh -n $TMPPREFIX-$$; rm $TMPPREFIX-$$; printf 'create\\tCreate a new service\\n'",

@@ -1,4 +1,4 @@
-// The verbs of containers against an API that is made up: what flags become, what is printed, and how the command ends.
+// Tests the container subcommands against a fake API: requests, output and exit codes.
 
 import assert from "node:assert/strict";
 import { resolve } from "node:path";
@@ -17,7 +17,7 @@ async function sentFor(line: string): Promise<unknown> {
   return sent;
 }
 
-test("flags become the fields that docker sends, and words behind the image are the program's", async () => {
+test("flags become the fields that docker sends, and arguments after the image go to the container", async () => {
   const line =
     "-it -h box -m 1m --restart on-failure:3 --health-interval 1s -v /d -v ./a:/a:ro --device /dev/null:r web ls -l";
   assert.partialDeepStrictEqual(await sentFor(line), {
@@ -57,7 +57,7 @@ test("ports have addresses and ranges", async () => {
   assert.equal(portsText(listed.map((port) => ({ ...port, Type: "tcp" }))), "80-81/tcp, [::]:2->1/tcp");
 });
 
-test("what cannot be is refused by its flag before the daemon is asked", async () => {
+test("rejects an invalid value by its flag before calling the daemon", async () => {
   const cases = [
     ["--gpus all", /--gpus is not supported: .*--device/],
     ["-p host:1:2", /"-p, --publish" flag: host is not an IP address/],
@@ -71,7 +71,7 @@ test("what cannot be is refused by its flag before the daemon is asked", async (
     assert.match((await runCommand(["run", ...flags.split(" "), "web"])).err, reason);
 });
 
-test("a verb goes on past a container that is missing, and ends with 1", async () => {
+test("a subcommand continues past a missing container, and exits with 1", async () => {
   const engine: ScriptedApi = ({ route }) =>
     route.includes("/b") ? { status: 404, message: "No such container: b" } : {};
   const err = "Error response from daemon: No such container: b\n";
@@ -79,7 +79,7 @@ test("a verb goes on past a container that is missing, and ends with 1", async (
   assert.deepEqual(await runCommand(["rm", "-f", "a", "b"], { engine }), { code: 0, out: "a\n", err: "" });
 });
 
-test("the templates that people copy from Docker's manual work", async () => {
+test("the templates from Docker's manual work", async () => {
   const described: ScriptedApi = () => ({ Id: "c1", Ports: { "80/tcp": [{ HostPort: "8080" }] } });
   const format = '{{.ID}} {{(index (index .Ports "80/tcp") 0).HostPort}}{{if (eq .Id "c1")}}!{{end}}';
   assert.equal((await runCommand(["inspect", "-f", format, "web"], { engine: described })).out, "c1 8080!\n");

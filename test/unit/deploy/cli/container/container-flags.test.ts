@@ -1,4 +1,4 @@
-// The flags that say how a container is watched and treated, and docker's flags for what is not here.
+// Tests the health check, init and memory flags, and the docker flags that are not supported.
 
 import assert from "node:assert/strict";
 import { Command } from "commander";
@@ -17,7 +17,7 @@ import { CONTAINER } from "../../../../../proto/fields/container.ts";
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../../../proto/model/objects.ts";
 import { specDifferences } from "../../../../../proto/model/service/spec-diff.ts";
 
-/** As the command line gives them. */
+/** Parses flag values from a command line. */
 function given(...words: readonly string[]): FlagValues {
   const command = addFlags(new Command(), "create").exitOverride();
   return command.parse(words, { from: "user" }).opts();
@@ -36,7 +36,7 @@ function updated(spec: NormalizedServiceSpec, ...words: readonly string[]): Norm
 const WORDS = ["--health-cmd", "wget -q localhost", "--health-interval", "5s", "--health-retries", "2"];
 const START = ["--health-timeout", "1s", "--health-start-period", "1m", "--health-start-interval", "500ms"];
 
-test("a health check is set part by part, and changed part by part", () => {
+test("health check fields can be set and updated individually", () => {
   const spec = created(...WORDS, ...START);
   assert.deepEqual(spec.task.container.healthcheck, {
     test: ["CMD-SHELL", "wget -q localhost"],
@@ -55,7 +55,7 @@ test("a health check is set part by part, and changed part by part", () => {
   });
 });
 
-test("what is set back to nothing is the image's, and a spec that does not change is the same", () => {
+test("a cleared field falls back to the image's, and an unchanged spec stays the same", () => {
   const bare = created();
   assert.equal(bare.task.container.healthcheck, undefined);
   assert.deepEqual(updated(bare), bare);
@@ -70,7 +70,7 @@ test("what is set back to nothing is the image's, and a spec that does not chang
   assert.deepEqual(updated(full, ...WORDS, ...START, "--init"), full);
 });
 
-test("--no-healthcheck takes the image's check away, alone", () => {
+test("--no-healthcheck disables the image's check, and must be used alone", () => {
   const none = created("--no-healthcheck");
   assert.deepEqual(none.task.container.healthcheck, { test: ["NONE"] });
   assert.deepEqual(updated(none, "--health-cmd", "true").task.container.healthcheck, { test: ["CMD-SHELL", "true"] });
@@ -80,7 +80,7 @@ test("--no-healthcheck takes the image's check away, alone", () => {
   );
 });
 
-test("init, the score of memory shortage, swap and swappiness are set and set back", () => {
+test("init, OOM score, swap and swappiness can be set and reset", () => {
   const spec = created(
     ...["--init", "--oom-score-adj", "-5", "--limit-memory", "64M", "--memory-swap", "-1"],
     ...["--memory-swappiness", "0"],
@@ -94,7 +94,7 @@ test("init, the score of memory shortage, swap and swappiness are set and set ba
   assert.equal(task.limits.memorySwappiness, undefined);
 });
 
-test("swap is named alone, whatever the memory beside it becomes", () => {
+test("swap is set independently of the memory limit", () => {
   const MiB = 2 ** 20;
   const swaps = (spec: NormalizedServiceSpec): readonly unknown[] => {
     const { Resources } = taskSpecJson(spec.task) as { readonly Resources: { readonly SwapBytes?: number } };
@@ -110,7 +110,7 @@ test("swap is named alone, whatever the memory beside it becomes", () => {
   assert.deepEqual(swaps(created("--limit-memory", "32m")), [undefined, undefined]);
 });
 
-test("docker's flags for what is not here are refused with the reason", () => {
+test("rejects unsupported docker flags with the reason", () => {
   for (const flag of ["--credential-spec", "--isolation"]) {
     const command = addContainerFlags(new Command()).exitOverride();
     assert.throws(
@@ -120,7 +120,7 @@ test("docker's flags for what is not here are refused with the reason", () => {
   }
 });
 
-test("a check, a score or a swap that cannot be is refused by its field", () => {
+test("rejects an invalid health check, OOM score or swap value by its field", () => {
   const bad = (words: readonly string[], message: RegExp): void => {
     const { task } = created(...words);
     assert.throws(() => checkTask({ path: "task", value: task }), message);

@@ -1,4 +1,4 @@
-// Bytes between the command and a container: framed output, detach keys, and the archives of `cp`.
+// Tests the streams between the CLI and a container: multiplexed output, detach keys and the archives of `cp`.
 
 import assert from "node:assert/strict";
 import * as fs from "node:fs";
@@ -14,7 +14,7 @@ import { showOutput } from "../../../../../deploy/cli/container/output.ts";
 import { writeTar } from "../../../../../deploy/packaging/demo-image/tar-writer.ts";
 import { DetachKeys } from "../../../../../deploy/docker/json/detach-keys.ts";
 
-test("frames reach their streams wherever the connection cuts them", async () => {
+test("frames reach their streams however the connection splits them", async () => {
   const frames = fc.array(fc.tuple(fc.constantFrom(1, 2), fc.string()));
   const property = fc.asyncProperty(frames, fc.integer({ min: 1, max: 30 }), async (all, size) => {
     const bytes = Buffer.from(all.flatMap(([to, data]) => [to, 0, 0, 0, 0, 0, 0, data.length, ...Buffer.from(data)]));
@@ -29,7 +29,7 @@ test("frames reach their streams wherever the connection cuts them", async () =>
   await fc.assert(property);
 });
 
-test("a key that only begins the detach keys is passed on with the next", () => {
+test("a partial detach sequence is forwarded with the next key", () => {
   const keys = DetachKeys.of("");
   const taken = ["a\x10", "b\x10\x10", "\x11c"].map((typed) => keys.take(Buffer.from(typed)));
   const seen = taken.map(({ isDetached, passed }) => [Buffer.from(passed).toString(), isDetached]);
@@ -40,7 +40,7 @@ test("a key that only begins the detach keys is passed on with the next", () => 
   ]);
 });
 
-test("a copy lands where docker's does", () => {
+test("a copy has the same destination as with docker", () => {
   const side = (typed: string, kind: CopySide["kind"]): CopySide => ({
     typed,
     kind,
@@ -53,7 +53,7 @@ test("a copy lands where docker's does", () => {
   assert.throws(() => targetOf({ from: side("/a", "folder"), to: side("/b", "other") }), /directory to a file/);
 });
 
-test("what is packed unpacks the same, and no archive writes beside its destination", async (t) => {
+test("packed files unpack unchanged, and no archive writes outside its destination", async (t) => {
   const dir = fs.mkdtempSync(`${tmpdir()}/tsswarm-cp-`);
   t.after(() => fs.rmSync(dir, { recursive: true }));
   const to = { path: `${dir}/to`, hasTop: true, keepsOwners: false };

@@ -1,4 +1,4 @@
-// Tables, templates and lists as people know them from Docker.
+// Tests Docker-style tables, templates and lists.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -50,7 +50,7 @@ test("with, variables, else if and range with a key work as Go's", () => {
   assert.throws(() => render("{{if .ID}}a{{else}}b{{else}}c{{end}}"), { message: /unexpected \{\{else\}\}/ });
 });
 
-test("a field that is not there is empty: to print, to compare, and as JSON", () => {
+test("a missing field is empty when printed, compared or encoded as JSON", () => {
   assert.equal(render('[{{.Gone}}] {{json .Gone}} {{if eq .Gone ""}}empty{{end}} {{len .Gone}}'), "[] null empty 0");
   assert.throws(() => render("{{.Gone.State}}"), { message: /field State of a missing field/ });
 });
@@ -59,7 +59,7 @@ test("backslash t and n mean tab and newline, as shells pass them on", () => {
   assert.equal(render("{{.ID}}\\t{{.Spec.Name}}\\n"), "abc\tweb\n");
 });
 
-test("what cannot be understood is refused by name", () => {
+test("rejects an invalid template and names the problem", () => {
   assert.throws(() => render("{{.ID"), { code: "InvalidArgument", message: /unclosed action/ });
   assert.throws(() => render("{{nosuch .ID}}"), { message: /function "nosuch" is not defined/ });
   assert.throws(() => render("{{if .ID}}x"), { message: /missing \{\{end\}\}/ });
@@ -98,7 +98,7 @@ test("a list prints as a table, ids, JSON lines or by template", () => {
   assert.equal(formatList(list, { format: "table {{.Name}}\\t{{.ID}}" }), "NAME      ID\nweb       1\ndb        2\n");
 });
 
-test("a field that rows do not have is refused, and one that is yes or no can be asked", () => {
+test("rejects a field that rows do not have, and allows testing a boolean field", () => {
   assert.throws(() => formatList(list, { format: "{{.Nmae}}" }), {
     message: "template parsing error: can't evaluate field Nmae: available fields are .ID, .Name",
   });
@@ -106,7 +106,7 @@ test("a field that rows do not have is refused, and one that is yes or no can be
   assert.equal(formatList(nodes, { format: "{{if .Self}}me{{else}}other{{end}} {{.Self}}" }), "me true\nother false\n");
 });
 
-test("pretty leaves out what is empty", () => {
+test("pretty omits empty values", () => {
   const text = pretty([
     ["ID", "x"],
     ["Gone", ""],

@@ -1,4 +1,4 @@
-// `tsswarm image` and the short forms of its verbs: docker's tables, and what they say when they are to be quiet.
+// Tests `tsswarm image` and its shortcuts: docker's tables and quiet output.
 
 import assert from "node:assert/strict";
 import { statSync } from "node:fs";
@@ -21,7 +21,7 @@ test("a quiet load still names what was loaded", async () => {
   assert.equal((await runCommand(["image", "load", "-q"], { local })).out, "Loaded image: web:1\n");
 });
 
-test("who loads a file at a terminal sees how much of it was taken", async () => {
+test("loading a file on a terminal shows progress", async () => {
   const file = fileURLToPath(import.meta.url);
   const stdout = new Terminal({ columns: 80, rows: 10 });
   const loadImage = async function* (upload: AsyncIterable<ImageUpload>): AsyncGenerator<ImageProgress> {
@@ -71,7 +71,7 @@ db                     2         cccccccccccc   N/A            0B
   assert.equal((await list("images", "--format", "{{.CreatedAt}}", "web")).out, "1970-01-09 00:00:00 +0000 UTC\n");
 });
 
-test("who lists what is no image, or filters by what is no filter, is helped", async () => {
+test("listing with an invalid image name or filter gives a helpful message", async () => {
   const { code, err } = await list("images", "ls");
   assert.deepEqual([code, err], [0, 'No images found matching "ls": did you mean "tsswarm image ls"?\n']);
   assert.match((await list("images", "--filter", "size=1")).err, /invalid filter 'size'/);
@@ -81,7 +81,7 @@ test("who lists what is no image, or filters by what is no filter, is helped", a
   );
 });
 
-test("the history of an image, newest first", async () => {
+test("shows an image's history, newest first", async () => {
   const steps = [
     {
       imageId: `sha256:${"a".repeat(64)}`,
@@ -107,7 +107,7 @@ aaaaaaaaaaaa   3 days ago   RUN ${"x".repeat(40)}…   1.23kB
   assert.equal((await runCommand(["history", "-q", "web:1"], stage)).out, "aaaaaaaaaaaa\n<missing>\n");
 });
 
-test("an image that is not there is an error, but for who forces it away", async () => {
+test("a missing image is an error, except in a forced removal", async () => {
   const missing = new SwarmError("NotFound", "No such image: x", { details: { from: "daemon" } });
   const local = { removeImage: () => Promise.reject(missing) };
   const err = "Error response from daemon: No such image: x\n";
@@ -115,7 +115,7 @@ test("an image that is not there is an error, but for who forces it away", async
   assert.deepEqual(await runCommand(["rmi", "-f", "x"], { local }), { out: "", err, code: 0 });
 });
 
-test("help names all forms of a verb", async () => {
+test("help lists all aliases of a subcommand", async () => {
   const { helpText } = await import("../../../../../deploy/cli/help.ts");
   const { TOP_LEVEL_COMMANDS, createProgram } = await import("../../../../../deploy/cli/program.ts");
   const program = createProgram();

@@ -1,4 +1,4 @@
-// `tsswarm pull`, `push`, `save` and the prunes against a daemon that is made up: what it is asked, and docker's output.
+// Tests `tsswarm pull`, `push`, `save` and the prunes against a fake daemon: requests and Docker-compatible output.
 
 import assert from "node:assert/strict";
 import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
@@ -25,7 +25,7 @@ const steps: readonly ImageProgress[] = [
   { status: "Status: Downloaded newer image for web:1" },
 ].map((step) => ImageProgress.create(step));
 
-test("a pull takes the registry's login along and shows its steps", async () => {
+test("a pull sends the registry's credentials and shows progress", async () => {
   const asked: PullImageRequest[] = [];
   const local: Stage["local"] = {
     pullImage: (request) => {
@@ -55,7 +55,7 @@ test("a pull takes the registry's login along and shows its steps", async () => 
   assert.deepEqual(terminal.text, [...lines.trimEnd().split("\n"), "docker.io/library/web:1", ""]);
 });
 
-test("a configuration that cannot be read costs a warning, not the pull", async () => {
+test("an unreadable configuration causes a warning, and the pull continues", async () => {
   const damaged = join(dir, "damaged");
   const local = { pullImage: () => Readable.from(steps) };
   const { err, out } = await runCommand(["pull", "-q", "web:1"], {
@@ -66,7 +66,7 @@ test("a configuration that cannot be read costs a warning, not the pull", async 
   assert.match(err, /^WARNING: continuing without credentials for docker\.io: cannot read DOCKER_AUTH_CONFIG/);
 });
 
-test("who wants signatures to be checked is told that nobody does", async () => {
+test("warns that signatures are not verified when that is requested", async () => {
   const local = { pullImage: () => Readable.from(steps) };
   const trusting = { ...env, DOCKER_CONTENT_TRUST: "1" };
   const words = ["pull", "-q", "web:1"];
@@ -78,7 +78,7 @@ test("who wants signatures to be checked is told that nobody does", async () => 
   assert.equal((await runCommand([...words, "--disable-content-trust=false"], { local, env })).code, 1);
 });
 
-test("a push", async () => {
+test("pushes an image", async () => {
   const asked: PushImageRequest[] = [];
   const image = Image.create({ os: "linux", architecture: "arm64" });
   const local: Stage["local"] = {
@@ -99,7 +99,7 @@ test("a push", async () => {
   );
 });
 
-test("saved images go into a file that is whole, or to a program", async () => {
+test("saves images atomically to a file, or to a pipe", async () => {
   const local: Stage["local"] = {
     saveImages: ({ refs }) => Readable.from(refs.map((ref) => ({ chunk: Buffer.from(`${ref};`) }))),
   };
@@ -123,7 +123,7 @@ test("saved images go into a file that is whole, or to a program", async () => {
   assert.equal((await runCommand(["save", "-o", "/dev/null", "a"], { local })).code, 0);
 });
 
-test("images are pruned after a question, with docker's filters", async () => {
+test("prunes images after confirmation, with docker's filters", async () => {
   const asked: object[] = [];
   const local: Stage["local"] = {
     pruneImages: (request) => {

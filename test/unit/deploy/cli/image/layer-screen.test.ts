@@ -1,4 +1,4 @@
-// Progress of layers: what a person sees on terminals wide, narrow, low and resized, and what a file gets.
+// Tests layer progress on wide, narrow, short and resized terminals, and in a file.
 
 import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
@@ -15,7 +15,7 @@ const line = (status: string): ImageProgress => ImageProgress.create({ status })
 const step = (layer: string, status: string, doneBytes = 0, totalBytes = 0): ImageProgress =>
   ImageProgress.create({ layer, status, doneBytes, totalBytes });
 
-test("a line for each layer, drawn over in place", () => {
+test("shows one line per layer, redrawn in place", () => {
   const terminal = new Terminal({ columns: 120, rows: 10 });
   const screen = screenOn(terminal);
   const steps = [line("1: Pulling from web"), step("a", "Pulling fs layer"), step("b", "Pulling fs layer")];
@@ -31,7 +31,7 @@ test("a line for each layer, drawn over in place", () => {
   assert.deepEqual(terminal.text, [...begin, "a: Pull complete", "b: Already exists", "Digest: sha256:1", ""]);
 });
 
-test("a narrow terminal has figures alone, and cuts what it has no room for", () => {
+test("a narrow terminal shows only numbers, and truncates what does not fit", () => {
   const terminal = new Terminal({ columns: 30, rows: 10 });
   const screen = screenOn(terminal);
   for (let done = 0; done < 5; done += 1) {
@@ -41,7 +41,7 @@ test("a narrow terminal has figures alone, and cuts what it has no room for", ()
   assert.deepEqual(terminal.text, ["0123456789ab: Downloading", "ba9876543210: Mounted from so", ""]);
 });
 
-test("more layers than rows: those at work are seen, and all of them in the end", () => {
+test("with more layers than rows, shows the active ones, and all of them at the end", () => {
   const terminal = new Terminal({ columns: 80, rows: 4 });
   const screen = screenOn(terminal);
   screen.show(line("first"));
@@ -66,7 +66,7 @@ test("a terminal that becomes narrower loses no line above the layers", () => {
   assert.deepEqual(terminal.text.slice(-3), ["a: Mounted from som", "b: Pushed", ""]);
 });
 
-test("a file gets each new status once, and no figures", () => {
+test("a file gets each new status once, without progress numbers", () => {
   const file = new PassThrough();
   const screen = screenOn(file);
   const steps = [

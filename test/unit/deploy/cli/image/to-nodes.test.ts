@@ -1,4 +1,4 @@
-// What `tsswarm image push --to-nodes` says, on a terminal and elsewhere.
+// Tests the output of `tsswarm image push --to-nodes`, with and without a terminal.
 
 import assert from "node:assert/strict";
 import { PassThrough, Readable } from "node:stream";
@@ -53,7 +53,7 @@ async function push(options: {
   return { stdout: String(stdout.read() ?? ""), stderr: String(stderr.read() ?? ""), code };
 }
 
-test("each node has its end, and the exit status says whether all have the image", async () => {
+test("prints each node's result, and the exit status shows whether all have the image", async () => {
   assert.deepEqual(await push({}), {
     stdout: "w2: no space left\nw1: Image is there\napp:1: on 1 of 2 nodes\n",
     stderr: "",

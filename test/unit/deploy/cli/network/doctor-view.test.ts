@@ -1,4 +1,4 @@
-// Network doctor as people and scripts see it.
+// Tests the output of network doctor for users and for scripts.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -58,7 +58,7 @@ const BROKEN: NetworkDoctorResponse = {
   ],
 };
 
-test("a healthy cluster is a table and a sentence that says so", () => {
+test("a healthy cluster prints a table and a summary line", () => {
   assert.deepEqual(doctorText(HEALTHY, { verbose: false }).split("\n"), [
     "NODE      ADDRESS    TO OTHERS   FROM OTHERS   PATH MTU   LATENCY   CLOCK     MENDED",
     "m1        10.0.0.1   1/1         1/1           1500       0.41ms    +0ms      0",
@@ -77,7 +77,7 @@ test("problems are numbered, notes follow, and a node that did not answer is in 
   assert.match(text, /\n\n1\. Node w2 is down\.\n\nNote: The uplink of m1 is slow\.\n$/);
 });
 
-test("each way is shown on demand", () => {
+test("shows each path on request", () => {
   const lines = doctorText(HEALTHY, { verbose: true }).split("\n");
   assert.deepEqual(lines.slice(4, 7), [
     "FROM      TO        VXLAN     OTHER UDP   PATH MTU   LATENCY   THROUGH VXLAN",

@@ -1,4 +1,4 @@
-// What the flags of networks come to, and networks as Docker prints them.
+// Tests the network flags, and Docker-compatible network output.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -50,7 +50,7 @@ test("the flags of network create set their fields", () => {
   });
 });
 
-test("a gateway or a range without its subnet is refused in Docker's words", () => {
+test("rejects a gateway or range without its subnet with Docker's message", () => {
   const refused = (options: Parameters<typeof networkSpec>[1], message: RegExp): void =>
     assert.throws(() => networkSpec("app", options), message);
   refused({ gateway: ["10.0.0.1"] }, /^SwarmError: every ip-range or gateway must have a corresponding subnet$/);
@@ -60,7 +60,7 @@ test("a gateway or a range without its subnet is refused in Docker's words", () 
   refused({ scope: "world" }, /invalid --scope "world"/);
 });
 
-test("a service is put on networks in the short form and the long one, and taken off by update", () => {
+test("attaches a service to networks with the short and long syntax, and update detaches it", () => {
   const before = service({ network: ["front", "name=back,alias=db,alias=store,ip=10.0.0.9"], endpointMode: "dnsrr" });
   assert.deepEqual(
     before.task.networks.map(({ addresses, aliases, target }) => [target, aliases, addresses]),
@@ -88,7 +88,7 @@ test("a service is put on networks in the short form and the long one, and taken
   );
 });
 
-test("each flag of create and update is there once", () => {
+test("each flag of create and update is defined once", () => {
   for (const verb of ["create", "update"] as const) {
     const command = addListFlags(addFlags(new Command(verb), verb), verb);
     const names = command.options.map(({ long }) => long);
@@ -97,7 +97,7 @@ test("each flag of create and update is there once", () => {
   }
 });
 
-test("pools are those that are named, or the default one in other parts", () => {
+test("uses the specified address pools, or the default pool with a different subnet size", () => {
   assert.deepEqual(poolsOf({}), { addressPools: [], dataPathPort: 0 });
   assert.deepEqual(poolsOf({ defaultAddrPool: ["10.1.0.0/16,10.2.0.0/16", "10.3.0.0/16"], dataPathPort: "5000" }), {
     addressPools: ["10.1.0.0/16", "10.2.0.0/16", "10.3.0.0/16"].map((base) => ({ base, size: 24 })),
@@ -145,7 +145,7 @@ test("a network is printed as Docker prints it, with the tasks of all nodes", ()
   });
 });
 
-test("a service shows its virtual addresses and the ports in force", () => {
+test("a service shows its virtual addresses and effective ports", () => {
   const ports = [PortConfig.create({ targetPort: 80 })];
   const spec = { ...service({ network: ["n1"] }), endpoint: { mode: EndpointSpec_Mode.VIP, ports } };
   const bare = normalizeService(Service.create({ id: "s1" }));

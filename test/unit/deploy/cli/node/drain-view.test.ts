@@ -1,4 +1,4 @@
-// What `node drain --wait` says of the tasks that are left.
+// Tests what `node drain --wait` prints about the remaining tasks.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -9,7 +9,7 @@ import { makeTask } from "../../../../support/tasks.ts";
 
 const names = new Map([["n1", "m2"]]);
 
-test("tasks that end count until they have ended, and those of other nodes do not", () => {
+test("stopping tasks count until they have stopped, and tasks on other nodes do not count", () => {
   const running = { ...makeTask("t1", { state: TaskState.RUNNING }), nodeId: "n1" };
   const stopping = { ...makeTask("t2", { state: TaskState.RUNNING, desired: TaskState.SHUTDOWN }), nodeId: "n1" };
   const ended = { ...makeTask("t3", { state: TaskState.SHUTDOWN, desired: TaskState.SHUTDOWN }), nodeId: "n1" };
@@ -17,7 +17,7 @@ test("tasks that end count until they have ended, and those of other nodes do no
   assert.equal(drainView(names, [running, stopping, ended, elsewhere]).left, 2);
 });
 
-test("what keeps a task is its successor's reason, or that others must stay", () => {
+test("a task is blocked by its replacement's error, or because other tasks must stay", () => {
   const web = { ...makeTask("t1", { state: TaskState.RUNNING }), nodeId: "n1", slot: 3 };
   const pending = makeTask("t2", { state: TaskState.PENDING });
   const error = "no suitable node (insufficient resources on 1 node)";
@@ -30,7 +30,7 @@ test("what keeps a task is its successor's reason, or that others must stay", ()
   assert.deepEqual(drainView(names, [web, coming]).blocked, []);
 });
 
-test("a stopped task counts until its successor runs, and only a successor without a chance is stuck", () => {
+test("a stopped task counts until its replacement runs, and is stuck only if that cannot be placed", () => {
   const ended = makeTask("t1", { state: TaskState.SHUTDOWN, desired: TaskState.SHUTDOWN });
   const stopped = { ...ended, nodeId: "n1", runningAtMs: 1 };
   const successor = (state: TaskState, error = ""): NormalizedTask => {

@@ -1,5 +1,5 @@
-// What the daemon, the command and the lab decide about managers without a cluster: the words before a manager leaves, roles that
-// are asked for, a backup as a file, the plan of a lab.
+// Tests manager logic in the daemon, CLI and lab without a cluster: the leave warning, role changes, backup files and
+// lab plans.
 
 import assert from "node:assert/strict";
 import { mkdtemp, readFile, readdir, rm, stat, writeFile } from "node:fs/promises";
@@ -16,7 +16,9 @@ import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { Node } from "../../../../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec } from "../../../../../proto/gen/specs.ts";
 
-/** A group by who answers, this one first; `leads` says whether there is a leader. */
+/**
+ * A manager group, given as whether each member is reachable, with this node first. `leads`: whether it has a leader.
+ */
 function group(answers: readonly boolean[], leads = true): Parameters<typeof leaveWarning>[0] {
   return {
     leader: leads ? { nodeId: "n0", addr: "10.0.0.1:2377" } : undefined,
@@ -32,7 +34,7 @@ function group(answers: readonly boolean[], leads = true): Parameters<typeof lea
   };
 }
 
-test("a manager that leaves is told what that costs the cluster", () => {
+test("warns a leaving manager about the effect on the cluster", () => {
   assert.match(leaveWarning(group([true])), /Removing the last manager erases all current state of the swarm/);
   assert.doesNotMatch(leaveWarning(group([true, true, true])), /leaves|lose the consensus of/);
   assert.match(leaveWarning(group([true, true, true])), /participating as a manager\. The only way to restore a swarm/);
@@ -55,7 +57,7 @@ interface Asked {
   readonly role: NodeRole | undefined;
 }
 
-/** A command's surroundings over two nodes: `m` is a manager, `w` a worker. `refusals`: how many changes are refused. */
+/** A CLI context with two nodes: manager `m` and worker `w`. `refusals` is the number of updates to reject. */
 function command(
   refusal?: SwarmError,
   refusals = Infinity,
@@ -93,7 +95,7 @@ function command(
   return { context, asked, codes, said: () => String(output.read() ?? "") };
 }
 
-test("promote and demote ask for roles in Docker's words, and go on past a node that is refused", async () => {
+test("promote and demote change roles with Docker's output, and continue past a rejected node", async () => {
   const promote = command();
   await changeRoles(promote.context, ["w", "nobody", "m"], "manager");
   assert.deepEqual(promote.asked, [{ id: "w", role: NodeRole.MANAGER }]);
@@ -113,7 +115,7 @@ test("promote and demote ask for roles in Docker's words, and go on past a node 
   assert.deepEqual(last.codes, [1]);
 });
 
-test("a role is asked for again when the cluster wrote the node in between, and not for ever", async () => {
+test("retries a role change a limited number of times after a concurrent node update", async () => {
   const stale = new SwarmError("OutOfSequence", "update out of sequence");
   const promote = command(stale, 2);
   await changeRoles(promote.context, ["w"], "manager");
@@ -129,7 +131,7 @@ async function* pieces(parts: readonly string[], failure?: Error): AsyncGenerato
   if (failure !== undefined) throw failure;
 }
 
-test("a backup becomes a file when it is whole, for its owner alone, and goes over none", async () => {
+test("writes a backup file only when complete, readable only by its owner, and overwrites nothing", async () => {
   const dir = await mkdtemp(join(tmpdir(), "tsswarm-backup-"));
   try {
     const path = join(dir, "state");
@@ -155,7 +157,7 @@ test("a backup becomes a file when it is whole, for its owner alone, and goes ov
   }
 });
 
-test("a backup goes to a program that reads it, and to no terminal", async () => {
+test("writes a backup to a pipe, but not to a terminal", async () => {
   const output = new PassThrough();
   await pipeBackup(output, pieces(["one ", "two"]));
   assert.equal(String(output.read()), "one two");
@@ -173,7 +175,7 @@ async function gathered<T>(items: AsyncIterable<T>): Promise<readonly T[]> {
   return all;
 }
 
-test("a backup is sent with its header first, and what is no file is refused", async () => {
+test("sends a backup with its header first, and rejects a path that is not a file", async () => {
   const dir = await mkdtemp(join(tmpdir(), "tsswarm-backup-"));
   try {
     const path = join(dir, "state");

@@ -1,4 +1,4 @@
-// `tsswarm login` and `logout`: typed, piped, kept, refused.
+// Tests `tsswarm login` and `logout` with typed, piped, stored and rejected credentials.
 
 import assert from "node:assert/strict";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -30,7 +30,7 @@ const local: Stage["local"] = {
 const run = (words: readonly string[], stage: Stage = {}): Promise<Ran> =>
   runCommand(words, { local, env: { DOCKER_CONFIG: dir }, ...stage });
 
-/** A person who types these lines, each when it is asked for. */
+/** A terminal that types one of these lines at each prompt. */
 function typing(...lines: readonly string[]): NonNullable<Stage["stdin"]> & { readonly modes: boolean[] } {
   const modes: boolean[] = [];
   const stdin = Object.assign(new PassThrough(), { isTTY: true, modes, setRawMode: (raw: boolean) => modes.push(raw) });
@@ -38,7 +38,7 @@ function typing(...lines: readonly string[]): NonNullable<Stage["stdin"]> & { re
   return stdin;
 }
 
-test("a piped password is kept for the registry, with a warning of where", async () => {
+test("stores a piped password for the registry, and warns where it is stored", async () => {
   const { code, err, out } = await run(["login", "-u", "me", "--password-stdin", "https://Reg.example:5000/v2/"], {
     input: "pass word\r\n",
   });
@@ -55,7 +55,7 @@ test("a piped password is kept for the registry, with a warning of where", async
   assert.equal(readFileSync(file, "utf8"), '{\n\t"auths": {}\n}');
 });
 
-test("name and password are asked for, the password unseen and with its corrections", async () => {
+test("prompts for username and password, with the password hidden and editable", async () => {
   const stdin = typing("me\n", "secrex\u007ft\r");
   const { err, out } = await run(["login"], { stdin });
   assert.match(out, /^Log in with your Docker ID .*\nUsername: Password: \nLogin Succeeded\n$/);
@@ -66,7 +66,7 @@ test("name and password are asked for, the password unseen and with its correcti
   assert.match((await run(["login", "-u", "me", "r.example"], { stdin: typing("\n") })).err, /password is required/);
 });
 
-test("what is kept is tried first; when it is refused the person is asked", async () => {
+test("tries stored credentials first, and prompts if they are rejected", async () => {
   const auths = (password: string): string =>
     JSON.stringify({
       auths: { "https://index.docker.io/v1/": { auth: Buffer.from(`me:${password}`).toString("base64") } },
@@ -82,7 +82,7 @@ test("what is kept is tried first; when it is refused the person is asked", asyn
   assert.equal(tried.at(-1), "me:new@docker.io");
 });
 
-test("a token that the registry gives is kept in place of the password", async () => {
+test("stores a token from the registry instead of the password", async () => {
   const { err } = await run(["login", "-u", "me", "-p", "give", "acr.example"]);
   assert.equal(err, "WARNING! Using --password via the CLI is insecure. Use --password-stdin.\n");
   assert.match(readFileSync(file, "utf8"), /"identitytoken": "token"/);
@@ -91,7 +91,7 @@ test("a token that the registry gives is kept in place of the password", async (
   assert.equal(tried.at(-1), "me:token@acr.example");
 });
 
-test("what is refused keeps nothing", async () => {
+test("stores nothing after a rejected login", async () => {
   const cases: readonly (readonly [RegExp, ...string[]])[] = [
     [/^.*\nincorrect username or password\n$/, "-u", "me", "-p", "wrong"],
     [/mutually exclusive/, "-u", "me", "-p", "x", "--password-stdin"],
@@ -108,7 +108,7 @@ test("what is refused keeps nothing", async () => {
   assert.ok(!existsSync(file));
 });
 
-test("--cluster gives the managers what the registry took, and logout takes it back", async () => {
+test("--cluster sends the accepted credentials to the managers, and logout removes them", async () => {
   const kept = new Map<string, RegistryLogin>();
   const control: Stage["control"] = {
     setRegistryLogin: ({ login }) => {
@@ -132,7 +132,7 @@ test("--cluster gives the managers what the registry took, and logout takes it b
   assert.deepEqual([again.code, again.err], [0, "The cluster has no credentials for r.example\n"]);
 });
 
-test("what no manager takes is not kept here either", async () => {
+test("does not store credentials locally if no manager accepts them", async () => {
   const control: Stage["control"] = {
     setRegistryLogin: () => Promise.reject(new SwarmError("FailedPrecondition", "this node is not a swarm manager")),
   };
@@ -141,7 +141,7 @@ test("what no manager takes is not kept here either", async () => {
   assert.deepEqual([code, existsSync(file)], [1, false]);
 });
 
-test("the list of what the cluster keeps has registries and names", async () => {
+test("lists the cluster's credentials by registry and username", async () => {
   const spec = { registry: "r.example", username: "me", password: "", identityToken: "", registryToken: "" };
   const meta = { version: 1, createdAtMs: 0, updatedAtMs: 0 };
   const control: Stage["control"] = {

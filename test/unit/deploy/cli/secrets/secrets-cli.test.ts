@@ -1,4 +1,4 @@
-// The verbs and flags of secrets and configs against a manager in memory, and their JSON.
+// Tests the secret and config subcommands, their flags and their JSON against an in-memory manager.
 
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
@@ -35,7 +35,7 @@ test("create, ls, inspect, set and rm", async () => {
   assert.equal(await run("config rm none site"), "site\nError response from daemon: config none not found\n");
 });
 
-test("a content that is empty, endless or not there is named", async () => {
+test("reports empty, endless or missing content", async () => {
   assert.equal(await run("secret create a -"), "error reading from STDIN: data is empty\n");
   assert.equal(
     await run("secret create a /dev/zero"),
@@ -45,7 +45,7 @@ test("a content that is empty, endless or not there is named", async () => {
   assert.match(await run("secret create -d vault a"), /^--driver is not supported/);
 });
 
-test("services take them, show them, and give them up", async () => {
+test("services can add, show and remove secrets and configs", async () => {
   for (const name of ["db", "next"]) await run(`secret create ${name}`, "x");
   await run("service create -d --no-resolve-image --name web --secret db web:1");
   assert.match(await run("service inspect --pretty web"), /Secrets:\n +- db \(version 1\) -> \/run\/secrets\/db\n/);
@@ -59,7 +59,7 @@ test("services take them, show them, and give them up", async () => {
   assert.equal(await run("secret rm db"), "db\n");
 });
 
-test("a reference is the same after the flag and Docker's JSON", () => {
+test("a reference is the same whether it comes from the flag or from Docker's JSON", () => {
   const random = seededRandom(3);
   for (let round = 0; round < 200; round += 1) {
     const [mode, uid, target] = [

@@ -1,4 +1,4 @@
-// When the wait for a global service or a job is over, and what it is told meanwhile.
+// Tests when waiting for a global service or a job ends, and the progress shown meanwhile.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -80,7 +80,7 @@ test("a node that lost its task is not waited for", () => {
   assert.equal(outcome(withMode(GLOBAL), [task(TaskState.RUNNING, { nodeId: a }), gone]).kind, "converged");
 });
 
-test("a job is complete when as many slots as it asks for have ended well", () => {
+test("a job is complete when the requested number of slots have succeeded", () => {
   const done = [1, 2].map((slot) => task(TaskState.COMPLETE, { slot }));
   const view = serviceProgress(withMode(job(10, 3), BEGUN), [...done, task(TaskState.RUNNING, { slot: 3 })], 0);
   assert.deepEqual(view.summary, ["job progress:  2 out of 10 complete", "active tasks: 1 out of 3 tasks"]);
@@ -92,7 +92,7 @@ test("a job is complete when as many slots as it asks for have ended well", () =
   assert.deepEqual(outcome(withMode(job(2), BEGUN), done), { kind: "complete", message: "job complete" });
 });
 
-test("a job that needs less than it has done is complete, and shows no more than it needs", () => {
+test("a job with more completions than it needs is complete, and shows only the needed number", () => {
   const done = [1, 2, 3].map((slot) => task(TaskState.COMPLETE, { slot }));
   const view = serviceProgress(withMode(job(2), BEGUN), done, 0);
   assert.deepEqual(view.summary, ["job progress: 2 out of 2 complete", "active tasks: 0 out of 0 tasks"]);
@@ -111,7 +111,7 @@ test("tasks of an earlier run, and a run of an earlier spec, do not count", () =
   assert.equal(outcome(withMode(job(0), BEGUN), []).kind, "complete", "nothing was asked for");
 });
 
-test("a global job is complete when it has ended well on each node that it began on", () => {
+test("a global job is complete when it has succeeded on each node where it started", () => {
   const [a, b] = NODES;
   const service = withMode(GLOBAL_JOB, BEGUN);
   assert.equal(outcome(service, []).kind, "waiting");
@@ -121,7 +121,7 @@ test("a global job is complete when it has ended well on each node that it began
   assert.equal(outcome(service, [done, task(TaskState.COMPLETE, { nodeId: b })]).kind, "complete");
 });
 
-test("a job that failed and may not try again, or failed three times in a place, ends the wait with the reason", () => {
+test("a job that failed without retries, or three times in one slot, ends the wait with the reason", () => {
   const failed = (): NormalizedTask =>
     task(TaskState.FAILED, { slot: 1, error: "task: non-zero exit (1)", desiredState: TaskState.SHUTDOWN });
   const reason = { kind: "failed", reason: "task work.1: task: non-zero exit (1)" };
@@ -137,7 +137,7 @@ test("a job that failed and may not try again, or failed three times in a place,
   });
 });
 
-test("a job that was tried again and ended well has not failed", () => {
+test("a job that succeeded on a retry has not failed", () => {
   const failed = task(TaskState.FAILED, { slot: 1, desiredState: TaskState.SHUTDOWN });
   const done = task(TaskState.COMPLETE, { slot: 1, desiredState: TaskState.SHUTDOWN });
   const service = withMode(job(2), BEGUN);
@@ -145,7 +145,7 @@ test("a job that was tried again and ended well has not failed", () => {
   assert.equal(outcome(service, [failed, done, task(TaskState.COMPLETE, { slot: 2 })]).kind, "complete");
 });
 
-test("a job with a schedule is not waited for: its next run is told", () => {
+test("does not wait for a scheduled job, and prints its next run", () => {
   const scheduled = job(1, 0, CronSchedule.create({ expression: "@daily" }));
   const at = Date.UTC(2030, 0, 1);
   assert.deepEqual(outcome(withMode(scheduled, { specVersion: 5, nextRunAtMs: at }), []), {
@@ -159,7 +159,7 @@ test("a job with a schedule is not waited for: its next run is told", () => {
   assert.equal(outcome(withMode(scheduled), []).kind, "waiting", "no manager has read the schedule yet");
 });
 
-test("a job is told to be complete exactly when enough slots have a task of the run that ended well", () => {
+test("a job is reported complete exactly when enough slots have a successful task of the run", () => {
   const { COMPLETE, FAILED, RUNNING, STARTING } = TaskState;
   const states = fc.constantFrom<TaskState>(COMPLETE, FAILED, RUNNING, STARTING);
   const tasksOf = fc.array(

@@ -1,4 +1,4 @@
-// When the wait for a service is over, and what it is told meanwhile.
+// Tests when waiting for a service ends, and the progress shown meanwhile.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -38,7 +38,7 @@ function task(
   );
 }
 
-test("a service has converged when as many slots run as are wanted", () => {
+test("a service has converged when the desired number of slots are running", () => {
   const tasks = [task(1, TaskState.RUNNING), task(2, TaskState.RUNNING)];
   assert.equal(serviceProgress(service(2), tasks, 0).outcome.kind, "converged");
   assert.equal(serviceProgress(service(3), tasks, 0).outcome.kind, "waiting");
@@ -49,7 +49,7 @@ test("tasks of an older spec do not count", () => {
   assert.deepEqual([view.running, view.outcome.kind], [0, "waiting"]);
 });
 
-test("an update under way is waited for although all run", () => {
+test("waits for an update in progress even if all tasks are running", () => {
   const updating = UpdateStatus.create({ state: UpdateStatus_State.UPDATING });
   const { outcome } = serviceProgress(service(1, updating), [task(1, TaskState.RUNNING)], 0);
   assert.deepEqual(outcome, { kind: "converged", isOver: false });
@@ -61,7 +61,7 @@ test("an update under way is waited for although all run", () => {
   );
 });
 
-test("a paused update ends the wait with its message, and one that waits behind its canary is as it was asked to be", () => {
+test("a paused update ends the wait with its message, and one held at its canary is a success", () => {
   const paused = (state: UpdateStatus_State, canary = 0): unknown =>
     serviceProgress(service(1, UpdateStatus.create({ state, canary, message: "because" })), [], 0).outcome;
   assert.deepEqual(paused(UpdateStatus_State.PAUSED), { kind: "failed", reason: "service update paused: because" });
@@ -97,7 +97,7 @@ test("a slot shows why its last attempt ended while the next one waits", () => {
   assert.equal(serviceProgress(service(1), [failed, next], 0).slots[0]?.text, "task: non-zero exit (1)");
 });
 
-test("a program that ends well again and again ends the wait with what to use", () => {
+test("a process that repeatedly exits successfully ends the wait with a suggestion", () => {
   const ended = [1, 2, 3].map((madeAt) => task(1, TaskState.COMPLETE, { desired: TaskState.SHUTDOWN, madeAt }));
   const next = task(1, TaskState.RUNNING, { madeAt: 9 });
   assert.equal(serviceProgress(service(1), [...ended.slice(1), next], 0).outcome.kind, "converged");
@@ -110,14 +110,14 @@ test("a program that ends well again and again ends the wait with what to use", 
   );
 });
 
-test("no state of a task goes beyond the end of its bar", () => {
+test("no task state overflows its progress bar", () => {
   for (const state of [TaskState.RUNNING, TaskState.COMPLETE, TaskState.SHUTDOWN, TaskState.ORPHANED]) {
     const [slot] = serviceProgress(service(1), [task(1, state)], 0).slots;
     assert.equal(slot?.done, 1);
   }
 });
 
-test("three failures of a slot, or one with nothing after it, end the wait with the reason", () => {
+test("three failures of a slot, or one without a replacement, end the wait with the reason", () => {
   const dead = (madeAt: number): NormalizedTask =>
     task(1, TaskState.REJECTED, { error: "No such image: web:9", desired: TaskState.SHUTDOWN, madeAt });
   const alive = task(1, TaskState.READY, { madeAt: 9 });
@@ -127,7 +127,7 @@ test("three failures of a slot, or one with nothing after it, end the wait with 
   assert.deepEqual(serviceProgress(service(1), [dead(1)], 0).outcome, failed);
 });
 
-test("a task that ended well and is not started again ends the wait at once", () => {
+test("a task that succeeded and is not restarted ends the wait immediately", () => {
   const ended = task(1, TaskState.COMPLETE, { desired: TaskState.SHUTDOWN });
   const next = task(1, TaskState.READY, { madeAt: 5 });
   assert.equal(serviceProgress(service(1), [ended, next], 0).outcome.kind, "waiting");
@@ -143,7 +143,7 @@ test("failures from before the wait began do not count", () => {
   assert.equal(serviceProgress(service(1), [old], 200).outcome.kind, "waiting");
 });
 
-test("slots are numbered from one, whatever slots there are, and show how far they are", () => {
+test("rows are numbered from one whatever the slot numbers, and show progress", () => {
   const tasks = [task(7, TaskState.RUNNING), task(2, TaskState.PREPARING)];
   const { slots, summary } = serviceProgress(service(2), tasks, 0);
   assert.deepEqual(

@@ -1,4 +1,4 @@
-// The flags about tasks that fail and nodes that are lost: what they set, what they refuse, and what is shown of it.
+// Tests the flags for failed tasks and lost nodes: their fields, validation and output.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -40,7 +40,7 @@ test("an update changes the policy and leaves the rest as it is", () => {
   assert.deepEqual(after, { ...before, onDisconnect: { action: REPLACE, replaceAfterMs: 3_600_000 } });
 });
 
-test("what was asked for is shown in both forms", () => {
+test("shows the requested policy in both output formats", () => {
   assert.match(shown({}), /^On disconnect: +replace$/m);
   assert.doesNotMatch(shown({}), /Max delay/);
   const text = shown({ onDisconnect: "replace-after=10m", restartMaxDelay: "30s" });
@@ -54,7 +54,7 @@ test("what was asked for is shown in both forms", () => {
   assert.doesNotMatch(JSON.stringify(serviceSpecJson(spec({}))), /OnDisconnect|MaxDelay/);
 });
 
-test("a task on a node that is down says what becomes of it", () => {
+test("a task on a down node shows what will happen to it", () => {
   const down = normalizeNode(Node.create({ status: NodeStatus.create({ state: NodeStatus_State.DOWN, downAtMs: 0 }) }));
   const note = (onDisconnect: string): string => disconnectNote(down, spec({ onDisconnect }), 60_000);
   assert.equal(disconnectNote(undefined, spec({}), 0), "");

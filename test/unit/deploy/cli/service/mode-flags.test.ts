@@ -1,4 +1,4 @@
-// From a command line to the mode of a service: each flag where its mode has it, and a refusal in Docker's words where not.
+// Tests the service mode flags, and Docker's errors for flags that a mode does not support.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -21,7 +21,7 @@ function updated(before: NormalizedServiceSpec, given: Readonly<Record<string, s
 
 const CRON = { mode: "replicated-job", schedule: "*/5 * * * *" };
 
-test("each mode has one task to begin with, or one on each node", () => {
+test("each mode defaults to one task, or one per node", () => {
   assert.deepEqual(spec({}).mode, { $case: "replicated", value: { replicas: 1 } });
   assert.deepEqual(spec({ mode: "global" }).mode, { $case: "global", value: {} });
   const value = { maxConcurrent: 0, totalCompletions: 1, schedule: undefined };
@@ -29,14 +29,14 @@ test("each mode has one task to begin with, or one on each node", () => {
   assert.deepEqual(spec({ mode: "global-job" }).mode, { $case: "globalJob", value: { schedule: undefined } });
 });
 
-test("replicas of a job are its completions, of which as many as that run at once unless told otherwise", () => {
+test("a job's replicas are its completions, and also its default concurrency", () => {
   const ten = spec({ mode: "replicated-job", replicas: "10" });
   assert.deepEqual(modeJson(ten), { ReplicatedJob: { MaxConcurrent: 10, TotalCompletions: 10 } });
   const two = spec({ mode: "replicated-job", replicas: "10", maxConcurrent: "2" });
   assert.deepEqual(modeJson(two), { ReplicatedJob: { MaxConcurrent: 2, TotalCompletions: 10 } });
 });
 
-test("a schedule has a time zone and says what becomes of a run whose forerunner has not ended", () => {
+test("a schedule has a time zone and a policy for overlapping runs", () => {
   const given = { ...CRON, scheduleTimeZone: "Europe/Berlin", concurrencyPolicy: "Replace" };
   assert.deepEqual(modeJson(spec(given)), {
     ReplicatedJob: {
@@ -50,7 +50,7 @@ test("a schedule has a time zone and says what becomes of a run whose forerunner
   });
 });
 
-test("an update changes what the mode has: replicas, how many at once, the schedule part by part, and no schedule", () => {
+test("an update changes replicas, concurrency or individual schedule fields, or removes the schedule", () => {
   const { FORBID, ALLOW } = CronSchedule_Concurrency;
   assert.deepEqual(updated(spec({}), { replicas: "4" }), { $case: "replicated", value: { replicas: 4 } });
   const cron = spec({ ...CRON, scheduleTimeZone: "Asia/Tokyo", concurrencyPolicy: "allow" });
@@ -72,7 +72,7 @@ test("an update changes what the mode has: replicas, how many at once, the sched
   });
 });
 
-test("a flag that the mode does not have is refused in Docker's words", () => {
+test("rejects a flag that the mode does not support with Docker's message", () => {
   const refused = (given: Readonly<Record<string, string>>, message: string): void => {
     assert.throws(() => spec(given), { message });
   };
@@ -90,7 +90,7 @@ test("a flag that the mode does not have is refused in Docker's words", () => {
   refused({ ...CRON, concurrencyPolicy: "queue" }, policy);
 });
 
-test("who scales is refused where there is no number of replicas", () => {
+test("rejects scaling a service that has no replica count", () => {
   for (const mode of ["global", "global-job"])
     assert.throws(() => withReplicas(spec({ mode }).mode, 3, "scale cannot"), { message: "scale cannot" });
   const { mode } = spec({ mode: "replicated-job", maxConcurrent: "2" });

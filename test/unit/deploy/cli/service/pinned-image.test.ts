@@ -1,4 +1,4 @@
-// What `service create` and `service update` say of an image's digest, as the daemon beside them answers.
+// Tests how `service create` and `service update` pin an image's digest, given the local daemon's response.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -22,7 +22,7 @@ interface Said {
   readonly asked: readonly string[];
 }
 
-/** Runs a verb beside a daemon that knows web:1 as OLD. */
+/** Runs a subcommand against a daemon that resolves web:1 to OLD. */
 async function said(verb: (context: Context) => Promise<void>, answer: () => ResolveImageResponse): Promise<Said> {
   let spec: ServiceSpec | undefined;
   let warnings = "";
@@ -60,7 +60,7 @@ function pinnedBy({ spec }: Said): readonly unknown[] {
   return [container?.image, container?.imageDigest, placement?.imagePlatforms, placement?.platforms];
 }
 
-test("a new service runs what its image stands for now, and is made though nobody can say", async () => {
+test("a new service is pinned to the current digest, and is created even if the lookup fails", async () => {
   const create = (given: FlagValues) => (context: Context) =>
     createService(context, { image: "web:2", args: [], given: { ...given, detach: true } });
   assert.deepEqual(pinnedBy(await said(create({}), found)), ["web:2", NEW, [AMD], []]);
@@ -76,7 +76,7 @@ test("a new service runs what its image stands for now, and is made though nobod
   assert.deepEqual([pinnedBy(besideOlder)[1], besideOlder.warnings], ["", ""]);
 });
 
-test("an update of the image asks anew, and any other leaves the digest and the platforms alone", async () => {
+test("updating the image resolves it again, and other updates keep the digest and platforms", async () => {
   const update = (given: FlagValues) => (context: Context) => updateService(context, "web", { ...given, detach: true });
   assert.deepEqual(pinnedBy(await said(update({ image: "web:1" }), found)), ["web:1", NEW, [AMD], [ARM]]);
   assert.deepEqual(pinnedBy(await said(update({ image: "web:1", resolveImage: false }), found)), [

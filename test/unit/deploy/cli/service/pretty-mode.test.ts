@@ -1,4 +1,4 @@
-// What `service inspect --pretty` says of each mode.
+// Tests the output of `service inspect --pretty` for each mode.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -18,7 +18,7 @@ function shown(mode: ServiceSpec["mode"], status?: Partial<JobStatus>): readonly
   return text.split("\n").map((line) => line.replace(/: +/, ": "));
 }
 
-test("the mode stands beside its heading, and what it counts below", () => {
+test("prints the mode next to its heading, and its counts below", () => {
   assert.deepEqual(shown({ $case: "replicated", value: { replicas: 3 } }), [
     "Service Mode: Replicated",
     " Replicas: 3",
@@ -28,7 +28,7 @@ test("the mode stands beside its heading, and what it counts below", () => {
   assert.deepEqual(shown({ $case: "global", value: {} }), ["Service Mode: Global", ""]);
 });
 
-test("a job tells how far it is, and one with a schedule when it runs next", () => {
+test("a job shows its progress, and a scheduled job its next run", () => {
   const schedule = CronSchedule.create({ expression: "@daily", concurrency: CronSchedule_Concurrency.REPLACE });
   const job: ServiceSpec["mode"] = {
     $case: "replicatedJob",
@@ -57,7 +57,7 @@ test("a job tells how far it is, and one with a schedule when it runs next", () 
   ]);
 });
 
-test("a job shows the restart policy in force, and no config of updates, which it cannot have", () => {
+test("a job shows its effective restart policy, and no update config, which jobs cannot have", () => {
   const service = (mode: ServiceSpec["mode"]): string =>
     prettyService(normalizeService(Service.create({ spec: ServiceSpec.create({ name: "web", mode }) })), NOW_MS);
   const job = service({

@@ -1,4 +1,4 @@
-// What is said of ports beside what was asked for never spoils that.
+// Tests warnings about ports in use on nodes, which must never make the command fail.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -7,7 +7,7 @@ import { checkPortConflicts } from "../../../../../deploy/cli/service/port-confl
 import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { ListNodesResponse } from "../../../../../proto/gen/control.ts";
 
-/** What is said of service s1 when the nodes are listed so. */
+/** Returns the warnings for service s1, given this node list. */
 async function said(answer: () => Promise<ListNodesResponse>): Promise<string> {
   let text = "";
   const listNodes = async function* (): AsyncGenerator<ListNodesResponse> {
@@ -22,7 +22,7 @@ async function said(answer: () => Promise<ListNodesResponse>): Promise<string> {
   return text;
 }
 
-test("ports that a node's program has are named for the services that were asked for", async () => {
+test("reports ports that a host process uses, for the requested services", async () => {
   const port = { serviceName: "web", port: "22/tcp", nodes: ["w1"] };
   const programPorts = [
     { ...port, serviceId: "s1" },
@@ -32,6 +32,6 @@ test("ports that a node's program has are named for the services that were asked
   assert.match(text, /^WARNING: port 22\/tcp is already in use on w1, so service web is not published there\n$/);
 });
 
-test("a service that is up is no failure where the leader goes before its ports are looked at", async () => {
+test("a running service is not a failure if the leader is lost before its ports are checked", async () => {
   assert.equal(await said(() => Promise.reject(new SwarmError("Unavailable", "the cluster has no leader"))), "");
 });

@@ -1,4 +1,4 @@
-// From a command line to a spec: each flag sets what docker's sets, and a bad value is refused by name.
+// Tests that each service flag sets the same field as docker's, and that errors name the flag.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -26,7 +26,7 @@ function spec(given: Record<string, unknown>, args: readonly string[] = []): Ret
   );
 }
 
-test("a bare create is one replica of the image with the words behind it", () => {
+test("a bare create is one replica of the image, with the arguments after it", () => {
   const made = spec({}, ["httpd", "-p", "80"]);
   assert.equal(made.name, "web");
   assert.deepEqual(made.mode, { $case: "replicated", value: { replicas: 1 } });
@@ -55,7 +55,7 @@ test("value flags set their field in the unit of the field", () => {
   assert.equal(made.task.container.readOnly, true);
 });
 
-test("list flags gather, the later of two with one key wins, and a bare name takes the shell's value", () => {
+test("list flags accumulate, the last value of a key wins, and a bare name takes the shell's value", () => {
   const made = spec({
     env: ["A=1", "A=2", "HOME", "UNSET"],
     label: ["x=y"],
@@ -95,7 +95,7 @@ test("update adds, replaces and removes", () => {
   assert.equal(after.task.forceUpdate, 1);
 });
 
-test("placement flags set their fields, and update adds and takes away", () => {
+test("placement flags set their fields, and update adds and removes them", () => {
   const before = spec({
     strategy: "binpack",
     placementPref: ["spread=node.labels.zone", "spread = node.labels.rack"],
@@ -147,7 +147,7 @@ test("an update without flags changes nothing", () => {
   assert.deepEqual(updatedSpec(before, {}, {}), before);
 });
 
-test("bad values are refused with the flag or field, the value and what would be valid", () => {
+test("the error for a bad value has the flag or field, the value and the valid forms", () => {
   assert.throws(() => spec({ replicas: "many" }), { message: /"many" for --replicas: it must be a whole number/ });
   assert.throws(() => spec({ restartCondition: "sometimes" }), {
     message: /"sometimes" for --restart-condition: it must be one of any, on-failure, none/,
@@ -250,7 +250,7 @@ test("without a published port, or with 0, the managers choose one", () => {
     );
 });
 
-test("a range of published ports may lead to one port inside, and -rm names that one", () => {
+test("a range of published ports can map to one target port, which -rm accepts", () => {
   const ports = parsePublish("8000-8001:80");
   assert.deepEqual(
     ports.map((port) => [port.publishedPort, port.targetPort]),
@@ -263,10 +263,10 @@ test("a range of published ports may lead to one port inside, and -rm names that
   const left = (...publishRm: readonly string[]): readonly number[] =>
     normalizeServiceSpec(updatedSpec(before, { publishRm }, {})).endpoint.ports.map((port) => port.publishedPort);
   assert.deepEqual(left("80"), [53, 54]);
-  // TCP, unless it says otherwise.
+  // The protocol defaults to TCP.
   assert.deepEqual(left("80/tcp", "53"), [53]);
   assert.deepEqual(left("53/udp"), [8_000, 8_001, 54]);
-  // By the port outside where none inside is that.
+  // Matches the published port if no target port matches.
   assert.deepEqual(left("8001"), [8_000, 53, 54]);
   assert.deepEqual(missingRemovals(before, { publishRm: ["8001", "9", "53/udp"], envRm: ["FOO"] }), [
     "--env-rm FOO: not found in service web, nothing was removed",
@@ -274,7 +274,7 @@ test("a range of published ports may lead to one port inside, and -rm names that
   ]);
 });
 
-test("quotes stand around whole fields, and one that does not is refused", () => {
+test("quotes must enclose a whole field, and others are rejected", () => {
   assert.equal(parseMount('"dst=/a,b",src=x').target, "/a,b");
   assert.equal(parseMount('dst=/a,"src=x""y"').source, 'x"y');
   for (const text of ['dst=/mnt,"source=mydata', 'dst=/mnt,source="mydata"', '"dst=/mnt"x'])
@@ -284,7 +284,7 @@ test("quotes stand around whole fields, and one that does not is refused", () =>
     });
 });
 
-test("a host is taken away by name, or with one of its addresses", () => {
+test("removes a host by name, or by name and one of its addresses", () => {
   const before = spec({ host: ["db:10.0.0.1", "db:10.0.0.2", "mydb:10.0.0.1"] });
   const left = (text: string): readonly string[] =>
     normalizeServiceSpec(updatedSpec(before, { hostRm: [text] }, {})).task.container.hosts;

@@ -1,4 +1,4 @@
-// Who waits for a service is told of it to the end, though the manager that told first goes away.
+// Tests that a service watch continues when the manager serving it goes away.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -9,7 +9,10 @@ import { Service } from "../../../../../proto/gen/objects.ts";
 
 const LOST = new SwarmError("Unavailable", "the manager that answered is gone or no longer leads; try again");
 
-/** Each watch tells the versions of one list, then breaks; the last one ends. `gone`: there is no such service any more. */
+/**
+ * Each watch yields the versions of one list and then fails, except the last. With `gone`, the service has been
+ * removed.
+ */
 function watched(watches: readonly (readonly number[])[], { gone = false, stepMs = 0 } = {}): AsyncIterable<unknown> {
   let begun = 0;
   let nowMs = 0;
@@ -38,11 +41,11 @@ async function told(messages: AsyncIterable<unknown>): Promise<readonly string[]
   return all;
 }
 
-test("a watch goes on with another manager, and says that it begins anew", async () => {
+test("a watch continues with another manager, and signals the restart", async () => {
   assert.deepEqual(await told(watched([[1, 2], [], [5, 6]])), ["1 anew", "2", "5 anew", "6"]);
 });
 
-test("it ends with the reason when the service is gone, or nobody answers for long", async () => {
+test("a watch ends with the reason when the service is gone, or no manager responds for a long time", async () => {
   await assert.rejects(told(watched([[1], [2]], { gone: true })), { code: "NotFound" });
   await assert.rejects(told(watched([[1], [], []], { stepMs: 20_000 })), LOST);
 });

@@ -1,4 +1,4 @@
-// The warnings about mounts that can lose data, as the commands print them in front of a real control API.
+// Tests the CLI's warnings about mounts that can lose data, against a real control API.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -12,7 +12,10 @@ import { shop, web } from "../../docker/compose/support/project.ts";
 const DIGEST = `sha256:${"a".repeat(64)}`;
 const CONFIG = Buffer.from(JSON.stringify({ config: { Volumes: { "/var/lib/db": {} } } }));
 
-/** The image "here" is on the node and "remote" only in a registry; both declare /var/lib/db. Nothing is known of others. */
+/**
+ * The image "here" is on the node and "remote" is only in a registry. Both declare /var/lib/db. Other images are
+ * unknown.
+ */
 const local: NonNullable<Stage["local"]> = {
   inspectImage: ({ ref }) =>
     ref.startsWith("here")
@@ -114,7 +117,7 @@ test("a VOLUME without a named mount warns, for images on the node and in a regi
   assert.match(await run("rollback -d --to 3 db"), warning);
 });
 
-test("a stack deploy warns service by service, and the list of paths is bounded", async () => {
+test("a stack deploy warns per service, and limits the list of paths", async () => {
   const cluster = new StackCluster();
   const { spec } = shop(web("volumes: ['/srv:/data']", "deploy: {update_config: {order: start-first}}"));
   const withPaths = (paths: readonly string[]): typeof spec => ({

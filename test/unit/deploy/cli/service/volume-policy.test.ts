@@ -1,4 +1,4 @@
-// --on-volume-unavailable from the command line, stack files and Docker's API to the store, and what `inspect` says is in force.
+// Tests --on-volume-unavailable through the CLI, stack files and Docker's API, and the effective policy in `inspect`.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -135,7 +135,7 @@ test("an older leader or daemon gives an error instead of dropping the policy", 
   }
 });
 
-test("inspect shows the policy and the orders in force", () => {
+test("inspect shows the effective policy and orders", () => {
   const cluster = ClusterSpec.create({ onVolumeUnavailable: WAIT });
   const service = (given: Record<string, unknown>): ReturnType<typeof normalizeService> =>
     normalizeService(Service.create({ spec: spec(given) }));

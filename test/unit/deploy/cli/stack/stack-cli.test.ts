@@ -1,4 +1,4 @@
-// `stack deploy` against the real API of a fake cluster: digests, logins, and a leader that goes away.
+// Tests `stack deploy` against the real API of a fake cluster: digests, credentials and loss of the leader.
 
 import assert from "node:assert/strict";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
@@ -36,7 +36,7 @@ function deploy(
   });
 }
 
-test("a tag that has moved is followed by --resolve-image always alone, and a silent registry changes nothing", async () => {
+test("only --resolve-image always follows a moved tag, and an unresponsive registry changes nothing", async () => {
   const cluster = new StackCluster();
   const after = async (mode: string, digest: string): Promise<string | undefined> => {
     assert.equal((await deploy(cluster, ["--resolve-image", mode], { digest })).code, 0);
@@ -75,7 +75,7 @@ test("the images of a large stack are looked up together", async () => {
   assert.deepEqual([ran.code, asked], [0, names.length], ran.err);
 });
 
-test("logins go to the cluster with --with-registry-auth, and not for a plan", async (t) => {
+test("--with-registry-auth sends credentials to the cluster, except for a plan", async (t) => {
   const cluster = new StackCluster();
   const env = { DOCKER_CONFIG: await mkdtemp(`${tmpdir()}/stack-`) };
   t.after(() => rm(env.DOCKER_CONFIG, { recursive: true }));
@@ -92,7 +92,7 @@ test("logins go to the cluster with --with-registry-auth, and not for a plan", a
   assert.deepEqual(await users("--with-registry-auth"), ["ann"]);
 });
 
-test("an answer that is lost and a watch that breaks give one deploy, with each line once", async () => {
+test("a lost response and a broken watch result in one deploy, with each line printed once", async () => {
   const cluster = new StackCluster();
   const lost = new SwarmError("Unavailable", "the leader is gone", { details: { from: "daemon" } });
   const calls = { deploy: 0, watch: 0 };

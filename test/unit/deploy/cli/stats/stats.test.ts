@@ -1,4 +1,4 @@
-// `service stats`, `node stats` and `top`, from the command through a manager to the nodes' recorders and the archive.
+// Tests `service stats`, `node stats` and `top` from the CLI through a manager to the nodes' recorders and Redis.
 
 import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
@@ -21,7 +21,10 @@ import { MemoryArchive } from "../../../../support/memory-sink.ts";
 import { LOCAL } from "../../../../support/network-control.ts";
 import { type Ran, runCommand } from "../../../../support/run-command.ts";
 
-/** Ten minutes: "down" and "gone" ran for the first five, "up" for all but has lost the first three. The service is removed. */
+/**
+ * Ten minutes of stats for a removed service. "down" and "gone" ran for the first five. "up" ran throughout but lost
+ * the first three.
+ */
 async function tenMinutes(t: TestContext): Promise<{ archive: MemoryArchive; run: (line: string) => Promise<Ran> }> {
   const [clock, archive] = [new ManualClock(START_MS), new MemoryArchive()];
   const store = memoryStore(clock);
@@ -53,7 +56,7 @@ function reachOf({ err }: Ran): number {
   return Date.parse(/available from (.*)\.$/m.exec(err)?.[1] ?? "");
 }
 
-test("the archive answers for nodes that are down or gone and for older times, and no minute counts twice", async (t) => {
+test("Redis covers down or removed nodes and older times, and no minute counts twice", async (t) => {
   const { archive, run } = await tenMinutes(t);
   const ran = await run("service stats web --since 10m --step 2m");
   assert.equal(ran.out, [3, 3, 2, 1, 1].map((tasks) => `web ${tasks} ${tasks}00.00%\n`).join(""));
@@ -70,7 +73,7 @@ test("the archive answers for nodes that are down or gone and for older times, a
   );
 });
 
-test("long steps take the archive's means of whole hours, and minutes for the rest", async (t) => {
+test("long steps use the hourly means from Redis, and minutes for the rest", async (t) => {
   const [clock, archive] = [new ManualClock(START_MS + 30 * MINUTE_MS), new MemoryArchive()];
   const node = new MeasuredNode(t, { id: "n1", clock, archive });
   await clock.advance(160 * MINUTE_MS);
@@ -90,7 +93,7 @@ test("long steps take the archive's means of whole hours, and minutes for the re
   assert.deepEqual(await read({ since: "3h", step: "90m" }), [160, "70 1", "90 1"]);
 });
 
-test("an archive that fails in the midst of an answer is not asked for every node", async () => {
+test("if Redis fails during a query, it is not retried for every node", async () => {
   const turns = new RedisReadLimiter();
   let reads = 0;
   const read = (): Promise<never> => Promise.reject(new SwarmError("Unavailable", `read ${++reads}`));
@@ -98,7 +101,7 @@ test("an archive that fails in the midst of an answer is not asked for every nod
   assert.equal(reads, 3);
 });
 
-test("without the archive the nodes answer, and what is missing is said", async (t) => {
+test("without Redis the nodes answer, and gaps are reported", async (t) => {
   const { archive, run } = await tenMinutes(t);
   archive.isAway = true;
   const ran = await run("service stats --at 6m");
@@ -109,7 +112,7 @@ test("without the archive the nodes answer, and what is missing is said", async 
   );
 });
 
-test("what cannot be answered is refused with the reason", async (t) => {
+test("rejects an unanswerable query with the reason", async (t) => {
   const { run } = await tenMinutes(t);
   for (const [line, reason] of Object.entries({
     "node stats --at 2h": /No stats were recorded for that time. Stats are available from/,
@@ -129,7 +132,7 @@ test("what cannot be answered is refused with the reason", async (t) => {
   }
 });
 
-test("top fits its terminal, sorts by keys and ends with q; in a pipe it prints everything once", async () => {
+test("top fits its terminal, sorts by keys and quits on q, and prints everything once to a pipe", async () => {
   const services = Array.from({ length: 30 }, (_, n) => Usage.create({ name: `s${n}`, cpus: n, memoryBytes: 30 - n }));
   const figures = [{ atMs: 0, count: 1, node: Usage.create(), services, tasks: [] }];
   const control = {

@@ -1,4 +1,4 @@
-// What the flags of `swarm update` make of the cluster's settings.
+// Tests how the flags of `swarm update` change the cluster's settings.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -16,19 +16,19 @@ test("swarm update changes what its flags name and nothing else", () => {
   assert.deepEqual(changed, { ...before, nodeCertExpiryMs: 172_800_000, heartbeatPeriodMs: 10_000 });
 });
 
-test("swarm update sets how much of the past is kept, and when lost workers are forgotten", () => {
+test("swarm update sets the history retention, and when lost workers are forgotten", () => {
   const given = { taskHistoryBytes: "64k", taskHistoryAge: "24h", nodePruneAfter: "72h" };
   const changed = { taskHistoryBytes: 65_536, taskHistoryAgeMs: 86_400_000, nodePruneAfterMs: 259_200_000 };
   assert.deepEqual(changedCluster(before, given), { ...before, ...changed });
   assert.equal(changedCluster(before, { nodePruneAfter: "0" }).nodePruneAfterMs, 0);
 });
 
-test("swarm update refuses a history limit that is no whole number", () => {
+test("swarm update rejects a history limit that is not an integer", () => {
   for (const taskHistoryLimit of ["-1", "many", "1.5", ""])
     assert.throws(() => changedCluster(before, { taskHistoryLimit }), /--task-history-limit/);
 });
 
-test("what is set, and what is in force where nothing is set, is shown", () => {
+test("shows the configured settings, and the defaults for those that are not set", () => {
   const shown = (settings: Partial<ClusterSpec>): string =>
     pretty(settingsSections({ ...ClusterSpec.create(), ...settings })).replaceAll(/: +/g, ": ");
   assert.equal(

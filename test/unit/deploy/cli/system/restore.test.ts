@@ -1,4 +1,4 @@
-// `tsswarm system restore` after the restore itself: the list of differences, the apply, and flags that do not go together.
+// Tests `tsswarm system restore` after the restore itself: listing differences, applying, and conflicting flags.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -35,7 +35,7 @@ test("--apply returns when the hold has ended, and succeeds when there is none",
   assert.deepEqual(await apply(), { out: "No restore is waiting to be applied.\n", err: "", code: 0 });
 });
 
-test("flags that do not go together are refused before anything is asked", async () => {
+test("rejects conflicting flags before any request", async () => {
   const cases = [
     [[], /specify the backup file/],
     [["--status", "--apply"], /--status only lists/],

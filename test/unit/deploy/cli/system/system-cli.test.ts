@@ -1,4 +1,4 @@
-// `tsswarm system df`, `system prune` and `search` against a daemon that is made up.
+// Tests `tsswarm system df`, `system prune` and `search` against a fake daemon.
 
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
@@ -63,7 +63,7 @@ const df = (...words: readonly string[]): Promise<Ran> =>
     now: 7_200_000,
   });
 
-test("what the disk holds, in sum and in detail", async () => {
+test("shows disk usage as a summary and in detail", async () => {
   assert.equal(
     (await df()).out,
     `TYPE            TOTAL     ACTIVE    SIZE      RECLAIMABLE
@@ -105,7 +105,7 @@ dddddddddddd   regular      2kB       2 hours ago   5 minutes ago   3         tr
   assert.deepEqual(Volumes[0], { Name: "data", Links: "1", Size: "3B" });
 });
 
-test("a worker prunes what is its own, and says so before", async () => {
+test("a worker prunes only its own objects, and announces that first", async () => {
   const asked: object[] = [];
   const local: Stage["local"] = {
     info: () => Promise.resolve(InfoResponse.create()),
@@ -151,7 +151,7 @@ test("the build cache has no labels: system prune keeps it for label, and clears
   assert.match(await prune("label!=a"), /^Deleted build cache objects:/);
 });
 
-test("--all of a prune and its filter mean the same, and must agree", async () => {
+test("a prune's --all and its filter are equivalent, and must agree", async () => {
   const asked: boolean[] = [];
   const local: Stage["local"] = {
     pruneImages: ({ all }) => {
@@ -171,7 +171,7 @@ test("--all of a prune and its filter mean the same, and must agree", async () =
   assert.deepEqual(asked, [true, false]);
 });
 
-test("found repositories, the best known first", async () => {
+test("lists search results, most popular first", async () => {
   const repositories = [
     { name: "someone/nginx", description: `Nginx\n${"x".repeat(60)}`, stars: 12 },
     { name: "nginx", description: "Official build of Nginx.", stars: 20_000, isOfficial: true },

@@ -1,4 +1,4 @@
-// What the commands say about tasks that their data holds back, in front of the real control API and passes.
+// Tests CLI output about tasks that are blocked by their volumes, against the real control API and passes.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -14,7 +14,9 @@ import { clientOf } from "../../../../support/network-control.ts";
 import { type Ran, runCommand } from "../../../../support/run-command.ts";
 import { NFS, VolumeCluster, local } from "../../../../support/volume-cluster.ts";
 
-/** The service db runs on node a, with this mount. The cluster settles after each call, and the command's clock runs fast. */
+/**
+ * The service db runs on node a with this mount. The cluster settles after each call, and the CLI's clock runs fast.
+ */
 function setUp(
   policy: VolumePolicy,
   mount = local("data"),
@@ -35,7 +37,7 @@ function setUp(
   return { cluster, run: (line) => runCommand(line.split(" "), stage) };
 }
 
-test("drain --plan says what would happen to each task, and changes nothing", async () => {
+test("drain --plan shows what would happen to each task, and changes nothing", async () => {
   const { cluster, run } = setUp(VolumePolicy.WAIT);
   cluster.start("web", [], { replicas: 3 });
   const { version } = cluster.view;
@@ -51,7 +53,7 @@ test("drain --plan says what would happen to each task, and changes nothing", as
   assert.equal(cluster.view.version, version);
 });
 
-test("drain --wait fails once only blocked tasks are left, and with --force says what does not run", async () => {
+test("drain --wait fails once only blocked tasks are left, and with --force reports what is not running", async () => {
   const { cluster, run } = setUp(VolumePolicy.WAIT);
   const drain = await run("node drain --wait host-a");
   assert.equal(drain.code, 1);
@@ -70,7 +72,7 @@ test("drain --wait fails once only blocked tasks are left, and with --force says
   assert.match((await run("node drain --wait host-a")).err, /1 stopped task is not running elsewhere/);
 });
 
-test("service ps and a command that waits give the whole reason of a blocked task", async () => {
+test("service ps and a waiting command give the full reason of a blocked task", async () => {
   const { run } = setUp(VolumePolicy.WAIT);
   assert.match((await run("node update --availability drain a")).err, /^db\.1 keeps running on host-a/);
   const reason = /db\.1: volume data is on host-a, which is drained: .* --on-volume-unavailable empty db"\n$/;
@@ -105,7 +107,7 @@ test("a task on a node that is down does not count as converged", async () => {
   assert.match(err, /db\.1: volume share may still be in use on host-a/);
 });
 
-test("under empty, the plan, the update, service ps and an event say where the data stayed", async () => {
+test("with the empty policy, the plan, the update, service ps and an event report where the data stayed", async () => {
   const { cluster, run } = setUp(VolumePolicy.EMPTY);
   const events: ClusterEvent[] = [];
   cluster.store.subscribe((commit) => events.push(...commitEvents({ ...commit, view: cluster.view })));

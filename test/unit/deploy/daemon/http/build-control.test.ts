@@ -1,4 +1,4 @@
-// BuildKit's control service: what buildx was recorded asking for, progress, failures, cancelling, and the cache.
+// Tests BuildKit's control service: recorded buildx requests, progress, failures, cancellation and the cache.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -26,7 +26,7 @@ interface Recorded {
   };
 }
 
-/** What the flags of the recorded commands mean. */
+/** The expected meaning of the recorded commands' flags. */
 const MEANT: Readonly<Record<string, object>> = {
   "02-run": { output: { kind: "image", tags: ["h13/run:1", "h13/run:latest"] }, noCache: false, pull: false },
   "03-target": { target: "one", dockerfile: { name: "Dockerfile.multi", from: { kind: "remote" } } },
@@ -108,7 +108,7 @@ testAsRoot("a step keeps its start, all its output arrives, and the session may 
   );
 });
 
-test("output waits for a slow reader, and is bounded without one", async (t) => {
+test("output waits for a slow reader, and is limited in size without one", async (t) => {
   const progress = new Progress(new ManualClock());
   const tell = (): Promise<void> | undefined =>
     progress.report({ step, kind: "log", stream: "stdout", bytes: Buffer.alloc(2 ** 20) }, t.signal);
@@ -227,7 +227,7 @@ testAsRoot("the cache is listed and pruned by filters, age and size", async (t) 
   assert.deepEqual([answer, kept], [{ CachesDeleted: ["old"], SpaceReclaimed: 5 }, [undefined, 7, 9]]);
 });
 
-test("messages are the same however they are cut, and have a bound", async () => {
+test("messages parse the same however they are split, and have a size limit", async () => {
   const read = (pieces: Buffer[]): Promise<number[][]> =>
     Array.fromAsync(decodeFrames(ReadableStream.from(pieces), Chunk), ({ data }) => [...data]);
   const same = async (all: number[][], size: number): Promise<void> => {

@@ -1,4 +1,4 @@
-// What a build fetches from its client and sends to it: files, secrets, logins, an SSH agent, outputs.
+// Tests what a build exchanges with its client: files, secrets, credentials, an SSH agent and outputs.
 
 import assert from "node:assert/strict";
 import { duplexPair } from "node:stream";

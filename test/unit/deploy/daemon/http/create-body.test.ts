@@ -1,4 +1,4 @@
-// The body of POST /containers/create: what it becomes, what inspect gives back, and what is refused by name.
+// Tests the body of POST /containers/create: conversion, the round trip through inspect, and validation.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -41,7 +41,7 @@ const HOST = {
   Init: true,
 };
 
-test("inspect gives back what was asked, and that makes the same container again", () => {
+test("inspect returns what was requested, and its output creates the same container again", () => {
   const { config } = read(HOST);
   const shown = hostConfigJson(config, requestedConfigOf(config));
   assert.deepEqual(shown, { ...shown, ...HOST });
@@ -52,7 +52,7 @@ test("inspect gives back what was asked, and that makes the same container again
   );
 });
 
-test("mounts, names and security options become the engine's", () => {
+test("converts mounts, names and security options for the engine", () => {
   const { container, options } = read(HOST, {
     Volumes: { "/data/": {}, "/own": {} },
     Entrypoint: [],
@@ -75,13 +75,13 @@ test("mounts, names and security options become the engine's", () => {
   assert.deepEqual([options.tmpfsOptions, options.seccomp], [{ "/run": "exec,uid=7" }, "unconfined"]);
 });
 
-test("an update changes what it names", () => {
+test("an update changes the fields that it specifies", () => {
   const { config } = read(HOST);
   const updated = withLimits(config, Fields.of({ Memory: 0, PidsLimit: -1, RestartPolicy: { Name: "" } }));
   assert.deepEqual(updated, { ...config, limits: { ...config.limits, pids: 0 } });
 });
 
-test("what cannot be honoured is refused or warned of by name", () => {
+test("rejects or warns about unsupported fields by name", () => {
   const { warnings } = read({ BlkioWeight: 10, BlkioDeviceReadBps: [{}], LogConfig: { Config: { tag: "a" } } });
   assert.match(warnings.join(), /BlkioWeight.*BlkioDeviceReadBps.*log option tag/);
   for (const [host, message] of [
@@ -100,7 +100,7 @@ test("what cannot be honoured is refused or warned of by name", () => {
     assert.throws(() => read(host), { code: "InvalidArgument", message });
 });
 
-test("any value of any field is refused with a sentence, or can be stored and shown", () => {
+test("any value of any field is either rejected with a message, or can be stored and shown", () => {
   const { config, asked } = read(HOST);
   const keys = [
     ...Object.keys(hostConfigJson(config, asked)),

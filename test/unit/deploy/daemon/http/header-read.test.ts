@@ -11,7 +11,7 @@ import { served } from "./served.ts";
 
 const UPGRADE = "Connection: Upgrade\r\nUpgrade: tcp\r\n";
 
-/** An address on loopback that no other process of the tests has. */
+/** A loopback address that no other test process uses. */
 const AT = { host: `127.${64 + (process.pid >> 16)}.${(process.pid >> 8) & 255}.${process.pid & 255}`, port: 23_761 };
 
 for (const [path, headers, way] of [
@@ -30,7 +30,7 @@ for (const [path, headers, way] of [
     const route: Route = () => ({ kind: "hijack", headers: {}, talk });
     const routes = { "POST /exec/{ref}/start": route, "POST /containers/{ref}/attach": route };
     const { api } = await served(t, routes, way === "tcp" ? ["-H", `tcp://${AT.host}:${AT.port}`] : []);
-    // Paused before it connects, the socket leaves what arrives in the kernel.
+    // The socket is paused before it connects, so incoming data stays in the kernel.
     const socket = connect({ ...(way === "tcp" ? AT : { path: api.socketPath }), allowHalfOpen: true }).pause();
     t.after(() => socket.destroy());
     socket.end(`POST ${path} HTTP/1.1\r\n${headers}\r\nhello`);

@@ -1,4 +1,4 @@
-// Where Docker's API listens, and who gets in.
+// Tests the Docker API's listeners and their access control.
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -17,7 +17,7 @@ import { testAsRoot } from "../../../../support/root.ts";
 import { folderOf, served } from "./served.ts";
 
 const ROUTES: Routes = { "GET /hello": ({ caller }) => json(["hello", caller]) };
-/** An address on loopback that no other process of the tests has. */
+/** A loopback address that no other test process uses. */
 const AT = { host: `127.${64 + (process.pid >> 16)}.${(process.pid >> 8) & 255}.${process.pid & 255}`, port: 23_760 };
 const HOST = ["-H", `tcp://${AT.host}:${AT.port}`];
 
@@ -28,7 +28,7 @@ async function answerOn(socket: Socket, header = ""): Promise<string> {
   return connection.text;
 }
 
-test("the flags name sockets and ports, and never a plain port beyond loopback", () => {
+test("the flags specify sockets and ports, and allow a plain port only on loopback", () => {
   const parsed = (line: string) => parseDaemonOptions(line.split(" ")).api;
   assert.deepEqual(parsed("-H unix:///a.sock").sockets, ["/run/tsswarm/docker.sock", "/a.sock"]);
   assert.deepEqual(parsed("--socket /run/tsswarmd.sock").sockets, ["/run/tsswarmd-docker.sock"]);
@@ -68,14 +68,14 @@ testAsRoot("a client of the socket is known by its user", async (t) => {
   assert.match(await askAs(54_321), /"user":"uid 54321"/);
 });
 
-test("a plain port answers programs, and no web page", async (t) => {
+test("a plain port serves programs but rejects web pages", async (t) => {
   await served(t, ROUTES, HOST);
   assert.match(await answerOn(connect(AT)), /"hello".*"somebody at 127\./);
   assert.match(await answerOn(connect(AT), "Origin: null\r\n"), / 403 /);
   await assert.rejects(served(t, ROUTES, HOST), /address already in use/);
 });
 
-test("with --tlsverify only clients of the CA get an answer", async (t) => {
+test("with --tlsverify only clients certified by the CA get a response", async (t) => {
   const [ca, otherCa] = [await makeClusterCa({ seed: 1 }), await makeClusterCa({ seed: 2 })];
   const own = await ca.certify({ role: "manager" });
   const [client, stranger] = [await ca.certify({ role: "worker" }), await otherCa.certify({ role: "worker" })];

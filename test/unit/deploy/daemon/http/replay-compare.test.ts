@@ -1,4 +1,4 @@
-// The replay of recordings can fail: each kind of wrong answer is found, and no excuse covers it.
+// Checks that replaying recordings can fail: each kind of wrong response is detected, and no exception hides it.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -24,7 +24,7 @@ function found(fields: object, other: Partial<LiveAnswer> = {}): string {
   return differences(EXCHANGE, { ...ours, ...other }, (one) => isWanted(EXCHANGE, one)).join();
 }
 
-test("a field more is no difference; one less, another type, status, header or exit code is", () => {
+test("an extra field is not a difference, but a missing one or another type, status, header or exit code is", () => {
   assert.equal(found({ More: 1 }), "");
   assert.match(found({ Mounts: [{}] }), /RW: absent/);
   assert.match(found({ Mounts: [] }), /no item/);

@@ -1,4 +1,4 @@
-// The routes of builds in front of a builder that a test scripts, and a client that calls them as buildx does.
+// The build routes with a scripted builder, and a client that calls them as buildx does.
 
 import { once } from "node:events";
 import { request } from "node:http";
@@ -27,7 +27,7 @@ export interface Solved extends SolveResponse {
 export interface ScriptedBuilder extends Awaited<ReturnType<typeof served>> {
   readonly client: GrpcClient;
   readonly requests: readonly BuildRequest[];
-  /** Its id is "s". */
+  /** The session's id is "s". */
   readonly openSession: (...handlers: Handler[]) => Promise<Socket>;
   readonly solve: (asked?: Partial<SolveRequest>, signal?: AbortSignal) => Promise<Solved>;
 }

@@ -1,4 +1,4 @@
-// The API's server and listeners around routes of a test, with a clock that the test moves.
+// Runs the API server and its listeners with test routes and a manual clock.
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

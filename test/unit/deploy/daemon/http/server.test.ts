@@ -1,4 +1,5 @@
-// The HTTP under Docker's API: what real clients count on, and what slow, broken and idle ones may cost.
+// Tests the Docker API's HTTP server: behaviour that real clients rely on, and limits for slow, broken and idle
+// clients.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -16,7 +17,7 @@ import { settled } from "../../../../support/manual-clock.ts";
 import { RawConnection } from "../../../../support/raw-connection.ts";
 import { served } from "./served.ts";
 
-/** Of the latest request that waits. */
+/** The signal of the latest waiting request. */
 let waiting: AbortSignal | undefined;
 
 async function* quiet(signal: AbortSignal): AsyncGenerator<string> {
@@ -56,7 +57,7 @@ test("routes are found under every version, and errors are JSON of exactly that 
   assert.deepEqual([status, headers["content-type"], headers["api-version"]], [404, "application/json", "1.51"]);
 });
 
-test("filters come in two forms, and every label must hold", async (t) => {
+test("filters come in two forms, and every label must match", async (t) => {
   const { api } = await served(t, ROUTES);
   assert.deepEqual(await api.ok('GET /things/a/filters?filters={"name":{"a":true,"b":true},"label":["x","y"]}'), [
     { key: "name", values: ["a", "b"] },
@@ -87,7 +88,7 @@ test("a body is read as Go reads it, however much of it the query repeats", asyn
   assert.equal(await api.refusal("POST /things", Buffer.from("secret")), "400 invalid request body: invalid JSON");
 });
 
-test("what is too large, too slow or no HTTP is refused with a sentence", async (t) => {
+test("rejects oversized, slow and non-HTTP requests with a message", async (t) => {
   const { api, clock } = await served(t, ROUTES);
   const sent = (text: string): RawConnection => {
     const connection = new RawConnection(api.socketPath);
@@ -104,7 +105,7 @@ test("what is too large, too slow or no HTTP is refused with a sentence", async 
   await slow.until(/took longer than 60 s/);
 });
 
-test("input follows the body, and a client that closes its half gets all of the answer", async (t) => {
+test("input follows the body, and a client that half-closes gets the full response", async (t) => {
   const { api } = await served(t, ROUTES);
   const upgrade = "Connection: Upgrade\r\nUpgrade: tcp\r\n";
   const counted = 'Content-Length: 12\r\n\r\n{"Name":"!"}';
@@ -124,7 +125,7 @@ test("input follows the body, and a client that closes its half gets all of the 
   }
 });
 
-test("a quiet stream has its header at once, is never cut, and ends when its client has gone", async (t) => {
+test("a quiet stream sends its header immediately, never times out, and ends when its client disconnects", async (t) => {
   const { api, clock } = await served(t, ROUTES);
   for (const target of ["GET /quiet", "POST /containers/quiet/attach"]) {
     const response = await api.open(target);
@@ -136,7 +137,7 @@ test("a quiet stream has its header at once, is never cut, and ends when its cli
   }
 });
 
-test("a reader that does not read holds its producer back, and nobody else", async (t) => {
+test("a stalled reader blocks only its own producer", async (t) => {
   const made = { pieces: 0, hasEnded: false };
   async function* much(): AsyncGenerator<Uint8Array> {
     try {
@@ -153,7 +154,7 @@ test("a reader that does not read holds its producer back, and nobody else", asy
   await spinUntil(() => made.hasEnded);
 });
 
-test("a stream that fails half way does not look whole", async (t) => {
+test("a stream that fails halfway does not look complete", async (t) => {
   async function* failing(): AsyncGenerator<string> {
     yield "half";
     await settled();
@@ -163,7 +164,7 @@ test("a stream that fails half way does not look whole", async (t) => {
   await assert.rejects(api.call("GET /failing"), { code: "ECONNRESET" });
 });
 
-test("an upload that its route gives up is answered, and one that its client gives up ends", async (t) => {
+test("an upload that its route abandons gets a response, and one that its client abandons ends", async (t) => {
   let outcome = "";
   const { api } = await served(t, {
     "PUT /refused": async ({ body }) => {
@@ -186,7 +187,7 @@ test("an upload that its route gives up is answered, and one that its client giv
   await spinUntil(() => outcome === "broken");
 });
 
-test("idle connections keep nobody out: the oldest gives way, and all go in time", async (t) => {
+test("idle connections block no new ones: the oldest is evicted, and all time out", async (t) => {
   const { api, clock } = await served(t, ROUTES);
   const idle: RawConnection[] = [];
   while (idle.length < IDLE_MAX) {

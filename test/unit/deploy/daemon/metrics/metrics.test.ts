@@ -1,4 +1,5 @@
-// Metrics without a daemon: the flag, the two formats, the server's answers and bounds, and containers' series from the files of v2.
+// Tests metrics without a daemon: the flag, both formats, the server's responses and limits, and cgroup v2 container
+// series.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -64,7 +65,7 @@ async function serve(t: TestContext, collect: MetricsServerOptions["collect"], p
   return new URL(`http://127.0.0.1:${await server.listen({ host: "127.0.0.1", port })}/metrics`);
 }
 
-test("--metrics-addr is off unless given, and has Docker's port unless it names one", () => {
+test("--metrics-addr is off by default, and defaults to Docker's port", () => {
   assert.equal(parseDaemonOptions([]).metricsAddr, undefined);
   assert.deepEqual(
     ["0.0.0.0", ":81", "localhost:81", "::1", "[::]:81"].map((text) =>
@@ -76,7 +77,7 @@ test("--metrics-addr is off unless given, and has Docker's port unless it names 
     assert.throws(() => parseMetricsAddr(text), /invalid --metrics-addr .* such as 0.0.0.0:9323/);
 });
 
-test("a histogram counts a duration in each bucket that holds it", () => {
+test("a histogram counts a duration in each bucket that covers it", () => {
   const times = new DurationHistogram();
   for (const ms of [1, 999, 60_000]) times.add(ms);
   const text = textOf([times.histogram("t_seconds", "T.")]);
@@ -85,7 +86,7 @@ test("a histogram counts a duration in each bucket that holds it", () => {
   assert.match(text, /_count 3\nt_seconds_sum 61\n$/);
 });
 
-test("the answer has the format and the encoding that are asked for", async (t) => {
+test("the response has the requested format and encoding", async (t) => {
   const url = await serve(t, () => Promise.resolve(FAMILIES));
   for (const [accept, encoding, wanted] of [
     ["*/*", "identity", CLASSIC],
@@ -105,7 +106,7 @@ test("the answer has the format and the encoding that are asked for", async (t) 
   );
 });
 
-test("scrapes share a look, one too many is refused, and a failed look is not kept", async (t) => {
+test("scrapes share a collection, an excess scrape is rejected, and a failed collection is not cached", async (t) => {
   const first = Promise.withResolvers<MetricFamily[]>();
   let looks = 0;
   const url = await serve(t, () => (++looks === 1 ? first.promise : Promise.resolve(FAMILIES)));
@@ -116,7 +117,7 @@ test("scrapes share a look, one too many is refused, and a failed look is not ke
   assert.equal(await (await fetch(url)).text(), CLASSIC);
 });
 
-test("scrapers that hang up give their places back", async (t) => {
+test("scrapers that disconnect free their slots", async (t) => {
   const look = Promise.withResolvers<MetricFamily[]>();
   const url = await serve(t, () => look.promise);
   const sockets = Array.from({ length: CONCURRENT_SCRAPES_MAX + 1 }, () => connect(Number(url.port), url.hostname));
@@ -128,7 +129,7 @@ test("scrapers that hang up give their places back", async (t) => {
   await eventually(async () => (await fetch(url)).ok || undefined, undefined, { boundMs: 10_000 });
 });
 
-test("the files of v2 give cAdvisor's figures, and a group that is gone gives none", (t) => {
+test("the v2 files give cAdvisor's values, and a removed group gives none", (t) => {
   const text = textOf(containerFamilies(new ContainerLabels().of([sampled(t, "a") ?? assert.fail()]), 0));
   const names = [
     "cpu_usage_seconds_total",
@@ -150,7 +151,7 @@ test("two containers of one slot each keep a series, and a third takes the one t
   assert.deepEqual(look("c", "b"), ["b /docker/web.1/2", "c /docker/web.1"]);
 });
 
-test("open files take a quarter of the daemon's limit at most, and are given back at a container's end", async () => {
+test("open files use at most a quarter of the daemon's limit, and are closed when a container exits", async () => {
   const meters = new Meters(32);
   const end = Promise.withResolvers<never>();
   const started = (): Container => ({ wait: () => end.promise }) as unknown as Container;
@@ -162,7 +163,7 @@ test("open files take a quarter of the daemon's limit at most, and are given bac
   assert.notEqual(meters.of(second), undefined);
 });
 
-test("a file that is kept open is read anew and whole", (t) => {
+test("a file that is kept open is read again in full", (t) => {
   const [dir, meter] = [folderOf(t), new CgroupMeter()];
   t.after(() => meter.close());
   for (const text of ["12", "3", "4".repeat(5_000)]) {
@@ -171,7 +172,7 @@ test("a file that is kept open is read anew and whole", (t) => {
   }
 });
 
-test("the manual lists the metrics that the code makes, and no others", () => {
+test("the manual lists exactly the metrics that the code exports", () => {
   const made = readSources(/\.ts$/)
     .filter(({ path }) => !path.startsWith("test/"))
     .flatMap(({ text }) => [...text.matchAll(/\b(?:gauge|counter|histogram)\(\s*"(\w+)"/g)].map(([, name]) => name));

@@ -1,5 +1,5 @@
-// Small files that stand for very much, or for no end: each is refused with its place. Large honest ones are taken.
-// Nothing is timed; without its bound a case would not end.
+// Checks that small files with a huge or endless expansion are rejected with their location, and that legitimately
+// large files are accepted. Nothing is timed, because without its limit a case would never finish.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -58,14 +58,14 @@ const ENDLESS: readonly (readonly [string, Texts, RegExp])[] = [
 ];
 
 for (const [what, texts, message] of ENDLESS)
-  test(`${what}: refused`, () => {
+  test(`rejects ${what}`, () => {
     assert.throws(
       () => projectOf(texts),
       (error: Error) => PLACE.test(error.message) && message.test(error.message),
     );
   });
 
-test("500 services that share 100 variables and wait for each other", () => {
+test("accepts 500 services that share 100 variables and depend on each other", () => {
   const shared = `x-env: &env\n${lines(100, (n) => `  V${n}: value`)}`;
   const services = lines(500, (n) => `  s${n}: {image: x, environment: *env, depends_on: [s${n + 1}, s${n + 2}]}`);
   const { spec } = shop(`${shared}services:\n${services}`);

@@ -1,4 +1,4 @@
-// The builds of a stack, from the `build` of its services.
+// Tests the builds derived from the `build` keys of a stack's services.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -8,7 +8,7 @@ import { type Texts, projectOf, shop, web } from "./support/project.ts";
 const built = (texts: Texts): ReturnType<typeof stackOf> =>
   stackOf(projectOf(texts, { env: { B: "2" } }), "Shop", { build: true });
 
-test("by either rules paths begin at the file, and a build's secret stays out of the cluster", () => {
+test("under either rule set, paths are relative to the file and a build's secret stays out of the cluster", () => {
   const text = web("build: {context: web, dockerfile: ci/D, args: [A=1, B, C], secrets: [{source: npm, target: rc}]}");
   for (const head of ["", "name: x\n"]) {
     const { builds, spec, notes } = built({ "compose.yml": `${head}${text}secrets: {npm: {file: token}}`, token: "t" });
@@ -19,7 +19,7 @@ test("by either rules paths begin at the file, and a build's secret stays out of
   }
 });
 
-test("an image without a name is called after stack and service, and is built before what needs it", () => {
+test("an unnamed image is named after stack and service, and is built before its dependents", () => {
   const text = `${web("build: {additional_contexts: {base: 'service:lib'}}")}  lib: {build: lib}`;
   const { builds, spec } = built(text);
   assert.deepEqual(
@@ -32,12 +32,12 @@ test("an image without a name is called after stack and service, and is built be
   assert.throws(() => built(text.replace("service:lib", "service:web")), /compose\.yml:4: service:web must be/);
 });
 
-test("one image is built once, and in one way", () => {
+test("an image is built once, with one definition", () => {
   assert.equal(built(`${web("build: .")}  job: {image: nginx, build: .}`).builds.length, 1);
   assert.throws(() => built(`${web("build: .")}  job: {image: nginx, build: job}`), /build nginx:latest differently/);
 });
 
-test("an included file builds in its own folder", () => {
+test("an included file builds in its own directory", () => {
   const { builds } = built({ "compose.yml": "include: [sub/c.yml]", "sub/c.yml": web("build: {target: x}") });
   assert.equal(builds[0]?.job.context, "/app/sub");
 });

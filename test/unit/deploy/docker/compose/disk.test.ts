@@ -1,5 +1,5 @@
-// Compose files and env files as people save them: each gives what the clean one gives, or a message that names the cause.
-// These are real files.
+// Tests real Compose and env files as editors save them. Each gives the same result as a clean file, or an error with
+// the cause.
 
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -35,7 +35,7 @@ for (const [how, save] of Object.entries(SAME))
     assert.deepEqual(read(save), { env_file: ["a.env"], environment: { A: "Köln", B: "2" }, user: "Zoë\ntwo\n" });
   });
 
-test("what cannot be read is refused with its cause", () => {
+test("rejects an unreadable file with the cause", () => {
   assert.throws(() => read((text) => Buffer.from(text, "latin1")), /compose.yml: line 6 is not UTF-8/);
   assert.throws(() => read((text) => text.replaceAll("  ", "\t")), /compose.yml:2: .*Tabs/);
   assert.throws(() => read((text) => text.replaceAll("  ", "\u00A0\u00A0")), /compose.yml:2: .*no-break space/);
@@ -45,7 +45,7 @@ test("what cannot be read is refused with its cause", () => {
   assert.throws(() => diskFiles().text(cwd), /open .*directory/);
 });
 
-test("the standard input is a file in the current folder", async () => {
+test("standard input is treated as a file in the current directory", async () => {
   const files = diskFiles(await readInput(Readable.from([Buffer.from(web("volumes: ['./a:/a']"))])));
   assert.deepEqual(printedWeb("", { paths: ["-"], files }), {
     volumes: [{ type: "bind", source: "/app/a", target: "/a" }],

@@ -1,5 +1,5 @@
-// Every public file of the suite that Docker takes, as a plan of the real managers: it comes about, or the reason is named.
-// What a file calls external is made first, and its secrets and configs have made-up contents.
+// Plans every public file of the suite that Docker accepts on real managers. Each either succeeds or fails for a listed
+// reason. External objects are created first, and secrets and configs get placeholder contents.
 
 import assert from "node:assert/strict";
 import { loadProject } from "../../../../../deploy/docker/compose/load.ts";
@@ -13,12 +13,12 @@ import { type Case, casesOf, testEachCase } from "./support/suite.ts";
 const DATA = Buffer.from("made up");
 
 const REFUSED: readonly (readonly [RegExp, readonly number[]])[] = [
-  // What Docker can and we cannot.
+  // Features that Docker supports and tsswarm does not.
   [/:\d+: network \S+ the option encrypted is not supported/, [4, 158, 285, 286, 292, 295]],
   [/:\d+: volume \S+ volume driver .* plugins are not supported/, [79, 83, 296, 297]],
-  // What Docker would open to everybody.
+  // Ports that Docker would publish on all addresses.
   [/:\d+: port \d+ cannot be published only on 127.0.0.1/, [58, 192, 269]],
-  // What Docker cannot run either: parts of projects, files for building, variables with made-up values.
+  // Files that Docker cannot run either: partial projects, build-only files, and variables with placeholder values.
   [
     /:\d+: .*no image specified/,
     [52, 53, 56, 61, 139, 146, 147, 148, 173, 178, 218, 219, 229, 233, 257, 258, 259, 260, 261, 262, 263, 264],

@@ -1,5 +1,5 @@
-// What the suite has no answers for: today's Compose format (extends, include, profiles, .env files, its merging), and the YAML that
-// Docker takes beyond the standard.
+// Tests what the conformance suite does not cover: the current Compose format (extends, include, profiles, .env files,
+// merging) and the nonstandard YAML that Docker accepts.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -7,7 +7,7 @@ import { printedServices, printedWeb, projectOf, web } from "./support/project.t
 
 const TODAY = "name: shop\n";
 
-test("a service extends one of another file, whose paths begin at that file, and only that one is read", () => {
+test("a service extends one in another file, with paths relative to that file, and only that one is read", () => {
   const printed = printedWeb({
     "compose.yml": web(
       "extends: {file: lib/base.yml, service: app}",
@@ -24,7 +24,7 @@ test("a service extends one of another file, whose paths begin at that file, and
   assert.deepEqual(printed, { cap_add: ["B"], command: ["two"], dns: ["a", "b", "c"], environment: { A: "1" } });
 });
 
-test("an included file has its own folder and .env, and is taken once however often it is included", () => {
+test("an included file has its own directory and .env, and is loaded once however often it is included", () => {
   const files = {
     "compose.yml": `include: [db/db.yml, {path: again.yml}]\n${web("depends_on: [db]", "user: u$TAG")}`,
     "again.yml": "include: [db/db.yml]",
@@ -49,13 +49,13 @@ test("profiles choose services, and what the others need may be missing", () => 
   assert.throws(() => projectOf(file, { profiles: ["*"] }), /compose.yml:5: env file: open \/app\/no.env/);
 });
 
-test(".env is read on request; the shell wins over it, and a later file over an earlier one", () => {
+test(".env is read on request, the shell overrides it, and a later file overrides an earlier one", () => {
   const files = { "compose.yml": web("user: $A/$B/$C"), ".env": "A=1\nB=1\nC=1", "prod.env": "B=${A}2" };
   assert.deepEqual(printedWeb(files), { user: "//" });
   assert.deepEqual(printedWeb(files, { envFiles: [".env", "prod.env"], env: { C: "3" } }), { user: "1/12/3" });
 });
 
-test("an env file has quotes and comments to Compose, and none to docker stack or when it is raw", () => {
+test("an env file has quotes and comments under Compose, but not under docker stack or when it is raw", () => {
   const read = (file: string): unknown =>
     printedWeb({ "compose.yml": file, e: `A="a\\nb" # c\nB='$A'` })["environment"];
   assert.deepEqual(read(web("env_file: e")), { A: '"a\\nb" # c', B: "'$A'" });
@@ -64,12 +64,12 @@ test("an env file has quotes and comments to Compose, and none to docker stack o
   assert.deepEqual(read(`version: "3.6"\n${web("env_file: e", "init: true")}`), { A: "a\nb", B: "$$A" });
 });
 
-test("a fault in an env file is named by its line, without the value", () => {
+test("an error in an env file has the line but not the value", () => {
   const files = { "compose.yml": web(), ".env": "A='two\nlines'\n\nB=\"hunter2" };
   assert.throws(() => projectOf(files, { envFiles: [".env"] }), { message: ".env:4: B: unterminated quote" });
 });
 
-test("Compose merges networks key by key, and settles env files last", () => {
+test("Compose merges networks key by key, and resolves env files last", () => {
   const { model } = projectOf({
     "compose.yml": `${TODAY}${web("environment: {A: own}")}networks: {default: {internal: true}}`,
     "compose.prod.yml": `${web("env_file: e")}networks: {default: {attachable: true}}`,
@@ -114,7 +114,7 @@ test("alternatives, nested defaults and messages with a dash", () => {
   assert.deepEqual(printed, { command: ["x1", "", "x", "1", "1", "1", "1", "shop"] });
 });
 
-test("YAML that only Docker's parser takes, with the lines after it still right", () => {
+test("accepts YAML that only Docker's parser accepts, and later line numbers stay correct", () => {
   const lines = [
     "entrypoint: [",
     "wget, -O, -, # it's",
@@ -135,12 +135,12 @@ test("YAML that only Docker's parser takes, with the lines after it still right"
   assert.throws(() => projectOf(web('user: "open', 'hostname: "h"')), /compose.yml:4: invalid YAML: Missing closing/);
 });
 
-test("names that JavaScript has a meaning for are names", () => {
+test("names that are special in JavaScript are treated as ordinary names", () => {
   const printed = printedWeb(web("environment: {__proto__: a, constructor: , B: $toString}"));
   assert.equal(JSON.stringify(printed), '{"environment":{"B":"","__proto__":"a","constructor":null}}');
 });
 
-test("what may not be meant is said once, with its places", () => {
+test("warns once about a likely mistake, with all its locations", () => {
   assert.deepEqual(projectOf(web("user: $A", "hostname: $A", "labels: {v: 1.10}")).reading.hints.lines(), [
     "compose.yml:4: variable A is not set, defaulting to an empty string (also line 5)",
     "compose.yml:6: 1.10 is read as 1.1: put it in quotes to keep it",

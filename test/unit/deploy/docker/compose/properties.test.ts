@@ -1,5 +1,5 @@
-// Seeded properties of the reader: users' text stays text, what is printed means the same again, and no input ends in anything but
-// a stack or a sentence with a place.
+// Seeded property tests of the Compose reader: user text is preserved, printed output round-trips, and every input
+// yields either a stack or an error with a location.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -32,7 +32,7 @@ function endsWell(text: string): void {
   }
 }
 
-test("a variable's value reaches the container as it is, also by way of stack config", () => {
+test("a variable's value reaches the container unchanged, also through stack config", () => {
   const property = fc.property(tricky, (value) => {
     const printed = printProject(projectOf(`name: a\n${web("environment: {A: $V}")}`, { env: { V: value } }));
     assert.deepEqual(specOf(printed).task.container.env, [`A=${value}`]);
@@ -54,7 +54,7 @@ test("a printed duration is the same duration", () => {
   );
 });
 
-test("any value under any key of a service", () => {
+test("any value under any key of a service gives a stack or an error with a location", () => {
   const value = fc.oneof(tricky, fc.array(tricky), fc.dictionary(tricky, tricky), fc.jsonValue({ maxDepth: 2 }));
   const property = fc.property(fc.constantFrom(...SERVICE_KEYS), value, (key, each) =>
     endsWell(web(`${key}: ${JSON.stringify(each)}`)),
@@ -62,7 +62,7 @@ test("any value under any key of a service", () => {
   fc.assert(property, RUNS);
 });
 
-test("any slip in a file", () => {
+test("any typo in a file gives a stack or an error with a location", () => {
   const file = web(
     'command: sh -c "a ${B:-c}"',
     "ports: ['80-81:80-81/udp']",

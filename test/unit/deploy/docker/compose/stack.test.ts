@@ -1,5 +1,5 @@
-// From compose files to the spec of a stack: Docker's names, labels and defaults, the order of services, and what is noted or refused.
-// No cluster is asked.
+// Tests converting Compose files to a stack spec without a cluster: Docker's names, labels and defaults, service order,
+// warnings and errors.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -24,7 +24,7 @@ test("a bare service has Docker's name, labels, network and alias", () => {
   assert.deepEqual(networks, [["shop_default", "overlay", OURS]]);
 });
 
-test("only networks that are used and not external are made", () => {
+test("creates only networks that are used and not external", () => {
   const file = `${web("networks: {a: {aliases: [x]}, b: , c: }")}networks: {a: , b: {name: real}, c: {external: true}, d: }`;
   assert.deepEqual(
     shop(file).spec.networks.map(({ name }) => name),
@@ -36,7 +36,7 @@ test("only networks that are used and not external are made", () => {
   );
 });
 
-test("network_mode none always counts, and host where docker stack does not take the file", () => {
+test("network_mode none always applies, and host applies if docker stack would reject the file", () => {
   const files = [web("network_mode: none"), web("network_mode: host"), `name: a\n${web("network_mode: host")}`];
   assert.deepEqual(
     files.map((file) => specOf(file).task.networks[0]?.target),
@@ -67,7 +67,7 @@ configs: {c: {content: "b=$B"}}`;
   ]);
 });
 
-test("keys outside deploy count where it is silent", () => {
+test("keys outside deploy apply where deploy does not set them", () => {
   const { mode, task } = specOf(
     web(
       "scale: 3",
@@ -100,7 +100,7 @@ test("capabilities, hosts, an emptied entrypoint and no-new-privileges", () => {
   assert.deepEqual([container.command, container.args, container.noNewPrivileges], [["a", "b"], [], true]);
 });
 
-test("a service whose end is waited for is a job that is tried once", () => {
+test("a service whose completion is awaited becomes a job with one attempt", () => {
   const file = `${web("depends_on: {seed: {condition: service_completed_successfully}, gone: {required: false}}")}  db: {image: x}
   migrate: {image: x, x-pre-deploy: true, depends_on: {db: {condition: service_healthy}}}
   seed: {image: x}`;
@@ -118,7 +118,7 @@ test("a service whose end is waited for is a job that is tried once", () => {
   ]);
 });
 
-test("depends_on that docker stack never looked at does not stop a deploy", () => {
+test("a depends_on that docker stack ignored does not stop a deploy", () => {
   const { spec, notes } = shop(`${web("depends_on: [a, far]")}  a: {image: x, depends_on: [web]}`);
   assert.deepEqual(
     spec.services.map(({ dependsOn }) => dependsOn.map(({ service }) => service)),
@@ -130,7 +130,7 @@ test("depends_on that docker stack never looked at does not stop a deploy", () =
   ]);
 });
 
-test("all that lead back to each other start together, after what they need and before what needs them", () => {
+test("services in a dependency cycle start together, after their dependencies and before their dependents", () => {
   const needs = { a: "b, d", b: "c", c: "b, a, db", d: "c", db: "", top: "c" };
   const lines = Object.entries(needs).map(([key, others]) => `  ${key}: {image: x, depends_on: [${others}]}`);
   assert.deepEqual(
@@ -147,7 +147,7 @@ test("an update waits as long as the file gives a task to start", () => {
   assert.deepEqual([deadline("1m"), deadline("20m")], [undefined, 1_800_000]);
 });
 
-test("what cannot be honoured is named once, in the files that say it", () => {
+test("warns once about each unsupported key, naming the files that use it", () => {
   const files = {
     "compose.yml": `${web("privileged: false")}  a: {image: x, build: .}`,
     "compose.dev.yml": web("build: ."),
@@ -157,7 +157,7 @@ test("what cannot be honoured is named once, in the files that say it", () => {
   ]);
 });
 
-test("what protects is refused, and so is what cannot be, at its line", () => {
+test("rejects unsupported security settings and invalid values, with their line", () => {
   const refused: readonly (readonly [string, RegExp])[] = [
     [`${web()}networks: {default: {driver_opts: {encrypted: ""}}}`, /option encrypted is not supported/],
     [web("ports: ['127.0.0.1:5432:5432']"), /only on 127.0.0.1/],

@@ -1,5 +1,6 @@
-// The compose suite against `stack config`: what Docker takes gives the same document, and what it refuses is refused with a place,
-// unless today's Compose takes it. Every wanted difference is listed here by its rule, as in docs/reference/stack-file.md.
+// Runs the Compose suite against `stack config`. Files that Docker accepts give the same document. Files that it
+// rejects are rejected with a location, unless current Compose accepts them. Intended differences are listed here by
+// rule, as in docs/reference/stack-file.md.
 
 import assert from "node:assert/strict";
 import { parse } from "yaml";
@@ -9,7 +10,7 @@ import { PLACE, casesOf, differences, testEachCase } from "./support/suite.ts";
 
 interface Rule {
   readonly reason: string;
-  /** By the number of the case: our values where they are not Docker's, by their paths below `services`. */
+  /** The values that differ from Docker's, by case number and by path under `services`. */
   readonly ours: Readonly<Record<number, Readonly<Record<string, unknown>>>>;
 }
 
@@ -85,7 +86,7 @@ const WANTED: readonly Rule[] = [
   },
 ];
 
-/** What `docker stack config` refuses and `docker compose config` takes. */
+/** Cases that `docker stack config` rejects and `docker compose config` accepts. */
 const OF_COMPOSE: Readonly<Record<string, readonly number[]>> = {
   "any version, also a different one in each file": [3, 5, 80, 81, 89, 90, 119, 132, 204, 242, 619, 753],
   "keys that are newer than the version": [

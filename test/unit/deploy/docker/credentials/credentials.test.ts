@@ -1,4 +1,4 @@
-// Docker's config.json as people have it: read, written and left as it is; helpers that answer, refuse, hang or talk without end.
+// Tests reading and writing Docker's config.json, and credential helpers that respond, fail, hang or print endlessly.
 
 import assert from "node:assert/strict";
 import {
@@ -29,7 +29,7 @@ const top = mkdtempSync(join(tmpdir(), "tsswarm-credentials-"));
 after(() => rmSync(top, { recursive: true, force: true }));
 
 let count = 0;
-/** A home of its own, with that configuration. */
+/** Creates a separate home directory with this configuration. */
 function home(
   config?: string | object,
   env: Record<string, string> = {},
@@ -50,7 +50,7 @@ function helper(name: string, script: string): void {
 const auth = (user: string, password: string): string => Buffer.from(`${user}:${password}`).toString("base64");
 const login = (fields: Partial<RegistryLogin>): RegistryLogin => RegistryLogin.create(fields);
 
-test("a registry is the same by host, URL and old name", () => {
+test("a registry's host, URL and legacy name are equivalent", () => {
   const names = ["", "docker.io", "https://index.docker.io/v1/", "index.docker.io", "registry-1.docker.io"];
   assert.deepEqual(new Set(names.map(registryOf)), new Set(["docker.io"]));
   for (const name of [
@@ -62,7 +62,7 @@ test("a registry is the same by host, URL and old name", () => {
     assert.equal(registryOf(name), "reg.example:5000");
 });
 
-test("logins are read as editors, old versions and other systems left them", async () => {
+test("reads credentials as saved by editors, old versions and other systems", async () => {
   const config = {
     auths: {
       "https://index.docker.io/v1/": { auth: auth("hub", "p:w") },
@@ -89,11 +89,11 @@ test("logins are read as editors, old versions and other systems left them", asy
   await assert.rejects(readCredentials("docker.io", home({ auths: [] })), /"auths" in Docker's config\.json is not/);
 });
 
-test("what cannot be read is told without its words", async () => {
+test("an error about an unreadable configuration does not quote its content", async () => {
   const secret = auth("me", "secret");
   const isQuiet = (error: Error): boolean =>
     /cannot read /.test(error.message) && !inspect(error).includes(secret.slice(0, 6));
-  // People put what belongs under "auth" there alone.
+  // Users sometimes set the variable to just the value of "auth".
   await assert.rejects(readCredentials("reg.example", home(undefined, { DOCKER_AUTH_CONFIG: secret })), isQuiet);
   await assert.rejects(readCredentials("reg.example", home(secret)), isQuiet);
   const lines = home('{\n"auths": {}\n"x": 1 }');
@@ -103,7 +103,7 @@ test("what cannot be read is told without its words", async () => {
   );
 });
 
-test("the environment comes first, then one place alone", async () => {
+test("the environment comes first, then exactly one store", async () => {
   const inline = JSON.stringify({ auths: { "env.example": { auth: auth("env", "1") } } });
   const config = { auths: { "env.example": { auth: auth("file", "2") }, "reg.example": { auth: auth("file", "2") } } };
   const surroundings = home(config, { DOCKER_AUTH_CONFIG: inline });
@@ -115,7 +115,7 @@ test("the environment comes first, then one place alone", async () => {
   assert.equal((await readCredentials("reg.example", elsewhere))?.username, "file");
 });
 
-test("a login is written beside what else is there, for the owner alone, and through a link", async () => {
+test("writing credentials keeps other content, uses owner-only permissions, and follows a symlink", async () => {
   const surroundings = home({
     detachKeys: "ctrl-e",
     auths: { "https://reg.example/v1/": { auth: auth("a", "b") } },
@@ -142,7 +142,7 @@ test("a login is written beside what else is there, for the owner alone, and thr
   assert.deepEqual(readdirSync(join(surroundings.file, "..")).sort(), ["config.json", "real.json"]);
 });
 
-test("a link to what is not there yet, a missing folder and a damaged file", async () => {
+test("handles a dangling symlink, a missing directory and a corrupt file", async () => {
   const dangling = home();
   symlinkSync("../shared/docker.json", dangling.file);
   await storeCredentials(login({ registry: "docker.io", username: "me", password: "1" }), dangling);
@@ -159,7 +159,7 @@ test("a link to what is not there yet, a missing folder and a damaged file", asy
   assert.equal(readFileSync(damaged.file, "utf8"), "{ no");
 });
 
-test("a helper keeps, gives and forgets", async () => {
+test("a helper stores, returns and erases credentials", async () => {
   helper(
     "box",
     `f="$HOME/box"; case $1 in get) read -r key || :; test -f "$f" || { echo "credentials not found in native keychain"; exit 1; }; echo "$key" >> "$HOME/asked"; cat "$f";; store) cat > "$f";; erase) cat > /dev/null; rm "$f";; esac`,
@@ -178,7 +178,7 @@ test("a helper keeps, gives and forgets", async () => {
   assert.equal(await readCredentials("docker.io", surroundings), undefined);
 });
 
-test("a helper that is missing, refuses, hangs or does not end is told of", async () => {
+test("reports a helper that is missing, fails, hangs or never finishes", async () => {
   const from = (name: string): Promise<unknown> =>
     readCredentials("reg.example", { ...home({ credsStore: name }), helperMs: 500 });
   helper("refuses", "echo locked; exit 3");

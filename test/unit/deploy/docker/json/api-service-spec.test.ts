@@ -1,4 +1,4 @@
-// A service's spec on its way to a client of Docker's API and back.
+// Tests the round trip of a service spec through Docker's API format.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -27,7 +27,7 @@ const UPDATE = {
   Order: "start-first",
 };
 
-/** Every field of Docker's that is kept. */
+/** Sets every Docker field that is stored. */
 const FULL = {
   Name: "web",
   Labels: { constructor: "a" },
@@ -71,7 +71,7 @@ const FULL = {
 
 const list = <T>(...items: T[]): readonly T[] => items;
 
-/** As our own command makes one: with settings that Docker lacks, and defaults both said and unsaid. */
+/** A spec as the CLI creates it, with settings that Docker lacks and with both explicit and implicit defaults. */
 const OWN = normalizeServiceSpec(
   ServiceSpec.create({
     name: "web",
@@ -107,7 +107,7 @@ test("every field that a client sends comes back as it was sent", () => {
   assert.partialDeepStrictEqual(apiSpecJson(read(FULL)), FULL);
 });
 
-test("a spec that comes back unchanged, or only sorted and respelled, is the stored one", () => {
+test("a spec that comes back unchanged, or only sorted and respelled, equals the stored one", () => {
   assert.deepEqual(changed({}), OWN);
   const Mounts = ["/a", "/z"].map((path) => ({ Type: "bind", Source: path, Target: path }));
   const ContainerSpec = { Image: `web:latest@${DIGEST}`, Env: ["A=2", "B=1"], Mounts, StopGracePeriod: null };
@@ -120,7 +120,7 @@ test("a spec that comes back unchanged, or only sorted and respelled, is the sto
   assert.deepEqual(changed({ TaskTemplate, UpdateConfig: null }), OWN);
 });
 
-test("a change changes what it names, and our own settings beside it stay", () => {
+test("an update changes the specified fields, and keeps tsswarm-only settings", () => {
   assert.deepEqual(changed({ Mode: { Replicated: { Replicas: 5 } } }), {
     ...OWN,
     mode: { $case: "replicated", value: { replicas: 5 } },
@@ -146,12 +146,12 @@ test("a change changes what it names, and our own settings beside it stay", () =
   assert.deepEqual(update, { ...OWN.update, order: UpdateConfig_Order.STOP_FIRST });
 });
 
-test("what a client leaves out of Docker's fields is taken away", () => {
+test("Docker fields that a client omits are cleared", () => {
   const bare = read({ Name: "web", TaskTemplate: { ContainerSpec: { Image: "web:2" } } });
   assert.deepEqual(changedSpec({ stored: read(FULL), asked: bare }), bare);
 });
 
-test("digest and platforms come and go with the image", () => {
+test("digest and platforms are set and cleared with the image", () => {
   const after = (Image: string): unknown => {
     const { container, placement } = changed({ TaskTemplate: { ContainerSpec: { Image } } }).task;
     return [container.image, container.imageDigest, placement.imagePlatforms, placement.platforms];
@@ -170,7 +170,7 @@ test("a job keeps its schedule", () => {
   });
 });
 
-test("a value of the wrong type is refused by its name, in every field", () => {
+test("rejects a value of the wrong type in any field, and names the field", () => {
   function* spoiled(json: unknown): Generator<readonly [string, unknown]> {
     if (typeof json !== "object" || json === null) return;
     for (const [key, value] of Object.entries(json))
@@ -187,7 +187,7 @@ test("a value of the wrong type is refused by its name, in every field", () => {
     );
 });
 
-test("what cannot be done is refused", () => {
+test("rejects unsupported settings", () => {
   assert.throws(() => read({ Mode: { Global: {}, Replicated: {} } }), /one mode/);
   assert.throws(() => read({ TaskTemplate: { Runtime: "plugin" } }), /Runtime/);
   assert.throws(

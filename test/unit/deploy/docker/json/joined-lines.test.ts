@@ -1,4 +1,4 @@
-// Long lines of logs are shown whole, whatever came between their parts.
+// Tests that long log lines are reassembled, whatever arrives between their parts.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -15,7 +15,7 @@ function part(taskId: string, text: string, partial = false): TaskLogLine {
   };
 }
 
-test("the parts of a line come out as one, with the first one's time", () => {
+test("joins the parts of a line, with the first part's time", () => {
   const lines = new JoinedLines();
   assert.equal(lines.take(part("a", "x".repeat(PART), true)), undefined);
   assert.equal(String(lines.take(part("b", "short"))?.data), "short");
@@ -25,7 +25,7 @@ test("the parts of a line come out as one, with the first one's time", () => {
   assert.deepEqual(lines.rest(), []);
 });
 
-test("what a program left without a newline comes at once, and what was begun in the end", () => {
+test("output left without a newline is emitted immediately, and an unfinished line at the end", () => {
   const lines = new JoinedLines();
   const last = lines.take(part("a", "Error: no", true));
   assert.deepEqual([String(last?.data), last?.isTerminated], ["Error: no", false]);
@@ -36,7 +36,7 @@ test("what a program left without a newline comes at once, and what was begun in
   );
 });
 
-test("a line without an end is shown in pieces of a megabyte, and many at once hold no more than their bound", () => {
+test("an endless line is emitted in 1 MB pieces, and many at once stay within the memory limit", () => {
   const lines = new JoinedLines();
   const endless = (task: string, count: number): readonly number[] =>
     Array.from({ length: count }, () => lines.take(part(task, "z".repeat(PART), true))?.data.length ?? 0).filter(

@@ -1,5 +1,5 @@
-// Compose files in memory, in the folder /app, as a project, as what `stack config` prints, and as a stack.
-// Those called compose*.yml are given with -c, in their order.
+// Loads in-memory Compose files in /app as a project, as `stack config` output or as a stack. Files named compose*.yml
+// are passed with -c, in order.
 
 import assert from "node:assert/strict";
 import { relative } from "node:path";
@@ -10,7 +10,7 @@ import { stackOf } from "../../../../../../deploy/docker/compose/stack/stack.ts"
 import { SwarmError } from "../../../../../../proto/base/errors.ts";
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../../../../proto/model/objects.ts";
 
-/** A text alone is compose.yml. */
+/** A plain string is the content of compose.yml. */
 export type Texts = string | Readonly<Record<string, string>>;
 
 type Mapping = Readonly<Record<string, unknown>>;
@@ -27,7 +27,7 @@ export function projectOf(texts: Texts, more: Partial<LoadRequest> = {}): Projec
   return loadProject({ paths, envFiles: [], profiles: [], interpolates: true, cwd: "/app", env: {}, files, ...more });
 }
 
-/** A file with the service web, which has an image and these lines, from line 4 on. */
+/** Returns a file with the service web, which has an image and these lines starting at line 4. */
 export function web(...lines: readonly string[]): string {
   return `services:\n  web:\n    image: nginx\n${lines.map((line) => `    ${line}\n`).join("")}`;
 }
@@ -36,7 +36,7 @@ export function printedServices(texts: Texts, more: Partial<LoadRequest> = {}): 
   return (parse(printProject(projectOf(texts, more))) as { readonly services: Record<string, Mapping> }).services;
 }
 
-/** Without its image. */
+/** Omits the image. */
 export function printedWeb(texts: Texts, more: Partial<LoadRequest> = {}): Mapping {
   const { image: _image, ...rest } = printedServices(texts, more)["web"] ?? assert.fail("there is no service web");
   return rest;

@@ -13,7 +13,7 @@ export interface Case {
   readonly name: string;
   readonly number: number;
   readonly isAccepted: boolean;
-  /** What Docker printed. */
+  /** Docker's output. */
   readonly expected: string;
   readonly request: LoadRequest;
 }
@@ -65,7 +65,9 @@ function caseOf(cmd: string): Case {
   };
 }
 
-/** The values at which two documents differ, by their paths: "services.web.ports". Lists differ as a whole. */
+/**
+ * Returns the values that differ between two documents, by path ("services.web.ports"). Lists are compared as a whole.
+ */
 export function differences(
   { ours, theirs }: { readonly ours: unknown; readonly theirs: unknown },
   path = "",
