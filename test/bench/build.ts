@@ -1,5 +1,5 @@
-// POST /build here and at the classic builder of Debian's dockerd, and Debian's buildah, in the same rounds. buildah reads a folder, so
-// our time beside it includes packing that folder with tar.
+// Compares POST /build with the classic builder of Debian's dockerd and with Debian's buildah, in interleaved rounds.
+// buildah reads a directory, so tsswarm's time in that comparison includes packing it with tar.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -73,7 +73,7 @@ function manyFiles(ours: ApiClient, folder: string): Promise<BenchRow> {
     () => build(ours, execFileSync("tar", ["-cC", context, "."], { maxBuffer: Infinity }), false),
     () => containersTool("buildah", join(folder, "buildah"), ["bud", "--no-cache", "-t", "app", context]),
   ].map((action) => (round: number) => {
-    // Another layer each time, which neither has in its store.
+    // A different layer each round, so that neither store has it.
     writeFileSync(join(context, "Dockerfile"), `FROM scratch\nCOPY . /round${round}\n`);
     execFileSync("sync");
     return timed(action);
@@ -81,7 +81,7 @@ function manyFiles(ours: ApiClient, folder: string): Promise<BenchRow> {
   return inTurns({ what: "COPY of 10,000 small files", peer_name: "buildah", runs: 5 }, rivals);
 }
 
-/** Answers how many steps were carried out in containers. */
+/** Returns the number of steps that ran in containers. */
 async function build(api: ApiClient, tar: Uint8Array, usesCache: boolean): Promise<number> {
   const { text } = await api.call(`POST /build?t=app&nocache=${!usesCache}`, tar);
   assert.match(text, /Successfully tagged/);

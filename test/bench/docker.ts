@@ -1,5 +1,5 @@
-// Docker's Engine API here and at Debian's dockerd: the same calls in the same rounds, without a client program. Containers are on the
-// default bridge at both; dockerd writes no firewall rules, which is in its favour.
+// Compares the Engine API of tsswarm and Debian's dockerd with the same direct calls, in interleaved rounds. Both use
+// the default bridge. dockerd writes no firewall rules, which favors it.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";

@@ -1,5 +1,5 @@
-// A node that is drained: from the start of the command until nothing runs on it and every replica runs elsewhere, as the manager knows
-// it, on a cluster of real daemons. Docker, whose figure was recorded on a machine of this kind, stops tasks first.
+// Times a drain on real daemons, from the start of the command until the manager sees the node empty and every replica
+// running elsewhere. Docker's time was recorded on a similar host, and Docker stops tasks first.
 
 import { systemClock } from "../../proto/base/clock.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
@@ -12,7 +12,7 @@ const RUNS = 5;
 const REPLICAS = 30;
 const NODES = 5;
 const DRAINED = "w4";
-/** Seconds, of Docker Swarm. */
+/** Docker Swarm's time in seconds. */
 const PEER = 3.4;
 
 export const bench: Bench = async (signal) => {
@@ -60,7 +60,7 @@ async function once(
   const seconds = (systemClock.monotonicMs() - startedMs) / 1_000;
   await command;
   await lab.tsswarm(["node", "update", "--availability", "active", DRAINED], signal);
-  // New tasks go where there are fewest: so many more and so many less bring the node its share back.
+  // New tasks go to the emptiest node, so scaling up and back down restores the node's share.
   await lab.tsswarm(
     ["service", "update", "--force", "--update-parallelism", "0", "--update-monitor", "0s", "web"],
     signal,

@@ -1,5 +1,5 @@
-// How long a cluster of three takes no writes after its leader was killed: to the end of the first `service create -d --replicas 0`
-// that another manager accepts, the command included. Beside etcd with its default timeouts, in the same run.
+// Times write unavailability in a three-manager cluster, from killing the leader to the end of the first successful
+// `service create -d --replicas 0` on another manager. Compared with etcd at its default timeouts in the same run.
 
 import { BenchLab } from "./support/bench-lab.ts";
 import { EtcdGroup } from "./support/etcd.ts";

@@ -1,5 +1,5 @@
-// How long history takes to answer after three days of the busy week (test/sim/week), and its size. Command and manager are one
-// process here. Days that are not asked about cost an answer nothing.
+// Measures history query time and history size after three days of the busy week (test/sim/week). The CLI and the
+// manager share one process. Days outside a query's range add no cost.
 
 import { commitEvents } from "../../manager/events/commit-events.ts";
 import { withBusyWeek } from "../sim/week/on-disk.ts";

@@ -1,6 +1,6 @@
-// How long a node takes to have an image that a registry on loopback has: three layers with 60 MB of this machine's own programs, libraries
-// and texts. `tsswarm pull` against `docker pull` and against skopeo with umoci, in turn. What a pull of 1 GB adds to the daemon's memory, and
-// what leaves the registry when five nodes start an image.
+// Times a pull from a loopback registry of three layers with 60 MB of the host's programs, libraries and text files.
+// Compares `tsswarm pull` with `docker pull` and with skopeo plus umoci. Also measures the daemon's memory growth in a
+// 1 GB pull, and registry traffic when five nodes start one image.
 
 import { execFileSync } from "node:child_process";
 import { randomFillSync } from "node:crypto";
@@ -24,7 +24,7 @@ import type { Bench, BenchRow } from "./main.ts";
 const RUNS = 7;
 const WARM_UP = 1;
 const LAYER_BYTES = 20_000_000;
-/** What the layers are filled with. */
+/** The directories that fill the layers. */
 const FOLDERS = ["usr/bin", "usr/lib/x86_64-linux-gnu", "usr/share"];
 const BIG_LAYERS = 4;
 const BIG_LAYER_BYTES = 250_000_000;
@@ -96,7 +96,7 @@ async function memory(
   return { what: "memory that a pull of 1 GB adds to the daemon, at its highest", unit: "MB", ours, runs: 1 };
 }
 
-/** Into the registry, by way of one that takes bytes as they are. */
+/** Pushes the image to the registry with its bytes unchanged. */
 async function put(name: string, image: SampleImage): Promise<void> {
   const mock = await startMockRegistry();
   try {
@@ -108,7 +108,7 @@ async function put(name: string, image: SampleImage): Promise<void> {
   }
 }
 
-/** The tar of so many of the folder's files, in the order of their names, as the layer's size allows. */
+/** A tar of the directory's files in name order, up to the layer size. */
 function layerOf(folder: string): Buffer {
   const files: string[] = [];
   let size = 0;

@@ -1,5 +1,5 @@
-// `npm run bench -- NAME [--json]`: runs one benchmark and prints its rows as a table, and with --json, last, as one line.
-// A row compares ours with a peer measured in the same run; without a peer the ratio is absent.
+// `npm run bench -- NAME [--json]` runs one benchmark and prints its rows as a table. With --json, the last line has
+// the rows as JSON. A row compares tsswarm with a peer measured in the same run, and has no ratio if there is no peer.
 
 import { readdirSync } from "node:fs";
 

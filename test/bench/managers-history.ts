@@ -1,5 +1,5 @@
-// What history costs writers: the same three daemons update services with recording on and off in turns. Times are added up, so
-// that the turns count in which a segment begins.
+// Measures the write cost of history. The same three daemons update services with recording alternately on and off.
+// Times are summed so that turns that start a new segment are included.
 
 import { systemClock } from "../../proto/base/clock.ts";
 import type { Bench, BenchRow } from "./main.ts";
@@ -7,13 +7,13 @@ import { BenchLab } from "./support/bench-lab.ts";
 import { ratioOf, rounded } from "./support/statistics.ts";
 import { ManagerGroup } from "./support/manager-group.ts";
 
-/** No divisor of the entries between the log's snapshots, which would all fall to one side. */
+/** Must not divide the snapshot interval, or all snapshots would fall on one side. */
 const WRITES_A_TURN = 232;
 const LOADS = [
   { atATime: 1, turns: 24 },
   { atATime: 8, turns: 60 },
 ];
-/** The state that each segment begins with. */
+/** The size of the state that starts each segment. */
 const SERVICES = 2_000;
 const WARM_UP = 2_000;
 

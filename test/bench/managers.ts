@@ -1,5 +1,5 @@
-// Writes of a cluster of three managers: services of no replicas created over gRPC through the leader and through a follower. Docker
-// Swarm's figures were recorded on a machine of this kind; etcd's puts are measured in the same run.
+// Measures write throughput with three managers by creating zero-replica services over gRPC, through the leader and
+// through a follower. Docker Swarm's results were recorded on a similar host. etcd's puts are measured in the same run.
 
 import { BenchLab } from "./support/bench-lab.ts";
 import { EtcdGroup } from "./support/etcd.ts";
@@ -13,7 +13,7 @@ const LOADS = [
   { atATime: 8, count: 2_000, swarm: 144.3 },
 ];
 const RUNS = 5;
-/** Before the first run, so that compiled code is measured: daemons live for months. */
+/** Warms up the JIT before the first run, since real daemons run for months. */
 const WARM_UP = 6_000;
 
 export const bench: Bench = async (signal) => {

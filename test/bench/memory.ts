@@ -1,6 +1,5 @@
-// What a node's own programs hold in memory: the shim of each container, and the daemon of a worker that has nothing to do,
-// before and after containers came and went. Resident memory counts pages shared with other processes in full; the shim's
-// share of them is in a row of its own.
+// Measures the memory of each container's shim, and of an idle worker daemon before and after running containers.
+// Resident memory counts shared pages in full, so the shim's proportional share has its own row.
 
 import { systemClock } from "../../proto/base/clock.ts";
 import { labNodePaths } from "../../deploy/lab/lab.ts";

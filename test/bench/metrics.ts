@@ -1,5 +1,5 @@
-// A scrape of a node with 200 running tasks, as curl times it. The peer is a floor and no rival: `cat` of the kernel's files that the
-// figures come from, which parses nothing and serves nothing.
+// Times a scrape of a node with 200 running tasks, using curl. The peer is only a lower bound: `cat` of the underlying
+// kernel files, with no parsing or serving.
 
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
@@ -15,7 +15,7 @@ import { inTurns } from "./support/interleave.ts";
 
 const CONTAINERS = 200;
 const RUNS = 30;
-/** Of v1 and v2: those that are there count. */
+/** The files of cgroup v1 and v2. Only those that exist are read. */
 const FILES = `cpu.stat cpuacct.usage cpuacct.stat pids.current io.stat blkio.throttle.io_service_bytes_recursive
   blkio.throttle.io_serviced_recursive memory.stat memory.current memory.max memory.usage_in_bytes memory.limit_in_bytes`;
 
@@ -42,7 +42,7 @@ async function measure(lab: BenchLab, signal: AbortSignal): Promise<readonly Ben
   return rows;
 }
 
-/** Of a program that prints its seconds to stderr. */
+/** Runs a program that prints its time in seconds to stderr, and returns milliseconds. */
 async function printedMs(words: readonly string[]): Promise<number> {
   const { code, stderr } = await runProgram(words, { env: { LC_ALL: "C" } });
   assert.equal(code, 0, stderr);

@@ -1,5 +1,5 @@
-// How soon a change is known everywhere: from the moment at which a task begins or ceases to serve, as its own node saw it, until the
-// rules of its published port have changed in the kernels of all nodes, on a cluster of real daemons. The kernels tell it themselves.
+// Times network propagation on real daemons, from when a task starts or stops serving on its own node until the
+// published port's rules have changed on all nodes. The kernels report the rule changes.
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -13,7 +13,7 @@ import { median, rounded } from "./support/statistics.ts";
 
 const NODES = 20;
 const RUNS = 15;
-/** Nothing of an earlier change may be on its way any more. */
+/** Lets earlier changes finish propagating. */
 const REST_MS = 1_500;
 
 export const bench: Bench = async (signal) => {
@@ -44,16 +44,16 @@ export const bench: Bench = async (signal) => {
   ];
 };
 
-/** When the last of so many began to run, by the clock of its node, which is this machine's. */
+/** The time at which the last of `count` tasks started running. All nodes share the host's clock. */
 function newest(tasks: readonly NormalizedTask[], count: number): number | undefined {
   const running = tasks.filter(({ status }) => status.state === TaskState.RUNNING);
   return running.length < count ? undefined : Math.max(...running.map(({ status }) => status.atMs));
 }
 
-/** Hears of every change of the rules in a network namespace. */
+/** Watches for rule changes in a network namespace. */
 class Monitor {
   readonly #child: ChildProcess;
-  /** Wall clock, like the times of tasks; infinite: nothing has changed. */
+  /** Wall-clock time, like task timestamps. Infinite until something changes. */
   #firstMs = Number.POSITIVE_INFINITY;
 
   constructor(netns: string) {

@@ -1,6 +1,6 @@
-// What a published port costs: requests and new connections a second through the mesh, against a server on the host itself, and against
-// the same mesh with translated client addresses, which needs nothing at the exit and hides who calls. wrk and nginx, one worker each,
-// in interleaved rounds; the ratio is the median of the ratios of the rounds.
+// Measures requests and new connections per second through a published port. Compares the mesh with a server on the
+// host, and with a mesh that uses source NAT, which needs no return-path handling but hides the client's address. Uses
+// wrk and nginx with one worker each, in interleaved rounds. The ratio is the median of the per-round ratios.
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";

@@ -1,6 +1,5 @@
-// What a container's packets cost on the way to another node: TCP throughput over an overlay network, against the layout that Docker
-// gives such networks and against a bridge without any encapsulation, in interleaved rounds. iperf3, one stream; the ratio is the median of
-// the ratios of the rounds.
+// Measures cross-node TCP throughput on an overlay network, compared with Docker's layout and with a bridge without
+// encapsulation. Uses one iperf3 stream in interleaved rounds. The ratio is the median of the per-round ratios.
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";

@@ -1,5 +1,5 @@
-// What one more service costs as a network fills: the time from `service create` to RUNNING with few, some and very many services on
-// one network, each size measured in turn with services that are on no network, whose time the machine's state moves alike.
+// Times `service create` until RUNNING with few, some and many services on one network. Each size is interleaved with
+// services on no network, which host load affects equally.
 
 import { BenchLab } from "./support/bench-lab.ts";
 import { median, ratioOf, rounded } from "./support/statistics.ts";
@@ -7,7 +7,7 @@ import type { Bench, BenchRow } from "./main.ts";
 
 const WIDTHS = [25, 200, 1_000];
 const RUNS = 11;
-/** Made together, so that waiting for them has a bound. */
+/** The batch size, which limits how long each wait takes. */
 const COPIES_MAX = 25;
 const FLAGS = ["--restart-delay", "100ms", "--stop-grace-period", "500ms"];
 const ON_NETWORK = [...FLAGS, "--network", "wide"];

@@ -1,4 +1,4 @@
-// What networks cost, part by part: each has a file of its own and can be run alone.
+// Runs the network benchmarks. Each has its own file and can also run alone.
 
 import type { Bench } from "./main.ts";
 import { bench as change } from "./network-change.ts";

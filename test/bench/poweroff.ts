@@ -1,5 +1,5 @@
-// A worker without power: from the moment it is gone until all its tasks run elsewhere, as the manager knows it, with default settings on
-// a cluster of real daemons. The peer's figure was recorded on a machine of this kind.
+// Times recovery from a worker's power loss, until the manager sees all its tasks running elsewhere. Uses real daemons
+// with default settings. The peer's time was recorded on a similar host.
 
 import { systemClock } from "../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
@@ -11,7 +11,7 @@ import type { Bench } from "./main.ts";
 const RUNS = 5;
 const REPLICAS = 6;
 const LOST = "w3";
-/** Seconds, of Docker Swarm. */
+/** Docker Swarm's time in seconds. */
 const PEER = 20.7;
 
 export const bench: Bench = async (signal) => {

@@ -1,5 +1,5 @@
-// How fast three managers' logs take changes, with one proposer and with many: three members in this process, each with its log on
-// the disk, messages in memory. The peer is etcd: three processes on the same disk in the same run, driven over gRPC, which costs it a part.
+// Measures Raft throughput with one proposer and with many. Three members run in this process with logs on disk and
+// messages in memory. The peer is three etcd processes on the same disk, which have the extra cost of gRPC.
 
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -71,7 +71,7 @@ async function measure(
   }
 }
 
-/** The first of them leads. */
+/** The first member is the leader. */
 async function startGroup(dir: string, signal: AbortSignal): Promise<readonly ReplicatedLog[]> {
   const network = new MemoryNetwork({
     clock: systemClock,
@@ -128,7 +128,7 @@ async function startMember(member: {
 }
 
 const TASK = Task.create({ id: "t".repeat(25), serviceId: "s".repeat(25), serviceName: "x".repeat(430), slot: 1 });
-/** As large as what the peer is given. */
+/** The same size as the peer's payload. */
 const CHANGES: StoreChanges = {
   changes: [{ action: StoreChange_Action.UPDATE, object: { $case: "task", value: TASK } }],
   atMs: 0,

@@ -1,5 +1,5 @@
-// A rolling update under load: a service with a health check, updated start-first, while a client that follows its tasks asks them over
-// their host ports and never tries again. Of interest is how many requests fail; Docker's clients have no such ports to follow.
+// Counts failed requests during a start-first update of a service with a health check. The client tracks the tasks,
+// calls their host ports and never retries. Docker has no equivalent ports for a client to track.
 
 import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
@@ -47,7 +47,7 @@ export const bench: Bench = async (signal) => {
   ];
 };
 
-/** The program that asks, in the network of the first node. */
+/** The load client, running in the first node's network. */
 class Client {
   readonly #lab: BenchLab;
   readonly #child;
@@ -60,7 +60,7 @@ class Client {
     this.#child.stdout.on("data", (bytes: Buffer) => (this.#text += bytes.toString()));
   }
 
-  /** Tells it which tasks serve. The answer: how many. */
+  /** Sends the serving tasks to the client and returns their count. */
   follow(view: ClusterView): number {
     const names = new Map(view.nodes().map((node) => [node.id, node.description.hostname]));
     const endpoints = view

@@ -1,5 +1,5 @@
-// How long a person waits for a service: from the start of the command `tsswarm service create -d` to its last replica RUNNING
-// as the manager knows it, on a cluster of real daemons. The peer's figures were recorded on a machine of this kind.
+// Times `tsswarm service create -d` on real daemons, until the manager sees the last replica RUNNING. The peer's times
+// were recorded on a similar host.
 
 import { BenchLab } from "./support/bench-lab.ts";
 import { median, ratioOf, rounded } from "./support/statistics.ts";
@@ -11,7 +11,7 @@ interface Case {
   readonly replicas: number;
   readonly runs: number;
   readonly warmUp: number;
-  /** In seconds, of Docker Swarm. */
+  /** Docker Swarm's time in seconds. */
   readonly peer: number;
 }
 

@@ -1,5 +1,6 @@
-// Stacks beside Docker's, in the same rounds: from the start of `stack deploy` until the 20 tasks of ten services run, on one node each,
-// and `stack config`. dockerd writes no firewall rules and is given the image by its id, so that it asks no registry; both favour it.
+// Compares stacks with Docker in interleaved rounds, on one node each: `stack deploy` until the 20 tasks of ten
+// services run, and `stack config`. dockerd writes no firewall rules and gets the image by ID to skip the registry,
+// both of which favor it.
 
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -53,7 +54,7 @@ function writeStack({ path, image }: { readonly path: string; readonly image: st
   return path;
 }
 
-/** Debian's docker is too old for this verb: the peer is the one on the PATH, where that has it. */
+/** Debian's docker lacks this subcommand, so the peer is the docker on the PATH, if that has it. */
 function configs(folder: string, signal: AbortSignal): Promise<BenchRow> {
   const words = ["stack", "config", "-c", writeStack({ path: join(folder, "config.yml"), image: IMAGE })];
   const env = { ...process.env, DOCKER_HOST: `unix://${join(folder, "none")}` };

@@ -1,6 +1,6 @@
-// How long a container takes from its creation to its removal, running `true`: ours through the native room against `crun run` of an
-// equal bundle, interleaved. The bundle has an overlay root, a cgroup with limits, the default seccomp profile and namespaces of its
-// own. The peer finds its overlay mounted already and is started by a small shell, so nothing of Node's is in its time.
+// Times a container that runs `true`, from creation to removal. Interleaves the native runtime with `crun run` of an
+// equivalent bundle: overlay root, cgroup limits, default seccomp profile and private namespaces. crun's overlay is
+// already mounted and a small shell starts it, so its time includes no Node overhead.
 
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
@@ -84,7 +84,7 @@ interface Peer {
   close(): Promise<void>;
 }
 
-/** crun refuses hybrid cgroups: it runs in a mount namespace of its own, without the unified hierarchy. */
+/** crun rejects hybrid cgroups, so it runs in a mount namespace without the unified hierarchy. */
 function startPeer(bed: TestBed): Peer {
   const bundle = join(bed.base, "bundle");
   const root = join(bundle, "rootfs");

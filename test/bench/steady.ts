@@ -1,5 +1,5 @@
-// Five minutes of as many writes as three managers take: the leader stays. A leader that cannot keep up with its writes would miss its
-// heartbeats, and the cluster would elect another one in the midst of its busiest time.
+// Writes to three managers at full speed for five minutes and counts leader changes. An overloaded leader would miss
+// heartbeats and trigger an election at the busiest time.
 
 import { systemClock } from "../../proto/base/clock.ts";
 import { BenchLab } from "./support/bench-lab.ts";

@@ -1,5 +1,5 @@
-// A rolling update: from the start of the command until the update is complete, as the manager knows it, on a cluster of real daemons.
-// The peer's figure was recorded on a machine of this kind.
+// Times a rolling update on real daemons, from the start of the command until the manager sees it complete. The peer's
+// time was recorded on a similar host.
 
 import { systemClock } from "../../proto/base/clock.ts";
 import { UpdateStatus_State } from "../../proto/gen/objects.ts";
@@ -10,7 +10,7 @@ import type { Bench } from "./main.ts";
 const RUNS = 7;
 const REPLICAS = 10;
 const IMAGES = ["tsswarm/demo:2", "tsswarm/demo:1"];
-/** Seconds, of Docker Swarm. */
+/** Docker Swarm's time in seconds. */
 const PEER = 16.6;
 const QUICK = ["--update-parallelism", "2", "--update-monitor", "0s", "--stop-grace-period", "1s"];
 

@@ -1,6 +1,6 @@
-// How fast entries become durable through Raft's storage, with one proposer and with more, against what the disk itself can:
-// the same bytes written over a prepared file and synced one by one. What comes up during a sync shares the next record, as
-// the driver's append loop does it.
+// Measures durable appends through Raft's storage with one or more proposers. The baseline writes the same bytes to a
+// preallocated file and syncs each write. Entries proposed during a sync share the next record, as in the driver's
+// append loop.
 
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -79,7 +79,7 @@ async function appends(
     const result = await storage.append({ hard: { term: 1, vote: 1, commit: first - 1 }, entries });
     if (result.kind === "full") throw new Error(result.reason);
     for (const settle of group) settle();
-    // Who was waiting proposes again before the next record is cut.
+    // Let waiting proposers propose again before the next record is written.
     await Promise.resolve();
     await Promise.resolve();
   }

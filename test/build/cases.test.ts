@@ -1,4 +1,4 @@
-// All conformance cases of builds. Their script makes the Debian base image, of packages that it downloads.
+// Runs all build conformance cases. Their script downloads packages to create the Debian base image.
 
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";

@@ -1,4 +1,5 @@
-// A context of 200,000 files builds, by our command and by buildx: every file arrives, and memory stays within a bound. Times are printed.
+// Builds a context of 200,000 files with the tsswarm CLI and with buildx. Every file must arrive, and memory must stay
+// within a limit. Prints the timings.
 
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -13,7 +14,7 @@ const lab = await openTestLab({ name: "files", workers: 0 });
 const DAEMON_BYTES_MAX = 1024 * 1024 * 1024;
 const FOLDER_FILES = 100;
 
-/** Set-up fetches it where micromamba is installed. */
+/** Setup downloads buildx here if micromamba is installed. */
 const FETCHED = cachePath("buildx/bin");
 const BUILDX = [FETCHED, ...(process.env["PATH"] ?? "").split(delimiter), "/usr/libexec/docker/cli-plugins"]
   .map((folder) => join(folder, "docker-buildx"))

@@ -1,4 +1,4 @@
-// An image that was built here, as other programs see it: skopeo reads it, and podman runs it.
+// Checks that skopeo can read, and podman can run, an image built by tsswarm.
 
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";

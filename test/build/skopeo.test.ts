@@ -1,4 +1,5 @@
-// What a build makes, as real programs see it: a registry takes image and cache, and skopeo reads the image from there and from an archive.
+// Checks build output with real tools: a registry accepts the image and cache, and skopeo reads the image from it and
+// from an archive.
 
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
@@ -13,7 +14,7 @@ import { BASE, openBuildNode } from "./support/node.ts";
 
 const DOCKERFILE = `FROM ${BASE}\nLABEL a=b\nRUN echo 1 > /a && rm /bin/vi\nCOPY Dockerfile /`;
 
-test("an image and its cache go through a registry with passwords", async (t) => {
+test("pushes and pulls an image and its cache through a password-protected registry", async (t) => {
   const registry = await startRegistry({ auth: "basic" });
   t.after(() => registry.stop());
   const { password, username } = registry.login;
@@ -37,7 +38,7 @@ test("an image and its cache go through a registry with passwords", async (t) =>
   await first.images.remove("app", { force: false }, NEVER);
   const { log, warnings } = await first.build(`FROM ${name}\nRUN cat /a`, { login });
   assert.deepEqual([log, warnings], ["1\n", []]);
-  // Now its layers are here unpacked only.
+  // After this, only the unpacked form of its layers remains.
   await first.images.remove("app", { force: false }, NEVER);
   await first.builder.prune({ all: true });
   assert.deepEqual((await first.build(`FROM ${name}\nENV a=b`, { login })).warnings, []);

@@ -1,4 +1,4 @@
-// A manager whose disk is full, wiped, or ends in half a write.
+// A manager whose disk is full, wiped, or has a torn final write.
 
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
@@ -17,7 +17,7 @@ import { FaultLab, pause } from "./support/fault-lab.ts";
 
 const DISK_MB = 96;
 const ENV_BYTES = 60_000;
-/** Each puts the spec before and the one after into the log. */
+/** Each change logs both the old and the new spec. */
 const CHANGES = 250;
 
 const cluster = await FaultLab.open({ name: "fdisk", managers: 3 });
@@ -43,7 +43,7 @@ function endOf(path: string): number {
   return Math.ceil(end / 8) * 8;
 }
 
-/** A service with a large spec that is changed again and again, until more is written than two segments hold. */
+/** Updates a service with a large spec until more than two segments are written. */
 async function writeMuch(at: string): Promise<void> {
   const channel = unixChannel(cluster.socket(at));
   const control = createClient(ControlService, channel);
@@ -74,7 +74,7 @@ function call(): { readonly signal: AbortSignal; readonly timeoutMs: number } {
   return { signal: bound(), timeoutMs: 20_000 };
 }
 
-test("half a record at the end of the log is cut, and the manager goes on", async () => {
+test("a torn record at the end of the log is truncated, and the manager continues", async () => {
   await cluster.under(async () => {
     const name = await cluster.follower();
     await cluster.lab.kill(name);
@@ -88,7 +88,7 @@ test("half a record at the end of the log is cut, and the manager goes on", asyn
   });
 });
 
-test("a manager whose log was wiped comes back as a new member with the whole state", async () => {
+test("a manager whose log was wiped rejoins as a new member with the full state", async () => {
   await cluster.under(async () => {
     const name = await cluster.follower();
     await cluster.lab.powerOff(name);
@@ -97,7 +97,7 @@ test("a manager whose log was wiped comes back as a new member with the whole st
   });
 });
 
-test("a manager whose disk is full holds up nobody, and goes on when there is room", async () => {
+test("a manager with a full disk does not block the cluster, and resumes when space is freed", async () => {
   const name = await cluster.leader();
   const dir = join(cluster.stateDir(name), "manager");
   await cluster.lab.powerOff(name);

@@ -1,4 +1,5 @@
-// Five managers lose two of them in every way at once and go on with three, under load; nothing acknowledged is lost, nothing stale is read.
+// Five managers under load lose two at once, in each failure mode, and continue with three. No acknowledged write is
+// lost and no read is stale.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -6,7 +7,7 @@ import { FaultLab, pause } from "./support/fault-lab.ts";
 
 const cluster = await FaultLab.open({ name: "ffive", managers: 5 });
 
-/** The leader and one that follows it. */
+/** Returns the leader and one follower. */
 async function leaderAndFollower(): Promise<readonly [string, string]> {
   const leader = await cluster.leader();
   const follower = cluster.managers.find((name) => name !== leader);
@@ -14,7 +15,7 @@ async function leaderAndFollower(): Promise<readonly [string, string]> {
   return [leader, follower];
 }
 
-test("the leader and a follower are killed with -9 together, and the other three go on", async () => {
+test("the leader and a follower are killed together, and the other three continue", async () => {
   await cluster.under(async () => {
     const lost = await leaderAndFollower();
     await Promise.all(lost.map((name) => cluster.lab.kill(name)));
@@ -24,7 +25,7 @@ test("the leader and a follower are killed with -9 together, and the other three
   });
 });
 
-test("the leader and a follower stand still for 5 s and go on", async () => {
+test("the leader and a follower freeze for 5 s and resume", async () => {
   await cluster.under(async () => {
     await Promise.all((await leaderAndFollower()).map((name) => cluster.freeze(name, 5_000)));
   });

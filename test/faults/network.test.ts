@@ -1,4 +1,4 @@
-// Managers that cannot hear, cannot speak, or neither, under load; and a cluster that lost its majority.
+// Managers under load with inbound, outbound or all traffic blocked, and a cluster that has lost its majority.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -29,7 +29,7 @@ for (const direction of ["in", "out", "both"] as const) {
   });
 }
 
-test("without a majority a write is refused with who is missing and what to do; tasks run on, and one more manager mends it", async () => {
+test("without a majority, a write fails with the missing managers and advice, tasks keep running, and one more manager restores quorum", async () => {
   const [kept = "", ...others] = cluster.managers;
   for (const name of others) await cluster.lab.kill(name);
   await pause(4_000);

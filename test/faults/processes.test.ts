@@ -1,5 +1,5 @@
-// Daemons of managers that are killed, stopped and switched off under load: nothing acknowledged is lost, nothing stale is read, and
-// tasks run on.
+// Managers are killed, frozen and powered off under load. No acknowledged write is lost, no read is stale, and tasks
+// keep running.
 
 import { test } from "node:test";
 import { FaultLab, pause } from "./support/fault-lab.ts";
@@ -30,7 +30,7 @@ test("a follower is killed with -9 and comes back", async () => {
 });
 
 for (const ms of PAUSES_MS) {
-  test(`the leader stands still for ${ms} ms and goes on`, async () => {
+  test(`the leader freezes for ${ms} ms and resumes`, async () => {
     await cluster.under(async () => cluster.freeze(await cluster.leader(), ms));
   });
 }

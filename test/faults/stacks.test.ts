@@ -1,5 +1,5 @@
-// A deploy of twelve services on real daemons ends whole, new or old: with the leader killed at each stage, a node lost, a migration
-// that fails, and a health check that fails at each stage. The command that waits gives the right status each time.
+// A deploy of twelve services on real daemons is atomic when the leader is killed at any stage, a node is lost, a
+// migration fails, or a health check fails at any stage. The waiting CLI exits with the right status each time.
 
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
@@ -12,7 +12,7 @@ import { FaultLab } from "./support/fault-lab.ts";
 
 const faults = await FaultLab.open({ name: "stacks", managers: 3 });
 const { lab } = faults;
-/** One service of each. */
+/** One service from each stage. */
 const STAGES = ["db", "migrate", "cache", "api", "web"];
 const releases = { last: 0, good: 0 };
 
@@ -29,7 +29,7 @@ function service(name: string, isBroken: boolean): object {
   return { ...common, healthcheck, deploy: { mode: name === "agent" ? "global" : "replicated" } };
 }
 
-/** The next release, from a manager that does not lead. `meanwhile` runs beside the command. */
+/** Deploys the next release through a follower. `meanwhile` runs concurrently with the command. */
 async function deploy(broken: string, meanwhile?: () => Promise<void>): Promise<void> {
   releases.last += 1;
   lab.door = await faults.follower();
@@ -80,15 +80,15 @@ async function killLeader(): Promise<void> {
 }
 
 for (const stage of STAGES) {
-  test(`the leader is killed when ${stage} is deployed: the stack is new`, async () => {
+  test(`the deploy completes if the leader is killed while ${stage} is deployed`, async () => {
     await deploy("", () => untilHas(stage, releases.last).then(killLeader));
   });
-  test(`${stage} fails: the stack is old`, async () => {
+  test(`the stack rolls back if ${stage} fails`, async () => {
     await deploy(stage);
   });
 }
 
-test("the leader is killed in the midst of a rollback: the stack is old", async () => {
+test("a rollback completes if the leader is killed during it", async () => {
   await deploy("web", async () => {
     await untilHas("db", releases.last);
     await untilHas("db", releases.good);
@@ -108,7 +108,7 @@ test("more configs than one message holds reach the leader through another manag
   await lab.run("stack", "rm", "large");
 });
 
-test("a node is lost: the stack is new, and its network goes with it once the node is back", async () => {
+test("the deploy completes if a node is lost, and the stack's network is removed with it once the node is back", async () => {
   await deploy("", () => untilHas("cache", releases.last).then(() => lab.powerOff("w1")));
   await lab.run("stack", "rm", "shop");
   await lab.start("w1");

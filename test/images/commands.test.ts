@@ -1,5 +1,5 @@
-// The commands as a person types them, over the node's real store and client, against Debian's docker-registry: log in, push, remove,
-// pull, save, load. What came back is what went.
+// Runs the CLI's login, push, rmi, pull, save and load with the real store and client against Debian's docker-registry.
+// The image must round-trip unchanged.
 
 import assert from "node:assert/strict";
 import { mkdirSync, statSync, writeFileSync } from "node:fs";
@@ -16,7 +16,7 @@ import { type Stage, runCommand } from "../support/run-command.ts";
 const registries: RealRegistry[] = [];
 after(() => Promise.all(registries.map((registry) => registry.stop())));
 
-/** A person at a node of its own; answers what a line printed, and fails when it failed. */
+/** A user on a fresh node. Running a command returns its output, and throws if it fails. */
 async function person(): Promise<{
   readonly type: (line: string, input?: string) => Promise<string>;
   readonly refusal: (line: string) => Promise<string>;
@@ -60,7 +60,7 @@ async function person(): Promise<{
 }
 
 for (const auth of ["basic", "token"] as const) {
-  test(`an image goes to a registry with ${auth} authentication and comes back as it was`, async () => {
+  test(`an image round-trips through a registry with ${auth} authentication`, async () => {
     const registry = await startRegistry({ auth });
     registries.push(registry);
     const name = `${registry.host}/team/web:1`;

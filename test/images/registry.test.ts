@@ -1,5 +1,5 @@
-// Our registry client and real programs: Debian's docker-registry with TLS, passwords and tokens, and skopeo. What one sends the other
-// takes, byte for byte.
+// Tests the registry client against Debian's docker-registry (with TLS, passwords and tokens) and skopeo. Content must
+// transfer byte for byte.
 
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
@@ -52,7 +52,7 @@ async function push(
   return image.blobs.map(({ digest }) => statuses.get(digest) ?? "");
 }
 
-/** Everything of an image, as the store would take it. */
+/** Pulls all content of an image, as the store would. */
 async function pullAll(client: RegistryClient, name: string, image: SampleImage, login?: RegistryLogin): Promise<void> {
   const reference = parseImageReference(name);
   const root = await client.resolve(reference, login, signal);
@@ -98,7 +98,7 @@ for (const options of [
   { auth: "token", tls: true },
 ] as const) {
   const kind = `${"auth" in options ? options.auth : "nobody's"} registry ${"tls" in options ? "with TLS" : "without TLS"}`;
-  test(`an index of two platforms goes to a ${kind} and comes back, for us and for skopeo`, async () => {
+  test(`a two-platform index round-trips through a ${kind}, for tsswarm and for skopeo`, async () => {
     const { registry, login } = await started(options);
     const { client } = testClient();
     const name = `${registry.host}/team/web:1`;
@@ -111,7 +111,7 @@ for (const options of [
     const unverified = ["--src-tls-verify=false", "--dest-tls-verify=false"];
     await skopeo("copy", "--all", ...creds, ...unverified, `docker://${name}`, `docker://${registry.host}/copy/web:2`);
     await pullAll(client, `${registry.host}/copy/web:2`, image, login);
-    // A name with two addresses, of which the registry has one.
+    // The name has two addresses, and the registry listens on only one.
     await pullAll(client, `localhost:${registry.port}/team/web:1`, image, {
       ...login,
       registry: `localhost:${registry.port}`,
@@ -134,7 +134,7 @@ for (const options of [
   });
 }
 
-test("what is there is not sent again, what is in another repository is mounted, and an unknown one does no harm", async () => {
+test("skips existing blobs, mounts blobs from another repository, and tolerates an unknown repository", async () => {
   const { registry } = await started({});
   const { client } = testClient();
   const single = sampleImage({ content: "mounted" });
@@ -152,7 +152,7 @@ test("what is there is not sent again, what is in another repository is mounted,
   assert.deepEqual(await push(client, `${registry.host}/c/web:1`, single, { from: nowhere }), ["Pushed", "Pushed"]);
 });
 
-test("an index in an index goes there and back too", async () => {
+test("a nested index round-trips", async () => {
   const { registry } = await started({});
   const { client } = testClient();
   const nested = sampleIndex([image, sampleImage({ content: "beside it" })]);
@@ -160,7 +160,7 @@ test("an index in an index goes there and back too", async () => {
   await pullAll(client, `${registry.host}/team/web:1`, nested);
 });
 
-test("a push whose tokens end on the way is finished with new ones", async () => {
+test("a push renews tokens that expire midway", async () => {
   const { registry, login } = await started({ auth: "token" });
   const { client } = testClient();
   const { tokens } = registry;
@@ -175,14 +175,14 @@ test("a push whose tokens end on the way is finished with new ones", async () =>
       await delay(3_000);
     },
   }));
-  // The registry takes an ended token for 60 s: these are good for two more, and then the manifest is still to come.
+  // The registry accepts an expired token for 60 s. These have 2 s left, so they expire before the manifest is sent.
   tokens.endedS = 58;
   const target = { reference: parseImageReference(`${registry.host}/team/web:1`), login };
   await client.push(target, { ...whole, blobs }, () => undefined, signal);
   await pullAll(client, `${registry.host}/team/web:1`, single, login);
 });
 
-test("a registry that demands a client's certificate gets the one of certs.d", async () => {
+test("presents the certificate from certs.d to a registry that requires one", async () => {
   const { registry } = await started({ tls: true, demandsClientCertificate: true });
   const certificatesDir = join(folder, "certs.d");
   const own = join(certificatesDir, registry.host);
@@ -196,7 +196,7 @@ test("a registry that demands a client's certificate gets the one of certs.d", a
   await pullAll(client, name, sampleImage());
 });
 
-test("a mirror of the Hub that keeps copies gives what the Hub has, and the Hub itself when it is gone", async () => {
+test("pulls from a caching Hub mirror, and falls back to the Hub when the mirror is down", async () => {
   const { registry: hub } = await started({});
   await push(testClient().client, `${hub.host}/library/web:1`, image);
   const { registry: mirror } = await started({ proxyOf: hub.url });

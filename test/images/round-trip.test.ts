@@ -1,5 +1,5 @@
-// An image's whole way through real programs: skopeo puts it into a registry, this node pulls it, keeps it and pushes it to another one, and
-// skopeo takes it from there. It has the same digests at the end.
+// An image's digests survive a full round trip: skopeo pushes it to a registry, the node pulls it and pushes it to
+// another, and skopeo pulls it from there.
 
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
@@ -27,7 +27,7 @@ for (const [kind, image] of Object.entries({
     sampleImage({ architecture: "s390x", content: "other" }),
   ]),
 })) {
-  test(`an image ${kind} that skopeo pushed is pulled, pushed on and taken by skopeo with equal digests`, async () => {
+  test(`an image ${kind} keeps its digests from skopeo's push, through a pull and a push, back to skopeo`, async () => {
     const [from, to] = [await startRegistry({ tls: true }), await startRegistry()];
     const mock = await startMockRegistry();
     real.push(from, to);
@@ -63,7 +63,7 @@ for (const [kind, image] of Object.entries({
   });
 }
 
-test("a layer that is cut off twice is asked for from where it was, and right in the end", async () => {
+test("a layer download that is cut off twice resumes and completes correctly", async () => {
   const mock = await startMockRegistry();
   mocks.push(mock);
   const image = sampleImage({ content: randomBytes(3_000_000) });

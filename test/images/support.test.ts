@@ -1,4 +1,4 @@
-// That the registries which tests are made with are registries: skopeo, which knows nothing of us, copies between them.
+// Validates the test registries by having skopeo, an independent client, copy between them.
 
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";

@@ -1,5 +1,5 @@
-// A node's cable is pulled for a while. Meanwhile tasks are made, moved and removed; after the cable is back every name, virtual address
-// and published port on every node is right again, seen by real connections.
+// Disconnects a node while tasks are created, moved and removed. After it reconnects, real connections verify every
+// name, virtual IP and published port on every node.
 
 import { type TestContext, test } from "node:test";
 import { systemClock } from "../../proto/base/clock.ts";
@@ -13,7 +13,7 @@ const web: Seen = { service: "web", port: 8080 };
 const ON_APP = ["--network", "app", "--stop-grace-period", "500ms"];
 const CUT_S = [10, 30];
 
-/** Settles when everything is right everywhere; tells how long after `sinceMs` that was. */
+/** Waits until all nodes are correct, and reports the time since `sinceMs`. */
 async function settled(
   t: TestContext,
   what: { readonly seen: readonly Seen[]; readonly sinceMs: number },
@@ -33,7 +33,7 @@ await lab.create("web", "--replicas", "4", "--publish", `${web.port}:80`, ...ON_
 await lab.untilRunning("web", 4);
 
 for (const seconds of CUT_S)
-  test(`after ${seconds} s without its cable a node's names, virtual addresses and ports are right again, and those of others`, async (t) => {
+  test(`names, virtual IPs and ports recover on all nodes after one is disconnected for ${seconds} s`, async (t) => {
     await lab.create("old", "--replicas", "2", ...ON_APP, DEMO);
     await lab.untilRunning("old", 2);
     await settled(t, { seen: [web, { service: "old" }], sinceMs: systemClock.monotonicMs() });

@@ -1,5 +1,5 @@
-// Every form of name, asked of tsswarm and of a real dockerd in swarm mode that run the same stack. Where the two differ on purpose, the
-// row has Docker's answer too, and docs/guide/from-swarm.md gives the reason.
+// Resolves every form of name on tsswarm and on a real dockerd in swarm mode, both running the same stack. Where they
+// differ on purpose, the row has Docker's answer too, and docs/guide/from-swarm.md gives the reason.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -60,7 +60,7 @@ const LOOKUPS: readonly Row[] = [
   // Service names win.
   ["client.1", "www", "vip:web@front", "rival.1@front vip:web@front"],
   ["client.1", "store", "vip:web@front", "store@front vip:web@front"],
-  // A task's own host name is that task alone.
+  // A task's own hostname resolves to that task only.
   ["twin.1", "shared", "twin.1@front", "twin.1@front twin.2@front"],
   // A host name resolves before the task is healthy.
   ["client.1", "patient", "sick.1@front", ""],
@@ -90,7 +90,7 @@ const lab = await openTestLab({ name: "dnames", workers: 0 });
 
 async function check(scene: NameScene, { isDocker }: { readonly isDocker: boolean }): Promise<void> {
   const [seen, wanted]: [Record<string, unknown>, Record<string, unknown>] = [{}, {}];
-  // All at once: a name without an answer takes seconds.
+  // Run concurrently, because an unresolvable name takes seconds.
   const lookups = [...LOOKUPS, ...REVERSE_LOOKUPS].map(async (row) => {
     const [asker, asked, answer, dockersAnswer = answer] = row;
     const title = `${asker} asks for ${asked}`;
@@ -115,7 +115,7 @@ test("dockerd answers as the table says", () =>
       const command = (words: readonly string[]): Promise<number> => docker.run(words, bound());
       await command(["load", "--input", DEMO_IMAGE]);
       await command(["swarm", "init", "--advertise-addr", "127.0.0.1"]);
-      // By its ID, so that no registry is asked.
+      // Use the image ID to avoid a registry lookup.
       const { Id: image } = await api.ok<{ Id: string }>(`GET /images/${DEMO}/json`);
       // Docker needs iptables to redirect port 53 to its DNS server. The port that the server listens on needs nothing.
       const server = "$(netstat -lnu | grep -o '127.0.0.11:[0-9]*')";

@@ -40,7 +40,7 @@ const byName = Traffic.fromContainer(client, `http://web:${NAME_PORT}/`);
 after(() => [byPort, byName].forEach((each) => each.stop()));
 await Promise.all([byPort.check(), byName.check()]);
 
-/** What the command looks up for a tag of the demo image. */
+/** The values that the CLI resolves for a tag of the demo image. */
 async function pinned(tag: number): Promise<{ readonly digest: string; readonly platform: Platform }> {
   await lab.create(`pinned${tag}`, "--replicas", "0", `tsswarm/demo:${tag}`);
   const { container, placement } = (await lab.until((view) => view.service(`pinned${tag}`))).spec.task;

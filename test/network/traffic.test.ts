@@ -1,5 +1,5 @@
-// What clients of a service notice: whose address it sees, that updates lose none of their requests, and that names and connections go on
-// without any manager.
+// A service from the client's side: the source address is preserved, updates lose no requests, and names and
+// connections work without a manager.
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
@@ -13,11 +13,11 @@ const eyes = await Eyes.open(lab, "app");
 const PORT = 8080;
 const REPLICAS = 3;
 const LOAD_S = 20;
-/** The load goes on until the updates are over and there were so many: a slow machine needs more than one round. */
+/** The load continues until the updates finish and this many requests were sent. A slow host needs several rounds. */
 const REQUESTS_MIN = 100_000;
 const ROUNDS_MAX = 10;
 const NODES = lab.lab.nodes.map(({ name }) => name);
-/** Of a node, beside its IPv4 address. */
+/** A node's IPv6 address. */
 const v6Of = (node: string): string => `fd77::${lab.address(node).split(".").at(-1) ?? ""}`;
 
 for (const node of NODES) {
@@ -38,7 +38,7 @@ async function untilRight(nodes: readonly string[] = NODES): Promise<void> {
   );
 }
 
-test("a task sees the address of its client, by whichever node it comes in and by both families", async () => {
+test("a task sees its client's address through any node, over IPv4 and IPv6", async () => {
   await untilRight();
   const { tasks } = await eyes.truth("web");
   for (const [client, by] of [
@@ -62,7 +62,7 @@ function wrk(url: string): readonly string[] {
   return ["wrk", "-t1", "-c8", `-d${LOAD_S}s`, "--timeout", "5s", url];
 }
 
-/** How many requests were answered; none may have failed. */
+/** Asserts that no request failed, and returns the number answered. */
 function answered(t: TestContext, { stdout, stderr }: Ran): number {
   const count = Number(/^\s*(\d+) requests in/m.exec(stdout)?.[1] ?? assert.fail(`${stdout}${stderr}`));
   assert.doesNotMatch(stdout, /Socket errors|Non-2xx/, stdout);
@@ -102,7 +102,7 @@ for (const order of ["stop-first", "start-first"])
     await untilRight();
   });
 
-test("without a manager what runs is found and led to as before, also by a node that starts anew", async () => {
+test("running tasks stay resolvable and reachable without a manager, also from a restarted node", async () => {
   await untilRight();
   const truth = await eyes.truth("web");
   await lab.kill("m1");

@@ -1,4 +1,4 @@
-// Many services on one network, many networks on one node, and what is left when all of it is gone, whatever was killed meanwhile.
+// Many services on one network, many networks on one node, and complete cleanup even when daemons are killed.
 
 import assert from "node:assert/strict";
 import { existsSync, readdirSync } from "node:fs";
@@ -18,7 +18,7 @@ const lab = await openTestLab({ name: "width", managers: 1, workers: 1 });
 const SERVICES = 200;
 const NETWORKS = 50;
 const ROUNDS = 6;
-/** Made or asked at the same time. */
+/** The number of concurrent creates or requests. */
 const AT_ONCE = 10;
 const QUICK = ["--restart-delay", "100ms", "--stop-grace-period", "500ms"];
 
@@ -101,7 +101,7 @@ test(`${NETWORKS} networks on one node keep their services apart`, async () => {
   await untilNothingIsLeft();
 });
 
-test("nothing is left of networks when their services are gone, though daemons were killed in the midst of it", async () => {
+test("networks are cleaned up after their services are removed, even if daemons are killed meanwhile", async () => {
   const seed = numberInEnv("TSSWARM_TEST_SEED") ?? Math.floor(systemClock.now()) % 1_000_000;
   console.log(`seed ${seed}: TSSWARM_TEST_SEED=${seed} replays it`);
   const random = seededRandom(seed);
@@ -110,7 +110,7 @@ test("nothing is left of networks when their services are gone, though daemons w
     await lab.run("network", "create", "--ipv6", name);
     await lab.create(name, ...QUICK, "--replicas", "4", "--network", name, "--publish", "80", DEMO);
     if (random.int(0, 2) === 0) await lab.untilRunning(name, 4);
-    // The moment of the kill is part of the random history, not a wait for something.
+    // This sleep randomizes the time of the kill. It does not wait for anything.
     await systemClock.sleep(random.int(0, 400), bound());
     if (random.int(0, 2) === 0) await lab.run("service", "rm", name);
     await systemClock.sleep(random.int(0, 100), bound());

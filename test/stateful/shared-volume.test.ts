@@ -1,5 +1,5 @@
-// PostgreSQL on a volume that all nodes share: the task may move, but two servers must never run on the data at once.
-// A bound folder stands in for the file server.
+// PostgreSQL on a volume that all nodes share: the task may move, but two servers must never run on the data at once. A
+// bind-mounted directory stands in for the file server.
 
 import { test } from "node:test";
 import { DatabaseLab } from "./support/database-lab.ts";

@@ -1,5 +1,5 @@
-// Streams that are full in both directions at once all finish, with every byte: on one node, and through a follower and the leader to a
-// worker.
+// Streams that are saturated in both directions complete without losing a byte, on one node and through a follower and
+// the leader to a worker.
 
 import assert from "node:assert/strict";
 import { before, test } from "node:test";
@@ -10,7 +10,7 @@ const lab = await openTestLab({ name: "both", managers: 2, workers: 1 });
 const DEMO = "tsswarm/demo:1";
 const SIZE_BYTES = 30_000_000;
 
-/** A shell script that has the command on its path. Answers what it printed. */
+/** Runs a shell script with the CLI on its PATH, and returns its output. */
 async function sh(node: string, script: string): Promise<string> {
   const env = { PATH: `${BIN_DIR}:${process.env["PATH"] ?? ""}` };
   const ran = await lab.on(node, ["bash", "-eo", "pipefail", "-c", `cd ${lab.scratch}; ${script}`], { env });
@@ -40,17 +40,17 @@ for (const [what, node, command] of [
   });
 }
 
-test("a stream whose reader has stopped holds up no other on the same connections", async () => {
+test("a stream with a stalled reader does not block others on the same connections", async () => {
   const stalled = "tsswarm exec -i far.1 cat <large | (until [ -e go ]; do sleep 0.1; done; cmp - large)";
   await sh("m2", `(${stalled}) & tsswarm exec -i far.1 cat <large | cmp - large; touch go; wait $!`);
 });
 
-test("cp carries 20,000 files in and out", async () => {
+test("cp copies 20,000 files in and out", async () => {
   await sh("m1", "mkdir in; head -c 2000000 large | split -a 5 -b 100 - in/");
   await sh("m1", "tsswarm cp in near:/in; tsswarm cp near:/in out; diff -r in out");
 });
 
-test("an image is saved into a load, and fetched by another node", async () => {
+test("an image is piped from save to load, and fetched by another node", async () => {
   await sh("m1", `mkdir image; cp large image; printf 'FROM ${DEMO}\\nCOPY large /\\n' >image/Dockerfile`);
   await sh("m1", "tsswarm build -q -t large:1 image; tsswarm image save large:1 | tsswarm image load");
   await lab.create("large", "--constraint", "node.hostname==w1", "large:1", "sleep", "3600");

@@ -1,4 +1,4 @@
-// A backup of an earlier release begins a cluster of this one, and the other way round as long as nothing new was stored.
+// This version restores an earlier release's backup. The reverse works as long as no new kind of data was stored.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,5 +1,5 @@
-// The task containers of an earlier release are shown after the upgrade, and standalone containers lose nothing while that release is
-// back, even 0.1.0, which knows none.
+// An earlier release's task containers are listed after the upgrade. Standalone containers survive a downgrade, even to
+// 0.1.0, which does not support them.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -10,7 +10,7 @@ import { MixedLab } from "./support/mixed-lab.ts";
 const mixed = await MixedLab.open({ name: "own", managers: 1, workers: 1 });
 const run = (...words: readonly string[]): Promise<string> => mixed.current("w1", ...words);
 
-test("a task's container of the release is listed and entered", async () => {
+test("the earlier release's task container can be listed and used for exec", async () => {
   await mixed.earlier("m1", "service", "create", "-d", "--name", "web", "--constraint", "node.hostname==w1", DEMO);
   const [task] = await mixed.lab.untilRunning("web", 1);
   await mixed.upgrade("w1");
@@ -22,7 +22,7 @@ test("a task's container of the release is listed and entered", async () => {
   assert.equal(await run("exec", id, "echo", "inside"), "inside\n");
 });
 
-test("standalone containers run on under the release, and keep their files and volumes", async () => {
+test("standalone containers keep running after a downgrade, with their files and volumes", async () => {
   const count = "echo x >> /runs; echo x >> /data/runs; cat /runs /data/runs | wc -l";
   assert.equal(await run("run", "--name", "ended", "-v", "/data", DEMO, "sh", "-c", count), "2\n");
   await run("run", "-d", "--name", "runs", "-p", "8080:80", DEMO);
@@ -32,7 +32,7 @@ test("standalone containers run on under the release, and keep their files and v
   await mixed.replace("w1", "current");
   assert.equal(await run("inspect", "-f", "{{.State.Pid}}", "runs"), pid);
   assert.equal(await run("start", "-a", "ended"), "4\n");
-  // 0.1.0 has taken the bridge away.
+  // 0.1.0 has removed the bridge.
   await run("restart", "-t", "0", "runs");
   await eventually(
     () => mixed.lab.http("m1", `http://${mixed.lab.address("w1")}:8080/`),

@@ -1,4 +1,5 @@
-// Earlier releases accept an object that has any label of one filter. This version's command must not make them prune that way.
+// Earlier releases match an object that has any one of a filter's labels. This version's CLI must not make them prune
+// that way.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -6,7 +7,7 @@ import { MixedLab } from "./support/mixed-lab.ts";
 
 const mixed = await MixedLab.open({ name: "filter", release: "6356769", managers: 1, workers: 0 });
 
-/** Of a volume and a network with one of the two labels, and of those with both, only the latter are pruned. */
+/** Asserts that volumes and networks with both labels are pruned, and those with only one are kept. */
 async function pruneByTwoLabels(command: typeof mixed.current): Promise<void> {
   for (const [noun, create, prune] of [
     ["volume", [], ["-af"]],
@@ -20,9 +21,9 @@ async function pruneByTwoLabels(command: typeof mixed.current): Promise<void> {
   }
 }
 
-test("this version's command requires every label of a daemon of 0.2.0", () => pruneByTwoLabels(mixed.current));
+test("this CLI requires every label with a 0.2.0 daemon", () => pruneByTwoLabels(mixed.current));
 
-test("the daemon requires every label for the command of 0.2.0", async () => {
+test("this daemon requires every label with the 0.2.0 CLI", async () => {
   await mixed.upgrade("m1");
   await pruneByTwoLabels(mixed.earlier);
 });

@@ -1,4 +1,4 @@
-// The history of managers beside an earlier release (0.1.0 keeps none), and of one that goes back to it for a while.
+// Manager history in a cluster with an earlier release (0.1.0 records none), and across a temporary downgrade.
 
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
@@ -16,7 +16,7 @@ const create = (name: string): Promise<string> =>
   mixed.earlier("m1", "service", "create", "-d", "--replicas", "0", "--name", name, DEMO);
 const created = async (node: string): Promise<string> => (await mixed.current(node, ...CREATED.split(" "))).trim();
 
-test("what happened under the earlier release is recorded from the log, also after going back to it", async () => {
+test("changes made under the earlier release are recorded from the log, also after a downgrade", async () => {
   await create("before");
   await mixed.upgrade("m1");
   await create("beside");

@@ -21,7 +21,7 @@ await mixed.earlier("m1", "service", "create", "-d", ...onManager);
 const dead = await running(lab, "dead");
 const scene = await changeAfterBackup(lab, (...words) => mixed.earlier("m1", ...words));
 
-test("an older worker keeps its younger tasks after a restore, also when the manager restarts", async () => {
+test("an older worker keeps its post-backup tasks after a restore, also when the manager restarts", async () => {
   await lab.powerOff("m1");
   await startWithout(lab, ["node", "manager", "agent"]);
   await lab.run("system", "restore", scene.backup);

@@ -1,5 +1,5 @@
-// A cluster of an earlier release is upgraded node by node while clients call its services: no call fails, no task is replaced, every spec
-// reads the same, and the cluster is worked with by both commands all the way.
+// Upgrades a cluster of an earlier release node by node under client load. No call fails, no task is replaced, every
+// spec reads the same, and both CLI versions work throughout.
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
@@ -17,7 +17,7 @@ const ANSWERS_MIN = 1_000;
 const SERVICES = { web: 4, near: 4, host: 4, client: 4, kept: 1 } as const;
 const NAMES = Object.keys(SERVICES) as (keyof typeof SERVICES)[];
 const NIGHTLY = "nightly";
-/** Calls both services by their names once both have answered; a call that fails is a line of the log, with when it began and ended. */
+/** Calls both services by name once both have answered. Logs each failed call with its start and end time. */
 const CLIENT = `
   call() { error=$(wget -qO- http://$1/ 2>&1 >/dev/null); }
   until call web && call near; do sleep 1; done
@@ -45,7 +45,7 @@ async function makeServices(): Promise<void> {
   await create("kept", ...limits, ...store, DEMO, "sh", "-c", "echo 1 >>/rows/starts; exec sleep 100000");
   await create(NIGHTLY, "--mode", "replicated-job", "--schedule", "* * * * *", DEMO, "true");
   for (const name of NAMES) await lab.untilRunning(name, SERVICES[name]);
-  // 0.1.0 writes a change down two seconds later, and not when it is stopped (docs/guide/upgrade.md).
+  // 0.1.0 saves a change after two seconds, and not on shutdown (docs/guide/upgrade.md).
   const web = await lab.untilRunning("web", SERVICES.web);
   await eventually(
     () => (mixed.nodes.every((node) => savedTableLeadsTo(lab.lab, node, web)) ? true : undefined),
@@ -53,7 +53,7 @@ async function makeServices(): Promise<void> {
   );
 }
 
-/** What must not change: which containers run, by task. */
+/** The running containers by task, which must not change. */
 async function running(): Promise<readonly string[]> {
   const facts = ({ id, serviceName, status }: NormalizedTask): string =>
     `${serviceName} ${id} ${status.container?.containerId ?? ""} ${status.container?.pid ?? 0}`;
@@ -62,7 +62,7 @@ async function running(): Promise<readonly string[]> {
   return all.sort();
 }
 
-/** Every byte; of the job, whose runs are counted in it, what was asked for. */
+/** The full inspect output. For the job, only the requested settings, because its output counts its runs. */
 async function inspected(by: Command, node: string): Promise<string> {
   const whole = withoutInForce(await by(node, "service", "inspect", ...NAMES));
   return whole + (await by(node, "service", "inspect", "--format", "{{json .Spec}}", NIGHTLY));
@@ -83,7 +83,7 @@ async function nothingChanged(t: TestContext, step: string): Promise<void> {
   }
 }
 
-/** Changes by both commands at managers of both versions, on services of their own. */
+/** Makes changes with both CLI versions through managers of both versions, on separate services. */
 async function work(name: string, at: { readonly earlier: string; readonly current: string }): Promise<void> {
   await mixed.earlier(at.current, "service", "create", "-d", "--name", name, "--replicas", "2", DEMO);
   await lab.untilRunning(name, 2);
@@ -106,14 +106,14 @@ test("a manager is upgraded first, and a worker", async (t) => {
   await work("mixed", { earlier: "m1", current: "m3" });
 });
 
-test("a manager goes back to the earlier version, and forward again", async (t) => {
+test("a manager is downgraded and upgraded again", async (t) => {
   await mixed.takeBack("m3");
   await nothingChanged(t, "after m3 went back");
   await mixed.upgrade("m3");
   await nothingChanged(t, "after m3 came again");
 });
 
-test("the other managers follow, and all of it is of one version", async (t) => {
+test("the remaining managers are upgraded, and the cluster runs one version", async (t) => {
   await mixed.upgrade("m2");
   await nothingChanged(t, "after m2");
   await work("later", { earlier: "m1", current: "m2" });
@@ -122,12 +122,12 @@ test("the other managers follow, and all of it is of one version", async (t) => 
   await work("last", { earlier: "m2", current: "m1" });
 });
 
-test("daemons of this version are replaced like any other", async (t) => {
+test("daemons of this version can be restarted in the same way", async (t) => {
   for (const node of ["w1", "m2"]) await mixed.restart(node);
   await nothingChanged(t, "after daemons of this version were replaced");
 });
 
-test("no client of a published port was let down, and none that called by name", async (t) => {
+test("no call failed, by published port or by name", async (t) => {
   const { answered, failures } = await load.end();
   t.diagnostic(`${answered} calls of published ports were answered`);
   assert.deepEqual(failures, []);
@@ -139,7 +139,7 @@ test("no client of a published port was let down, and none that called by name",
       ...{ node, name, error, fromMs: Number(from) * 1_000, toMs: Number(to) * 1_000 + 999 },
     }),
   );
-  // While a daemon of 0.1.0 is away, or one comes back to it, its containers are told that there are no names.
+  // Name lookups fail while a 0.1.0 daemon is down, and while a node is being downgraded to it.
   const unexplained = calls.filter(
     (call) => !mixed.gaps.some((gap) => gap.node === call.node && call.fromMs <= gap.toMs && call.toMs >= gap.fromMs),
   );

@@ -29,7 +29,7 @@ async function taskOf(service: string): Promise<NormalizedTask> {
   return task;
 }
 
-/** Does something to the service, and waits until another task runs. Returns its node, and how many starts its volume has seen. */
+/** Runs `cause` and waits until another task runs. Returns its node and the number of starts recorded in its volume. */
 async function replaced(service: string, cause: (task: NormalizedTask) => unknown): Promise<readonly [string, number]> {
   const before = await taskOf(service);
   await cause(before);
@@ -70,7 +70,7 @@ for (const node of ["m1", "m2"]) await earlier("m1", "node", "update", "--availa
 for (const name of ["db", "cache"]) await create(earlier, name);
 for (const node of ["m1", "m2"]) await earlier("m1", "node", "update", "--availability", "active", node);
 
-test("while an older manager remains, the policy is refused, no home is stored, and the way back is open", async () => {
+test("while an older manager remains, the policy is rejected, no home is stored, and downgrade stays possible", async () => {
   await mixed.upgrade("m2");
   for (const leader of ["m1", "m2"]) {
     await mixed.lead(leader);
@@ -101,7 +101,7 @@ test("once all managers are upgraded, the homes are derived from the tasks on th
   assert.equal((await lab.control.getCluster({}, { signal: bound() })).needsLevel, 3);
 });
 
-test("a crash and an update by the older command put the task back on its data", async () => {
+test("a crash and an update by the older CLI put the task back on its data", async () => {
   const crash = ({ status }: NormalizedTask): void => {
     const pid = status.container?.pid ?? 0;
     assert.ok(pid > 1);
@@ -112,7 +112,7 @@ test("a crash and an update by the older command put the task back on its data",
   assert.deepEqual(await replaced("db", update), ["w1", 3]);
 });
 
-test("the upgraded cluster's policy is `empty`, and the older command keeps a service's own", async () => {
+test("the upgraded cluster's policy is `empty`, and the older CLI preserves a service's own", async () => {
   await current("m1", "service", "update", "-d", ...WAIT, "db");
   await earlier("m1", "service", "update", "-d", "--label-add", "a=b", "db");
   assert.deepEqual([await policyOf("db"), await policyOf("cache")], ["wait", "empty"]);
@@ -120,7 +120,7 @@ test("the upgraded cluster's policy is `empty`, and the older command keeps a se
   assert.deepEqual([node === "w1", starts], [false, 1]);
 });
 
-test("`swarm update` switches the cluster to `wait`, and the older command keeps that", async () => {
+test("`swarm update` switches the cluster to `wait`, and the older CLI preserves that", async () => {
   await current("m1", "swarm", "update", ...WAIT);
   await earlier("m1", "swarm", "update", "--task-history-limit", "4");
   assert.equal(await policyOf("cache"), "wait");

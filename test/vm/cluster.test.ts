@@ -1,5 +1,5 @@
-// Two machines with Debian 12's own kernel and control groups of version 2 alone, and a whole cluster on them: what a user does on the
-// first day, with the daemon under systemd. The tests are one story, in its order.
+// A user's first day with a cluster on two VMs that run Debian 12's kernel, cgroup v2 only, and the daemon under
+// systemd. The tests build on each other in order.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -13,18 +13,18 @@ const DEMO = "tsswarm/demo:1";
 const PORT = 8080;
 const CALLS = 6;
 const REMOVE = "/usr/local/lib/tsswarm/install.sh --remove";
-/** Of a machine that is played in software. */
+/** The watchdog timeout for an emulated machine. */
 const WATCHDOG_S = 30;
 const CONTAINERS = "/sys/fs/cgroup/tsswarm";
-/** For the first machine, from its daemon's next start on. */
+/** Enables metrics on the first machine from its daemon's next start. */
 const SERVE_METRICS = `mkdir -p /run/systemd/system/tsswarmd.service.d &&
   printf '[Service]\\nExecStart=\\nExecStart=/usr/local/lib/tsswarm/deploy/bin/tsswarmd --metrics-addr 0.0.0.0\\n' \\
     > /run/systemd/system/tsswarmd.service.d/metrics.conf && systemctl daemon-reload`;
-/** Past the page cache, until there is a file /stop. */
+/** Uses the disk, bypassing the page cache, until /stop exists. */
 const USE_DISK = `until [ -e /stop ]; do
   dd if=/dev/zero of=/io bs=1M count=1 oflag=direct && dd if=/io of=/dev/null bs=1M iflag=direct && sleep 0.2 || exit 1
 done 2>/dev/null`;
-/** What containers, networks and clusters make on a machine. */
+/** Lists the resources that containers, networks and clusters create on a machine. */
 const TRACES = `ip -o link | cut -d: -f2 | cut -d@ -f1; nft list tables; lsns -nt net -o TYPE,COMMAND
   sed -n 's/^\\([^ ]* \\)\\{4\\}\\([^ ]*tsswarm[^ ]*\\) .*/mount \\2/p' /proc/self/mountinfo
   find /sys/fs/cgroup -path '*/tsswarm/*' -type d; pgrep -l tsswarm-
@@ -34,7 +34,7 @@ const pair = await bootPair();
 const { net, first, second, both } = pair;
 let traces: readonly string[] = [];
 
-test("install.sh brings the programs and their service to the machines that people have", async () => {
+test("install.sh installs the binaries and the service on a stock machine", async () => {
   await both(async (machine) => {
     assert.match(await machine.must("uname -r"), /^6\.1\..*-cloud-amd64/);
     assert.doesNotMatch(await machine.must("cat /proc/self/mountinfo"), / - cgroup /);
@@ -46,7 +46,7 @@ test("install.sh brings the programs and their service to the machines that peop
   });
 });
 
-test("a daemon that hangs is started anew", async () => {
+test("a hung daemon is restarted", async () => {
   const override = "/run/systemd/system/tsswarmd.service.d/soon.conf";
   await second.must(`mkdir -p $(dirname ${override}) && printf '[Service]\\nWatchdogSec=${WATCHDOG_S}\\n' > ${override}
     systemctl daemon-reload && systemctl restart tsswarmd`);
@@ -56,7 +56,7 @@ test("a daemon that hangs is started anew", async () => {
   await second.must(`rm ${override} && systemctl daemon-reload && systemctl restart tsswarmd`);
 });
 
-test("a machine runs containers without a cluster, and they keep Docker's socket over a restart", async () => {
+test("a standalone machine runs containers, which keep the Docker socket across a restart", async () => {
   await both(async (machine) => {
     await machine.must("tsswarm image load --demo");
     await machine.must(
@@ -77,12 +77,12 @@ test("a machine runs containers without a cluster, and they keep Docker's socket
   await both((machine) => machine.must("tsswarm rm -f own"));
 });
 
-test("a token brings the second machine into the cluster of the first", async () => {
+test("the second machine joins the first one's cluster with a token", async () => {
   traces = await both((machine) => machine.must(TRACES));
   await formCluster(pair);
 });
 
-test("tasks run on both machines, with their limits held by control groups of version 2", async () => {
+test("tasks run on both machines, with limits enforced by cgroup v2", async () => {
   await first.tsswarm("network", "create", "app");
   const limits = ["--init", "--limit-memory", "64M", "--limit-cpu", "0.5", "--limit-pids", "50"];
   const places = ["--replicas", "2", "--replicas-max-per-node", "1", "--network", "app", "--publish", `${PORT}:80`];
@@ -99,7 +99,7 @@ test("tasks run on both machines, with their limits held by control groups of ve
   assert.match(counts.join(""), /nr_throttled [1-9]\d*\nmax [1-9]/, "one task was held back in time and in processes");
 });
 
-test("a task that takes more memory than it may is ended by the kernel, and says so", async () => {
+test("a task over its memory limit is killed by the kernel and reports it", async () => {
   const words = ["--limit-memory", "16M", "--restart-condition", "none", DEMO];
   await first.tsswarm(
     "service",
@@ -134,7 +134,7 @@ test("exec and logs reach tasks on either machine", async () => {
 const answering = (said: string): readonly string[] =>
   [...new Set([...said.matchAll(/^task: (\w+\.\d+)\./gm)].map(([, name = ""]) => name))].sort();
 
-test("tasks find each other by name, and the virtual address leads to both machines", async () => {
+test("tasks find each other by name, and the virtual IP routes to both machines", async () => {
   for (const name of ["web.1", "web.2"]) {
     const found = await first.tsswarm("exec", name, "nslookup", "tasks.web");
     assert.equal(found.match(/^Address: 10\./gm)?.length, 2, found);
@@ -143,7 +143,7 @@ test("tasks find each other by name, and the virtual address leads to both machi
   }
 });
 
-/** Calls the published port of every machine from outside: both tasks answer on each, and see who calls. */
+/** Calls each machine's published port from outside. Both tasks must answer on each and see the client's address. */
 async function callPorts(): Promise<void> {
   for (const { address } of [first, second]) {
     const urls = Array.from({ length: CALLS }, () => `http://${address}:${PORT}/`);
@@ -159,7 +159,7 @@ async function callPorts(): Promise<void> {
 
 test("a published port answers on every machine, and tasks see the client's own address", callPorts);
 
-/** Until `service stats web` shows some of all that it measures. */
+/** Waits until `service stats web` shows usage in everything that it measures. */
 async function untilUsed(): Promise<void> {
   const format =
     "{{.Name}} cpu {{.CPUPerc}} memory {{.MemPerc}} calls {{.Connections}} net {{.NetIO}} disk {{.BlockIO}}";
@@ -208,7 +208,7 @@ test("service stats and metrics show what a task uses, and the calls to its port
     assert.ok(Math.max(...valuesOf(stdout, name, '="web"')) >= value, `${name} is under ${value}:\n${stdout}${stderr}`);
 });
 
-test("containers outlive a daemon that is killed, stopped, upgraded and installed in another way", async () => {
+test("containers keep running while the daemon is killed, stopped, upgraded and reinstalled by another method", async () => {
   const processes = `cat ${CONTAINERS}/*/cgroup.procs`;
   const before = await both((machine) => machine.must(processes));
   const tasks = await tasksOf(first, "web");
@@ -249,7 +249,7 @@ test("containers outlive a daemon that is killed, stopped, upgraded and installe
   assert.equal(await first.tsswarm("exec", "web.2", "echo", "there"), "there\n");
 });
 
-test("what is removed and left leaves nothing on the machines", async () => {
+test("removing everything and leaving the cluster leaves nothing on the machines", async () => {
   for (const now of await both((machine) => machine.must(TRACES)))
     assert.match(now, /tsswarm0[\s\S]*\/sys\/fs\/cgroup\/tsswarm\/[\s\S]*tsswarm-shim/);
   await first.tsswarm("service", "rm", "web");
@@ -263,7 +263,7 @@ test("what is removed and left leaves nothing on the machines", async () => {
   for (const [index, machine] of [first, second].entries()) await machine.until(TRACES, (now) => now === traces[index]);
 });
 
-test("the programs can be removed, and what the daemon kept stays until a purge", async () => {
+test("the binaries can be uninstalled, and the daemon's state stays until a purge", async () => {
   assert.match(await first.must(REMOVE), /remain in \/var\/lib\/tsswarm/);
   assert.match(await first.must("ls /var/lib/tsswarm"), /^images$/m);
   assert.doesNotMatch(await first.must("find /usr/local -name '*tsswarm*'; systemctl list-unit-files"), /tsswarm/);

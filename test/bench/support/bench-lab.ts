@@ -1,4 +1,4 @@
-// A lab for one benchmark: a real cluster of daemons in namespaces, up while the body runs and taken down whatever happens.
+// A lab for one benchmark: real daemons in namespaces that run for the duration of the body and are always torn down.
 
 import { spawn } from "node:child_process";
 import { untilUp } from "../../../deploy/lab/cluster.ts";
@@ -30,7 +30,7 @@ export class BenchLab {
     this.#control = createClient(ControlService, this.#channel);
   }
 
-  /** Runs the body on a fresh lab of so many managers (one where it is not said) and workers. */
+  /** Runs the body on a fresh lab with the given managers (default one) and workers. */
   static async with<T>(
     options: {
       readonly name: string;
@@ -60,7 +60,7 @@ export class BenchLab {
     return pid;
   }
 
-  /** The real command, talking to a manager. Throws when it fails. */
+  /** Runs the real CLI against a manager. Throws if it fails. */
   tsswarm(words: readonly string[], signal: AbortSignal, options: { readonly at?: string } = {}): Promise<void> {
     const env = { ...process.env, TSSWARM_HOST: `unix://${labNodePaths(this.lab.name, options.at ?? "m1").socket}` };
     const child = spawn(`${BIN_DIR}/tsswarm`, words, { env, signal, stdio: ["ignore", "ignore", "inherit"] });
@@ -87,7 +87,7 @@ export class BenchLab {
       { signal },
     )) {
       for (const change of changes) view.apply(change);
-      // The present objects end with an empty message: from here on nothing is missed.
+      // An empty message ends the initial snapshot, so no later change is missed.
       if (changes.length === 0 && command === undefined) {
         startedMs = systemClock.monotonicMs();
         command = this.tsswarm(words, signal);
@@ -101,7 +101,7 @@ export class BenchLab {
     throw new Error("the manager's watch stream ended");
   }
 
-  /** Services as `model` is, under these names, made several at a time; settles when a task of each runs. */
+  /** Creates copies of `model` with these names, several at a time, and waits until each has a running task. */
   async copy(model: string, names: readonly string[], signal: AbortSignal): Promise<void> {
     const { spec } = await this.until((view) => view.service(model));
     const left = [...names];
@@ -116,12 +116,12 @@ export class BenchLab {
     });
   }
 
-  /** Follows the cluster until `pick` answers. */
+  /** Watches the cluster until `pick` returns a value. */
   until<T>(pick: (view: ClusterView) => T | undefined): Promise<T> {
     return untilView(this.#control, pick);
   }
 
-  /** The node is without power: nothing runs on it, and its cable is silent. */
+  /** Simulates a power loss: all the node's processes stop and its link goes silent. */
   async powerOff(node: string, signal: AbortSignal): Promise<void> {
     await cutNode(this.lab, { node, direction: "both" }, signal);
     await powerOff(this.lab, node);

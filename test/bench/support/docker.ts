@@ -1,5 +1,5 @@
-// Docker of Debian's package on a socket of its own: the peer of the benches. It makes no network, or, where it runs containers, its
-// bridge in a network namespace of its own.
+// Runs Debian's dockerd on a private socket as the benchmarks' peer. It has no network unless it runs containers, in
+// which case its bridge is in a private network namespace.
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
@@ -13,7 +13,9 @@ import { run } from "./run.ts";
 const READY_WITHIN_MS = 30_000;
 const POLL_MS = 50;
 const CGROUP_PARENT = `/tsswarm-bench-docker-${process.pid}`;
-/** With a /run of its own too: its shims put their sockets there, and it would use a containerd that it finds there. */
+/**
+ * /run is private too, because the shims put their sockets there and dockerd would use any containerd it finds there.
+ */
 const APART = ["unshare", "--net", "--mount", "sh", "-c", 'mount -t tmpfs run /run && exec "$@"', "sh"];
 
 export class Docker {
@@ -40,7 +42,7 @@ export class Docker {
     this.#daemon = spawn(program, [...before, ...words], { env: toolEnvironment(), stdio: "ignore" });
   }
 
-  /** Runs the body with a Docker that answers. Everything is gone afterwards. */
+  /** Runs the body once dockerd responds, and cleans up afterwards. */
   static async with<T>(
     body: (docker: Docker) => Promise<T>,
     signal: AbortSignal,
@@ -64,7 +66,7 @@ export class Docker {
     }
   }
 
-  /** The command `docker`. Answers its milliseconds; throws with what it said when it fails. */
+  /** Runs `docker` and returns the elapsed milliseconds. Throws with its output if it fails. */
   run(words: readonly string[], signal: AbortSignal): Promise<number> {
     return run([toolPath("docker"), ...words], { env: { ...toolEnvironment(), DOCKER_HOST: this.#host } }, signal);
   }

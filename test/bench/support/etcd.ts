@@ -1,5 +1,5 @@
-// Three etcd members of Debian's package on loopback, with etcd's default timeouts: the peer of the benches about managers. Driven
-// over gRPC as ours are, from this same process.
+// Three members of Debian's etcd on loopback with default timeouts, as the peer for manager benchmarks. This process
+// drives them over gRPC, as it does the managers.
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -13,7 +13,7 @@ const MEMBERS = [1, 2, 3] as const;
 const POLL_MS = 20;
 const PUT_WITHIN_MS = 2_000;
 const READY_WITHIN_MS = 30_000;
-/** Field of etcd's StatusResponse that holds the leader's id, of its header, and of the header's member id. */
+/** Field numbers in etcd's StatusResponse: the leader ID, the header, and the header's member ID. */
 const STATUS_LEADER = 4;
 const STATUS_HEADER = 1;
 const HEADER_MEMBER = 2;
@@ -32,7 +32,7 @@ export class EtcdGroup {
     this.#dir = dir;
   }
 
-  /** Runs the body with a group of three that has a leader. Everything is gone afterwards. */
+  /** Runs the body once the group has a leader, and cleans up afterwards. */
   static async with<T>(body: (etcd: EtcdGroup) => Promise<T>, signal: AbortSignal): Promise<T> {
     const group = new EtcdGroup(mkdtempSync(join(tmpdir(), "tsswarm-bench-etcd-")));
     try {
@@ -47,7 +47,7 @@ export class EtcdGroup {
     }
   }
 
-  /** Settles when every member knows the same leader and takes a write. */
+  /** Waits until every member agrees on the leader and accepts a write. */
   async untilReady(signal: AbortSignal): Promise<void> {
     const deadlineMs = systemClock.monotonicMs() + READY_WITHIN_MS;
     while (systemClock.monotonicMs() < deadlineMs) {
@@ -58,7 +58,7 @@ export class EtcdGroup {
     throw new Error("the three etcd members do not take writes; is Debian's etcd-server installed?");
   }
 
-  /** Puts per second at the leader: `count` values of 512 bytes, so many at a time. */
+  /** Puts per second at the leader, for `count` values of 512 bytes with `atATime` in flight. */
   async putsPerSecond({ count, atATime }: { readonly count: number; readonly atATime: number }): Promise<number> {
     const { client } = await this.#leader();
     const startedMs = systemClock.monotonicMs();
@@ -70,7 +70,10 @@ export class EtcdGroup {
     return (count * 1_000) / (systemClock.monotonicMs() - startedMs);
   }
 
-  /** Kills the leader with SIGKILL and tries writes at another member: milliseconds until one is accepted. Starts it again. */
+  /**
+   * Kills the leader and returns the milliseconds until another member accepts a write. Then restarts the killed
+   * member.
+   */
   async failover(signal: AbortSignal): Promise<number> {
     const leader = await this.#leader();
     const other = this.#members.find((member) => member !== leader);
@@ -175,7 +178,7 @@ function readStatus(bytes: Uint8Array): { readonly leader: bigint; readonly self
   return found;
 }
 
-/** Hands over each field; one that is not taken is skipped. */
+/** Passes each field to `take`, and skips those that it does not consume. */
 function readFields(bytes: Uint8Array, take: (field: number, reader: BinaryReader) => boolean): void {
   const reader = new BinaryReader(bytes);
   while (reader.pos < reader.len) {

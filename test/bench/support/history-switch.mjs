@@ -1,5 +1,6 @@
-// Loaded into a benchmark's daemons before their own code: SIGUSR2 turns the recording of history off and on again. The product has
-// no such switch, for it leaves the history wrong. Where the calls are not found, the signal ends the daemon and so the benchmark.
+// Preloaded into a benchmark's daemons so that SIGUSR2 toggles history recording. The product has no such switch
+// because it corrupts the history. If the patched calls are not found, the signal kills the daemon and the benchmark
+// fails.
 
 import { registerHooks } from "node:module";
 

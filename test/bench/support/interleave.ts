@@ -1,9 +1,9 @@
-// Measures rivals in the same rounds, so that a machine that is slow for a while is so for both.
+// Interleaves the measurements of two contenders, so that a temporary host slowdown affects both.
 
 import type { BenchRow } from "../main.ts";
 import { median, ratioOf, rounded } from "./statistics.ts";
 
-/** Ours, then the peer; round 0 warms up. */
+/** Measures tsswarm, then the peer. Round 0 is a warm-up. */
 export async function inTurns(
   row: Pick<BenchRow, "what" | "peer_name" | "runs">,
   rivals: readonly ((round: number) => Promise<number>)[],

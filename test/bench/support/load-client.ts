@@ -1,18 +1,18 @@
-// A client of a service that follows its tasks, as a program of its own in a node's network: takes the addresses of the moment, one JSON
-// list a line, asks one after the other without ever trying again, and says at the end how it went.
+// A load client that runs in a node's network. It reads the current task addresses as one JSON list per line, calls
+// them in turn without retries, and prints the results at the end.
 
 import { request } from "node:http";
 import { createInterface } from "node:readline";
 
 const WORKERS = 8;
-/** Longest a request may take. */
+/** The request timeout. */
 const REQUEST_MS_MAX = 5_000;
 const ERRORS_MAX = 20;
 
 export interface LoadResult {
   readonly requests: number;
   readonly failed: number;
-  /** Of the first few. */
+  /** Only the first few errors. */
   readonly errors: readonly string[];
 }
 

@@ -1,4 +1,4 @@
-// Clients of the managers of a bench's lab, and what the benches about managers ask of them.
+// Clients for the managers of a benchmark lab, and the operations that the manager benchmarks run.
 
 import { startDaemon, killDaemon } from "../../../deploy/lab/process.ts";
 import { labNodePaths } from "../../../deploy/lab/lab.ts";
@@ -38,7 +38,7 @@ export class ManagerGroup {
     for (const channel of this.#channels) channel.close();
   }
 
-  /** Settles with the leader and one that is not, when every manager is reachable and one leads. */
+  /** Waits until every manager is reachable and one leads. Returns the leader and a follower. */
   async settled(signal: AbortSignal): Promise<{ readonly leader: ManagerEnd; readonly follower: ManagerEnd }> {
     for (;;) {
       for (const end of this.#ends) {
@@ -50,13 +50,13 @@ export class ManagerGroup {
     }
   }
 
-  /** Creates a service of no replicas. */
+  /** Creates a service with no replicas. */
   async create(end: ManagerEnd, signal: AbortSignal): Promise<void> {
     const spec = emptySpec(`bench-${this.#services++}`);
     await end.control.createService({ spec }, { signal });
   }
 
-  /** Changes a service of its own each time it is called. */
+  /** Returns a function that updates its own service on each call. */
   async updater(end: ManagerEnd, signal: AbortSignal): Promise<() => Promise<void>> {
     const made = await end.control.createService({ spec: emptySpec(`bench-${this.#services++}`) }, { signal });
     let service = made.service;
@@ -69,7 +69,7 @@ export class ManagerGroup {
     };
   }
 
-  /** Which manager leads, as one that answers says. */
+  /** Returns the leader according to any manager that responds. */
   async leading(signal: AbortSignal): Promise<ManagerEnd> {
     for (;;) {
       for (const end of this.#ends) {
@@ -80,7 +80,7 @@ export class ManagerGroup {
     }
   }
 
-  /** Services per second, so many at a time. */
+  /** Services created per second at the given concurrency. */
   async createsPerSecond(
     end: ManagerEnd,
     load: { readonly count: number; readonly atATime: number },

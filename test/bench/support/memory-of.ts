@@ -1,11 +1,11 @@
-// The memory of processes, as the kernel counts it.
+// Reads the memory usage of processes from the kernel.
 
 import { readFileSync, readdirSync, writeFileSync } from "node:fs";
 
 export interface Memory {
-  /** Pages in memory, shared ones in full. In millions of bytes. */
+  /** Resident set size in MB, with shared pages counted in full. */
   readonly residentMb: number;
-  /** Pages in memory, shared ones divided among their users. In millions of bytes. */
+  /** Proportional set size in MB, with shared pages divided among their users. */
   readonly shareMb: number;
 }
 
@@ -21,9 +21,9 @@ export function memoryOf(pid: number): Memory {
   return { residentMb: field("Rss"), shareMb: field("Pss") };
 }
 
-/** Begins to watch a process. The answer gives the most that it has had in memory since, in millions of bytes. */
+/** Starts tracking a process. The returned function gives its peak resident memory since then, in MB. */
 export function memoryPeakOf(pid: number): () => number {
-  // 5 sets the kernel's mark back to what is in memory now.
+  // Writing 5 resets the kernel's peak to the current usage.
   writeFileSync(`/proc/${pid}/clear_refs`, "5");
   return () => {
     const kib = /^VmHWM:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1];
@@ -32,7 +32,7 @@ export function memoryPeakOf(pid: number): () => number {
   };
 }
 
-/** Of the processes whose command line holds all the words. */
+/** The PIDs of processes whose command line contains all the words. */
 export function pidsOf(...words: readonly string[]): readonly number[] {
   return readdirSync("/proc")
     .filter((name) => /^\d+$/.test(name) && Number(name) !== process.pid)

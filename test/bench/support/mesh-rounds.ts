@@ -1,5 +1,5 @@
-// The rounds of the mesh's benchmark, as a program in a network namespace of its own: two clusters side by side on one bridge, one with
-// the mesh, the other with its devices and the shortest rules that a mesh can have which translates its clients' addresses.
+// Runs the mesh benchmark's rounds in a private network namespace. Two clusters share one bridge: one uses the mesh,
+// and the other uses the same devices with minimal source NAT rules.
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -19,7 +19,7 @@ const PORT = 8_080;
 const DIRECT_PORT = 8_000;
 const KINDS = { "keep-alive": [], "new connections": ["-H", "Connection: close"] } as const;
 
-/** So that what else the machine does disturbs less. */
+/** A high priority reduces noise from other processes. */
 const FIRST = ["nice", "-n", "-20"] as const;
 
 type Kind = keyof typeof KINDS;
@@ -50,7 +50,7 @@ async function serve(peer: { readonly pid: number }, port: number): Promise<void
   await spinUntil(() => inside(peer, "ss -Hltn").includes(`:${port} `));
 }
 
-/** Requests a second. */
+/** Returns requests per second. */
 async function measure(client: { readonly pid: number }, way: Way, kind: Kind): Promise<number> {
   const words = ["-t1", `-c${CONNECTIONS}`, `-d${SECONDS}s`, ...KINDS[kind], way.url];
   const child = spawn("nsenter", ["-t", `${client.pid}`, "-n", ...FIRST, "wrk", ...words], {
@@ -65,7 +65,7 @@ async function measure(client: { readonly pid: number }, way: Way, kind: Kind): 
   return figure;
 }
 
-/** Takes the mesh's rules away and lets the node translate clients to an address that other nodes answer to. */
+/** Replaces the mesh's rules with source NAT to an address that other nodes can reply to. */
 function translateClients(nodes: readonly LabNode[], tasks: readonly LabTask[]): void {
   const turns = tasks.map(({ address }, index) => `${index} : ${address.v4} . ${TARGET_PORT}`).join(", ");
   for (const [index, node] of nodes.entries()) {
@@ -99,7 +99,7 @@ async function run(): Promise<readonly BenchRow[]> {
       for (const task of tasks) await serve(task.peer, TARGET_PORT);
       if (each === peer) translateClients(peer.nodes, tasks);
     }
-    // A port of one task, on the node that clients come in by.
+    // A port with a single task, on the node where clients enter.
     const own = await MeshLab.start({ nodes: 1, dir: join(dir, "own"), beside: peer });
     own.publish("web", `${PORT}`);
     const task = await own.addTask("web", own.node(1), { silent: true });
@@ -128,7 +128,7 @@ async function rounds(client: { readonly pid: number }, ways: readonly Way[]): P
   for (const kind of Object.keys(KINDS) as Kind[]) {
     const figures = new Map(ways.map(({ name }) => [name, [] as number[]]));
     for (let round = -1; round < ROUNDS; round += 1) {
-      // What is compared runs side by side, and every other round the other way about.
+      // Compared variants run back to back, in reverse order every other round.
       for (const way of round % 2 === 0 ? ways : ways.toReversed()) {
         const figure = await measure(client, way, kind);
         if (round >= 0) figures.get(way.name)?.push(figure);

@@ -1,6 +1,6 @@
-// What the overlay is compared with, built by hand on the nodes of its lab: Docker's layout (veth, bridge, VXLAN with entries that were
-// told), and a bridge on each node without encapsulation. A pair is two containers, one on each of two nodes. Everything ends with the
-// processes that hold the namespaces.
+// Hand-built layouts to compare the overlay with: Docker's (veth, bridge, and VXLAN with static entries), and a bridge
+// per node without encapsulation. A pair is two containers on two nodes. Everything disappears with the processes that
+// hold the namespaces.
 
 import type { NetworkEntry } from "../../../proto/gen/networks.ts";
 import { type OverlayLab, inside } from "../../container/support/overlay-lab.ts";
@@ -11,16 +11,19 @@ import { sh } from "../../container/support/mesh-lab.ts";
 export interface Pair {
   readonly client: { readonly pid: number };
   readonly server: { readonly pid: number };
-  /** Of the server. */
+  /** The server's address. */
   readonly address: string;
 }
 
 const NO_FIREWALL = "echo 0 > /proc/sys/net/bridge/bridge-nf-call-iptables 2> /dev/null || :";
-/** What is left of Ethernet's when VXLAN has taken its part. */
+/** The Ethernet MTU minus the VXLAN overhead. */
 const WRAPPED_MTU = 1_450;
 const DOCKER_VNI = 4_097;
 
-/** Per node a namespace with a bridge, on it the VXLAN device and a veth to the container. It is told who is where, as by Docker. */
+/**
+ * Each node has a namespace with a bridge that joins the VXLAN device and the container's veth. Entries are static, as
+ * in Docker.
+ */
 export async function dockerPair(lab: OverlayLab, peers: MeshPeer[]): Promise<Pair> {
   const ends = [];
   for (const index of [0, 1]) {
@@ -51,8 +54,8 @@ export async function dockerPair(lab: OverlayLab, peers: MeshPeer[]): Promise<Pa
 }
 
 /**
- * Per node a bridge, on it a veth to the container and one to the other node. They have a way of their own there: a bridge of the node
- * on the way that its own packets take would answer who has the node's address.
+ * Each node has a bridge with one veth to the container and one to the other node. The nodes use a separate link,
+ * because a bridge on the node's own link would answer ARP for the node's address.
  */
 export async function plainPair(lab: OverlayLab, peers: MeshPeer[]): Promise<Pair> {
   const ends = [];
@@ -78,14 +81,14 @@ export async function plainPair(lab: OverlayLab, peers: MeshPeer[]): Promise<Pai
   return pairOf(ends, "10.62.0.2");
 }
 
-/** On a network of the lab: its containers have the rules of virtual addresses that every container has. */
+/** A pair on a lab network. Its containers have the usual virtual IP rules. */
 export async function overlayPair(lab: OverlayLab, network: NetworkEntry): Promise<Pair> {
   const [client, server] = [await lab.addTask("client", 0, network), await lab.addTask("server", 1, network)];
   await lab.apply();
   return { client: client.peer, server: server.peer, address: server.v4 };
 }
 
-/** Packets that come in by the device are handled on one processor, as on a machine that has it alone. */
+/** Handles the device's incoming packets on one CPU, as on a host with only that CPU. */
 export function receiveOn(
   host: { readonly pid: number },
   { device, cpu }: { readonly device: string; readonly cpu: number },

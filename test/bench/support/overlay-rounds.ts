@@ -1,5 +1,5 @@
-// The rounds of the overlay's benchmark, as a program in a network namespace of its own: two nodes on one bridge, each with a processor
-// of its own as far as this machine has two, and on them pairs of containers joined in different ways.
+// Runs the overlay benchmark's rounds in a private network namespace. Two nodes share one bridge, each on its own CPU
+// if the host has two, with container pairs connected in different layouts.
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -18,16 +18,19 @@ const ROUNDS = 31;
 const SECONDS = 1;
 const PORT = 5_201;
 const BARE: typeof DIRECT = { ...DIRECT, id: "bare", name: "bare", vni: 5_001, subnets: ["10.63.0.0/24"] };
-/** Bits a second, as iperf3 tells them. */
+/** iperf3 reports bits per second. */
 const GIGA = 1e9;
 const SERVER_CPU = Math.min(1, availableParallelism() - 1);
 
 const dir = mkdtempSync(join(tmpdir(), "tsswarm-overlay-bench-"));
 const running = new Set<ChildProcess>();
 
-/** Gb/s, as they came in at the server. One algorithm for all, whatever this machine prefers. */
+/**
+ * Returns the Gb/s received by the server. Always uses the same congestion control algorithm, whatever the host's
+ * default.
+ */
 async function measure(name: string, pair: Pair): Promise<number> {
-  // A server for one test: one that goes on takes its time to see that a client is done.
+  // Use a one-shot server, because a persistent one is slow to notice that a client has finished.
   const server = iperf(pair.server, { cpu: SERVER_CPU, words: ["-s", "-1"] });
   await spinUntil(() => inside(pair.server, "ss -Hltn").includes(`:${PORT} `));
   const client = iperf(pair.client, { cpu: 0, words: ["-c", pair.address, "-t", `${SECONDS}`, "-C", "cubic", "-J"] });
@@ -38,7 +41,7 @@ async function measure(name: string, pair: Pair): Promise<number> {
   return figure;
 }
 
-/** What it says. Before others, so that what else the machine does disturbs less. */
+/** Runs iperf3 at high priority to reduce noise, and returns its output. */
 async function iperf(
   where: { readonly pid: number },
   { cpu, words }: { readonly cpu: number; readonly words: readonly string[] },
@@ -59,7 +62,7 @@ async function rounds(ways: Readonly<Record<string, Pair>>): Promise<ReadonlyMap
   const figures = new Map(Object.keys(ways).map((name) => [name, [] as number[]]));
   const order = Object.entries(ways);
   for (let round = -1; round < ROUNDS; round += 1) {
-    // What is compared runs side by side, and every other round the other way about.
+    // Compared variants run back to back, in reverse order every other round.
     for (const [name, pair] of round % 2 === 0 ? order : order.toReversed()) {
       const figure = await measure(name, pair);
       if (round >= 0) figures.get(name)?.push(figure);

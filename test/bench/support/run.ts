@@ -1,9 +1,9 @@
-// Runs a program to its end and times it.
+// Runs a program to completion and times it.
 
 import { spawn } from "node:child_process";
 import { systemClock } from "../../../proto/base/clock.ts";
 
-/** Milliseconds that it took. Throws with what it said when it fails. */
+/** Returns the elapsed milliseconds. Throws with the program's output if it fails. */
 export async function run(
   [program = "", ...words]: readonly string[],
   { env }: { readonly env: NodeJS.ProcessEnv },

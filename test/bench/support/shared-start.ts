@@ -1,4 +1,4 @@
-// What leaves a registry when five nodes start an image that they do not have.
+// Measures registry traffic when five nodes start an image that none of them has.
 
 import { randomFillSync } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -55,7 +55,7 @@ export function sharedStart(signal: AbortSignal): Promise<BenchRow> {
   );
 }
 
-/** It sleeps, and cannot be compressed. */
+/** An incompressible image that sleeps. */
 function imageOf(): ReturnType<typeof sampleImage> {
   const folders = ["bin", "dev", "etc", "proc", "sys", "tmp"].map((path) => ({ path, type: "5" }));
   const program = { path: "bin/busybox", mode: 0o755, data: readFileSync("/bin/busybox") };

@@ -1,4 +1,4 @@
-// One daemon that is in no cluster, with folders of its own: it has images and makes no network.
+// A standalone daemon with private directories. It stores images and creates no network.
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
@@ -21,7 +21,7 @@ export class LoneDaemon {
     this.#daemon = spawn(join(BIN_DIR, "tsswarmd"), words, { stdio: ["ignore", "inherit", "inherit"] });
   }
 
-  /** Runs the body with a daemon that answers. Everything is gone afterwards. */
+  /** Runs the body once the daemon responds, and cleans up afterwards. */
   static async with<T>(body: (daemon: LoneDaemon) => Promise<T>, signal: AbortSignal): Promise<T> {
     const daemon = new LoneDaemon(mkdtempSync(join(tmpdir(), "tsswarm-bench-")));
     try {
@@ -44,7 +44,7 @@ export class LoneDaemon {
     return this.#daemon.pid;
   }
 
-  /** The command `tsswarm`. Answers its milliseconds; throws with what it said when it fails. */
+  /** Runs `tsswarm` and returns the elapsed milliseconds. Throws with its output if it fails. */
   run(words: readonly string[], signal: AbortSignal): Promise<number> {
     const env = { ...process.env, TSSWARM_HOST: `unix://${this.#socket}` };
     return run([join(BIN_DIR, "tsswarm"), ...words], { env }, signal);

@@ -1,5 +1,5 @@
-// The conformance cases of builds as tests: each is built, and its status, configuration and files are compared with what Docker's
-// classic builder made of it, or with what expected-differences.ts says instead.
+// Turns the build conformance cases into tests. Each case's status, configuration and files are compared with the
+// result of Docker's classic builder, or with the override in expected-differences.ts.
 
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, readdirSync, statSync } from "node:fs";

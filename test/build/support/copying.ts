@@ -1,4 +1,4 @@
-// COPY and ADD without a builder: from a context to the entries of a layer.
+// Runs COPY and ADD without a builder, turning a context into layer entries.
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -17,7 +17,7 @@ import { type ImageFile, entriesOf } from "./image-files.ts";
 export const scratch: string = mkdtempSync(join(tmpdir(), "tsswarm-copy-"));
 after(() => rmSync(scratch, { recursive: true }));
 
-/** The Worker stays for all tests, and no timer holds the process. */
+/** All tests share the Worker, and no timer keeps the process alive. */
 const workers = new CopyWorkers({ clock: { ...clock, after: () => () => undefined } });
 const PLAIN = {
   heredocs: [],
@@ -53,7 +53,7 @@ export function tarContext(bytes: Uint8Array): ContextSource {
   return { kind: "tar", stream: Readable.from([bytes]) };
 }
 
-/** `line`: "COPY a b /c/". */
+/** `line` is an instruction such as "COPY a b /c/". */
 export async function copy(
   line: string,
   asked: Asked = {},
@@ -73,7 +73,7 @@ export async function copy(
   return { key: prepared.key, entries: await entriesOf(prepared.layer({ layers, epochS }, signal)) };
 }
 
-/** "d/ d/file=content d/link->target d/hard=>d/file", or with `show` after each path. */
+/** Formats the result as "d/ d/file=content d/link->target d/hard=>d/file", or with `show` after each path. */
 export async function copied(
   line: string,
   asked: Asked = {},

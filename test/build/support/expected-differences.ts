@@ -1,21 +1,21 @@
-// The conformance cases were recorded with Docker's classic builder. Where BuildKit differs from that, we do as BuildKit does: here is
-// each such case, with the reason and with what comes out instead.
+// The conformance cases were recorded with Docker's classic builder. Where BuildKit differs, tsswarm follows BuildKit.
+// This file lists those cases with the reason and the expected result.
 
 import { DEFAULT_PATH } from "../../../agent/container/spec/process.ts";
 import { textColumns } from "./image-files.ts";
 
 interface Wanted {
   readonly why: string;
-  /** Absent: it builds. */
+  /** Omitted if the build succeeds. */
   readonly status?: string;
-  /** In place of the recorded fields. */
+  /** Overrides the recorded fields. */
   readonly config?: object;
-  /** In place of the recorded lines of these paths, or beside them. */
+  /** Replaces or adds to the recorded lines for these paths. */
   readonly files?: readonly string[];
   readonly without?: readonly string[];
-  /** Of all recorded files. */
+  /** The owner of all recorded files. */
   readonly owner?: string;
-  /** Where nothing was recorded, and it is not busybox. */
+  /** The base image, if none was recorded and it is not busybox. */
   readonly base?: string;
 }
 

@@ -1,4 +1,5 @@
-// The files of an image as another machine would get them: from the tars of its layers, not from the folders that this node mounts.
+// Reads an image's files as another host would get them: from the layer tars, not from the directories that this node
+// mounts.
 
 import { hash } from "node:crypto";
 import { posix } from "node:path";
@@ -15,7 +16,7 @@ export type ImageFiles = ReadonlyMap<string, ImageFile>;
 
 const LETTERS = { file: "f", directory: "d", symlink: "l", fifo: "p", character: "c", block: "b", hardlink: "?" };
 
-/** Its layers are plain. */
+/** The image's layers must be uncompressed. */
 export async function filesOf(images: ImageStore, ref: string): Promise<ImageFiles> {
   const files = new Map<string, ImageFile>();
   const empty = (path: string): void => {

@@ -1,4 +1,4 @@
-// A builder with a real image store and real containers, in the test's process and without a network. It has the image BASE.
+// An in-process builder with a real image store, real containers and no network. The image BASE is preloaded.
 
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -35,9 +35,9 @@ type Asked = Partial<BuildRequest> & { readonly files?: Files; readonly signal?:
 
 export interface Built {
   readonly id: string;
-  /** The instructions that were carried out on files, and not taken from a cache. */
+  /** The file-changing instructions that ran instead of coming from the cache. */
   readonly ran: readonly string[];
-  /** What RUN printed. */
+  /** The output of the RUN steps. */
   readonly log: string;
   readonly warnings: readonly string[];
   readonly files: () => Promise<ImageFiles>;
@@ -48,7 +48,7 @@ export interface BuildNode {
   readonly builder: Builder;
   readonly images: ImageStore;
   readonly engine: ContainerEngine;
-  /** The image is called app. */
+  /** Builds an image named app. */
   readonly build: (dockerfile: string, asked?: Asked) => Promise<Built>;
   readonly close: () => Promise<void>;
 }
@@ -62,7 +62,7 @@ after(async () => {
   bed.remove();
 });
 
-/** With the same name, as the daemon's next start. */
+/** Reusing a name simulates a daemon restart. */
 export async function openBuildNode(name: string, cacheBytes?: number): Promise<BuildNode> {
   const dir = join(bed.base, name);
   const common = { dir: join(dir, "build"), clock, logger, random };
@@ -144,7 +144,7 @@ export async function importBase(images: ImageStore, reference: string, tar: Uin
   await statuses(images.importTar({ reference, config, message: "" }, pieces(tar), NEVER));
 }
 
-/** With the folders and accounts that the conformance cases count on. */
+/** Includes the directories and accounts that the conformance cases need. */
 function busyboxTar(): Uint8Array {
   const applets = execFileSync("/bin/busybox", ["--list"], { encoding: "utf8" }).trim().split("\n");
   const users = [

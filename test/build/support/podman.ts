@@ -1,4 +1,4 @@
-// Runs Debian's podman or buildah with a storage of its own, without a network, and leaves nothing outside its folder.
+// Runs Debian's podman or buildah with private storage and no network, leaving nothing outside its directory.
 
 import { execFile } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
@@ -7,10 +7,10 @@ import { promisify } from "node:util";
 import { toolEnvironment, toolPath } from "../../support/registry/tools.ts";
 
 const RUN_MS_MAX = 120_000;
-/** Whatever they are told, they keep locks and caches in these. */
+/** The tools keep locks and caches in these directories regardless of configuration. */
 const APART = 'for dir in /run /var/lib /dev/shm; do mount -t tmpfs own $dir || exit; done; exec "$@"';
 
-/** What it printed; rejects with what it said when it fails. */
+/** Returns the tool's output. Rejects with its error output if it fails. */
 export async function containersTool(
   name: "podman" | "buildah",
   dir: string,

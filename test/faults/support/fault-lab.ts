@@ -1,4 +1,5 @@
-// A lab of several managers and one worker for fault tests: its leader, its state at rest, and the proof that tasks were not touched.
+// A lab with several managers and one worker for fault tests. It finds the leader, waits for recovery, and verifies
+// that tasks were unaffected.
 
 import assert from "node:assert/strict";
 import { nodeOf, labNodePaths } from "../../../deploy/lab/lab.ts";
@@ -26,7 +27,7 @@ export class FaultLab {
     this.managers = lab.lab.nodes.filter((node) => node.role === "manager").map((node) => node.name);
   }
 
-  /** A cluster whose one worker runs a service of two tasks that no fault of a manager may touch. */
+  /** Opens a cluster whose worker runs two tasks that no manager failure may affect. */
   static async open(options: { readonly name: string; readonly managers: number }): Promise<FaultLab> {
     const lab = await openTestLab({ ...options, workers: 1 });
     const faults = new FaultLab(lab);
@@ -37,7 +38,7 @@ export class FaultLab {
     return faults;
   }
 
-  /** The manager that leads, as a manager that answers says. */
+  /** Returns the leader according to any manager that responds. */
   leader(): Promise<string> {
     return eventually(
       async () => {
@@ -58,7 +59,7 @@ export class FaultLab {
     return other;
   }
 
-  /** Every manager is reachable, and every one of them says so. */
+  /** Waits until every manager reports all managers as reachable. */
   async untilWhole(): Promise<void> {
     for (const name of this.managers) {
       await eventually(
@@ -68,7 +69,7 @@ export class FaultLab {
     }
   }
 
-  /** Runs the faults under load, waits until the cluster is whole, and holds what was acknowledged to what is there. */
+  /** Runs the faults under load, waits for recovery, and checks the state against the acknowledged writes. */
   async under(faults: () => Promise<void>): Promise<Counts> {
     this.#workloads += 1;
     const sockets = this.managers.map((name) => this.socket(name));
@@ -99,12 +100,12 @@ export class FaultLab {
     return labNodePaths(this.lab.lab.name, name).stateDir;
   }
 
-  /** Starts a daemon without waiting for its answer: it may need the others. */
+  /** Starts a daemon without waiting for it to respond, since it may need the others. */
   spawn(name: string): Promise<void> {
     return startDaemon(this.lab.lab, nodeOf(this.lab.lab, name));
   }
 
-  /** Stops the daemon's process for a while, as a machine that swaps or is suspended would. */
+  /** Freezes the daemon's process for a while, as on a swapping or suspended host. */
   async freeze(name: string, forMs: number): Promise<void> {
     const pid = daemonPid(this.lab.lab, name);
     assert.ok(pid !== undefined);
@@ -134,7 +135,7 @@ export class FaultLab {
   }
 }
 
-/** For the time that a fault lasts. */
+/** Sleeps for the duration of a fault. */
 export function pause(ms: number): Promise<void> {
   return systemClock.sleep(ms, AbortSignal.timeout(ms + 60_000));
 }

@@ -1,5 +1,5 @@
-// Clients that read and write while faults come and go, and the proof afterwards: every register's history is linearizable, and
-// every service whose creation was acknowledged is there, whichever manager is asked.
+// Clients that read and write during faults. Afterwards, every register's history must be linearizable, and every
+// manager must have every service whose creation was acknowledged.
 
 import assert from "node:assert/strict";
 import { systemClock } from "../../../proto/base/clock.ts";
@@ -15,7 +15,7 @@ import { type Model, type Operation, checkLinearizable } from "../../support/lin
 
 type Control = Client<typeof ControlService>;
 type Input = { readonly kind: "read" } | { readonly kind: "write"; readonly from: string; readonly to: string };
-/** What a read saw; writes say nothing. */
+/** The value that a read returned. Writes have no output. */
 type Output = string;
 
 const REGISTERS = 2;
@@ -26,7 +26,7 @@ const PAUSE_AFTER_FAILURE_MS = 100;
 const TRIES_MAX = 50;
 const IMAGE = "tsswarm/demo:1";
 
-/** Each write names the value it replaces: the API refuses it when another one came between. */
+/** Each write names the value it replaces, and the API rejects it if another write came first. */
 const REGISTER: Model<string, Input, Output> = {
   initial: "none",
   step: (state, input, output) => {
@@ -40,7 +40,7 @@ export interface Counts {
   readonly reads: number;
   readonly writes: number;
   readonly creates: number;
-  /** Calls whose outcome nobody knows. */
+  /** Calls with an unknown outcome. */
   readonly ambiguous: number;
 }
 
@@ -55,7 +55,7 @@ export class Workload {
   #values = 0;
   #ambiguous = 0;
 
-  /** `name` is new for each workload of a cluster; `sockets` are those of the managers. */
+  /** `name` must be unique per workload in a cluster. `sockets` are the managers' sockets. */
   private constructor(options: { readonly name: string; readonly sockets: readonly string[] }) {
     this.#name = options.name;
     this.#ends = options.sockets.map((path) => {
@@ -64,7 +64,7 @@ export class Workload {
     });
   }
 
-  /** Makes the registers and begins: at each manager one client that reads and writes and one that creates. */
+  /** Creates the registers and starts two clients per manager: one reads and writes, and one creates services. */
   static async start(options: { readonly name: string; readonly sockets: readonly string[] }): Promise<Workload> {
     const workload = new Workload(options);
     const [first] = workload.#ends;
@@ -85,7 +85,7 @@ export class Workload {
     return { reads: operations.length - writes, writes, creates: this.#created.length, ambiguous: this.#ambiguous };
   }
 
-  /** Ends the clients, then holds what every manager answers to what was acknowledged. Answers what was done. */
+  /** Stops the clients and checks every manager's state against the acknowledged writes. Returns the counts. */
   async finish(): Promise<Counts> {
     this.#stopping.abort();
     await this.#running;
@@ -171,13 +171,13 @@ function parked(name: string, labels: Readonly<Record<string, string>>): Service
   return ServiceSpec.create({ name, labels, task, mode: { $case: "replicated", value: { replicas: 0 } } });
 }
 
-/** Whether the answer says that nothing was written. Everything else may have happened. */
+/** Whether the error guarantees that nothing was written. After any other error the write may have happened. */
 function isCertainlyNot(error: unknown): boolean {
   if (isSwarmError(error, "FailedPrecondition", "InvalidArgument", "NotFound", "PermissionDenied")) return true;
   return isSwarmError(error, "Unavailable") && error.message.startsWith("nothing was changed");
 }
 
-/** A connection that was refused a moment ago is tried again after a delay of its own. */
+/** Retries, because a recently refused connection has its own reconnect delay. */
 async function again<T>(ask: () => Promise<T>): Promise<T> {
   for (let tries = 0; ; tries += 1) {
     try {

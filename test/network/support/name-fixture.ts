@@ -1,5 +1,5 @@
-// One stack and some standalone containers with every form of name, on any daemon that has Docker's API. Lookups are answered with what
-// the addresses belong to ("db.1@front"), so that the answers of two daemons can be compared.
+// A stack and some standalone containers with every form of name, for any daemon with the Docker API. Lookups return
+// the owners of the addresses ("db.1@front"), so that results from two daemons can be compared.
 
 import { writeFileSync } from "node:fs";
 import { eventually } from "../../cluster/support/timeouts.ts";
@@ -7,12 +7,12 @@ import { type ApiClient, demultiplex } from "../../support/api-client.ts";
 
 export interface Daemon {
   readonly api: ApiClient;
-  /** Its command line; rejects on failure. */
+  /** Runs the daemon's CLI. Rejects on failure. */
   readonly command: (words: readonly string[]) => Promise<unknown>;
   readonly image: string;
   /** Where to write the stack file. */
   readonly file: string;
-  /** Shell text for the DNS server to ask; empty: that of resolv.conf. */
+  /** A shell expression for the DNS server to query. Empty means the one in resolv.conf. */
   readonly server: string;
 }
 
@@ -36,7 +36,7 @@ interface Container {
 }
 
 const SUBNETS = { front: "10.71.0.", back: "10.72.0." };
-/** Those of the stack, `alone` and `open`. */
+/** The tasks of the stack, plus `alone` and `open`. */
 const TASKS = 16;
 const CONTAINERS = {
   tool: "--network s_front --network-alias helper --hostname toolbox",

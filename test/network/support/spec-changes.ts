@@ -16,21 +16,21 @@ import {
 } from "../../../proto/gen/specs.ts";
 import type { Change, Values } from "./spec-steps.ts";
 
-/** What only a running lab can tell. */
+/** Values that are known only once the lab runs. */
 export interface LabFacts {
-  /** Of tsswarm/demo, by tag. */
+  /** The digests of tsswarm/demo, by tag. */
   readonly digests: Readonly<Record<1 | 2, string>>;
   readonly platform: Platform;
   /** A directory with a subdirectory "sub". */
   readonly directory: string;
-  /** Of the secret and the config named "second", which have two versions. There are also two named "first". */
+  /** The IDs of the secret and the config named "second", which have two versions. There are also two named "first". */
   readonly fileIds: Readonly<Record<"secrets" | "configs", string>>;
 }
 
 export const PUBLISHED_PORT = 8_080;
 /** Clients by name connect to the task itself, so every version listens on this port too. */
 export const NAME_PORT = 8_000;
-/** Of the network "back". There is also one named "front". */
+/** The subnet of the network "back". There is also one named "front". */
 export const BACK_SUBNET = "10.31.0.0/24";
 
 const SERVE = `/httpd ${NAME_PORT} & exec /httpd`;

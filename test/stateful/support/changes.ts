@@ -1,4 +1,4 @@
-// What an operator does to the service and its nodes on a healthy cluster.
+// Operator actions on the service and its nodes in a healthy cluster.
 
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";

@@ -17,7 +17,7 @@ export type VolumeKind = "local" | "shared";
 export interface DatabaseTask {
   readonly id: string;
   readonly node: string;
-  /** Of the server's main process, on this machine. */
+  /** The host PID of the server's main process. */
   readonly pid: number;
 }
 

@@ -9,7 +9,7 @@ import { cachePath } from "../../support/setup-cache.ts";
 
 const ELF_MAGIC = "\x7fELF";
 
-/** The folder into which set-up unpacks the packages of one program. */
+/** The directory into which setup unpacks one program's packages. */
 export function unpackedDir(name: "postgresql" | "prometheus" | "etcd" | "rabbitmq"): string {
   const dir = cachePath(name);
   const profile = name === "prometheus" ? "cluster" : "stateful";
@@ -17,7 +17,7 @@ export function unpackedDir(name: "postgresql" | "prometheus" | "etcd" | "rabbit
   return dir;
 }
 
-/** These files and folders of `dir`, the libraries that they link, and BusyBox with all its commands. */
+/** These paths in `dir`, the libraries that they link, and BusyBox with all its commands. */
 export function programFiles(dir: string, paths: readonly string[]): readonly TarMember[] {
   const members = paths.flatMap((path) => membersAt({ dir, path }));
   const binaries = members.filter(({ data }) => Buffer.from(data?.subarray(0, 4) ?? []).toString() === ELF_MAGIC);

@@ -1,4 +1,4 @@
-// What goes wrong with the database's process, its daemon, the leader and the power.
+// Failures of the database's process, its daemon, the leader and the power.
 
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";

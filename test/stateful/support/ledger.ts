@@ -16,7 +16,7 @@ import { clientProgram } from "./postgres-image.ts";
 const INSERTS_PER_CONNECTION = [Infinity, 25];
 const INSERT_PAUSE_MS = 40;
 const RECONNECT_PAUSE_MS = 400;
-/** A server without power closes no connection. */
+/** A timeout is needed because a powered-off server never closes its connections. */
 const ANSWER_MS_MAX = 4_000;
 const READ_MS_MAX = 20_000;
 const PSQL_FLAGS = ["--no-psqlrc", "--quiet", "--tuples-only", "--no-align", "--set=ON_ERROR_STOP=1"];
@@ -107,7 +107,7 @@ export class Ledger {
     const psql = spawn(program, [...words, ...PSQL_FLAGS]);
     const closed = once(psql, "close");
     psql.stderr.setEncoding("utf8").on("data", (text: string) => (this.#lastError = text));
-    // The end of psql shows as a missing answer.
+    // If psql exits, that shows as a missing answer.
     psql.stdin.on("error", () => undefined);
     const answers = createInterface({ input: psql.stdout })[Symbol.asyncIterator]();
     try {

@@ -1,5 +1,5 @@
-// The machines of a lab that runs this version or an earlier release: commands, daemons, power, and the cluster's view of them.
-// It knows nothing of the database.
+// Controls the hosts of a lab that runs this version or an earlier release: commands, daemons, power, and node status.
+// Independent of the database.
 
 import assert from "node:assert/strict";
 import { BIN_DIR, daemonPid } from "../../../deploy/lab/process.ts";
@@ -16,7 +16,7 @@ import { buildRelease } from "../../releases/build.ts";
 
 const MANAGERS = 3;
 const WORKERS = 1;
-/** A node is down after three. */
+/** A node is marked down after three missed heartbeats. */
 const HEARTBEAT = "2s";
 const POLL_MS = 200;
 const COMMAND_MS_MAX = 240_000;
@@ -35,7 +35,7 @@ export class Machines {
     this.#managers = this.names.slice(0, MANAGERS);
   }
 
-  /** `release` is the commit whose daemons and command are used. Undefined: this version. */
+  /** `release` is the commit whose daemons and CLI are used. Defaults to this version. */
   static async open({
     name,
     release,
@@ -71,7 +71,7 @@ export class Machines {
     return this.lab.kill(node);
   }
 
-  /** The cables go first, so that no peer sees a connection close. Then the daemons, shims and containers are killed. */
+  /** Cuts the links first, so that no peer sees a connection close. Then kills the daemons, shims and containers. */
   async powerOff(nodes: readonly string[]): Promise<void> {
     for (const node of nodes) this.#avoid(node);
     await Promise.all(nodes.map((node) => this.lab.cut(node, "both")));
@@ -102,7 +102,7 @@ export class Machines {
     await this.lab.until((view) => (view.node(node)?.status.state === NodeStatus_State.DOWN ? true : undefined));
   }
 
-  /** Waits until every machine is a ready node, and so many of them are reachable managers. */
+  /** Waits until every host is a ready node and `managerCount` of them are reachable managers. */
   async untilHealthy(managerCount: number = MANAGERS): Promise<void> {
     this.#managers = await this.#untilNodes(`all nodes ready, ${managerCount} of them managers`, (nodes) => {
       const ready = nodes.filter(isReady).map(nameOf);

@@ -1,4 +1,4 @@
-// What an operation on the database's cluster is, and the assertions that several operations share.
+// The type of an operation on the database's cluster, and assertions that several operations share.
 
 import assert from "node:assert/strict";
 import type { Random } from "../../../proto/base/random.ts";

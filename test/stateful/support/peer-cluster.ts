@@ -15,7 +15,7 @@ export interface Member {
 }
 
 export interface Software {
-  /** Of the example's folder, the stack and its service. */
+  /** The name of the example's directory, the stack and its service. */
   readonly name: string;
   readonly archive: Buffer;
   /** The Dockerfile instructions for `tsswarm import`. */

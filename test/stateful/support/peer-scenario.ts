@@ -1,5 +1,5 @@
-// What clustered software must survive: a rolling update under writes, a node's restart, and a restart of all nodes.
-// After each step every member must be in one cluster of three and return every acknowledged value.
+// Runs clustered software through a rolling update under writes, a node restart, and a restart of all nodes. After each
+// step every member must be in one cluster of three and return every acknowledged value.
 
 import assert from "node:assert/strict";
 import { setTimeout } from "node:timers/promises";

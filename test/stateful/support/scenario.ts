@@ -1,4 +1,4 @@
-// A seeded sequence of operations under a steady load of inserts, and what must hold after each of them and at the end.
+// Runs a seeded sequence of operations under steady inserts, and checks the invariants after each one and at the end.
 // The seed decides the operations and their choices, not their timing.
 
 import assert from "node:assert/strict";

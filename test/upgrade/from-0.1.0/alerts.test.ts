@@ -1,4 +1,4 @@
-// Webhooks beside 0.1.0: none while a manager runs it, and alerts of its workers afterwards.
+// Webhooks with 0.1.0: they are rejected while a manager runs it, and cover its workers afterwards.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -9,16 +9,16 @@ import { MixedLab } from "../support/mixed-lab.ts";
 const mixed = await MixedLab.open({ name: "alerts", release: "0.1.0", managers: 2, workers: 1 });
 const ADD = ["swarm", "update", "--webhook", `http://${mixed.lab.address("w1")}:8080/`];
 
-test("a webhook is refused while a manager runs the release, and the way back stays open", async () => {
+test("rejects a webhook while a manager runs 0.1.0, and downgrade stays possible", async () => {
   await mixed.upgrade("m2");
   for (const node of ["m1", "m2"]) await assert.rejects(mixed.current(node, ...ADD), /upgrade/);
-  // A leader that stops hands over.
+  // A stopping leader transfers leadership.
   await mixed.takeBack("m1");
   await assert.rejects(mixed.current("m2", ...ADD), /upgrade/);
   await mixed.takeBack("m2");
 });
 
-test("a crash loop on a worker of the release is an alert, and the release's command keeps the webhook", async () => {
+test("a crash loop on a 0.1.0 worker raises an alert, and the 0.1.0 CLI preserves the webhook", async () => {
   for (const node of ["m1", "m2"]) await mixed.upgrade(node);
   await mixed.current("m1", ...ADD);
   await mixed.earlier("m1", "swarm", "update", "--task-history-limit", "4");

@@ -1,4 +1,4 @@
-// People's containers on an attachable network, beside managers and nodes of a release that knows none.
+// Standalone containers on an attachable network, with managers and workers of 0.1.0, which does not support them.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -9,7 +9,7 @@ import { MixedLab } from "../support/mixed-lab.ts";
 const mixed = await MixedLab.open({ name: "attach", release: "0.1.0", managers: 1, workers: 1 });
 const { lab } = mixed;
 
-test("its manager serves this command's network verbs, and refuses a container with the reason", async () => {
+test("a 0.1.0 manager serves this CLI's network commands, and a container is rejected with the reason", async () => {
   await lab.run("network", "create", "--attachable", "app");
   assert.equal(await lab.run("network", "ls", "-f", "type=custom", "--format", "{{.Name}}"), "app\n");
   await mixed.replace("w1", "current");
@@ -17,7 +17,7 @@ test("its manager serves this command's network verbs, and refuses a container w
   await mixed.replace("w1", "earlier");
 });
 
-test("a task on its worker and a container on a newer node find each other", async () => {
+test("a task on a 0.1.0 worker and a container on a newer node find each other", async () => {
   await mixed.upgrade("m1");
   await lab.create("web", "--network", "app", "--hostname", "web", "--constraint", "node.role==worker", DEMO);
   await lab.untilRunning("web", 1);

@@ -1,4 +1,4 @@
-// Secrets beside the managers, nodes and command of a release that knows none.
+// Secrets with the managers, workers and CLI of 0.1.0, which does not support them.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -9,13 +9,13 @@ const mixed = await MixedLab.open({ name: "hush", release: "0.1.0", managers: 1,
 const { lab } = mixed;
 const typed = (line: string): ReturnType<typeof lab.tsswarm> => lab.tsswarm("m1", line.split(" "), { input: "hush" });
 
-test("a manager of the earlier release takes no secret and seals no backup, and still gives a plain one", async () => {
+test("a 0.1.0 manager rejects secrets and encrypted backups, but still writes a plain backup", async () => {
   assert.equal((await typed("secret create db -")).code, 1);
   assert.match((await typed("system backup -o - --passphrase-file -")).stderr, /cannot encrypt a backup/);
   await lab.run("system", "backup", "-o", `${lab.scratch}/plain`);
 });
 
-test("it refuses questions about the past, instead of answering with the present", async () => {
+test("a 0.1.0 manager rejects history queries instead of returning the current state", async () => {
   for (const line of ["node ls --at 1s", "diff --since 1s"]) {
     const { code, stderr, stdout } = await typed(line);
     assert.deepEqual([code, stdout], [1, ""]);
@@ -23,7 +23,7 @@ test("it refuses questions about the past, instead of answering with the present
   }
 });
 
-test("its nodes get no task that has a secret, and its command takes none away", async () => {
+test("0.1.0 nodes get no task with a secret, and the 0.1.0 CLI does not drop secrets", async () => {
   await mixed.upgrade("m1");
   assert.equal((await typed("secret create db -")).code, 0);
   await lab.create("web", "--secret", "db", DEMO);

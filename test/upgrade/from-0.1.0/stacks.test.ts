@@ -1,4 +1,4 @@
-// Stacks while the managers are replaced one by one: a deploy is refused whole until the last one knows them.
+// Stacks during a rolling manager upgrade: a deploy is rejected entirely until every manager supports stacks.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -12,8 +12,8 @@ const input = JSON.stringify({ services: { web: { image: DEMO, stop_grace_period
 const deploy = (node: string): ReturnType<typeof lab.tsswarm> =>
   lab.tsswarm(node, ["stack", "deploy", "-d", "-c", "-", "shop"], { input });
 
-test("a deploy changes nothing while a manager is of the earlier release, and says why", async () => {
-  // The leader is of the earlier release, and hands over when it is restarted.
+test("a deploy changes nothing while a manager runs the earlier release, and says why", async () => {
+  // The leader runs the earlier release, and transfers leadership when restarted.
   for (const change of [() => mixed.upgrade("m2"), () => mixed.takeBack("m1")]) {
     await change();
     const { code, stderr } = await deploy("m2");
@@ -23,7 +23,7 @@ test("a deploy changes nothing while a manager is of the earlier release, and sa
   assert.doesNotMatch(await lab.run("network", "ls"), /shop/);
 });
 
-test("it is taken once the last one is replaced", async () => {
+test("the deploy is accepted once the last manager is upgraded", async () => {
   await mixed.upgrade("m1");
   await eventually(async () => (await deploy("m2")).code === 0 || undefined);
   await lab.untilRunning("shop_web", 1);

@@ -1,4 +1,5 @@
-// 0.1.0 measures nothing: its nodes are named, and the ports that it published are counted after the upgrade.
+// 0.1.0 collects no stats. Its nodes are named in the output, and the ports that it published are counted after the
+// upgrade.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -9,7 +10,7 @@ import { MixedLab } from "../support/mixed-lab.ts";
 
 const mixed = await MixedLab.open({ name: "stats", release: "0.1.0", managers: 1, workers: 1 });
 
-test("an upgraded node counts what comes in for a task on a node of the release", async () => {
+test("an upgraded node counts incoming traffic for a task on a 0.1.0 node", async () => {
   const { lab } = mixed;
   const flags = ["--name", "web", "--constraint", "node.hostname==w1", "-p", "8080:80"];
   await mixed.earlier("m1", "service", "create", "-d", ...flags, DEMO);

@@ -1,5 +1,5 @@
-// What came with 0.2.0 keeps working at each step of an upgrade: stacks, secrets and configs, standalone containers, attachable networks,
-// webhooks and figures. None of it closes the way back to 0.2.0.
+// The features of 0.2.0 keep working at each step of an upgrade: stacks, secrets and configs, standalone containers,
+// attachable networks, webhooks and stats. None of them prevents a downgrade to 0.2.0.
 
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
@@ -46,13 +46,13 @@ await deploy(earlier, "m1", "first");
 await earlier("w1", "run", "-d", "--name", "tool", "--network", "open", "-p", "8080:80", DEMO);
 const pid = await earlier("w1", "inspect", "-f", "{{.State.Pid}}", "tool");
 
-test("an upgraded manager passes a deploy on to a leader of 0.2.0", async () => {
+test("an upgraded manager forwards a deploy to a 0.2.0 leader", async () => {
   await mixed.upgrade("m2");
   await mixed.lead("m1");
   await deploy(current, "m2", "second");
 });
 
-test("an upgraded leader deploys secrets to a worker of 0.2.0, and gets its figures", async () => {
+test("an upgraded leader deploys secrets to a 0.2.0 worker, and gets its stats", async () => {
   await mixed.lead("m2");
   await deploy(earlier, "m1", "third");
   await reachesStack(earlier);
@@ -61,13 +61,13 @@ test("an upgraded leader deploys secrets to a worker of 0.2.0, and gets its figu
   await earlier("w1", "run", "--rm", "--network", "open", DEMO, "true");
 });
 
-test("the upgraded manager goes back, and reads all that it stored", async () => {
+test("the upgraded manager is downgraded and reads everything it stored", async () => {
   await mixed.takeBack("m2");
   assert.match(await earlier("m2", "secret", "ls"), /shop_third/);
   assert.match(await earlier("m2", "events", "--since", "1h", "--until", "0s"), /secret create .*shop_third/);
 });
 
-test("after the upgrade, the container still runs, and the stack, its past and the webhook are there", async () => {
+test("after the upgrade, the container still runs, and the stack, its history and the webhook remain", async () => {
   for (const node of mixed.nodes) await mixed.upgrade(node);
   assert.equal(await current("w1", "inspect", "-f", "{{.State.Pid}}", "tool"), pid);
   assert.ok(await lab.http("m1", WEBHOOK), "its published port answers");
@@ -78,7 +78,7 @@ test("after the upgrade, the container still runs, and the stack, its past and t
   assert.ok((await current("m1", "swarm", "webhook", "ls")).includes(new URL(WEBHOOK).origin));
 });
 
-test("a sealed backup of this version restores the secrets on 0.2.0, and the other way round", async () => {
+test("an encrypted backup of this version restores the secrets on 0.2.0, and vice versa", async () => {
   const seal = ["--passphrase-file", file("passphrase", "a passphrase for the backup")];
   const moves = [
     { from: current, at: "m1", to: earlier, program: "earlier", flags: [] },

@@ -1,4 +1,4 @@
-// The volume commands while the leader or a worker still runs 0.2.0, which knows nothing of volume reports.
+// The volume commands while the leader or a worker still runs 0.2.0, which has no volume reports.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -17,7 +17,7 @@ test("under an older leader, prune keeps named volumes with a warning, and volum
   assert.equal(await mixed.current("w1", "volume", "rm", "gone"), "gone\n");
 });
 
-test("an upgraded leader hears of the volumes, and names the worker that cannot list its own", async () => {
+test("an upgraded leader learns of the volumes, and names the worker that cannot list its own", async () => {
   await mixed.upgrade("m1");
   const listed = await eventually(async () => {
     const ran = await mixed.lab.tsswarm("m1", ["volume", "ls", "--cluster", "--format={{.Name}} {{.Node}} {{.Size}}"]);

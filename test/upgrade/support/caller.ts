@@ -1,5 +1,5 @@
-// A program that calls URLs by turns, steadily, until its input ends: half of the calls on connections of their own, half on one that is
-// kept. It prints a line for each call that failed, and in the end how many were answered.
+// A program that calls URLs steadily in turn until its input ends. Half of the calls use new connections, and half a
+// persistent one. It prints a line for each failed call, and finally the number of successful calls.
 //
 //     node caller.ts URL...
 

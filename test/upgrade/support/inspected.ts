@@ -1,6 +1,6 @@
-// Comparing what the commands of two versions print for `service inspect`.
+// Helps compare the `service inspect` output of two CLI versions.
 
-/** Without the one field that 0.3.0 adds to each service; every other byte stays. */
+/** Removes the one field that 0.3.0 adds to each service, and leaves every other byte unchanged. */
 export function withoutInForce(json: string): string {
   return json.replaceAll(/,\n +"InForce": \{[^{}]*\}/g, "");
 }

@@ -1,4 +1,4 @@
-// A steady load on a lab from outside its nodes, and what its clients met.
+// Sends steady load to a lab from outside its nodes and collects the results.
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -17,14 +17,14 @@ export class Load {
   readonly #child: ChildProcess;
   #output = "";
 
-  /** Calls the URLs from the wire that joins the nodes, as a client that is no node. */
+  /** Calls the URLs from the lab's switch, as an external client. */
   constructor(lab: string, urls: readonly string[]) {
     const words = [`--net=/run/netns/${switchNamespace(lab)}`, "--", process.execPath, PROGRAM, ...urls];
     this.#child = spawn("nsenter", words, { stdio: ["pipe", "pipe", "inherit"] });
     this.#child.stdout?.setEncoding("utf8").on("data", (text: string) => (this.#output += text));
   }
 
-  /** What has failed so far. */
+  /** The failures so far. */
   get failures(): readonly string[] {
     return this.#output.split("\n").filter((line) => line !== "" && !line.startsWith("answered "));
   }

@@ -1,4 +1,5 @@
-// A lab whose nodes run an earlier release or this one: made by the release, each daemon replaced as an operator does it.
+// A lab whose nodes run an earlier release or this version. The earlier release creates it, and daemons are replaced as
+// an operator would.
 
 import assert from "node:assert/strict";
 import { nodeOf } from "../../../deploy/lab/lab.ts";
@@ -11,15 +12,15 @@ import { type Ran, runProgram } from "../../cluster/support/program.ts";
 import { type TestLab, openTestLab } from "../../cluster/support/test-lab.ts";
 
 const UP_MS_MAX = 180_000;
-/** A node is down after three: a busy machine may take longer than 15 s to start a daemon. */
+/** A node is marked down after three missed heartbeats, and a busy host may take over 15 s to start a daemon. */
 const HEARTBEAT = "20s";
-/** They ask a second and last time after 5 s: the daemon must have its containers in hand by then. */
+/** Resolvers retry once, after 5 s. The daemon must have adopted its containers by then. */
 const RESOLVER_MS = 4_000;
 const HAND_OVERS_MAX = 5;
 
 export interface MixedLabOptions {
   readonly name: string;
-  /** Version or commit. Absent: the one that TSSWARM_UPGRADE_FROM names, else the newest. */
+  /** A version or commit. Defaults to TSSWARM_UPGRADE_FROM, or else the newest release. */
   readonly release?: string;
   readonly managers: number;
   readonly workers: number;
@@ -31,14 +32,14 @@ export interface Gap {
   readonly toMs: number;
 }
 
-/** A command typed on a node; it must succeed. Answers what it printed. Can be handed on alone. */
+/** Runs a CLI command that must succeed on a node, and returns its output. It can be passed around unbound. */
 export type Command = (node: string, ...words: readonly string[]) => Promise<string>;
 
 export class MixedLab {
   readonly lab: TestLab;
-  /** When containers of a node may have been without names. */
+  /** The periods in which a node's containers may have had no DNS. */
   readonly gaps: Gap[] = [];
-  /** The release that made the lab. */
+  /** The release that created the lab. */
   readonly from: EarlierRelease;
   readonly #release: Release;
 
@@ -48,7 +49,7 @@ export class MixedLab {
     this.#release = release;
   }
 
-  /** All of it made by the release's own command. `name` has at most 6 letters. */
+  /** Creates the lab with the earlier release's CLI. `name` has at most 6 letters. */
   static async open(options: MixedLabOptions): Promise<MixedLab> {
     const { managers, name, workers } = options;
     const from = releasesNamed(options.release).at(-1);
@@ -66,29 +67,29 @@ export class MixedLab {
     return this.lab.lab.nodes.map(({ name }) => name);
   }
 
-  /** The release's own command, talking to the node's daemon, of whichever version that is. */
+  /** The earlier release's CLI, talking to whichever daemon version the node runs. */
   readonly earlier: Command = async (node, ...words) =>
     succeeded(words, await this.lab.on(node, [`${this.#release.binDir}/tsswarm`, ...words]));
 
-  /** This version's command. */
+  /** This version's CLI. */
   readonly current: Command = async (node, ...words) => succeeded(words, await this.lab.tsswarm(node, words));
 
-  /** Replaces the node's daemon of the release by one of this version. */
+  /** Upgrades the node's daemon to this version. */
   upgrade(node: string): Promise<void> {
     return this.#swap(node, "current");
   }
 
-  /** The other way round. */
+  /** Downgrades the node's daemon to the earlier release. */
   takeBack(node: string): Promise<void> {
     return this.#swap(node, "earlier");
   }
 
-  /** From this version to this version. */
+  /** Restarts a daemon of this version. */
   restart(node: string): Promise<void> {
     return this.#swap(node, "current", { losesNames: false });
   }
 
-  /** In a lab of two managers: makes this one the leader. A leader that is restarted hands over. */
+  /** Makes this node the leader in a two-manager lab. A restarted leader transfers leadership. */
   async lead(node: string): Promise<void> {
     const leader = async (): Promise<readonly string[]> => {
       const format = "{{.ManagerStatus}} {{.Hostname}} {{.EngineVersion}}";
@@ -102,7 +103,7 @@ export class MixedLab {
     assert.fail(`${node} does not become the leader`);
   }
 
-  /** Stops the node's daemon as a person does, and starts one on what it left; settles when it answers. */
+  /** Stops the node's daemon gracefully, starts the chosen version on the same state, and waits until it responds. */
   async replace(node: string, by: "earlier" | "current"): Promise<void> {
     await this.lab.stop(node);
     if (by === "current") return this.lab.start(node);
@@ -110,7 +111,7 @@ export class MixedLab {
     succeeded(start, await runProgram(start));
   }
 
-  /** From 0.2.0 on, there is a gap in names only where a busy machine takes longer than resolvers wait. */
+  /** From 0.2.0 on, DNS has a gap only if a busy host takes longer than resolvers wait. */
   async #swap(
     node: string,
     by: "earlier" | "current",
@@ -123,7 +124,7 @@ export class MixedLab {
     if (losesNames || isLong) this.gaps.push({ node, fromMs, toMs: systemClock.now() });
   }
 
-  /** The managers have heard of the node's new daemon, and a manager counts again. */
+  /** Waits until the managers have heard from the node's new daemon and, for a manager, until it is reachable again. */
   async #untilBack(node: string): Promise<void> {
     const { role } = nodeOf(this.lab.lab, node);
     const wanted = this.lab.lab.nodes.filter((each) => each.role === "manager").length;

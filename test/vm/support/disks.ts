@@ -1,5 +1,5 @@
-// The disks of the machines: a plain Debian 12 made of its packages, kept between runs, and this project as it is now. No mount, no
-// boot loader, and nothing of it is installed on the host.
+// Builds the VM disks: a plain Debian 12 that is cached between runs, and the current build of this project. Needs no
+// mounts or boot loader, and installs nothing on the host.
 
 import { createHash } from "node:crypto";
 import { cpSync, existsSync, mkdirSync, readFileSync, readdirSync, realpathSync, renameSync, rmSync } from "node:fs";
@@ -10,11 +10,11 @@ import { cachePath } from "../../support/setup-cache.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 const GUEST = fileURLToPath(new URL("../guest", import.meta.url));
-/** Making the system takes a minute on a quiet machine. */
+/** Building the system takes a minute on an idle host. */
 const BUILD_MS_MAX = 1_200_000;
 const PACKAGES = ["systemd-sysv", "udev", "kmod", "iproute2", "nftables", "procps", "linux-image-cloud-amd64"];
 const UNITS = ["shell.socket", "daemon.socket", "systemd-networkd", "systemd-network-generator"];
-/** What only costs a slow machine time. */
+/** Left out because they only slow the VM down. */
 const UNWANTED = [
   "apt-daily.timer",
   "apt-daily-upgrade.timer",
@@ -30,7 +30,7 @@ const RECIPE: readonly string[] = [
   `--customize-hook=copy-in ${join(GUEST, "run-line")} /usr/local/sbin`,
   `--customize-hook=chroot "$1" systemctl enable ${UNITS.join(" ")}`,
   `--customize-hook=chroot "$1" systemctl mask ${UNWANTED.join(" ")}`,
-  // No fstab: where the machine is slow, systemd gives a disk up that it names before the kernel has shown it.
+  // No fstab: on a slow VM, systemd gives up on a listed disk before the kernel has found it.
   `--customize-hook=: > "$1/etc/fstab"; : > "$1/etc/hostname"; : > "$1/etc/resolv.conf"`,
   "bookworm",
 ];
@@ -41,7 +41,7 @@ export interface System {
   readonly initrd: string;
 }
 
-/** The Debian system, made where it is not there yet. Needs Debian's mirrors then. */
+/** Returns the Debian system, building it if needed. Building needs Debian's mirrors. */
 export async function systemDisk(): Promise<System> {
   const hash = createHash("sha256").update(RECIPE.join("\0"));
   for (const name of readdirSync(GUEST).sort()) hash.update(readFileSync(join(GUEST, name)));
@@ -55,14 +55,14 @@ export async function systemDisk(): Promise<System> {
   const tree = join(half, "tree");
   await must(["mmdebstrap", ...RECIPE, tree]);
   await must(["mke2fs", "-q", "-t", "ext4", "-d", tree, join(half, "disk"), "4G"]);
-  // The links of a Debian system to its newest kernel.
+  // Debian's symlinks to the newest kernel.
   for (const name of ["vmlinuz", "initrd.img"]) cpSync(realpathSync(join(tree, name)), join(half, name));
   rmSync(tree, { recursive: true });
   renameSync(half, made);
   return system;
 }
 
-/** The packages of this project, as `npm run package` makes them, on a disk in `folder`. */
+/** Creates a disk in `folder` with the packages from `npm run package`. */
 export async function programDisk(folder: string): Promise<string> {
   const tree = join(folder, "program");
   const disk = join(folder, "program.disk");

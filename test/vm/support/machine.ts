@@ -1,5 +1,5 @@
-// One machine: QEMU with a processor played in software, Debian's kernel, systemd, and no control groups but those of version 2. Commands
-// run in it through a socket of its own; its daemon can be asked from the host, where the command is twenty times as fast.
+// One VM: QEMU with an emulated CPU, Debian's kernel, systemd and cgroup v2 only. Commands run in it through a
+// dedicated socket. Its daemon is also reachable from the host, where the CLI is twenty times faster.
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -19,12 +19,12 @@ export const PATIENCE_MS = 600_000;
 const CONSOLE_TAIL = 3000;
 
 export interface MachineOptions {
-  /** From 1 on. */
+  /** Starts at 1. */
   readonly number: number;
   readonly wire: Wire;
   readonly system: System;
   readonly program: string;
-  /** For its disk, its console and its socket. */
+  /** Holds the VM's disk, console log and socket. */
   readonly folder: string;
 }
 
@@ -47,12 +47,12 @@ export class Machine {
     this.#wire = wire;
     this.#console = join(folder, `${this.name}.console`);
     this.#socket = join(folder, `${this.name}.sock`);
-    // It ends with this process, whatever ends that.
+    // QEMU exits with this process, however that ends.
     this.#command = wire.within(["setpriv", "--pdeathsig", "KILL", ...this.#qemuWords(options)]);
     this.#door = createServer((client) => {
       const [program, ...args] = wire.within(["busybox", "nc", this.address, `${DAEMON_PORT}`]);
       const way = spawn(program, args, { stdio: ["pipe", "pipe", "ignore"] });
-      // Either end may go first: a command that has its answer, a daemon that is killed.
+      // Either end may close first: a CLI that has its response, or a daemon that is killed.
       for (const stream of [client, way.stdin, way.stdout]) stream.on("error", () => way.kill());
       client.on("close", () => way.kill());
       client.pipe(way.stdin);
@@ -60,20 +60,20 @@ export class Machine {
     }).listen(this.#socket);
   }
 
-  /** A machine that is switched off, with its own copy of the system disk. */
+  /** Creates a powered-off VM with its own copy of the system disk. */
   static async create(options: MachineOptions): Promise<Machine> {
     await copyDisk({ from: options.system.disk, to: diskOf(options) });
     return new Machine(options);
   }
 
-  /** Boots the machine and waits until it takes commands. */
+  /** Boots the VM and waits until it accepts commands. */
   async powerOn(): Promise<void> {
     const [program, ...args] = this.#command;
     this.#qemu = spawn(program, args, { stdio: ["ignore", "ignore", "inherit"] });
     await this.until("true", (said) => said !== undefined);
   }
 
-  /** A power cut: what the machine's kernel has not written to its disk is lost. */
+  /** Cuts the power, losing any data that the VM's kernel has not written to disk. */
   async powerOff(): Promise<void> {
     const qemu = this.#qemu;
     if (qemu?.exitCode !== null || qemu.signalCode !== null) return;
@@ -82,7 +82,7 @@ export class Machine {
     await ended;
   }
 
-  /** A shell script, as root on the machine; its output with that of errors in `stdout`. */
+  /** Runs a shell script as root in the VM. `stdout` includes stderr. */
   async run(script: string): Promise<Ran> {
     const input = `${Buffer.from(script).toString("base64")}\n`;
     const said = await this.#wire.run(["busybox", "nc", this.address, `${SHELL_PORT}`], {
@@ -95,14 +95,14 @@ export class Machine {
     return { code: Number(code), stdout: output, stderr: "" };
   }
 
-  /** A script that must succeed; answers its output. */
+  /** Runs a script that must succeed, and returns its output. */
   async must(script: string): Promise<string> {
     const { code, stdout } = await this.run(script);
     if (code !== 0) throw new Error(`${this.name}: "${script}" ended with ${code}: ${stdout}`);
     return stdout;
   }
 
-  /** Runs the script again and again until it succeeds with what is wanted. */
+  /** Reruns the script until `wanted` accepts its output. */
   async until(script: string, wanted: (output: string | undefined) => boolean): Promise<string> {
     let last = "";
     return eventually(
@@ -117,7 +117,7 @@ export class Machine {
     );
   }
 
-  /** The command on the host, asking this machine's daemon. It must succeed; answers what it printed. */
+  /** Runs the CLI on the host against this VM's daemon. It must succeed. Returns its output. */
   async tsswarm(...words: readonly string[]): Promise<string> {
     const ran = await runProgram([COMMAND, ...words], {
       env: { TSSWARM_HOST: `unix://${this.#socket}` },
@@ -127,7 +127,7 @@ export class Machine {
     return ran.stdout;
   }
 
-  /** The end of what the kernel and the system printed. */
+  /** The tail of the console output. */
   console(): string {
     return readFileSync(this.#console, "latin1").slice(-CONSOLE_TAIL);
   }
@@ -142,7 +142,7 @@ export class Machine {
     const kernel = [
       ...["console=ttyS0", "root=/dev/vda", "rw", "panic=-1", "net.ifnames=0", `systemd.hostname=${this.name}`],
       `ip=${this.address}::${wire.address}:255.255.255.0:${this.name}:eth0:none`,
-      // A processor in software keeps no time that others could be measured against, and has nothing to be protected from.
+      // An emulated CPU has no reliable timer to check others against, and needs no mitigations.
       ...["tsc=unstable", "no_timer_check", "mitigations=off", "fsck.mode=skip"],
     ];
     // Both machines share the program's disk, so writes to it are discarded.

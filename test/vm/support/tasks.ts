@@ -26,7 +26,7 @@ export async function tasksOf(manager: Machine, service: string): Promise<readon
     .map((row) => JSON.parse(row) as Task);
 }
 
-/** The tasks of a service, once they are as wanted. */
+/** Waits until a service's tasks meet the condition, and returns them. */
 export async function untilTasks(
   manager: Machine,
   service: string,

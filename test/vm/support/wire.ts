@@ -1,15 +1,15 @@
-// The network between the machines: a network namespace with a bridge and a tap device for each machine, which nothing else on the
-// host sees. The host's end of it is a client like any other.
+// The network between the VMs: an isolated network namespace with a bridge and one tap device per VM. The host's end
+// acts as an ordinary client.
 
 import { existsSync, readdirSync } from "node:fs";
 import { type Ran, type RunOptions, runProgram } from "../../cluster/support/program.ts";
 
 const NAMESPACES = "/run/netns";
-/** The pid of the process that made it stands in the name. */
+/** The name includes the PID of the process that created it. */
 const OURS = /^tsvm-(\d+)$/;
 
 export class Wire {
-  /** Where the host itself is in this network. */
+  /** The host's address on this network. */
   readonly address = "10.99.0.1";
   readonly #name = `tsvm-${process.pid}`;
 
@@ -52,7 +52,7 @@ export function tapOf(machine: number): string {
   return `tap${machine}`;
 }
 
-/** What runs left that were killed. Their machines went with them. */
+/** Removes the namespaces of killed runs, whose VMs died with them. */
 async function removeStale(): Promise<void> {
   if (!existsSync(NAMESPACES)) return;
   for (const name of readdirSync(NAMESPACES)) {
