@@ -70,7 +70,7 @@ const CASES: readonly Case[] = [
 ];
 
 for (const [index, { what, words, state, error }] of CASES.entries()) {
-  test(`the task reports ${what}`, async () => {
+  test(`the task reports its failure: ${what}`, async () => {
     const name = `case${index}`;
     await lab.create(name, "--restart-condition", "none", ...ON_W1, ...words);
     const task = await firstEnd(name);

@@ -129,7 +129,7 @@ function tests(): void {
     assert.ok(!existsSync(lab.pin(0)));
   });
 
-  test("when a veth connects to the other nodes, the network's device leaves incoming packets as they are", async () => {
+  test("disables GRO on the VXLAN device when a veth connects to the other nodes", async () => {
     await lab.addTask("web", 0);
     const worker = new NetworkWorker();
     try {

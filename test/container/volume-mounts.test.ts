@@ -120,7 +120,7 @@ test("a named volume outlives its task, and the slot's next task finds it whatev
   assert.equal(await run(taskOf("cat /var/db/mine && ! echo x > /var/db/mine", [readOnly])), 0);
 });
 
-test("a volume used by a running task cannot be removed, through any daemon", async () => {
+test("a volume used by a running task cannot be removed, also after a daemon restart", async () => {
   const task = taskOf("sleep 60", [mount("busy", "/var/db")]);
   const controller = await up(task);
   const refusal = { message: `remove busy: volume is in use - [web.1 (${task.id})]` };
