@@ -55,7 +55,7 @@ test("names an unreachable node and shows the others", async () => {
   const ran = await lab.tsswarm("m1", ["capsule", "ls", "--format", "{{.Node}}"]);
   await lab.heal("w1");
   assert.equal(ran.code, 0);
-  assert.match(ran.stderr, /^warning: node w1 /);
+  assert.match(ran.stderr, /^warning: (node w1 is down|failed to get all capsules from node w1): /);
   assert.deepEqual([...new Set(ran.stdout.trim().split("\n"))], ["m1"]);
 });
 

@@ -157,7 +157,7 @@ test("a restarted agent adopts running containers before any manager responds", 
       .tasks()
       .map((task) => [task.id, task.status.error] as const);
     assert.deepEqual(new Map(errors).get(taskId("t2")), "task: non-zero exit (3)");
-    assert.match(new Map(errors).get(taskId("t3")) ?? "", /the container was lost/);
+    assert.match(new Map(errors).get(taskId("t3")) ?? "", /^container was lost \(the node may have rebooted\)$/);
     assert.equal(
       node.machine.calls.some((call) => call.startsWith("start") || call.startsWith("prepare")),
       false,

@@ -72,7 +72,7 @@ test("attaches a service to networks with the short and long syntax, and update 
   assert.equal(before.endpoint.mode, EndpointSpec_Mode.DNSRR);
   const after = updatedSpec(before, { networkRm: ["back"], networkAdd: ["third"], endpointMode: "vip" }, {});
   assert.deepEqual(
-    after.task?.networks.map(({ target }) => target),
+    after.task.networks.map(({ target }) => target),
     ["front", "third"],
   );
   assert.deepEqual(specDifferences(before, after), [
