@@ -107,7 +107,10 @@ test("lists are filtered and reflect each change, and prune keeps running and na
   await create("job", "exit 5", { Labels: { a: "1" }, HostConfig: { NetworkMode: "none" } });
   await create(long, "true", { Image: "tsswarm/demo:2" });
   for (const target of ["web/start", "web/pause", "job/start", "job/wait"]) await api.ok(`POST /containers/${target}`);
-  assert.match(await api.refusal(`GET /containers/json?${filtersQuery({ name: ["^(a+)+b"] })}`), /^400 .*matching timed out/);
+  assert.match(
+    await api.refusal(`GET /containers/json?${filtersQuery({ name: ["^(a+)+b"] })}`),
+    /^400 .*matching timed out/,
+  );
   assert.match(
     await api.refusal(`GET /containers/json?${filtersQuery({ size: ["1"] })}`),
     /^400 invalid filter 'size'/,

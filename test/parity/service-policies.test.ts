@@ -39,6 +39,16 @@ test("service update drops an unsupported log option too, and keeps the others",
   assert.match(cluster.warnings, /log option tag is ignored/);
 });
 
+// Stack files and Docker's API have always accepted any name, because it may be the alias of a plugin.
+test("the CLI rejects a misspelled log driver, and the service keeps its driver", async () => {
+  const cluster = await ServiceCluster.start();
+  await assert.rejects(
+    cluster.create("cli", { ...driver("local"), cliUpdate: ["--log-driver", "redsi"] }),
+    /unknown log driver "redsi": valid drivers are /,
+  );
+  assert.equal(cluster.spec.task.container.logDriver, "local");
+});
+
 // No task has to start, so every deploy completes.
 const IDLE = { stack: { deploy: { replicas: 0 }, "x-tsswarm": {} } };
 

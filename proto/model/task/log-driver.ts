@@ -1,6 +1,6 @@
 // Log drivers and their options, with Docker's names: where a container's output goes and how much is retained.
 
-import { invalid } from "../../base/errors.ts";
+import { type SwarmError, invalid } from "../../base/errors.ts";
 import { parseBytes } from "../../base/units.ts";
 import type { ContainerSpec } from "../../gen/specs.ts";
 
@@ -8,6 +8,8 @@ import type { ContainerSpec } from "../../gen/specs.ts";
 export const REDIS_DRIVER = "redis";
 /** "local" is the same as "json-file". */
 export const LOG_DRIVERS: readonly string[] = ["json-file", "local", "none", REDIS_DRIVER];
+/** Docker's other built-in drivers. */
+const DOCKER_ONLY_DRIVERS = ["awslogs", "etwlogs", "fluentd", "gcplogs", "gelf", "journald", "splunk", "syslog"];
 const LOG_OPTIONS: readonly string[] = ["max-size", "max-file"];
 const DOCKER_ONLY_OPTIONS = ["compress", "tag", "mode", "max-buffer-size", "labels-regex", "env-regex"];
 /** `logs --details` reads these from a standalone container's create request, so they are not part of its spec. */
@@ -28,8 +30,7 @@ export interface LogLimits {
 /** Returns undefined if logs are discarded. Throws InvalidArgument for an unknown driver or a bad option. */
 export function logLimits({ logDriver, logOptions }: Spec): LogLimits | undefined {
   const driver = logDriver === "" ? "json-file" : logDriver;
-  if (!LOG_DRIVERS.includes(driver))
-    throw invalid(`unknown log driver "${driver}": valid drivers are ${LOG_DRIVERS.join(", ")}`);
+  if (!LOG_DRIVERS.includes(driver)) throw unknownDriver(driver);
   for (const key of Object.keys(logOptions))
     if (!LOG_OPTIONS.includes(key) || driver === "none")
       throw invalid(
@@ -43,6 +44,16 @@ export function logLimits({ logDriver, logOptions }: Spec): LogLimits | undefine
     maxBytes: size === undefined ? SIZE_BYTES.default : sizeOf(size),
     maxFiles: files === undefined ? FILES.default : filesOf(files),
   };
+}
+
+/** Rejects a name that is neither built in nor a plugin reference, so that a typo does not reset a service's driver. */
+export function checkLogDriverName(name: string): void {
+  if (name !== "" && ![...LOG_DRIVERS, ...DOCKER_ONLY_DRIVERS].includes(name) && !/[/:]/.test(name))
+    throw unknownDriver(name);
+}
+
+function unknownDriver(name: string): SwarmError {
+  return invalid(`unknown log driver "${name}": valid drivers are ${LOG_DRIVERS.join(", ")}`);
 }
 
 export interface IgnoredLogSetting {

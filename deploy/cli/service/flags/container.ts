@@ -9,7 +9,7 @@ import { CONTAINER } from "../../../../proto/fields/container.ts";
 import { HEALTH } from "../../../../proto/fields/health.ts";
 import { LIMITS } from "../../../../proto/fields/resources.ts";
 import { rangeOf } from "../../../../proto/fields/values.ts";
-import { serviceLogConfig } from "../../../../proto/model/task/log-driver.ts";
+import { checkLogDriverName, serviceLogConfig } from "../../../../proto/model/task/log-driver.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { withMemoryLimit } from "../../../../proto/model/task/swap.ts";
 import { addUnsupportedFlags } from "../../options.ts";
@@ -73,6 +73,7 @@ export function withSupportedLogs(
   given: FlagValues,
 ): { readonly spec: NormalizedServiceSpec; readonly warnings: readonly string[] } {
   if (given["logDriver"] === undefined && given["logOpt"] === undefined) return { spec, warnings: [] };
+  if (given["logDriver"] !== undefined) checkLogDriverName(spec.task.container.logDriver);
   const { config, ignored } = serviceLogConfig(spec.task.container);
   return { spec: CONTAINER.set(spec, config), warnings: ignored.map(({ warning }) => warning) };
 }
