@@ -234,7 +234,8 @@ async function followNetworks(
   });
   const guests: AttachmentClient = {
     find: async (ref, until) => (await client.findAttachable({ sessionId, ref }, bounded(until))).network,
-    attach: async (asked, until) => (await client.attachContainer({ sessionId, ...asked }, bounded(until))).addresses,
+    attach: async (requested, until) =>
+      (await client.attachContainer({ sessionId, ...requested }, bounded(until))).addresses,
     detach: async (id, until) => {
       await client.detachContainer({ sessionId, id }, bounded(until));
     },

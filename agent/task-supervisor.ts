@@ -148,7 +148,7 @@ export class TaskSupervisor {
     if (open.kind?.$case === "capsules") return this.#capsules(open.kind.value);
     if (open.kind?.$case === "probe") return this.#probe(open.kind.value, input, signal);
     if (open.kind?.$case === "image") return this.#receiveImage(open.kind.value, signal);
-    if (open.kind?.$case === "figures") return this.#figures(open.kind.value, signal);
+    if (open.kind?.$case === "figures") return this.#stats(open.kind.value, signal);
     if (open.kind?.$case === "volumes" && this.#options.volumes) return this.#options.volumes(open.kind.value, signal);
     const entry = this.#entries.get(open.taskId);
     if (entry === undefined) throw new SwarmError("NotFound", `task ${open.taskId} is not on this node`);
@@ -168,7 +168,7 @@ export class TaskSupervisor {
     return receiveImage(open, signal);
   }
 
-  #figures(open: FiguresOpen, signal: AbortSignal): AsyncIterable<StreamFrame> {
+  #stats(open: FiguresOpen, signal: AbortSignal): AsyncIterable<StreamFrame> {
     const { figures } = this.#options;
     if (figures === undefined) throw new SwarmError("Unavailable", "this node does not collect stats");
     return figures(open, signal);
@@ -222,7 +222,7 @@ export class TaskSupervisor {
       clock: this.#options.clock,
       random: this.#options.random,
       logger: this.#options.logger,
-      isBlocked: (asked) => this.#followsWriter(asked),
+      isBlocked: (requested) => this.#followsWriter(requested),
       onStatus: (newer) => {
         journal.note(newer);
         reporter.report(newer.id, newer.status);

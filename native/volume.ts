@@ -51,8 +51,8 @@ export class VolumeTool {
    * Populates an empty directory with the contents, owner and mode of a directory in the image. The copy is atomic, and
    * the next call restarts an interrupted one. Without an image, it only completes or cleans up an earlier attempt.
    */
-  async fill(folder: FillTarget, image: ImageDirectory | undefined, signal: AbortSignal): Promise<void> {
-    const { beside, data, lasting, scratch } = folder;
+  async fill(dir: FillTarget, image: ImageDirectory | undefined, signal: AbortSignal): Promise<void> {
+    const { beside, data, lasting, scratch } = dir;
     const { layers, path } = image ?? { layers: [], path: "" };
     try {
       for (const part of ["root", "upper", "work"]) await mkdir(join(scratch, part), { recursive: true });

@@ -98,9 +98,9 @@ export class ImageBuilder implements Builder {
     const files = held.use(
       openBuildFiles({ ...request, dir: join(dir, "files"), workers: this.#copiers, clock, logger }),
     );
-    let folders = 0;
+    let dirs = 0;
     const newDirectory = async (): Promise<string> => {
-      const path = join(dir, String(folders++));
+      const path = join(dir, String(dirs++));
       await mkdir(path, { recursive: true, mode: 0o700 });
       return path;
     };

@@ -187,7 +187,7 @@ export interface BuildFiles extends AsyncDisposable {
   select(tree: Tree, path: string, signal: AbortSignal): Promise<SelectedPath>;
   /** Returns the layer that creates a WORKDIR, owned by `user` (as in USER), or undefined if the directory exists. */
   makeDirectory(
-    folder: { readonly path: string; readonly user: string },
+    dir: { readonly path: string; readonly user: string },
     onto: LayerBase,
     signal: AbortSignal,
   ): Promise<LayerTar | undefined>;

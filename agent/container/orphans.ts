@@ -29,7 +29,7 @@ export async function killOrphans(options: OrphansOptions, signal: AbortSignal):
     if (!CONTAINER_ID.test(id) || dirs.some((dir) => existsSync(join(dir, id)))) continue;
     const path = `${cgroupParent}/${id}`;
     const pids = cgroups.find(path)?.procs() ?? [];
-    const folder = pids.map(folderOf).find((found) => found !== undefined);
+    const folder = pids.map(dirOf).find((found) => found !== undefined);
     if (folder !== undefined && existsSync(folder)) {
       logger.warn("a container of another daemon is running in this daemon's cgroup", { container: id, folder });
       continue;
@@ -53,7 +53,7 @@ export async function killOrphans(options: OrphansOptions, signal: AbortSignal):
 }
 
 /** Finds the container's directory, which may no longer exist, from the plan path on its shim's command line. */
-function folderOf(pid: number): string | undefined {
+function dirOf(pid: number): string | undefined {
   try {
     const parent = /^PPid:\s+(\d+)$/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1] ?? "";
     return /\0(\/.+)\/plan\0$/.exec(readFileSync(`/proc/${parent}/cmdline`, "utf8"))?.[1];

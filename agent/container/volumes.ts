@@ -24,12 +24,12 @@ export async function withVolumes<Request extends Pick<ContainerRequest, "id" | 
   const mounts = [...requested, ...imageVolumes(requested, Object.keys(image.config.config?.Volumes ?? {}))];
   const ofVolumes = mounts.filter(({ type }) => type === Mount_Type.VOLUME);
   const uses = ofVolumes.map((mount) => useOf(mount, image));
-  const folders = await volumes.hold({ containerId: id, task: title, uses, required }, signal);
-  const withFolders = mounts.map((mount) => {
-    const folder = folders[ofVolumes.indexOf(mount)];
-    return folder === undefined ? mount : folderMount(mount, folder);
+  const dirs = await volumes.hold({ containerId: id, task: title, uses, required }, signal);
+  const withDirs = mounts.map((mount) => {
+    const dir = dirs[ofVolumes.indexOf(mount)];
+    return dir === undefined ? mount : dirMount(mount, dir);
   });
-  return { ...request, spec: { ...spec, mounts: withFolders } };
+  return { ...request, spec: { ...spec, mounts: withDirs } };
 }
 
 /** Returns all mounts, including the image's volumes, with generated names for anonymous volumes. */
@@ -67,6 +67,6 @@ function useOf(mount: Mount, { layers }: ContainerImage): VolumeUse {
   };
 }
 
-function folderMount({ readOnly, target, volumeSubpath }: Mount, source: string): Mount {
+function dirMount({ readOnly, target, volumeSubpath }: Mount, source: string): Mount {
   return { ...Mount.create(), type: Mount_Type.VOLUME, source, target, readOnly, volumeSubpath };
 }

@@ -4,8 +4,8 @@ import { AssertionError } from "../../proto/base/assert.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 
-export function conflict(sentence: string): SwarmError {
-  return new SwarmError("FailedPrecondition", sentence);
+export function conflict(message: string): SwarmError {
+  return new SwarmError("FailedPrecondition", message);
 }
 
 export function noSuchContainer(ref: string): SwarmError {

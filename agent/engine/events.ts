@@ -90,10 +90,10 @@ export class EventBus {
 
   publish(event: Omit<EngineEvent, "atUs">): void {
     this.#lastUs = Math.max(this.#lastUs + 1, Math.floor(this.#clock.now() * 1_000));
-    const asked = UNATTRIBUTED_ACTIONS.test(event.action) ? undefined : requests.getStore();
+    const requested = UNATTRIBUTED_ACTIONS.test(event.action) ? undefined : requests.getStore();
     // Labels become attributes, so drop any "by" label that an image could use to forge the user.
     const { by: _label, ...attributes } = event.attributes;
-    const whole = { ...event, attributes: { ...attributes, ...asked }, atUs: this.#lastUs };
+    const whole = { ...event, attributes: { ...attributes, ...requested }, atUs: this.#lastUs };
     this.#ring[this.#count++ % EVENTS_RETAINED] = whole;
     this.#files?.add(whole);
     this.#copy?.(whole);

@@ -11,7 +11,7 @@ const ATTRIBUTES =
 
 export function offerEvent(archive: RecordSink, event: EngineEvent, hostname: string): void {
   if (!archive.isSet || event.type !== "container" || !ACTIONS.test(event.action)) return;
-  const kept = Object.entries(event.attributes).filter(([name]) => ATTRIBUTES.test(name));
-  const attributes = { ...Object.fromEntries(kept), node: hostname };
+  const container = Object.entries(event.attributes).filter(([name]) => ATTRIBUTES.test(name));
+  const attributes = { ...Object.fromEntries(container), node: hostname };
   archive.offer(CONTAINER_EVENTS, eventRecord({ ...event, attributes, index: 0, place: 0 }));
 }

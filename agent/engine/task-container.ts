@@ -147,8 +147,8 @@ export class TaskContainer {
     const { createdAtMs, name, unit } = this.#source;
     this.#config ??= this.#merged();
     const image = { imageId: this.#imageId, imageConfig: this.#imageConfig };
-    const facts = { id: unit.id, dir: unit.dir, name, createdAtMs, config: this.#config, state: this.#state() };
-    return viewOf(this.#parts, { ...facts, ...image, owner: "task" }, {});
+    const info = { id: unit.id, dir: unit.dir, name, createdAtMs, config: this.#config, state: this.#state() };
+    return viewOf(this.#parts, { ...info, ...image, owner: "task" }, {});
   }
 
   #merged(): NormalizedConfig {

@@ -19,10 +19,10 @@ export function healthView({ failures, health }: HealthState, log: HealthView["l
 
 export function viewOf(
   { execs, network, volumes }: EngineDeps,
-  facts: Omit<ContainerView, "networks" | "ports" | "mounts" | "execIds" | "logPath">,
+  info: Omit<ContainerView, "networks" | "ports" | "mounts" | "execIds" | "logPath">,
   networkNames: Readonly<Record<string, string>>,
 ): ContainerView {
-  const { config, dir, id } = facts;
+  const { config, dir, id } = info;
   const { endpoints, ports } = network.connectionsOf(id);
   const connected = endpoints.map(({ networkName: name, ...endpoint }) => {
     const place = config.places.find((each) => each.network === endpoint.networkId);
@@ -35,13 +35,13 @@ export function viewOf(
       return { ...UNCONNECTED, name, networkId: place.network, place };
     });
   return {
-    ...facts,
+    ...info,
     networks: [...connected, ...others],
     ports,
     mounts: config.container.mounts.map((mount) => {
       return { mount, path: mount.type === Mount_Type.VOLUME ? volumes.folderOf(mount.source) : mount.source };
     }),
-    execIds: facts.state.pid === 0 ? [] : execs.idsOf(id),
+    execIds: info.state.pid === 0 ? [] : execs.idsOf(id),
     logPath: config.container.logDriver === "none" ? "" : join(dir, LOG_FILE),
   };
 }

@@ -142,9 +142,9 @@ function failed(options: StepOptions, error: unknown): Outcome {
 }
 
 function withStatus(options: StepOptions, change: Target & { readonly error: string }): Outcome {
-  const facts = options.controller.status();
+  const info = options.controller.status();
   return {
     kind: "status",
-    status: { ...change, atMs: options.clock.now(), container: facts.container, ports: facts.ports },
+    status: { ...change, atMs: options.clock.now(), container: info.container, ports: info.ports },
   };
 }

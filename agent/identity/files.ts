@@ -67,9 +67,9 @@ export async function writeNextKey(dir: string, keyPem: string): Promise<void> {
  */
 export async function writeIdentity(dir: string, identity: StoredIdentity): Promise<void> {
   const { nodeId, clusterId, role } = identity.facts;
-  const facts = { nodeId, clusterId, role, managers: identity.managers };
+  const info = { nodeId, clusterId, role, managers: identity.managers };
   await writeAtomic(join(dir, CA), identity.tls.caPem, PRIVATE);
-  await writeAtomic(join(dir, METADATA), `${JSON.stringify(facts, null, 2)}\n`, PRIVATE);
+  await writeAtomic(join(dir, METADATA), `${JSON.stringify(info, null, 2)}\n`, PRIVATE);
   await writeAtomic(join(dir, CERT), identity.tls.certPem, PRIVATE);
   await promoteKey(dir);
 }
@@ -128,14 +128,14 @@ async function promoteKey(dir: string): Promise<void> {
  * own list.
  */
 function readManagers(text: string | undefined): readonly string[] {
-  let facts: unknown;
+  let info: unknown;
   try {
-    facts = JSON.parse(text ?? "{}");
+    info = JSON.parse(text ?? "{}");
   } catch (error) {
     if (error instanceof SyntaxError) return [];
     throw error;
   }
-  const list: unknown = typeof facts === "object" && facts !== null && "managers" in facts ? facts.managers : [];
+  const list: unknown = typeof info === "object" && info !== null && "managers" in info ? info.managers : [];
   return Array.isArray(list) ? list.filter((item) => typeof item === "string").slice(0, MANAGERS_MAX) : [];
 }
 

@@ -164,9 +164,9 @@ export class NodeIdentity {
 }
 
 /** Picks a random renewal time for each certificate, so that nodes that joined together do not renew together. */
-export function renewalAt(facts: Pick<IdentityInfo, "issuedAtMs" | "expiresAtMs">, random: Random): number {
+export function renewalAt(info: Pick<IdentityInfo, "issuedAtMs" | "expiresAtMs">, random: Random): number {
   const part = RENEW_FROM + random.float() * (RENEW_TO - RENEW_FROM);
-  return facts.issuedAtMs + (facts.expiresAtMs - facts.issuedAtMs) * part;
+  return info.issuedAtMs + (info.expiresAtMs - info.issuedAtMs) * part;
 }
 
 interface Wanted {
@@ -196,9 +196,9 @@ async function obtain(dir: string, wanted: Wanted, signal: AbortSignal): Promise
 
 /** Rejects a renewed certificate that changes the node, the cluster or the root CA. */
 function checked(issued: IssuedIdentity, before: StoredIdentity | undefined): IdentityInfo {
-  let facts: IdentityInfo;
+  let info: IdentityInfo;
   try {
-    facts = parseIdentity(issued);
+    info = parseIdentity(issued);
   } catch (error) {
     throw new SwarmError("Internal", `the manager sent an invalid certificate: ${errorText(error)}`, {
       cause: error,
@@ -206,12 +206,12 @@ function checked(issued: IssuedIdentity, before: StoredIdentity | undefined): Id
   }
   const same =
     before === undefined ||
-    (facts.nodeId === before.facts.nodeId &&
-      facts.clusterId === before.facts.clusterId &&
+    (info.nodeId === before.facts.nodeId &&
+      info.clusterId === before.facts.clusterId &&
       issued.caPem === before.tls.caPem);
-  if (same) return facts;
+  if (same) return info;
   throw new SwarmError(
     "Internal",
-    `the manager sent a certificate for node ${facts.nodeId} that does not match this node, cluster or root CA`,
+    `the manager sent a certificate for node ${info.nodeId} that does not match this node, cluster or root CA`,
   );
 }

@@ -15,12 +15,14 @@ export async function* readRecords(
   signal: AbortSignal,
 ): AsyncGenerator<readonly StoredRedisRecord[]> {
   const { name, newestFirst = false, nowMs, sinceMs, untilMs } = wanted;
-  const asked = retainedDays(connection.setting, nowMs).filter((day) => day >= dayOf(sinceMs) && day <= dayOf(untilMs));
+  const requested = retainedDays(connection.setting, nowMs).filter(
+    (day) => day >= dayOf(sinceMs) && day <= dayOf(untilMs),
+  );
   const found = await connection.ask(
-    (client) => Promise.all(asked.map((day) => client.exists(streamKey(connection.setting, name, day)))),
+    (client) => Promise.all(requested.map((day) => client.exists(streamKey(connection.setting, name, day)))),
     signal,
   );
-  const days = asked.filter((_day, index) => found[index] === 1);
+  const days = requested.filter((_day, index) => found[index] === 1);
   for (const day of newestFirst ? days.reverse() : days) {
     const stream = streamKey(connection.setting, name, day);
     let low = day === dayOf(sinceMs) ? `[${minuteOf(sinceMs)}` : "-";

@@ -30,13 +30,13 @@ export function createSampler(options: SamplerOptions): Sampler<DetailedSample> 
   const meters = new Meters(keepsFilesOpen ? openFilesHard(readFileSync("/proc/self/limits", "utf8")) : 0);
   return {
     async sample(signal) {
-      const moment = { atMs: clock.now(), monotonicMs: clock.monotonicMs() };
+      const time = { atMs: clock.now(), monotonicMs: clock.monotonicMs() };
       const [machine, ports, containers] = await Promise.all([
         sampleHost(stateDir),
         options.ports(signal),
         sampleContainers(options, meters, signal),
       ]);
-      return { ...moment, machine, containers, ports };
+      return { ...time, machine, containers, ports };
     },
   };
 }

@@ -16,23 +16,23 @@ export function expandTask(task: NormalizedTask, node: TemplateNode): Normalized
     ...container.mounts.flatMap((each) => [each.source, each.target]),
   ];
   if (!texts.some(isTemplate)) return task;
-  const facts = templateContextOf(task, node);
+  const info = templateContextOf(task, node);
   const filled = {
     ...container,
     hostname: hostnameOf(task, node),
-    env: container.env.map((entry) => renderTemplate(entry, facts)),
-    mounts: container.mounts.map((mount) => mountOf(mount, facts)),
+    env: container.env.map((entry) => renderTemplate(entry, info)),
+    mounts: container.mounts.map((mount) => mountOf(mount, info)),
   };
   return { ...task, spec: { ...task.spec, container: filled } };
 }
 
-function mountOf(mount: Mount, facts: TemplateContext): Mount {
-  const source = mount.type === Mount_Type.VOLUME ? renderTemplate(mount.source, facts) : pathOf(mount.source, facts);
-  return { ...mount, source, target: pathOf(mount.target, facts) };
+function mountOf(mount: Mount, info: TemplateContext): Mount {
+  const source = mount.type === Mount_Type.VOLUME ? renderTemplate(mount.source, info) : pathOf(mount.source, info);
+  return { ...mount, source, target: pathOf(mount.target, info) };
 }
 
-function pathOf(text: string, facts: TemplateContext): string {
-  const path = renderTemplate(text, facts);
+function pathOf(text: string, info: TemplateContext): string {
+  const path = renderTemplate(text, info);
   if (path === text || (path.startsWith("/") && !path.split("/").includes(".."))) return path;
   throw new SwarmError(
     "InvalidArgument",

@@ -42,8 +42,8 @@ export class VolumeContent {
       );
     } catch (error) {
       signal.throwIfAborted();
-      const sentence = `failed to mount local volume ${record.name}: ${errorText(error)}`;
-      throw new SwarmError("FailedPrecondition", sentence, { cause: error });
+      const message = `failed to mount local volume ${record.name}: ${errorText(error)}`;
+      throw new SwarmError("FailedPrecondition", message, { cause: error });
     }
   }
 
@@ -80,10 +80,10 @@ export class VolumeContent {
  * A container that binds a parent directory, as monitoring agents do with "/", has a copy of the mount that keeps the
  * file system alive. The kernel drops all copies when their mount point is deleted.
  */
-async function replaceMountPoint(folder: string): Promise<void> {
+async function replaceMountPoint(dir: string): Promise<void> {
   try {
-    await mkdir(`${folder}.new`, { recursive: true, mode: 0o755 });
-    await rename(`${folder}.new`, folder);
+    await mkdir(`${dir}.new`, { recursive: true, mode: 0o755 });
+    await rename(`${dir}.new`, dir);
   } catch (error) {
     // The disk is full, or there are files under the mount point. Neither may prevent a task from ending.
     if (!["ENOSPC", "EDQUOT", "ENOTEMPTY"].includes(diskErrorCode(error))) throw error;
@@ -99,8 +99,8 @@ async function withAddress(mount: VolumeMount): Promise<VolumeMount> {
   return { ...mount, data: words.with(at, `${ADDR}${address}`).join() };
 }
 
-export async function isEmpty(folder: string): Promise<boolean> {
-  const entries = await opendir(folder);
+export async function isEmpty(dir: string): Promise<boolean> {
+  const entries = await opendir(dir);
   try {
     return (await entries.read()) === null;
   } finally {

@@ -83,9 +83,9 @@ function frameOf(volumes: readonly NodeVolume[]): StreamFrame {
 }
 
 /** An unreadable directory counts as having files, unless it does not exist. */
-async function hasFiles(folder: string): Promise<boolean> {
+async function hasFiles(dir: string): Promise<boolean> {
   try {
-    return !(await isEmpty(folder));
+    return !(await isEmpty(dir));
   } catch (error) {
     return (error as NodeJS.ErrnoException).code !== "ENOENT";
   }

@@ -9,13 +9,13 @@ import { join } from "node:path";
  */
 export async function directoryBytes(path: string, signal: AbortSignal): Promise<number> {
   let bytes = 0;
-  const folders = [path];
-  for (let folder = folders.pop(); folder !== undefined; folder = folders.pop()) {
+  const dirs = [path];
+  for (let dir = dirs.pop(); dir !== undefined; dir = dirs.pop()) {
     signal.throwIfAborted();
     try {
-      for await (const entry of await opendir(folder)) {
-        const inner = join(folder, entry.name);
-        if (entry.isDirectory()) folders.push(inner);
+      for await (const entry of await opendir(dir)) {
+        const inner = join(dir, entry.name);
+        if (entry.isDirectory()) dirs.push(inner);
         else if (entry.isFile()) bytes += (await lstat(inner)).size;
       }
     } catch (error) {

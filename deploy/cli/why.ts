@@ -52,10 +52,10 @@ function title(task: NormalizedTask): string {
   return `${taskName(task)} (${task.id})`;
 }
 
-function stateText(task: NormalizedTask, facts: { readonly hostname: string; readonly nowMs: number }): string {
+function stateText(task: NormalizedTask, info: { readonly hostname: string; readonly nowMs: number }): string {
   const { state, atMs } = task.status;
-  const where = state < TaskState.ASSIGNED || facts.hostname === "" ? "" : ` on ${facts.hostname}`;
-  const time = humanDuration(Math.max(0, facts.nowMs - atMs)).toLowerCase();
+  const where = state < TaskState.ASSIGNED || info.hostname === "" ? "" : ` on ${info.hostname}`;
+  const time = humanDuration(Math.max(0, info.nowMs - atMs)).toLowerCase();
   return `${taskStateName(state)}${where} ${isTerminal(state) ? `${time} ago` : `for ${time}`}`;
 }
 

@@ -98,8 +98,8 @@ export async function powerOff(lab: Lab, node: string): Promise<void> {
  * Releases the network namespaces that the daemon pinned under a directory, which would otherwise survive the power
  * failure.
  */
-async function unpinNamespaces(folder: string): Promise<void> {
-  const pins = mountPoints(folder, " - nsfs ");
+async function unpinNamespaces(dir: string): Promise<void> {
+  const pins = mountPoints(dir, " - nsfs ");
   if (pins.length === 0) return;
   const worker = new NetworkWorker();
   try {
@@ -113,18 +113,18 @@ async function unpinNamespaces(folder: string): Promise<void> {
  * Unmounts everything under a directory, as a power failure would. This also keeps `lab down` from deleting the data
  * behind mounted volumes.
  */
-async function unmountAll(folder: string): Promise<void> {
+async function unmountAll(dir: string): Promise<void> {
   const tool = new VolumeTool({ clock: systemClock });
-  for (const path of mountPoints(folder, "")) await tool.unmount(path, AbortSignal.timeout(UNMOUNT_MS_MAX));
+  for (const path of mountPoints(dir, "")) await tool.unmount(path, AbortSignal.timeout(UNMOUNT_MS_MAX));
 }
 
 /** Returns the mount points under a directory whose mountinfo line contains `mark`. */
-function mountPoints(folder: string, mark: string): readonly string[] {
+function mountPoints(dir: string, mark: string): readonly string[] {
   return readFileSync("/proc/self/mountinfo", "utf8")
     .split("\n")
     .filter((line) => line.includes(mark))
     .map((line) => line.split(" ")[4] ?? "")
-    .filter((path) => path.startsWith(`${folder}/`));
+    .filter((path) => path.startsWith(`${dir}/`));
 }
 
 /** Removes all of a lab's cgroups. */

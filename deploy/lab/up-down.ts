@@ -64,9 +64,9 @@ export async function labDown(lab: Lab, signal: AbortSignal): Promise<void> {
     );
 }
 
-async function removeIfEmpty(folder: string): Promise<void> {
+async function removeIfEmpty(dir: string): Promise<void> {
   try {
-    await rmdir(folder);
+    await rmdir(dir);
   } catch (error) {
     if (!["ENOTEMPTY", "ENOENT", "EEXIST"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
   }

@@ -32,9 +32,9 @@ export class Alerts {
     ];
   }
 
-  async watch(log: QuorumOptions["log"], folder: Omit<MarkerOptions, "logger">, signal: AbortSignal): Promise<void> {
+  async watch(log: QuorumOptions["log"], dir: Omit<MarkerOptions, "logger">, signal: AbortSignal): Promise<void> {
     const { clock, logger, store } = this.#options;
-    const marker = new QuorumMarker({ ...folder, logger });
+    const marker = new QuorumMarker({ ...dir, logger });
     let isResolved = false;
     const forgetWhenSent = (): void => {
       if (isResolved && outbox.waiting().length === 0) marker.set(undefined);

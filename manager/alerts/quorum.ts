@@ -36,13 +36,13 @@ export function watchQuorum(
 ): () => void {
   const { clock, log, store } = options;
   let open = options.unresolved;
-  let told: AlertNotification["status"] | undefined = open === undefined ? "resolved" : undefined;
-  let seen: AlertNotification["status"] | undefined = told;
+  let reported: AlertNotification["status"] | undefined = open === undefined ? "resolved" : undefined;
+  let seen: AlertNotification["status"] | undefined = reported;
   let cancel: (() => void) | undefined;
   const turn = (status: AlertNotification["status"]): void => {
     const outage = open ?? newOutage(options);
     open = status === "firing" ? outage : undefined;
-    told = status;
+    reported = status;
     tell({ alert: noQuorum(options, outage, status), outage, status });
   };
   const look = (): void => {
@@ -51,7 +51,7 @@ export function watchQuorum(
     if (status === seen) return;
     seen = status;
     cancel?.();
-    cancel = status === told ? undefined : clock.after(STEADY_MS, () => turn(status));
+    cancel = status === reported ? undefined : clock.after(STEADY_MS, () => turn(status));
   };
   const ends = [
     log.subscribe(look),

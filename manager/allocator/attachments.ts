@@ -34,8 +34,8 @@ function outcomeFor(
   if (network === undefined) return { error: `network ${networkId} not found` };
   const addresses: string[] = [];
   for (const set of book.setsOf(networkId)) {
-    const wish = asked.filter((address) => parseAddress(address)?.bits === set.span.subnet.bits);
-    for (const address of wish) {
+    const request = asked.filter((address) => parseAddress(address)?.bits === set.span.subnet.bits);
+    for (const address of request) {
       const offset = set.offsetOf(address);
       if (offset === undefined)
         return { error: `address ${address} is not an assignable address of network ${network.spec.name}` };
@@ -45,7 +45,7 @@ function outcomeFor(
           error: `Address already in use: ${ownerName(tx, holder)} has ${address} on network ${network.spec.name}`,
         };
     }
-    const outcome = chooseAddress(set, network, wish);
+    const outcome = chooseAddress(set, network, request);
     if (outcome.kind === "waits") return { error: outcome.error };
     addresses.push(outcome.value);
   }

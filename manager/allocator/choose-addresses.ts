@@ -47,14 +47,14 @@ export function attachmentsFor(
     if (network === undefined) return { kind: "waits", error: `network ${networkId} not found`, waitsFor: networkId };
     const addresses: string[] = [];
     for (const set of book.setsOf(networkId)) {
-      const wish = staticAddressOf(set, asked, task);
+      const request = staticAddressOf(set, asked, task);
       const last = before.flatMap((each) => addressesOn(each, networkId));
-      const lost = before.find((each) => isGivenUp(tx, each) && addressesOn(each, networkId).some(isAt(set, wish)));
+      const lost = before.find((each) => isGivenUp(tx, each) && addressesOn(each, networkId).some(isAt(set, request)));
       if (lost !== undefined) without.set(lost.id, withoutAttachment(without.get(lost.id) ?? lost, networkId));
       const outcome =
-        wish === undefined
+        request === undefined
           ? chooseAddress(set, network, last)
-          : claimAddress(tx, set, { address: wish, network, task, besides: lost?.id });
+          : claimAddress(tx, set, { address: request, network, task, besides: lost?.id });
       if (outcome.kind === "waits") return outcome;
       addresses.push(outcome.value);
     }
@@ -72,8 +72,8 @@ function withoutAttachment(task: NormalizedTask, networkId: string): NormalizedT
 }
 
 /** Matches the requested address in any notation. */
-function isAt(set: AddressSet, wish: string | undefined): (address: string) => boolean {
-  const offset = wish === undefined ? undefined : set.offsetOf(wish);
+function isAt(set: AddressSet, request: string | undefined): (address: string) => boolean {
+  const offset = request === undefined ? undefined : set.offsetOf(request);
   return (address) => offset !== undefined && set.offsetOf(address) === offset;
 }
 
@@ -125,16 +125,16 @@ export function nodeAddressesFor(
 /** Returns the slot's static address. Each address family is assigned to slots in order. */
 function staticAddressOf(
   set: AddressSet,
-  asked: NetworkAttachmentConfig["addresses"],
+  requested: NetworkAttachmentConfig["addresses"],
   { slot }: Task,
 ): string | undefined {
-  return asked.filter((address) => parseAddress(address)?.bits === set.span.subnet.bits)[slot - 1];
+  return requested.filter((address) => parseAddress(address)?.bits === set.span.subnet.bits)[slot - 1];
 }
 
 function claimAddress(
   tx: ReadTx,
   set: AddressSet,
-  wish: {
+  request: {
     readonly address: string;
     readonly network: NormalizedNetwork;
     readonly task: NormalizedTask;
@@ -142,7 +142,7 @@ function claimAddress(
     readonly besides: string | undefined;
   },
 ): Outcome<string> {
-  const { address, besides, network, task } = wish;
+  const { address, besides, network, task } = request;
   const offset = set.offsetOf(address);
   const waits = (why: string, waitsFor = network.id): Outcome<string> => ({
     kind: "waits",

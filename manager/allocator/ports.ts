@@ -20,7 +20,7 @@ export class PortBook {
   /** Maps each published port and protocol to the service ID. */
   readonly #holders = new Map<string, string>();
   /** How many services request each port in their spec or use it in tasks of earlier versions. */
-  readonly #asked = new Map<string, number>();
+  readonly #requested = new Map<string, number>();
   readonly #byService = new Map<string, { readonly inForce: readonly string[]; readonly asked: readonly string[] }>();
   readonly #stale = new Set<string>();
   #isRead = false;
@@ -104,7 +104,7 @@ export class PortBook {
       const isTaken =
         own.has(key) ||
         this.#holders.has(key) ||
-        this.#asked.has(key) ||
+        this.#requested.has(key) ||
         taken.some((other) => printPort(other) === key);
       if (!isTaken) return publishedPort;
     }
@@ -112,17 +112,17 @@ export class PortBook {
   }
 
   #count(key: string, by: 1 | -1): void {
-    const count = (this.#asked.get(key) ?? 0) + by;
-    if (count > 0) this.#asked.set(key, count);
-    else this.#asked.delete(key);
+    const count = (this.#requested.get(key) ?? 0) + by;
+    if (count > 0) this.#requested.set(key, count);
+    else this.#requested.delete(key);
   }
 }
 
-function isRequestedBy(inForce: PortConfig, asked: PortConfig): boolean {
-  if (inForce.protocol !== asked.protocol) return false;
-  return asked.publishedPort === 0
-    ? asked.targetPort === inForce.targetPort
-    : asked.publishedPort === inForce.publishedPort;
+function isRequestedBy(inForce: PortConfig, requested: PortConfig): boolean {
+  if (inForce.protocol !== requested.protocol) return false;
+  return requested.publishedPort === 0
+    ? requested.targetPort === inForce.targetPort
+    : requested.publishedPort === inForce.publishedPort;
 }
 
 /** Matches a dynamically assigned port that suits `port` and is not already in `given`. */

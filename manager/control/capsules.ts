@@ -55,10 +55,10 @@ export async function* capsules(
 
 async function capsulesOf(
   deps: CapsulesDeps,
-  asked: { readonly node: NormalizedNode; readonly request: CapsulesRequest; readonly max: number },
+  requested: { readonly node: NormalizedNode; readonly request: CapsulesRequest; readonly max: number },
   signal: AbortSignal,
 ): Promise<CapsulesMessage> {
-  const { max, node, request } = asked;
+  const { max, node, request } = requested;
   const name = nodeName(node);
   const outcome = deps.archive?.isSet === true ? "are shown only if they reached Redis" : "are missing";
   if (node.status.state === NodeStatus_State.DOWN)

@@ -51,9 +51,9 @@ export class AssignmentSet {
   difference(
     dirty: Set<string>,
     find: (id: string) => NormalizedTask | undefined,
-    told: readonly AssignmentChange[] = [],
+    reported: readonly AssignmentChange[] = [],
   ): AssignmentsMessage | null {
-    const changes = [...told];
+    const changes = [...reported];
     let bytes = 0;
     for (const id of dirty) {
       if (changes.length >= CHANGES_MAX || bytes >= BYTES_MAX) break;

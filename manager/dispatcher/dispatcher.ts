@@ -180,7 +180,7 @@ export class Dispatcher {
       const ready = nodeReady(nodeId, { description, addr });
       let level = this.#storedLevel();
       await this.#writer.write([ready]);
-      let told: { readonly node: NormalizedNode; readonly managers: readonly string[] } | undefined;
+      let reported: { readonly node: NormalizedNode; readonly managers: readonly string[] } | undefined;
       let announced = new Set<string>();
       for (;;) {
         stream.signal.throwIfAborted();
@@ -193,8 +193,8 @@ export class Dispatcher {
         const open = streams.announced(nodeId);
         const fresh = open.filter((each) => !announced.has(each.streamId));
         announced = new Set(open.map((each) => each.streamId));
-        if (fresh.length > 0 || told?.node !== node || told.managers !== this.#managers) {
-          told = { node, managers: this.#managers };
+        if (fresh.length > 0 || reported?.node !== node || reported.managers !== this.#managers) {
+          reported = { node, managers: this.#managers };
           yield { sessionId: session.id, node, managers: this.#managers, streams: fresh, leaderAddr: "", wantsTasks };
         }
         await session.news.wait(stream.signal);

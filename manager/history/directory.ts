@@ -25,29 +25,29 @@ export interface LoadedFile {
 }
 
 /** Removes files that hold nothing from this log. Files that fail with a disk error are left for the next start. */
-export async function loadFiles(folder: HistoryDirectory, lastIndex: number): Promise<readonly LoadedFile[]> {
+export async function loadFiles(dir: HistoryDirectory, lastIndex: number): Promise<readonly LoadedFile[]> {
   const found: LoadedFile[] = [];
   const warn = (error: unknown): undefined => {
-    folder.logger.warn("failed to read history", { error: failureText(error) });
+    dir.logger.warn("failed to read history", { error: failureText(error) });
   };
   const load = async (file: SegmentFile): Promise<void> => {
     const span = await file.load();
     if (span !== undefined && span.lastIndex <= lastIndex) found.push({ file, span });
-    else await discard(folder, file.path);
+    else await discard(dir, file.path);
   };
-  const listed = await list(folder).catch(warn);
+  const listed = await list(dir).catch(warn);
   for (const file of listed?.files ?? []) await load(file).catch(warn);
   return found;
 }
 
 export async function createFile(
-  folder: HistoryDirectory,
+  directory: HistoryDirectory,
   span: SegmentSpan,
   blocks: Iterable<SegmentBlock>,
 ): Promise<SegmentFile> {
-  const { disk, dir } = folder;
-  const key = await (await list(folder)).keys.current();
-  const file = new SegmentFile({ ...folder, key, path: `${dir}/${span.baseIndex}-${key.id}.seg` });
+  const { disk, dir } = directory;
+  const key = await (await list(directory)).keys.current();
+  const file = new SegmentFile({ ...directory, key, path: `${dir}/${span.baseIndex}-${key.id}.seg` });
   await file.create(blocks);
   try {
     await disk.syncDir(dir);
@@ -59,14 +59,14 @@ export async function createFile(
 }
 
 async function list(
-  folder: HistoryDirectory,
+  directory: HistoryDirectory,
 ): Promise<{ readonly keys: KeyRing; readonly files: readonly SegmentFile[] }> {
-  const { disk, dir } = folder;
+  const { disk, dir } = directory;
   await disk.makeDir(dir);
-  const keys = await KeyRing.open(folder).catch(async (error: unknown) => {
+  const keys = await KeyRing.open(directory).catch(async (error: unknown) => {
     if (!isSwarmError(error)) throw error;
-    await discard(folder, `${dir}/keys.json`);
-    return KeyRing.open(folder);
+    await discard(directory, `${dir}/keys.json`);
+    return KeyRing.open(directory);
   });
   const files: SegmentFile[] = [];
   for (const name of await disk.list(dir)) {
@@ -75,10 +75,10 @@ async function list(
     const keyId = /^\d+-(\d+)\.seg$/.exec(name)?.[1];
     try {
       if (keyId !== undefined)
-        files.push(new SegmentFile({ ...folder, path, key: keys.find(Number(keyId), { path }) }));
+        files.push(new SegmentFile({ ...directory, path, key: keys.find(Number(keyId), { path }) }));
     } catch {
       // The file's key is lost.
-      await discard(folder, path);
+      await discard(directory, path);
     }
   }
   return { keys, files };

@@ -63,8 +63,8 @@ export class HistoryStore {
    */
   static async open(options: HistoryStoreOptions): Promise<HistoryStore> {
     const { dir, storage } = options;
-    const inFolder = { ...options, dir: `${dir}/${SUBDIRECTORY}`, raftId: storage.meta.raftId };
-    return new HistoryStore(inFolder, await loadFiles(inFolder, storage.lastIndex()));
+    const inDir = { ...options, dir: `${dir}/${SUBDIRECTORY}`, raftId: storage.meta.raftId };
+    return new HistoryStore(inDir, await loadFiles(inDir, storage.lastIndex()));
   }
 
   get history(): History {

@@ -47,8 +47,8 @@ export async function createJoinStorage(
   const { clusterId, managers, nodeId } = request;
   await discardUnused(options, signal);
   const connect = (addr: string): ManagerLink => network.connect(addr);
-  const asked = { connect, managers, addr: advertiseAddr, clock, random, logger: logger.child("join") };
-  const { clusterId: joined, members, raftId } = await requestJoin(asked, signal);
+  const requested = { connect, managers, addr: advertiseAddr, clock, random, logger: logger.child("join") };
+  const { clusterId: joined, members, raftId } = await requestJoin(requested, signal);
   if (joined !== clusterId)
     throw new SwarmError(
       "FailedPrecondition",

@@ -4,9 +4,9 @@ import type { Disk } from "../../proto/base/disk.ts";
 
 /** `dir` is the manager's state directory. */
 export async function discardLog(disk: Disk, dir: string): Promise<void> {
-  for (const folder of [`${dir}/wal`, `${dir}/snap`]) {
-    await disk.makeDir(folder);
-    for (const name of await disk.list(folder)) await disk.remove(`${folder}/${name}`);
-    await disk.syncDir(folder);
+  for (const directory of [`${dir}/wal`, `${dir}/snap`]) {
+    await disk.makeDir(directory);
+    for (const name of await disk.list(directory)) await disk.remove(`${directory}/${name}`);
+    await disk.syncDir(directory);
   }
 }

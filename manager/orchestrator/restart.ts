@@ -123,8 +123,8 @@ export class RestartPass implements Pass {
   ): boolean {
     const { task, service } = pair;
     const { slot, replaces, cause, restarts, restartedAtMs } = task;
-    const facts = { slot, replaces, cause, restarts: { restarts, restartedAtMs }, like: task };
-    const fresh = newTask(tx, service, { ...facts, id: this.#newId(), now: run.now, delayMs: 0 });
+    const info = { slot, replaces, cause, restarts: { restarts, restartedAtMs }, like: task };
+    const fresh = newTask(tx, service, { ...info, id: this.#newId(), now: run.now, delayMs: 0 });
     if (!tx.fits(run.limit, [task, fresh])) return false;
     removeTask(tx, task, run.limit);
     tx.tasks.create(fresh);

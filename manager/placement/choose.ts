@@ -56,7 +56,7 @@ export type PlacementResult =
  * Returns where the task would be placed now, without changing anything. An assigned task is treated as if it had left
  * its node, and may get the same node again.
  */
-export function placeFor(book: LoadBook, wish: PlacementRequest, now: UnixMs): PlacementResult {
+export function choosePlacement(book: LoadBook, wish: PlacementRequest, now: UnixMs): PlacementResult {
   const { task } = wish;
   return book.without(task, (): PlacementResult => {
     const filters = filtersFor(wish);

@@ -46,13 +46,13 @@ export class GenericLoad {
       : Math.max(0, declared.count - this.#count(kind));
   }
 
-  hasFree(asked: readonly GenericResource[]): boolean {
-    return asked.every(({ kind, count }) => this.free(kind) >= count);
+  hasFree(requested: readonly GenericResource[]): boolean {
+    return requested.every(({ kind, count }) => this.free(kind) >= count);
   }
 
   /** Chooses the resources for a request. The node must have enough free. */
-  choose(asked: readonly GenericResource[]): readonly GenericResource[] {
-    return asked.map(({ kind, count }) => {
+  choose(requested: readonly GenericResource[]): readonly GenericResource[] {
+    return requested.map(({ kind, count }) => {
       const declared = this.#of(kind);
       if (declared === undefined || declared.names.length === 0) return { kind, count, names: [] };
       return { kind, count: 0, names: this.#freeNames(declared).slice(0, count) };

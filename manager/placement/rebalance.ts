@@ -68,9 +68,9 @@ export function nextMove(
 /** Plans up to `max` consecutive moves for these services, applying each to the book. */
 export function planMoves(
   view: ReadTx,
-  asked: { readonly book: LoadBook; readonly services: readonly NormalizedService[]; readonly max: number },
+  requested: { readonly book: LoadBook; readonly services: readonly NormalizedService[]; readonly max: number },
 ): readonly Move[] {
-  const { book, services, max } = asked;
+  const { book, services, max } = requested;
   const moves: Move[] = [];
   for (const service of services) {
     let tasks = view.tasks.byService(service.id);

@@ -129,14 +129,14 @@ export function rejectedByReplicas({ most, tasks }: { readonly most: number; rea
   };
 }
 
-export function rejectedByAffinity(facts: {
+export function rejectedByAffinity(info: {
   readonly affinity: Affinity;
   /** A task on the node that matches the affinity. */
   readonly companion: NormalizedTask | undefined;
   /** Whether the affinity is the task's own rather than that of a task on the node. */
   readonly isOwn: boolean;
 }): Rejection {
-  const { affinity, companion, isOwn } = facts;
+  const { affinity, companion, isOwn } = info;
   if (!isOwn)
     return {
       sentence: `a task on the node has affinity ${affinity.text}`,

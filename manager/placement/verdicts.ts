@@ -17,18 +17,18 @@ const REMEDIES_MAX = 4;
 
 /** Returns up to `limit` verdicts, sorted by number of rejections and then by node name. */
 export function verdictsOf(book: LoadBook, filters: readonly Filter[], limit: number): Verdicts {
-  const asked = [...book.all()].map((load) => ({
+  const requested = [...book.all()].map((load) => ({
     node: load.node,
     refusals: filters.flatMap((filter) => filter.refusals(load)),
   }));
-  asked.sort((a, b) => a.refusals.length - b.refusals.length || (nodeName(a.node) < nodeName(b.node) ? -1 : 1));
-  const verdicts = asked.slice(0, limit).map(({ node, refusals }) => ({
+  requested.sort((a, b) => a.refusals.length - b.refusals.length || (nodeName(a.node) < nodeName(b.node) ? -1 : 1));
+  const verdicts = requested.slice(0, limit).map(({ node, refusals }) => ({
     nodeId: node.id,
     hostname: nodeName(node),
     accepted: refusals.length === 0,
     refusals: refusals.map(({ sentence }) => sentence),
   }));
-  return { verdicts, remedies: remediesOf(asked.map(({ refusals }) => refusals)) };
+  return { verdicts, remedies: remediesOf(requested.map(({ refusals }) => refusals)) };
 }
 
 /** Suggests remedies for the nodes with the fewest rejections. Each remedy addresses all rejections of a node. */
@@ -37,6 +37,6 @@ function remediesOf(refusals: readonly (readonly Rejection[])[]): readonly strin
   if (fewest === undefined) return ["add a node to the cluster"];
   if (fewest.length === 0) return [];
   const nearest = refusals.filter((each) => each.length === fewest.length);
-  const sentences = new Set(nearest.map((each) => each.map(({ remedy }) => remedy).join(", and ")));
-  return [...sentences].slice(0, REMEDIES_MAX);
+  const messages = new Set(nearest.map((each) => each.map(({ remedy }) => remedy).join(", and ")));
+  return [...messages].slice(0, REMEDIES_MAX);
 }

@@ -85,7 +85,7 @@ export class SchedulePass implements Pass {
 
   /** Returns false if the work must continue in another run. */
   #place(tx: WriteTx, group: Group, run: Run): boolean {
-    let asked: NodeSource | undefined;
+    let requested: NodeSource | undefined;
     for (const { id, isParked } of idsOf(group)) {
       if (run.tasks >= TASKS_MAX) return false;
       run.tasks += 1;
@@ -94,10 +94,10 @@ export class SchedulePass implements Pass {
         this.#groups.forget(id);
         continue;
       }
-      asked ??= this.#ask(tx, task, run);
-      const load = asked.next();
+      requested ??= this.#ask(tx, task, run);
+      const load = requested.next();
       if (load === undefined) {
-        const note = asked.nothing();
+        const note = requested.nothing();
         if (isParked && (task.status.error === note || waitsForPredecessor(tx, task))) return true;
         // The reason has changed, so every parked task needs a status update.
         if (isParked) this.#groups.unpark(group);
@@ -112,7 +112,7 @@ export class SchedulePass implements Pass {
       putCopies(tx, copies);
       this.#groups.forget(id);
       this.#book.put(next);
-      asked.taken();
+      requested.taken();
     }
     return true;
   }

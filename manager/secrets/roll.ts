@@ -34,12 +34,12 @@ export class FileRollPass implements Pass {
     const file = tx[`${noun}s`].get(fileId);
     if (file === undefined) return 0;
     if (!tx.fits(limit, [file])) return "full";
-    const facts = { author: file.author, action: `${noun} set ${file.spec.name}` };
+    const info = { author: file.author, action: `${noun} set ${file.spec.name}` };
     let done = 0;
     for (const serviceId of file.toUpdate) {
       const changed = withCurrent(tx, tx.services.get(serviceId), file);
       if (changed !== undefined) {
-        const revision = { ...facts, id: this.#newId(), spec: changed.spec };
+        const revision = { ...info, id: this.#newId(), spec: changed.spec };
         // Leave room for removing the oldest revision.
         if (!tx.fits(limit - 1, [file, changed, revision])) break;
         tx.services.update(addRevision(tx, changed, revision));

@@ -76,10 +76,10 @@ export function finish(turn: Turn, state: DeploymentState): void {
     updateDeployment(turn, { ...deployment, state });
     return;
   }
-  const verb = state === DeploymentState.COMPLETE ? "remove" : "roll back";
+  const subcommand = state === DeploymentState.COMPLETE ? "remove" : "roll back";
   const lines = failed
     .slice(0, FAILURES_NAMED_MAX)
-    .map((step) => `failed to ${verb} ${stepTitle(step)}: ${step.message}`);
+    .map((step) => `failed to ${subcommand} ${stepTitle(step)}: ${step.message}`);
   updateDeployment(turn, {
     ...deployment,
     state: DeploymentState.FAILED,

@@ -22,7 +22,7 @@ export interface KindDescriptor<K extends KindName, T, L> {
    * Fields that are redacted in everything that leaves the managers, except for the named audience. "a.b" is field b of
    * message a.
    */
-  readonly secrets: { readonly [Path in SecretPath<T>]?: "shown to nobody" | "shown to operators" };
+  readonly secrets: { readonly [Path in SecretPath<T>]?: "never shown" | "shown to operators" };
   /** If unset, clients that watch one service do not see these objects. */
   readonly serviceId?: (object: T) => string;
 }
@@ -32,7 +32,7 @@ export interface Lookup<T, Asked> {
   readonly keyOf: (object: T) => string;
   /** Whether both objects have the same key. */
   readonly isSame: (a: T, other: { readonly b: T }) => boolean;
-  readonly keyAsked: (asked: Asked) => string;
+  readonly keyAsked: (requested: Asked) => string;
 }
 
 export function by<T>(keyOf: (object: T) => string): Lookup<T, string> {

@@ -147,7 +147,7 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
     whole: normalizeCluster,
     lookups: {},
     secrets: {
-      "rootCa.caKeyPem": "shown to nobody",
+      "rootCa.caKeyPem": "never shown",
       "rootCa.joinTokenWorker": "shown to operators",
       "rootCa.joinTokenManager": "shown to operators",
     },
@@ -160,7 +160,7 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
     message: FileVersion,
     whole: normalizeFileVersion,
     lookups: { byFile: by(({ fileId }) => fileId) },
-    secrets: { data: "shown to nobody" },
+    secrets: { data: "never shown" },
   },
   attachment: {
     message: Attachment,
@@ -218,13 +218,13 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
     message: RedisSetting,
     whole: normalizeRedisSetting,
     lookups: {},
-    secrets: { url: "shown to nobody" },
+    secrets: { url: "never shown" },
   },
   webhook: {
     message: Webhook,
     whole: withMeta,
     lookups: {},
-    secrets: { url: "shown to nobody", secret: "shown to nobody" },
+    secrets: { url: "never shown", secret: "never shown" },
   },
   alert: { message: Alert, whole: withMeta, lookups: { byObject: by(({ objectId }) => objectId) }, secrets: {} },
   webhookMessage: {
@@ -242,9 +242,9 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
       byDeployment: by(({ deploymentId }) => deploymentId),
     },
     secrets: {
-      "spec.password": "shown to nobody",
-      "spec.identityToken": "shown to nobody",
-      "spec.registryToken": "shown to nobody",
+      "spec.password": "never shown",
+      "spec.identityToken": "never shown",
+      "spec.registryToken": "never shown",
     },
   },
 };

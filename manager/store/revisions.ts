@@ -17,10 +17,10 @@ export interface RevisionMetadata {
  * Stores the service's spec as its latest revision and prunes the oldest. Returns the updated service, which the caller
  * must write.
  */
-export function addRevision(tx: WriteTx, service: NormalizedService, facts: RevisionMetadata): NormalizedService {
+export function addRevision(tx: WriteTx, service: NormalizedService, info: RevisionMetadata): NormalizedService {
   const number = service.revision + 1;
   const { id: serviceId, spec } = service;
-  tx.revisions.create(normalizeRevision(Revision.create({ ...facts, serviceId, number, spec })));
+  tx.revisions.create(normalizeRevision(Revision.create({ ...info, serviceId, number, spec })));
   for (const { id } of revisionsOf(tx, serviceId).slice(DEFAULTS.revisionsMax)) tx.revisions.remove(id);
   return { ...service, revision: number };
 }

@@ -251,8 +251,8 @@ export class Transactions {
     this.#touched.set(id, { steps: (touched?.steps ?? 0) + 1, bytes });
   }
 
-  #sizeOf(asked: object, object: object): number {
-    return this.#sized?.object === asked ? this.#sized.bytes + META_BYTES : approximateBytes(object);
+  #sizeOf(requested: object, object: object): number {
+    return this.#sized?.object === requested ? this.#sized.bytes + META_BYTES : approximateBytes(object);
   }
 
   #undoTo(mark: number): void {

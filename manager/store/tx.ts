@@ -15,7 +15,7 @@ export interface Reads<T> {
 
 /** Adds the kind's secondary indexes, such as `byName(name)`. */
 export type ReadsOf<K extends Kind> = Reads<Objects[K]> & {
-  readonly [Name in keyof Lookups[K]]: (asked: Lookups[K][Name]) => readonly Objects[K][];
+  readonly [Name in keyof Lookups[K]]: (requested: Lookups[K][Name]) => readonly Objects[K][];
 };
 
 /** `clusters`, `nodes` and so on. */

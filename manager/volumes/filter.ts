@@ -33,8 +33,8 @@ interface FilterContext {
 }
 
 /** Returns undefined if the task's data does not restrict its placement. */
-export function volumeFilter(asked: Omit<FilterContext, "service">): VolumeFilter | undefined {
-  const { tx, task } = asked;
+export function volumeFilter(requested: Omit<FilterContext, "service">): VolumeFilter | undefined {
+  const { tx, task } = requested;
   const service = tx.services.get(task.serviceId);
   if (service === undefined || task.spec.container.mounts.length === 0) return undefined;
   // A task with desired state READY can be prepared meanwhile. One with RUNNING would start as soon as it has a node.
@@ -44,7 +44,7 @@ export function volumeFilter(asked: Omit<FilterContext, "service">): VolumeFilte
   if (writer !== undefined) return nowhere(waitingFor(tx, writer));
   const uses = usesOf(service, task);
   if (uses.length === 0) return undefined;
-  const question = { ...asked, service };
+  const question = { ...requested, service };
   const requirements = requirementsOf(tx, service, task);
   if (waitsForVolumes(tx, service)) {
     const ambiguous = requirements.some(({ isAmbiguous }) => isAmbiguous);

@@ -88,9 +88,9 @@ function namedBy(service: PlannedService, mounts: readonly Mount[]): readonly Na
   return [...new Set(volumes.map(({ source }) => source))].map((source) => ({ service, source }));
 }
 
-function filledIn(source: string, facts: TemplateContext): readonly string[] {
+function filledIn(source: string, info: TemplateContext): readonly string[] {
   try {
-    return [renderTemplate(source, facts)];
+    return [renderTemplate(source, info)];
   } catch (error) {
     // The node rejects such a task, so it has no volume.
     if (isSwarmError(error, "InvalidArgument")) return [];

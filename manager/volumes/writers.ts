@@ -87,9 +87,9 @@ function mayRun({ desiredState, status }: NormalizedTask): boolean {
 /** The tasks of the same slot, and those of removed services that mount the same data. */
 function candidatesOf(
   tx: ReadTx,
-  facts: { readonly service: NormalizedService; readonly task: NormalizedTask; readonly mounts: readonly Mount[] },
+  info: { readonly service: NormalizedService; readonly task: NormalizedTask; readonly mounts: readonly Mount[] },
 ): readonly NormalizedTask[] {
-  const { service, task, mounts } = facts;
+  const { service, task, mounts } = info;
   // A single replica may have had another slot before it was scaled to 0.
   const own = isSingleReplica(service.spec) ? tx.tasks.byService(service.id) : tx.tasks.bySlot(task);
   const removed = tx.services

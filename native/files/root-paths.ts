@@ -66,8 +66,8 @@ export function locatePath(path: string): {
 } {
   const parts = cleanPath(path);
   const called = /(?:^|\/)\.\/*$/.test(path) ? "." : (parts.at(-1) ?? "/");
-  const isFolder = called === "." || called === "/" || path.endsWith("/");
-  return isFolder ? { above: parts, name: ".", called } : { above: parts.slice(0, -1), name: called, called };
+  const isDir = called === "." || called === "/" || path.endsWith("/");
+  return isDir ? { above: parts, name: ".", called } : { above: parts.slice(0, -1), name: called, called };
 }
 
 export function statPath(root: DirFd, path: string): PathInfo {

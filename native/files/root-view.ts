@@ -46,12 +46,12 @@ export function viewRunning(pid: number, clock: Clock, signal: AbortSignal): Pro
 /** Nothing else may mount the writable layer until the view is closed. */
 export async function viewStopped(root: StoppedRoot, clock: Clock, signal: AbortSignal): Promise<RootView> {
   const [target, planPath] = [join(root.dir, "rootfs"), join(root.dir, "plan")];
-  const folders = overlayDirs(root.dir);
-  const plan = new PlanWriter().add("OVERLAY", target, folders.upperDir, folders.workDir, ...root.layers);
+  const dirs = overlayDirs(root.dir);
+  const plan = new PlanWriter().add("OVERLAY", target, dirs.upperDir, dirs.workDir, ...root.layers);
   addMounts(plan, root.mounts, []);
   plan.add("DIRECTORY", root.workingDir, "if possible");
   if (root.isReadOnly) plan.add("ROOT_READ_ONLY");
-  prepareOverlay(folders);
+  prepareOverlay(dirs);
   await mkdir(target, { recursive: true });
   await writeFile(planPath, plan.finish(), { mode: 0o600 });
   try {

@@ -32,12 +32,12 @@ export class TempFiles implements Disposable {
   }
 
   /** Returns a temporary name in the directory with these path components. The previous file must be gone. */
-  name(folder: readonly string[]): string {
+  name(dir: readonly string[]): string {
     const name = `.tsswarm-${process.pid}-${threadId}-${count++}`;
     if (this.#notePath === undefined) return name;
     try {
       this.#note ??= openSync(this.#notePath, "w", 0o600);
-      writeSync(this.#note, `${[...folder, name].join("/")}\0`, 0, "latin1");
+      writeSync(this.#note, `${[...dir, name].join("/")}\0`, 0, "latin1");
     } catch (error) {
       // The copy may be going to another disk that still has space.
       if (!isDiskFull(error)) throw error;

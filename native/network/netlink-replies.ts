@@ -77,11 +77,11 @@ export class NetlinkReplies {
       (flags & FLAG_ACK_TLVS) === 0
         ? ""
         : text(decodeAttributes(payload.subarray(4 + NETLINK_HEADER_BYTES)).get(ERROR_TEXT));
-    const asked = this.#waiting.get(sequence);
-    const what = asked === undefined ? "a batch" : nameOf(this.#protocol, asked.type);
+    const requested = this.#waiting.get(sequence);
+    const what = requested === undefined ? "a batch" : nameOf(this.#protocol, requested.type);
     const error = errnoError(-code, `the kernel rejected ${what}${words === "" ? "" : ` (${words})`}`);
     return new SwarmError(error.code, error.message, {
-      details: { ...error.details, ...(asked === undefined ? { whole: "yes" } : {}) },
+      details: { ...error.details, ...(requested === undefined ? { whole: "yes" } : {}) },
     });
   }
 }

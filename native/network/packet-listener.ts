@@ -76,13 +76,13 @@ export class PacketListener {
   #take(): void {
     if (this.#isResting) return;
     const queues = [...this.#queues];
-    const asked = Buffer.alloc(POLL_BYTES * queues.length);
+    const requested = Buffer.alloc(POLL_BYTES * queues.length);
     for (const [index, { fd }] of queues.entries()) {
-      asked.writeInt32LE(fd, POLL_BYTES * index);
-      asked.writeInt16LE(POLL_IN, POLL_BYTES * index + 4);
+      requested.writeInt32LE(fd, POLL_BYTES * index);
+      requested.writeInt16LE(POLL_IN, POLL_BYTES * index + 4);
     }
-    poll(asked, queues.length, 0);
-    const ready = queues.filter((_, index) => asked.readInt16LE(POLL_BYTES * index + 6) !== 0);
+    poll(requested, queues.length, 0);
+    const ready = queues.filter((_, index) => requested.readInt16LE(POLL_BYTES * index + 6) !== 0);
     const left = ready.filter((queue) => !this.#drain(queue));
     if (left.length === 0) return;
     this.#isResting = true;

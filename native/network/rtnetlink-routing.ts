@@ -46,10 +46,10 @@ export function putRoute(route: Route): NetlinkMessage {
 /** Deletes the route, whichever protocol added it. */
 export function deleteRoute(route: Route): NetlinkMessage {
   const { header, attributes } = routeBody(route);
-  const asked = Buffer.from(header);
-  asked[HEADER.PROTOCOL] = PROTOCOL_ANY;
-  asked[HEADER.SCOPE] = SCOPE.ANY;
-  return { type: RTM.DELROUTE, flags: FLAGS.ACK, header: asked, attributes };
+  const requested = Buffer.from(header);
+  requested[HEADER.PROTOCOL] = PROTOCOL_ANY;
+  requested[HEADER.SCOPE] = SCOPE.ANY;
+  return { type: RTM.DELROUTE, flags: FLAGS.ACK, header: requested, attributes };
 }
 
 function routeBody(route: Route): Pick<NetlinkMessage, "header" | "attributes"> {

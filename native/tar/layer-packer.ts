@@ -9,10 +9,10 @@ import { TreePacker } from "./tree-packer.ts";
  * of entries.
  */
 export function packLayer(
-  folder: string,
+  dir: string,
   write: (bytes: Uint8Array) => void,
 ): { readonly fileBytes: number; readonly entries: number } {
-  const root = openRoot(folder);
+  const root = openRoot(dir);
   try {
     const packer = new TreePacker({ isLayer: true });
     for (const piece of packer.pack(root, { name: ".", path: "" })) write(piece);

@@ -232,12 +232,13 @@ function printf(format: string, values: readonly unknown[]): string {
   // Applies the length limit to the arguments.
   joined(values, "");
   let next = 0;
-  return format.replace(/%(-?\d*)(?:\.(\d+))?([sdvqtf%])/g, (_, width: string, precision = "", verb: string) => {
-    if (verb === "%") return "%";
+  return format.replace(/%(-?\d*)(?:\.(\d+))?([sdvqtf%])/g, (_, width: string, precision = "", subcommand: string) => {
+    if (subcommand === "%") return "%";
     const value = values[next++];
     const digits = precision === "" ? undefined : widthOf(precision);
-    const text = verb === "f" ? Number(value).toFixed(Math.min(digits ?? 6, 20)) : formatValue(value).slice(0, digits);
-    const shown = verb === "q" ? JSON.stringify(text) : text;
+    const text =
+      subcommand === "f" ? Number(value).toFixed(Math.min(digits ?? 6, 20)) : formatValue(value).slice(0, digits);
+    const shown = subcommand === "q" ? JSON.stringify(text) : text;
     const length = Math.abs(widthOf(width));
     return width.startsWith("-") ? shown.padEnd(length) : shown.padStart(length);
   });

@@ -11,7 +11,7 @@ import type { Bench, BenchRow } from "./main.ts";
 import { BenchLab } from "./support/bench-lab.ts";
 import { Docker } from "./support/docker.ts";
 import { median, ratioOf, rounded } from "./support/statistics.ts";
-import { memoryOf } from "./support/memory-of.ts";
+import { memoryOf } from "./support/process-memory.ts";
 
 const RUNS = 31;
 const WARM_UP = 5;

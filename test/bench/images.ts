@@ -16,7 +16,7 @@ import { toolEnvironment, toolPath } from "../support/registry/tools.ts";
 import { Docker } from "./support/docker.ts";
 import { median, ratioOf, rounded } from "./support/statistics.ts";
 import { LoneDaemon } from "./support/standalone-daemon.ts";
-import { memoryOf, memoryPeakOf } from "./support/memory-of.ts";
+import { memoryOf, memoryPeakOf } from "./support/process-memory.ts";
 import { run } from "./support/run.ts";
 import { sharedStart } from "./support/shared-start.ts";
 import type { Bench, BenchRow } from "./main.ts";

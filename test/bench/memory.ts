@@ -5,7 +5,7 @@ import { systemClock } from "../../proto/base/clock.ts";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { BenchLab } from "./support/bench-lab.ts";
 import { median, ratioOf, rounded } from "./support/statistics.ts";
-import { memoryOf, pidsOf } from "./support/memory-of.ts";
+import { memoryOf, pidsOf } from "./support/process-memory.ts";
 import type { Bench } from "./main.ts";
 
 const IDLE_MS = 30_000;

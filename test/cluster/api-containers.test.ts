@@ -12,10 +12,10 @@ import { BIN_DIR } from "../../deploy/lab/process.ts";
 import { ApiClient, demultiplex, filtersQuery } from "../support/api-client.ts";
 import { RawConnection } from "../support/raw-connection.ts";
 import { eventually } from "./support/timeouts.ts";
-import { openLoneMachine } from "./support/standalone-node.ts";
+import { openStandaloneNode } from "./support/standalone-node.ts";
 
 const IMAGE = "tsswarm/demo:1";
-const { api, lab } = await openLoneMachine("api");
+const { api, lab } = await openStandaloneNode("api");
 
 type Filters = Parameters<typeof filtersQuery>[0];
 

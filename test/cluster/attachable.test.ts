@@ -5,10 +5,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DEMO } from "./support/network-probes.ts";
 import { openTestLab } from "./support/test-lab.ts";
-import { Wired, hostnameIn, until } from "./support/network-containers.ts";
+import { NetworkContainers, hostnameIn, until } from "./support/network-containers.ts";
 
 const lab = await openTestLab({ name: "attach", workers: 1 });
-const [manager, worker] = [new Wired(lab, "m1"), new Wired(lab, "w1")];
+const [manager, worker] = [new NetworkContainers(lab, "m1"), new NetworkContainers(lab, "w1")];
 
 async function attached(): Promise<string> {
   const names = await lab.run("network", "inspect", "-f", "{{range .Containers}}{{.Name}} {{end}}", "app");

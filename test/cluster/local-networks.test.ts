@@ -4,14 +4,14 @@ import assert from "node:assert/strict";
 import { afterEach, test } from "node:test";
 import { filtersQuery } from "../support/api-client.ts";
 import { openTestLab } from "./support/test-lab.ts";
-import { Wired, hostnameIn, until } from "./support/network-containers.ts";
+import { NetworkContainers, hostnameIn, until } from "./support/network-containers.ts";
 
 const lab = await openTestLab({ name: "mnet", workers: 1 });
 lab.door = "w1";
 await lab.run("swarm", "leave");
-const here = new Wired(lab, "w1");
+const here = new NetworkContainers(lab, "w1");
 const { api } = here;
-await new Wired(lab, "m1").run("outside", { ports: [{ HostPort: "8000" }] });
+await new NetworkContainers(lab, "m1").run("outside", { ports: [{ HostPort: "8000" }] });
 const OUTSIDE = `${lab.address("m1")}:8000`;
 const IDLE = ["sleep", "600"];
 

@@ -3,11 +3,11 @@
 
 import { test } from "node:test";
 import { eventually } from "./support/timeouts.ts";
-import { DEMO, Eyes } from "./support/network-probes.ts";
+import { DEMO, NetworkProbes } from "./support/network-probes.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
 const lab = await openTestLab({ name: "led", managers: 1, workers: 1 });
-const eyes = await Eyes.open(lab, "app");
+const eyes = await NetworkProbes.open(lab, "app");
 const FLAGS = ["--network", "app", "--stop-grace-period", "500ms"];
 
 async function untilRight(): Promise<void> {

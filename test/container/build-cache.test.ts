@@ -9,7 +9,7 @@ import { BASE, type BuildNode, openBuildNode } from "../build/support/node.ts";
 import { testClient } from "../support/registry/client.ts";
 import { startMockRegistry } from "../support/registry/mock-registry.ts";
 import { NEVER } from "./support/engine.ts";
-import { layerFolders } from "./support/image-archives.ts";
+import { layerDirs } from "./support/image-archives.ts";
 
 const node = await openBuildNode("cache");
 const other = await openBuildNode("other");
@@ -97,10 +97,7 @@ test("evicts the least recently used entries over the limit, and pruning keeps i
   assert.deepEqual(await builder.prune({ all: true, unusedForMs: 3_600_000 }), []);
   assert.equal((await builder.prune({ all: false })).length, 3);
   assert.equal((await builder.prune({ all: true })).length, 1);
-  assert.deepEqual(
-    [await kept(), globSync(`${dir}/build/mounts/*`), layerFolders(`${dir}/images`).length],
-    [[], [], 2],
-  );
+  assert.deepEqual([await kept(), globSync(`${dir}/build/mounts/*`), layerDirs(`${dir}/images`).length], [[], [], 2]);
   await build("FROM app\nRUN test -e /f");
 });
 

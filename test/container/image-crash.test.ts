@@ -9,16 +9,7 @@ import type { ImageStore } from "../../agent/index.ts";
 import { digestOf } from "../support/fake-origin.ts";
 import { crashImages } from "./support/crash-images.ts";
 import { killedAt } from "./support/image-crash.ts";
-import {
-  assertClean,
-  bytesOf,
-  layerFolders,
-  load,
-  openStore,
-  pull,
-  scratch,
-  signal,
-} from "./support/image-archives.ts";
+import { assertClean, bytesOf, layerDirs, load, openStore, pull, scratch, signal } from "./support/image-archives.ts";
 
 /** Kills per operation, spread over its disk calls. */
 const DEATHS = 8;
@@ -35,7 +26,7 @@ async function assertWhole(store: ImageStore, dir: string): Promise<readonly str
     }
     if (digest !== "") assert.equal(digestOf((await store.manifest(digest)).bytes), digest);
   }
-  assert.equal(layerFolders(dir).length, layers.size, "no layer is left over");
+  assert.equal(layerDirs(dir).length, layers.size, "no layer is left over");
   const kept = join(dir, "content", "sha256");
   for (const name of readdirSync(kept)) assert.equal(digestOf(readFileSync(join(kept, name))), `sha256:${name}`);
   return images.flatMap(({ tags }) => tags).sort();

@@ -10,7 +10,7 @@ import { gzipSync } from "node:zlib";
 import { writeTar, type TarMember } from "../../deploy/packaging/demo-image/tar-writer.ts";
 import {
   assertClean,
-  layerFolders,
+  layerDirs,
   load,
   openStore,
   refused,
@@ -48,7 +48,7 @@ test("rejects an invalid image and leaves nothing", async () => {
   ];
   for (const [archive, words] of cases) {
     await refused(load(store, archive), words);
-    assert.deepEqual(layerFolders(dir), [], String(words));
+    assert.deepEqual(layerDirs(dir), [], String(words));
     assertClean(dir);
   }
   assert.deepEqual(await store.list(), []);
@@ -64,7 +64,7 @@ test("two concurrent loads of the same image both succeed", async () => {
     all,
     Array.from({ length: 3 }, () => ["Loaded image: web:1"]),
   );
-  assert.equal(layerFolders(dir).length, 2);
+  assert.equal(layerDirs(dir).length, 2);
   assertClean(dir);
 });
 
@@ -98,14 +98,14 @@ test("an aborted load leaves nothing, even if its stream is stalled", async () =
   }
   await assert.rejects(statuses(store.load(broken(), signal)), /the client went away/);
   assertClean(dir);
-  assert.deepEqual(layerFolders(dir), []);
+  assert.deepEqual(layerDirs(dir), []);
 });
 
 test("startup removes crash leftovers and skips an incomplete image", async () => {
   const { store, dir } = await openStore();
   await load(store, dockerArchive([webOne]));
   await load(store, dockerArchive([webTwo]));
-  const layers = layerFolders(dir);
+  const layers = layerDirs(dir);
   const lost = (await store.resolve("web:2")).layers[0] ?? "";
   await store.close();
   writeFileSync(join(dir, "tmp", "upload"), "half");
@@ -121,7 +121,7 @@ test("startup removes crash leftovers and skips an incomplete image", async () =
     [["web:1"]],
   );
   assert.deepEqual(
-    layerFolders(dir),
+    layerDirs(dir),
     layers.filter((name) => !lost.includes(name)),
   );
   assert.equal(readdirSync(join(dir, "blobs/sha256")).length, 1);
@@ -169,12 +169,12 @@ test("a load killed during unpacking leaves no partial state", async () => {
   watcher.close();
   assert.deepEqual([code, killedBy], [null, "SIGKILL"]);
   assert.ok(
-    layerFolders(dir).some((name) => name.includes(".tmp-")),
+    layerDirs(dir).some((name) => name.includes(".tmp-")),
     "it was killed in the middle",
   );
   const { store } = await openStore(dir);
   assert.deepEqual(await store.list(), []);
-  assert.deepEqual(layerFolders(dir), []);
+  assert.deepEqual(layerDirs(dir), []);
   assertClean(dir);
   assert.deepEqual(await load(store, readFileSync(file)), ["Loaded image: big:1"]);
 });

@@ -11,7 +11,7 @@ import { gzipSync } from "node:zlib";
 import type { Descriptor } from "../../agent/index.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { digestOf, FakeOrigin, OCI } from "../support/fake-origin.ts";
-import { assertClean, layerFolders, load, openStore, pull, refused, scratch } from "./support/image-archives.ts";
+import { assertClean, layerDirs, load, openStore, pull, refused, scratch } from "./support/image-archives.ts";
 import { base, dockerArchive, layerOf, upper, webOne } from "./support/image-recipes.ts";
 
 /** Incompressible bytes. */
@@ -86,7 +86,7 @@ test("rejects an image that does not match its metadata and stores none of it", 
     const { store, dir } = await openStore();
     const { registry, root } = lying(change);
     await refused(pull(store, { root, origins: [registry] }), words);
-    assert.deepEqual([contentOf(dir), layerFolders(dir), await store.list()], [[], [], []], String(words));
+    assert.deepEqual([contentOf(dir), layerDirs(dir), await store.list()], [[], [], []], String(words));
     assertClean(dir);
   }
   const { store } = await openStore();
@@ -108,7 +108,7 @@ test("an interrupted pull resumes, also after a restart", async () => {
     throw new SwarmError("PermissionDenied", "the token has ended");
   });
   await refused(pull(store, { root, origins: [registry] }), /the token has ended/, "PermissionDenied");
-  assert.deepEqual([await store.list(), layerFolders(dir)], [[], []]);
+  assert.deepEqual([await store.list(), layerDirs(dir)], [[], []]);
   await store.close();
   registry.instead.clear();
   registry.asked.length = 0;

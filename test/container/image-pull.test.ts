@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { Descriptor } from "../../agent/index.ts";
 import { digestOf, FakeOrigin, OCI } from "../support/fake-origin.ts";
-import { assertClean, layerFolders, load, openStore, pull, refused, signal } from "./support/image-archives.ts";
+import { assertClean, layerDirs, load, openStore, pull, refused, signal } from "./support/image-archives.ts";
 import { base, dockerArchive, layerOf, upper, webOne } from "./support/image-recipes.ts";
 
 const short = (descriptor: Descriptor | undefined): string => descriptor?.digest.slice(7, 19) ?? "";
@@ -42,7 +42,7 @@ test("stopping right after a pull leaves nothing that counts as lost after a reb
   const registry = new FakeOrigin();
   await pull(store, { root: registry.image([base, upper]), origins: [registry] });
   await store.close();
-  for (const layer of layerFolders(dir)) {
+  for (const layer of layerDirs(dir)) {
     const facts = JSON.parse(readFileSync(join(dir, "layers", layer, "layer.json"), "utf8")) as object;
     assert.ok(!("boot" in facts), "it is known to be on the disk");
   }
@@ -125,7 +125,7 @@ test("skips layers that are present, and fetches a repeated layer once", async (
   assert.ok(lines[0]?.endsWith("Already exists"));
   assert.equal(registry.asked.filter((line) => line.startsWith("blob")).length, 2, "the configuration and one layer");
   assert.equal((await store.resolve("a:2")).layers.length, 3);
-  assert.equal(layerFolders(dir).length, 3);
+  assert.equal(layerDirs(dir).length, 3);
   // The same layers were loaded from an archive, so none is fetched.
   const other = await openStore();
   await load(other.store, dockerArchive([webOne]));

@@ -16,7 +16,7 @@ import { seededRandom } from "../../proto/base/random.ts";
 import type { ImageUpload } from "../../proto/gen/local.ts";
 import {
   assertClean,
-  layerFolders,
+  layerDirs,
   load,
   openStore,
   pieces,
@@ -115,15 +115,15 @@ test("loads the host's platform from an OCI layout with compressed layers", asyn
 test("images share common layers, and a layer is removed with the last image that uses it", async () => {
   const { store, dir } = await openStore();
   await load(store, dockerArchive([webOne, webTwo]));
-  assert.equal(layerFolders(dir).length, 3);
+  assert.equal(layerDirs(dir).length, 3);
   const first = await store.remove("web:1", { force: false }, signal);
   assert.deepEqual(first.untagged, ["web:1"]);
   assert.equal(first.deleted.length, 2);
   assert.equal(first.deleted[0], `sha256:${hex(configOf(webOne))}`);
-  assert.equal(layerFolders(dir).length, 2);
+  assert.equal(layerDirs(dir).length, 2);
   assert.equal(readFileSync(join((await store.resolve("web:2")).layers[1] ?? "", "etc/base"), "utf8"), "base");
   await store.remove("web:2", { force: false }, signal);
-  assert.deepEqual(layerFolders(dir), []);
+  assert.deepEqual(layerDirs(dir), []);
   assert.deepEqual(readdirSync(join(dir, "blobs/sha256")), []);
   assert.deepEqual(await store.list(), []);
   await refused(store.remove("web:2", { force: true }, signal), /^No such image: web:2$/, "NotFound");
@@ -158,7 +158,7 @@ test("an image in use is not removed", async () => {
   );
   await refused(store.remove(id, { force: true }, signal), /cannot be forced/, "FailedPrecondition");
   assert.deepEqual(await store.remove("web:1", { force: true }, signal), { untagged: ["web:1"], deleted: [] });
-  assert.equal(layerFolders(dir).length, 2);
+  assert.equal(layerDirs(dir).length, 2);
   used.clear();
   assert.equal((await store.remove(id, { force: false }, signal)).deleted.length, 3);
 });
@@ -179,7 +179,7 @@ test("a root file system is imported with its changes", async () => {
   assert.deepEqual(image.layers, [`sha256:${hex(base)}`]);
   const nameless = await statuses(store.importTar({ reference: "", config: {}, message: "" }, pieces(base), signal));
   assert.deepEqual((await store.inspect(nameless[0] ?? "")).tags, []);
-  assert.equal(layerFolders(dir).length, 1, "the same file system is kept once");
+  assert.equal(layerDirs(dir).length, 1, "the same file system is kept once");
   await refused(statuses(store.importTar({ ...options, reference: "A" }, pieces(base), signal)), /lowercase/);
   await refused(statuses(store.importTar(options, pieces(Buffer.alloc(0)), signal)), /empty/);
   await refused(statuses(store.importTar(options, pieces(Buffer.alloc(3000, "x")), signal)), /invalid tar archive/);
@@ -244,7 +244,7 @@ test("the demo image builds reproducibly, loads, and has what its programs need"
   assert.ok(bytes.equals(readFileSync(again)));
   const { store, dir } = await openStore();
   assert.deepEqual(await load(store, bytes), ["Loaded image: tsswarm/demo:1", "Loaded image: tsswarm/demo:2"]);
-  assert.equal(layerFolders(dir).length, 2);
+  assert.equal(layerDirs(dir).length, 2);
   const { config, layers } = await store.resolve("tsswarm/demo:2");
   assert.deepEqual(config.config.Cmd, ["/httpd"]);
   assert.ok(config.config.Env?.includes("VERSION=2"));

@@ -46,7 +46,7 @@ test("a container survives a kill of its agent, and the next agent adopts it wit
   const agent = spawn(
     process.execPath,
     [
-      fileURLToPath(new URL("./support/maker.ts", import.meta.url)),
+      fileURLToPath(new URL("./support/killable-agent.ts", import.meta.url)),
       id,
       dir,
       layer,

@@ -11,7 +11,7 @@ import { openStore, scratch, signal } from "../container/support/image-archives.
 import { dockerArchive, webOne } from "../container/support/image-recipes.ts";
 import { testClient } from "../support/registry/client.ts";
 import { type RealRegistry, startRegistry } from "../support/registry/real-registry.ts";
-import { type Stage, runCommand } from "../support/run-command.ts";
+import { type CommandSetup, runCommand } from "../support/run-command.ts";
 
 const registries: RealRegistry[] = [];
 after(() => Promise.all(registries.map((registry) => registry.stop())));
@@ -40,7 +40,7 @@ async function person(): Promise<{
     name,
     (request: never) => (handler as (input: never, context: object) => unknown)(request, context),
   ]);
-  const local = Object.fromEntries(calls) as NonNullable<Stage["local"]>;
+  const local = Object.fromEntries(calls) as NonNullable<CommandSetup["local"]>;
   const home = scratch();
   mkdirSync(home, { recursive: true });
   const run = (line: string, input = ""): ReturnType<typeof runCommand> =>

@@ -5,10 +5,10 @@ import { type TestContext, test } from "node:test";
 import { systemClock } from "../../proto/base/clock.ts";
 import { bound, eventually } from "../cluster/support/timeouts.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
-import { DEMO, Eyes, type Seen } from "../cluster/support/network-probes.ts";
+import { DEMO, NetworkProbes, type Seen } from "../cluster/support/network-probes.ts";
 
 const lab = await openTestLab({ name: "cuts", managers: 1, workers: 2 });
-const eyes = await Eyes.open(lab, "app");
+const eyes = await NetworkProbes.open(lab, "app");
 const web: Seen = { service: "web", port: 8080 };
 const ON_APP = ["--network", "app", "--stop-grace-period", "500ms"];
 const CUT_S = [10, 30];

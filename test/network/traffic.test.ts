@@ -6,10 +6,10 @@ import { type TestContext, test } from "node:test";
 import { eventually } from "../cluster/support/timeouts.ts";
 import type { Ran } from "../cluster/support/program.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
-import { DEMO, Eyes, answering, curl, urlOf } from "../cluster/support/network-probes.ts";
+import { DEMO, NetworkProbes, answering, curl, urlOf } from "../cluster/support/network-probes.ts";
 
 const lab = await openTestLab({ name: "traff", managers: 1, workers: 2 });
-const eyes = await Eyes.open(lab, "app");
+const eyes = await NetworkProbes.open(lab, "app");
 const PORT = 8080;
 const REPLICAS = 3;
 const LOAD_S = 20;

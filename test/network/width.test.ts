@@ -11,7 +11,7 @@ import { collectPages } from "../../proto/rpc/pages.ts";
 import { bound, eventually } from "../cluster/support/timeouts.ts";
 import { leftovers } from "../cluster/support/leftovers.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
-import { DEMO, Eyes, answering, curl, urlOf } from "../cluster/support/network-probes.ts";
+import { DEMO, NetworkProbes, answering, curl, urlOf } from "../cluster/support/network-probes.ts";
 import { numberInEnv } from "../support/whole-number.ts";
 
 const lab = await openTestLab({ name: "width", managers: 1, workers: 1 });
@@ -58,7 +58,7 @@ async function untilNothingIsLeft(): Promise<void> {
 }
 
 test(`${SERVICES} services on one network are all found, and each answers by its name`, async () => {
-  const eyes = await Eyes.open(lab, "wide");
+  const eyes = await NetworkProbes.open(lab, "wide");
   const names = numbered("s", SERVICES);
   await each(names, async (name) => {
     await lab.create(name, ...QUICK, "--network", "wide", DEMO);

@@ -3,13 +3,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type ConfState, type Message, decodeConfChange, encodeConfChange } from "../../manager/raft/index.ts";
-import { LoneNode, entries } from "./support/single-node.ts";
+import { SingleNode, entries } from "./support/single-node.ts";
 
 const ASYNC = { voters: [1, 2, 3], config: { asyncStorageWrites: true } };
 const NO_BYTES = new Uint8Array(0);
 
 /** Returns the storage work in the next Ready, and the messages that can be sent at once. */
-function nextWork(node: LoneNode): { append?: Message; apply?: Message; sent: readonly Message[] } {
+function nextWork(node: SingleNode): { append?: Message; apply?: Message; sent: readonly Message[] } {
   const { messages } = node.raw.ready();
   const append = messages.find((m) => m.type === "storageAppend");
   const apply = messages.find((m) => m.type === "storageApply");
@@ -18,7 +18,7 @@ function nextWork(node: LoneNode): { append?: Message; apply?: Message; sent: re
 }
 
 /** Performs an append and notifies the core. Returns the messages that may now be sent. */
-function store(node: LoneNode, work: Message | undefined): readonly Message[] {
+function store(node: SingleNode, work: Message | undefined): readonly Message[] {
   assert.ok(work !== undefined, "there is work for the append thread");
   const { term, vote, commit, snapshot } = work;
   if (term !== 0) node.storage.setHardState({ term, vote, commit });
@@ -29,7 +29,7 @@ function store(node: LoneNode, work: Message | undefined): readonly Message[] {
 }
 
 test("ignores a storage response from an earlier term for an entry that was replaced and restored", () => {
-  const node = new LoneNode(ASYNC);
+  const node = new SingleNode(ASYNC);
   const append = (from: number, term: number, terms: readonly number[]): Message | undefined => {
     node.receive({ type: "app", from, term, index: 1, logTerm: 1, entries: entries({ after: 1, terms }) });
     return nextWork(node).append;
@@ -50,7 +50,7 @@ test("ignores a storage response from an earlier term for an entry that was repl
 });
 
 test("committed entries are applied only once this node has stored them", () => {
-  const node = new LoneNode(ASYNC);
+  const node = new SingleNode(ASYNC);
   node.receive({
     type: "app",
     term: 1,
@@ -70,7 +70,7 @@ test("committed entries are applied only once this node has stored them", () => 
 });
 
 test("a membership change overtaken by a snapshot before it is applied has no effect", () => {
-  const node = new LoneNode(ASYNC);
+  const node = new SingleNode(ASYNC);
   const removal = { transition: "auto", changes: [{ type: "removeNode", nodeId: 3 }], context: NO_BYTES } as const;
   const entry = { term: 1, index: 2, ...encodeConfChange(removal, "batch") };
   node.receive({ type: "app", term: 1, index: 1, logTerm: 1, entries: [entry], commit: 2 });
@@ -87,7 +87,7 @@ test("a membership change overtaken by a snapshot before it is applied has no ef
 });
 
 test("a snapshot is acknowledged, and later entries applied, only after it is stored", () => {
-  const node = new LoneNode(ASYNC);
+  const node = new SingleNode(ASYNC);
   const conf: ConfState = { voters: [1, 2, 3], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
   node.receive({ type: "snap", term: 1, snapshot: { index: 5, term: 1, conf, data: NO_BYTES } });
   node.receive({
@@ -117,7 +117,7 @@ test("a snapshot is acknowledged, and later entries applied, only after it is st
 });
 
 test("a state stored ahead of its commit index counts as committed when the node starts from it", () => {
-  const node = new LoneNode({ ...ASYNC, terms: [1, 1, 1], commit: 1, config: { ...ASYNC.config, applied: 3 } });
+  const node = new SingleNode({ ...ASYNC, terms: [1, 1, 1], commit: 1, config: { ...ASYNC.config, applied: 3 } });
   assert.deepEqual([node.raw.status().applied, node.raw.status().hard.commit], [3, 3]);
   assert.equal(node.raw.hasReady(), false);
 });

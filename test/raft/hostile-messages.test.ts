@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../support/fast-check.ts";
 import type { Message, MessageType } from "../../manager/raft/index.ts";
-import { LoneNode, entries } from "./support/single-node.ts";
+import { SingleNode, entries } from "./support/single-node.ts";
 
 const TYPES: readonly MessageType[] = [
   "prop",
@@ -69,7 +69,7 @@ test("no message makes the core throw, whatever its role", () => {
   let taken = 0;
   fc.assert(
     fc.property(setups, fc.array(hostile, { maxLength: 12 }), ({ role, ...config }, messages) => {
-      const node = new LoneNode({ voters: [1, 2, 3], learners: [4], terms: [1, 2, 2], commit: 2, config });
+      const node = new SingleNode({ voters: [1, 2, 3], learners: [4], terms: [1, 2, 2], commit: 2, config });
       node.settle();
       if (role === "leader") node.raw.campaign();
       if (role === "leader" && config.preVote) node.receive({ type: "preVoteResp", term: 3 });

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeConfChange, type ConfChange } from "../../manager/raft/index.ts";
-import { LoneNode, entries } from "./support/single-node.ts";
+import { SingleNode, entries } from "./support/single-node.ts";
 
 const THREE = { voters: [1, 2, 3] };
 const FIVE = { voters: [1, 2, 3, 4, 5] };
@@ -16,7 +16,7 @@ const change = (type: "addNode" | "removeNode" | "addLearnerNode", nodeId: numbe
 });
 
 test("8: a new leader appends an empty entry of its term and sends it to all followers", () => {
-  const node = new LoneNode(THREE);
+  const node = new SingleNode(THREE);
   node.raw.campaign();
   node.settle();
   node.receive({ type: "voteResp", from: 2, term: 2 });
@@ -29,7 +29,7 @@ test("8: a new leader appends an empty entry of its term and sends it to all fol
 });
 
 test("5.2: an idle leader sends heartbeats", () => {
-  const node = new LoneNode(THREE).lead([2]);
+  const node = new SingleNode(THREE).lead([2]);
   node.tick(1);
   assert.deepEqual(
     node.settle().map((m) => `${m.type} ${m.to}`),
@@ -38,7 +38,7 @@ test("5.2: an idle leader sends heartbeats", () => {
 });
 
 test("5.3: a leader appends a proposal to its log, sends it, and applies it once a majority holds it", () => {
-  const node = new LoneNode(THREE).lead([2]);
+  const node = new SingleNode(THREE).lead([2]);
   assert.equal(node.raw.propose([bytes("x")]), null);
   assert.deepEqual(node.terms, [2], "in memory until it is stored");
   node.acknowledge(2, 2);
@@ -58,7 +58,7 @@ test("5.3: a leader appends a proposal to its log, sends it, and applies it once
 });
 
 test("5.3: followers forward proposals to the leader, and drop them if they know no leader", () => {
-  const node = new LoneNode(THREE);
+  const node = new SingleNode(THREE);
   assert.deepEqual(node.raw.propose([bytes("x")]), { kind: "proposal-dropped" });
   node.receive({ type: "heartbeat", term: 1, from: 3 });
   node.settle();
@@ -77,7 +77,7 @@ test("5.3: a follower rejects entries if it lacks the preceding one, and hints w
     { own: [1, 4, 4, 4], index: 5, logTerm: 3, isHeld: false, hint: "2/1" },
   ];
   for (const { own, index, logTerm, isHeld, hint } of cases) {
-    const node = new LoneNode({ ...THREE, terms: own, term: 5 });
+    const node = new SingleNode({ ...THREE, terms: own, term: 5 });
     node.receive({ type: "app", term: 5, index, logTerm });
     const [answer] = node.settle();
     assert.equal(answer?.reject, !isHeld);
@@ -95,7 +95,7 @@ test("5.3: conflicting entries are deleted with all that follow, others are kept
     { after: 5, previous: 2, terms: [2, 3], result: [1, 2, 2, 2, 2, 3] },
   ];
   for (const { after, previous, terms, result } of cases) {
-    const node = new LoneNode({ ...THREE, terms: own, term: 3 });
+    const node = new SingleNode({ ...THREE, terms: own, term: 3 });
     node.receive({ type: "app", term: 3, index: after, logTerm: previous, entries: entries({ after, terms }) });
     node.settle();
     assert.deepEqual(node.terms, result, `${terms.join(",")} after ${after}`);
@@ -109,7 +109,7 @@ test("5.3: a follower commits up to the leader's commit, but not beyond the last
     { sent: 0, commit: 4, expected: 1 },
   ];
   for (const { sent, commit, expected } of cases) {
-    const node = new LoneNode({ ...THREE, terms: [1, 1, 1], term: 1 });
+    const node = new SingleNode({ ...THREE, terms: [1, 1, 1], term: 1 });
     const sentEntries = entries({ after: 1, terms: [1, 1, 1].slice(0, sent) });
     node.receive({ type: "app", term: 1, index: 1, logTerm: 1, entries: sentEntries, commit });
     node.settle();
@@ -118,7 +118,7 @@ test("5.3: a follower commits up to the leader's commit, but not beyond the last
 });
 
 test("5.3: an acknowledgement is sent only after its entries are durable", () => {
-  const node = new LoneNode({ ...THREE, config: { asyncStorageWrites: true } });
+  const node = new SingleNode({ ...THREE, config: { asyncStorageWrites: true } });
   node.receive({ type: "app", term: 1, index: 1, logTerm: 1, entries: entries({ after: 1, terms: [1] }) });
   const { messages, mustSync } = node.raw.ready();
   assert.ok(mustSync);
@@ -133,7 +133,7 @@ test("5.3: an acknowledgement is sent only after its entries are durable", () =>
 });
 
 test("5.3: a leader whose append is rejected backs up until the logs match, then sends the rest", () => {
-  const node = new LoneNode({ ...THREE, terms: [1, 3, 3], term: 3 }).lead([2]);
+  const node = new SingleNode({ ...THREE, terms: [1, 3, 3], term: 3 }).lead([2]);
   node.receive({ type: "appResp", term: 4, from: 2, index: 4, reject: true, rejectHint: 4, logTerm: 2 });
   const [probe] = node.settle();
   assert.equal(probe?.index, 2, "the terms above the hint's are skipped");
@@ -141,7 +141,7 @@ test("5.3: a leader whose append is rejected backs up until the logs match, then
 });
 
 test("5.3: a leader sends everything from the next index on and records acknowledgements", () => {
-  const node = new LoneNode(THREE).lead([2]);
+  const node = new SingleNode(THREE).lead([2]);
   node.acknowledge(2, 2);
   node.settle();
   node.raw.propose([bytes("a"), bytes("b")]);
@@ -155,7 +155,7 @@ test("5.3: a leader sends everything from the next index on and records acknowle
 });
 
 test("5.3: a leader never deletes or replaces entries of its own log", () => {
-  const node = new LoneNode(THREE).lead([2]);
+  const node = new SingleNode(THREE).lead([2]);
   const before = node.terms;
   node.receive({
     type: "app",
@@ -171,7 +171,7 @@ test("5.3: a leader never deletes or replaces entries of its own log", () => {
 
 test("5.4.2: an entry of an earlier term is committed only along with one of the leader's own", () => {
   // Figure 8: a majority holds the entry of term 2, and it may still be lost.
-  const node = new LoneNode({ ...FIVE, terms: [2], term: 3 }).lead([2, 3]);
+  const node = new SingleNode({ ...FIVE, terms: [2], term: 3 }).lead([2, 3]);
   for (const from of [2, 3]) node.acknowledge(from, 2);
   node.settle();
   assert.equal(node.raw.status().hard.commit, 1);
@@ -181,7 +181,7 @@ test("5.4.2: an entry of an earlier term is committed only along with one of the
 });
 
 test("5.4.2: a majority decides the commit, the leader's own log counts only when it is durable", () => {
-  const node = new LoneNode({ voters: [1, 2, 3], config: { asyncStorageWrites: true } });
+  const node = new SingleNode({ voters: [1, 2, 3], config: { asyncStorageWrites: true } });
   node.raw.campaign();
   const vote = node.raw.ready().messages.at(-1)?.responses ?? [];
   for (const response of vote) node.raw.step(response);
@@ -194,7 +194,7 @@ test("5.4.2: a majority decides the commit, the leader's own log counts only whe
 });
 
 test("5.5: repeated messages do no harm", () => {
-  const node = new LoneNode(THREE);
+  const node = new SingleNode(THREE);
   const append = {
     type: "app",
     term: 1,
@@ -213,7 +213,7 @@ test("5.5: repeated messages do no harm", () => {
 });
 
 test("figure 2: committed entries are applied once, in order", () => {
-  const node = new LoneNode({ ...THREE, terms: [1, 1, 1], commit: 3 });
+  const node = new SingleNode({ ...THREE, terms: [1, 1, 1], commit: 3 });
   node.settle();
   node.receive({ type: "heartbeat", term: 1, commit: 4 });
   node.settle();
@@ -231,7 +231,7 @@ test("7: a snapshot replaces a log that is shorter or conflicts with it, but not
     { own: [1, 2, 2, 2], index: 3, term: 2, last: 5, stored: [1, 2, 2, 2] },
   ];
   for (const { own, index, term, last, stored } of cases) {
-    const node = new LoneNode({ ...THREE, terms: own, term: 3 });
+    const node = new SingleNode({ ...THREE, terms: own, term: 3 });
     node.receive({ type: "snap", term: 3, snapshot: { index, term, conf, data: new Uint8Array(0) } });
     const [answer] = node.settle();
     assert.equal(answer?.index, index);
@@ -243,7 +243,7 @@ test("7: a snapshot replaces a log that is shorter or conflicts with it, but not
 
 test("7: a snapshot of committed entries changes nothing, and the sender learns this log's position", () => {
   const conf = { voters: [1, 2, 3], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
-  const node = new LoneNode({ ...THREE, terms: [1, 1, 1, 1], commit: 4 });
+  const node = new SingleNode({ ...THREE, terms: [1, 1, 1, 1], commit: 4 });
   node.settle();
   node.storage.compact(4);
   node.receive({ type: "snap", term: 1, snapshot: { index: 2, term: 1, conf, data: new Uint8Array(0) } });
@@ -257,7 +257,7 @@ test("7: a snapshot of committed entries changes nothing, and the sender learns 
 });
 
 test("7: a snapshot carries the membership at its index, not the current one", () => {
-  const node = new LoneNode(THREE).lead([2]);
+  const node = new SingleNode(THREE).lead([2]);
   node.acknowledge(2, 2);
   node.settle();
   node.raw.proposeConfChange(change("addLearnerNode", 4));
@@ -275,7 +275,7 @@ test("7: a snapshot carries the membership at its index, not the current one", (
 });
 
 test("thesis 4.1: a second membership change waits until the first is applied", () => {
-  const node = new LoneNode(THREE).lead([2]);
+  const node = new SingleNode(THREE).lead([2]);
   node.acknowledge(2, 2);
   node.settle();
   node.raw.proposeConfChange(change("addNode", 4));
@@ -293,7 +293,7 @@ test("thesis 4.1: a second membership change waits until the first is applied", 
 });
 
 test("thesis 4.1: an invalid membership change is rejected before it enters the log", () => {
-  const node = new LoneNode({ voters: [1] }).lead([]);
+  const node = new SingleNode({ voters: [1] }).lead([]);
   node.raw.proposeConfChange(change("removeNode", 1));
   node.settle();
   assert.deepEqual(node.raw.status().conf.voters, [1]);
@@ -302,7 +302,7 @@ test("thesis 4.1: an invalid membership change is rejected before it enters the 
 });
 
 test("thesis 4.1: a member does not campaign until it has applied a committed change", () => {
-  const node = new LoneNode({ ...THREE, terms: [1] });
+  const node = new SingleNode({ ...THREE, terms: [1] });
   const { type, data } = encodeConfChange(change("removeNode", 3), "batch");
   node.receive({ type: "app", term: 1, index: 2, logTerm: 1, entries: [{ term: 1, index: 3, type, data }], commit: 3 });
   node.raw.campaign();
@@ -314,7 +314,7 @@ test("thesis 4.1: a member does not campaign until it has applied a committed ch
 });
 
 test("thesis 4.2.2: a leader that removed itself steps down", () => {
-  const node = new LoneNode(THREE).lead([2]);
+  const node = new SingleNode(THREE).lead([2]);
   node.acknowledge(2, 2);
   node.settle();
   node.raw.proposeConfChange(change("removeNode", 1));
@@ -327,7 +327,7 @@ test("thesis 4.2.2: a leader that removed itself steps down", () => {
 });
 
 test("thesis 4.3: in a joint membership both majorities decide", () => {
-  const node = new LoneNode(THREE).lead([2]);
+  const node = new SingleNode(THREE).lead([2]);
   node.acknowledge(2, 2);
   node.settle();
   const changes = [4, 5].map((nodeId) => ({ type: "addNode", nodeId }) as const);
@@ -347,7 +347,7 @@ test("thesis 4.3: in a joint membership both majorities decide", () => {
 });
 
 test("thesis 6.4: a read returns the commit index once a majority confirms the leader", () => {
-  const node = new LoneNode(FIVE).lead([2, 3]);
+  const node = new SingleNode(FIVE).lead([2, 3]);
   for (const from of [2, 3]) node.acknowledge(from, 2);
   node.settle();
   assert.equal(node.raw.readIndex(bytes("r")), null);
@@ -362,7 +362,7 @@ test("thesis 6.4: a read returns the commit index once a majority confirms the l
 });
 
 test("thesis 6.4: a read is answered by confirmations of its own round or a later one, never of an earlier one", () => {
-  const node = new LoneNode(THREE).lead([2]);
+  const node = new SingleNode(THREE).lead([2]);
   node.acknowledge(2, 2);
   node.settle();
   const ask = (context: string): Uint8Array => {

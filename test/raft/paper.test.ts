@@ -3,16 +3,16 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LoneNode } from "./support/single-node.ts";
+import { SingleNode } from "./support/single-node.ts";
 
 const THREE = { voters: [1, 2, 3] };
 const FIVE = { voters: [1, 2, 3, 4, 5] };
 
 test("5.1: any role that sees a higher term adopts it and becomes a follower", () => {
-  const follower = new LoneNode(THREE);
-  const candidate = new LoneNode(THREE);
+  const follower = new SingleNode(THREE);
+  const candidate = new SingleNode(THREE);
   candidate.raw.campaign();
-  const leader = new LoneNode(THREE).lead([2]);
+  const leader = new SingleNode(THREE).lead([2]);
   for (const node of [follower, candidate, leader]) {
     node.receive({ type: "appResp", term: 9 });
     assert.equal(node.role, "follower");
@@ -22,7 +22,7 @@ test("5.1: any role that sees a higher term adopts it and becomes a follower", (
 });
 
 test("5.1: a message of a lower term changes nothing", () => {
-  const node = new LoneNode({ ...THREE, term: 5 });
+  const node = new SingleNode({ ...THREE, term: 5 });
   node.receive({ type: "app", term: 4, index: 1, logTerm: 1, entries: [] });
   assert.equal(node.term, 5);
   assert.equal(node.raw.status().leader, 0);
@@ -30,7 +30,7 @@ test("5.1: a message of a lower term changes nothing", () => {
 });
 
 test("5.1: with pre-votes, a leader of a lower term is sent the higher term", () => {
-  const node = new LoneNode({ ...THREE, term: 5, config: { preVote: true } });
+  const node = new SingleNode({ ...THREE, term: 5, config: { preVote: true } });
   node.receive({ type: "heartbeat", term: 4 });
   const sent = node.settle();
   assert.deepEqual(
@@ -40,11 +40,11 @@ test("5.1: with pre-votes, a leader of a lower term is sent the higher term", ()
 });
 
 test("5.2: members start as followers", () => {
-  assert.equal(new LoneNode(THREE).role, "follower");
+  assert.equal(new SingleNode(THREE).role, "follower");
 });
 
 test("5.2: a follower campaigns after an election timeout without messages", () => {
-  const node = new LoneNode(THREE);
+  const node = new SingleNode(THREE);
   node.tick(9);
   assert.equal(node.role, "follower");
   node.tick(1);
@@ -52,8 +52,8 @@ test("5.2: a follower campaigns after an election timeout without messages", () 
 });
 
 test("5.2: a follower resets its timer when it hears from its leader or grants a vote", () => {
-  const heard = new LoneNode(THREE);
-  const voted = new LoneNode(THREE);
+  const heard = new SingleNode(THREE);
+  const voted = new SingleNode(THREE);
   heard.tick(9);
   voted.tick(9);
   heard.receive({ type: "heartbeat", term: 1 });
@@ -67,7 +67,7 @@ test("5.2: a follower resets its timer when it hears from its leader or grants a
 });
 
 test("5.2: a follower does not reset its timer when it denies a vote", () => {
-  const node = new LoneNode({ ...THREE, terms: [1, 1] });
+  const node = new SingleNode({ ...THREE, terms: [1, 1] });
   node.receive({ type: "vote", term: 1, index: 1, logTerm: 1 });
   node.tick(9);
   node.receive({ type: "vote", term: 1, index: 1, logTerm: 1 });
@@ -76,7 +76,7 @@ test("5.2: a follower does not reset its timer when it denies a vote", () => {
 });
 
 test("5.2: a candidate increments its term, votes for itself and requests all other votes", () => {
-  const node = new LoneNode({ ...THREE, term: 4, terms: [3] });
+  const node = new SingleNode({ ...THREE, term: 4, terms: [3] });
   node.raw.campaign();
   const ready = node.work();
   assert.deepEqual(ready.hardState, { term: 5, vote: 1, commit: 1 });
@@ -89,14 +89,14 @@ test("5.2: a candidate increments its term, votes for itself and requests all ot
 
 test("5.2: a candidate becomes leader with a majority of votes, and not with fewer", () => {
   const cases = [
-    { node: new LoneNode({ voters: [1] }), votes: [], wins: true },
-    { node: new LoneNode(THREE), votes: [], wins: false },
-    { node: new LoneNode(THREE), votes: [2], wins: true },
-    { node: new LoneNode(FIVE), votes: [2], wins: false },
-    { node: new LoneNode(FIVE), votes: [2, 2, 2], wins: false },
-    { node: new LoneNode(FIVE), votes: [2, 5], wins: true },
-    { node: new LoneNode({ voters: [1, 2, 3, 4] }), votes: [2], wins: false },
-    { node: new LoneNode({ voters: [1, 2, 3], learners: [4] }), votes: [4], wins: false },
+    { node: new SingleNode({ voters: [1] }), votes: [], wins: true },
+    { node: new SingleNode(THREE), votes: [], wins: false },
+    { node: new SingleNode(THREE), votes: [2], wins: true },
+    { node: new SingleNode(FIVE), votes: [2], wins: false },
+    { node: new SingleNode(FIVE), votes: [2, 2, 2], wins: false },
+    { node: new SingleNode(FIVE), votes: [2, 5], wins: true },
+    { node: new SingleNode({ voters: [1, 2, 3, 4] }), votes: [2], wins: false },
+    { node: new SingleNode({ voters: [1, 2, 3], learners: [4] }), votes: [4], wins: false },
   ];
   for (const { node, votes, wins } of cases) {
     node.raw.campaign();
@@ -108,7 +108,7 @@ test("5.2: a candidate becomes leader with a majority of votes, and not with few
 });
 
 test("5.2: a majority of rejections ends a candidacy in the same term", () => {
-  const node = new LoneNode(FIVE);
+  const node = new SingleNode(FIVE);
   node.raw.campaign();
   node.settle();
   for (const from of [2, 3]) node.receive({ type: "voteResp", from, term: 2, reject: true });
@@ -119,7 +119,7 @@ test("5.2: a majority of rejections ends a candidacy in the same term", () => {
 });
 
 test("5.2: a candidate's own vote counts only once it is durable", () => {
-  const node = new LoneNode({ voters: [1, 2], config: { asyncStorageWrites: true } });
+  const node = new SingleNode({ voters: [1, 2], config: { asyncStorageWrites: true } });
   node.raw.campaign();
   const { messages } = node.raw.ready();
   node.receive({ type: "voteResp", from: 2, term: 2 });
@@ -129,7 +129,7 @@ test("5.2: a candidate's own vote counts only once it is durable", () => {
 });
 
 test("5.2: others' votes do not elect a candidate until its own term is durable", () => {
-  const node = new LoneNode({ ...THREE, config: { asyncStorageWrites: true } });
+  const node = new SingleNode({ ...THREE, config: { asyncStorageWrites: true } });
   node.raw.campaign();
   const { messages } = node.raw.ready();
   for (const from of [2, 3]) node.receive({ type: "voteResp", from, term: 2 });
@@ -140,7 +140,7 @@ test("5.2: others' votes do not elect a candidate until its own term is durable"
 
 test("5.2: a candidate follows a leader of the same term", () => {
   for (const type of ["app", "heartbeat"] as const) {
-    const node = new LoneNode(THREE);
+    const node = new SingleNode(THREE);
     node.raw.campaign();
     node.receive({ type, term: 2, index: 1, logTerm: 1, from: 3 });
     assert.equal(node.role, "follower");
@@ -150,7 +150,7 @@ test("5.2: a candidate follows a leader of the same term", () => {
 });
 
 test("5.2: a candidate without an outcome campaigns again in a new term", () => {
-  const node = new LoneNode(THREE);
+  const node = new SingleNode(THREE);
   node.raw.campaign();
   node.settle();
   node.tick(10);
@@ -161,7 +161,7 @@ test("5.2: a candidate without an outcome campaigns again in a new term", () => 
 test("5.2: each election timeout is drawn at random from [n, 2n)", () => {
   const seen = new Set<number>();
   let draw = 0;
-  const node = new LoneNode({ ...THREE, config: { random: (below) => draw++ % below } });
+  const node = new SingleNode({ ...THREE, config: { random: (below) => draw++ % below } });
   for (let i = 0; i < 10; i++) {
     const before = node.term;
     let ticks = 0;
@@ -176,7 +176,7 @@ test("5.2: each election timeout is drawn at random from [n, 2n)", () => {
 });
 
 test("5.2: a member votes once per term, first come first served, and repeats its answer", () => {
-  const node = new LoneNode(THREE);
+  const node = new SingleNode(THREE);
   const ask = (from: number): boolean | undefined => {
     node.receive({ type: "vote", from, term: 2, index: 1, logTerm: 1 });
     return node.settle().at(-1)?.reject;
@@ -187,7 +187,7 @@ test("5.2: a member votes once per term, first come first served, and repeats it
 });
 
 test("5.2: a vote is sent only with the Ready that stores it", () => {
-  const node = new LoneNode(THREE);
+  const node = new SingleNode(THREE);
   node.receive({ type: "vote", term: 2, index: 1, logTerm: 1 });
   const ready = node.work();
   assert.deepEqual(ready.hardState, { term: 2, vote: 2, commit: 1 });
@@ -197,12 +197,12 @@ test("5.2: a vote is sent only with the Ready that stores it", () => {
     ["voteResp"],
   );
 
-  const inOwnTerm = new LoneNode({ ...THREE, term: 2 });
+  const inOwnTerm = new SingleNode({ ...THREE, term: 2 });
   inOwnTerm.receive({ type: "vote", term: 2, index: 1, logTerm: 1 });
   const { hardState, mustSync } = inOwnTerm.work();
   assert.deepEqual({ hardState, mustSync }, { hardState: { term: 2, vote: 2, commit: 1 }, mustSync: true });
 
-  const parallel = new LoneNode({ ...THREE, config: { asyncStorageWrites: true } });
+  const parallel = new SingleNode({ ...THREE, config: { asyncStorageWrites: true } });
   parallel.receive({ type: "vote", term: 2, index: 1, logTerm: 1 });
   const { messages } = parallel.raw.ready();
   assert.deepEqual(
@@ -226,14 +226,14 @@ test("5.4.1: a vote goes only to a log that is at least as up to date", () => {
     { index: 9, logTerm: 2, granted: false },
   ];
   for (const { granted, ...last } of cases) {
-    const node = new LoneNode(own);
+    const node = new SingleNode(own);
     node.receive({ type: "vote", term: 5, ...last });
     assert.equal(node.settle().at(-1)?.reject, !granted, JSON.stringify(last));
   }
 });
 
 test("thesis 9.6: a pre-vote changes neither term nor vote, and only its majority starts an election", () => {
-  const node = new LoneNode({ ...THREE, config: { preVote: true } });
+  const node = new SingleNode({ ...THREE, config: { preVote: true } });
   node.tick(10);
   assert.equal(node.role, "preCandidate");
   const ready = node.work();
@@ -249,7 +249,7 @@ test("thesis 9.6: a pre-vote changes neither term nor vote, and only its majorit
 });
 
 test("thesis 9.6: answering a pre-vote does not adopt its term", () => {
-  const node = new LoneNode(THREE);
+  const node = new SingleNode(THREE);
   node.receive({ type: "preVote", term: 7, index: 1, logTerm: 1 });
   assert.deepEqual(
     node.settle().map((m) => `${m.type} ${m.term} ${m.reject}`),
@@ -260,7 +260,7 @@ test("thesis 9.6: answering a pre-vote does not adopt its term", () => {
 });
 
 test("thesis 4.2.3: a member with a live leader ignores vote requests, except in a leadership transfer", () => {
-  const node = new LoneNode({ ...THREE, config: { checkQuorum: true } });
+  const node = new SingleNode({ ...THREE, config: { checkQuorum: true } });
   node.receive({ type: "heartbeat", term: 1 });
   node.settle();
   node.receive({ type: "vote", from: 3, term: 5, index: 1, logTerm: 1 });
@@ -273,11 +273,11 @@ test("thesis 4.2.3: a member with a live leader ignores vote requests, except in
 });
 
 test("thesis 6.2: a leader steps down after an election timeout without a quorum", () => {
-  const node = new LoneNode({ ...FIVE, config: { checkQuorum: true } }).lead([2, 3]);
+  const node = new SingleNode({ ...FIVE, config: { checkQuorum: true } }).lead([2, 3]);
   node.tick(10);
   assert.equal(node.role, "follower", "nobody answered since the election");
 
-  const heard = new LoneNode({ ...FIVE, config: { checkQuorum: true } }).lead([2, 3]);
+  const heard = new SingleNode({ ...FIVE, config: { checkQuorum: true } }).lead([2, 3]);
   for (const from of [4, 5]) heard.receive({ type: "heartbeatResp", from, term: heard.term });
   heard.tick(10);
   assert.equal(heard.role, "leader");
@@ -287,7 +287,7 @@ test("thesis 6.2: a leader steps down after an election timeout without a quorum
 });
 
 test("thesis 3.10: a member told to campaign does so at once, and marks its requests as a transfer", () => {
-  const node = new LoneNode({ ...THREE, config: { preVote: true } });
+  const node = new SingleNode({ ...THREE, config: { preVote: true } });
   node.receive({ type: "heartbeat", term: 1 });
   node.receive({ type: "timeoutNow", term: 1 });
   assert.equal(node.role, "candidate");
@@ -299,7 +299,7 @@ test("thesis 3.10: a member told to campaign does so at once, and marks its requ
 });
 
 test("thesis 4.2.2: a learner neither campaigns nor counts, and still votes when asked", () => {
-  const node = new LoneNode({ voters: [2, 3], learners: [1] });
+  const node = new SingleNode({ voters: [2, 3], learners: [1] });
   node.tick(50);
   node.raw.campaign();
   assert.equal(node.role, "follower");

@@ -21,7 +21,7 @@ export interface AdminOptions {
 }
 
 /** How long a user waits for a reply. */
-const PATIENCE_MS = 15_000;
+const REPLY_TIMEOUT_MS = 15_000;
 const LOOK_EVERY_MS = 300;
 
 /** Creates a node for each machine, the first as a manager. Throws the store's errors. */
@@ -78,7 +78,7 @@ export class Admin {
         cancel();
         this.#isBusy = false;
       };
-      const cancel = this.#options.after(PATIENCE_MS, () => {
+      const cancel = this.#options.after(REPLY_TIMEOUT_MS, () => {
         abort.abort(new SwarmError("Cancelled", "nobody waits any more"));
         done();
       });

@@ -8,7 +8,7 @@ import type { Machine, Running } from "./machine.ts";
 import type { Registers } from "./registers.ts";
 import type { Scheduler } from "./scheduler.ts";
 
-export const CLIENT_PATIENCE_MS = 12_000;
+export const CLIENT_TIMEOUT_MS = 12_000;
 
 interface ClientWorld {
   readonly scheduler: Scheduler;
@@ -38,7 +38,7 @@ export function startClient(world: ClientWorld, random: Random): void {
         cancel();
         next();
       };
-      const cancel = scheduler.after(CLIENT_PATIENCE_MS, () => {
+      const cancel = scheduler.after(CLIENT_TIMEOUT_MS, () => {
         abort.abort(new SwarmError("Cancelled", "the client waits no longer"));
         over();
       });

@@ -25,7 +25,7 @@ import { NFS, type SpecOptions, local, specOf } from "../support/volume-cluster.
 import type { SimAgent } from "./agent.ts";
 import type { Hosts } from "./hosts.ts";
 import { tolerating } from "./users.ts";
-import { WORKERS } from "./work.ts";
+import { WORKERS } from "./initial-objects.ts";
 
 const HOST_PORT = PortConfig.create({
   targetPort: 5432,

@@ -29,7 +29,7 @@ interface Part {
   readonly holdsMs: readonly number[];
 }
 
-interface Figures {
+interface PartStats {
   readonly name: string;
   readonly count: number;
   readonly cpuMs: number;
@@ -133,7 +133,7 @@ async function life(): Promise<readonly Part[]> {
  * Takes the minimum of each turn and each total over repeated runs. Every run does the same work in the same turns, but
  * garbage collection happens at different points because each run retains different ballast.
  */
-function least(runs: readonly (readonly Part[])[]): readonly Figures[] {
+function least(runs: readonly (readonly Part[])[]): readonly PartStats[] {
   const [first = []] = runs;
   return first.map((part, index) => {
     const same = runs.flatMap((run) => run[index] ?? []);
@@ -152,7 +152,7 @@ function least(runs: readonly (readonly Part[])[]): readonly Figures[] {
   });
 }
 
-async function repeated(run: () => Promise<readonly Part[]>): Promise<readonly Figures[]> {
+async function repeated(run: () => Promise<readonly Part[]>): Promise<readonly PartStats[]> {
   const runs: (readonly Part[])[] = [];
   const ballast: object[] = [];
   for (let repeat = 0; repeat < REPEATS; repeat += 1) {
@@ -162,7 +162,7 @@ async function repeated(run: () => Promise<readonly Part[]>): Promise<readonly F
   return least(runs);
 }
 
-function shown({ name, count, cpuMs, wallMs, holdMaxMs, collectedMaxMs }: Figures): string {
+function shown({ name, count, cpuMs, wallMs, holdMaxMs, collectedMaxMs }: PartStats): string {
   const rate = Math.round((count / cpuMs) * 1_000);
   const each = ((cpuMs / count) * 1_000).toFixed(1);
   return (
@@ -175,7 +175,7 @@ function shown({ name, count, cpuMs, wallMs, holdMaxMs, collectedMaxMs }: Figure
 /** Prints the measurements. Returns true if all limits are met. */
 export async function runScale(): Promise<boolean> {
   console.log(`${NODES} nodes, ${NODES * TASKS_PER_NODE} tasks; rates by CPU time, best of ${REPEATS} runs`);
-  const show = (figures: readonly Figures[]): Figures => {
+  const show = (figures: readonly PartStats[]): PartStats => {
     for (const each of figures) console.log(shown(each));
     return figures.reduce((worst, each) => (each.holdMaxMs > worst.holdMaxMs ? each : worst));
   };

@@ -1,4 +1,4 @@
-// Service invariants beyond checkAlways. In every committed state, no update works on more slots than its parallelism
+// Service invariants beyond checkClusterInvariants. In every committed state, no update works on more slots than its parallelism
 // and no job exceeds its concurrency. Further checks apply once the cluster has settled.
 
 import type { ReadTx } from "../../manager/store/tx.ts";
@@ -9,7 +9,7 @@ import { completionsOf, maxConcurrentOf, replicasOf } from "../../proto/model/se
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { UPDATE_CAUSE, currentPlan, isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
 import { slotKey } from "../../manager/store/slot-name.ts";
-import { WORKERS } from "./work.ts";
+import { WORKERS } from "./initial-objects.ts";
 
 export class ServiceChecks {
   #version = 0;

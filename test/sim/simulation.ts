@@ -9,23 +9,23 @@ import type { NormalizedService } from "../../proto/model/objects.ts";
 import { isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
 import type { HostProbe } from "../../manager/dispatcher/liveness/host-watch.ts";
 import type { Store } from "../../manager/store/store.ts";
-import { checkAlways } from "../support/cluster-invariants.ts";
+import { checkClusterInvariants } from "../support/cluster-invariants.ts";
 import { checkLinearizable } from "../support/linearizability.ts";
 import { Admin, createMachines } from "./admin.ts";
 import { SimAgent } from "./agent.ts";
 import { canonicalState } from "./canonical-state.ts";
 import { Checks } from "./checks.ts";
-import { CLIENT_PATIENCE_MS, startClient } from "./client.ts";
+import { CLIENT_TIMEOUT_MS, startClient } from "./client.ts";
 import { Machine, type Running } from "./machine.ts";
 import { CALM, Nemesis } from "./nemesis.ts";
-import { People } from "./users.ts";
+import { Users } from "./users.ts";
 import { Network, type NetworkState } from "./network.ts";
 import type { SimProcess } from "./process.ts";
 import { Registers, swapModel } from "./registers.ts";
 import { Releases } from "./releases.ts";
 import { Scheduler } from "./scheduler.ts";
 import { ServiceChecks, restProblem } from "./service-checks.ts";
-import { WORKERS, createBallast, createWorkers } from "./work.ts";
+import { WORKERS, createBallast, createWorkers } from "./initial-objects.ts";
 import { type Workload, type WorkloadName, createWorkload } from "./workload.ts";
 
 const CLUSTER = "the-cluster";
@@ -112,7 +112,7 @@ class Simulation {
     this.#workload = createWorkload(options.workload, {
       seed: options.seed,
       clusterId: CLUSTER,
-      people: new People(this.#fork()),
+      people: new Users(this.#fork()),
       scheduler: this.#scheduler,
       machines: this.#machines,
       elections: () => this.#checks.elections,
@@ -273,7 +273,7 @@ class Simulation {
           },
         );
       });
-      await this.#until(CLIENT_PATIENCE_MS, () => mending.isOver || attempt.isOver);
+      await this.#until(CLIENT_TIMEOUT_MS, () => mending.isOver || attempt.isOver);
     }
   }
 
@@ -399,7 +399,7 @@ class Simulation {
 
   #onWrite(store: Store): void {
     try {
-      checkAlways(store.view());
+      checkClusterInvariants(store.view());
       this.#workload.look?.(store.view());
       const problem = this.#serviceChecks.look(store.view());
       this.#checks.check(problem === undefined, () => problem ?? "");

@@ -35,7 +35,7 @@ import { isJob } from "../../proto/model/service/mode.ts";
 import { wantsToRun } from "../../proto/model/task/state.ts";
 import { isPaused } from "../../proto/model/service/update-plan.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
-import { WORKERS } from "./work.ts";
+import { WORKERS } from "./initial-objects.ts";
 
 /** A plain service, one with a host port and reservations, services published on networks, a global one, and jobs. */
 const NAMES = ["plain", "port", "web", "shop", "global", "job", "global-job"] as const;
@@ -58,7 +58,7 @@ const NETWORKS: readonly Partial<NetworkSpec>[] = [
 /** The prefix of an image name tells the agent how the task behaves. */
 const TROUBLES = ["bad", "stuck", "crash"] as const;
 
-export class People {
+export class Users {
   readonly #random: Random;
 
   constructor(random: Random) {

@@ -7,7 +7,7 @@ import type { HostRecord, SimAgent } from "./agent.ts";
 import { Hosts } from "./hosts.ts";
 import type { Machine, Running } from "./machine.ts";
 import { Operators } from "./operators.ts";
-import type { People } from "./users.ts";
+import type { Users } from "./users.ts";
 import { Releases } from "./releases.ts";
 import type { Scheduler } from "./scheduler.ts";
 import { updatesWorkload } from "./updates/workload.ts";
@@ -38,10 +38,10 @@ export interface Workload {
   readonly situations?: () => Readonly<Record<string, number>>;
 }
 
-export interface WorkloadParts {
+export interface WorkloadDeps {
   readonly seed: number;
   readonly clusterId: string;
-  readonly people: People;
+  readonly people: Users;
   readonly scheduler: Scheduler;
   readonly machines: readonly Machine[];
   readonly elections: () => number;
@@ -50,7 +50,7 @@ export interface WorkloadParts {
   readonly fail: (violation: string) => void;
 }
 
-export function createWorkload(name: WorkloadName | undefined, parts: WorkloadParts): Workload {
+export function createWorkload(name: WorkloadName | undefined, parts: WorkloadDeps): Workload {
   const { people } = parts;
   switch (name) {
     case undefined:
@@ -68,7 +68,7 @@ export function createWorkload(name: WorkloadName | undefined, parts: WorkloadPa
   }
 }
 
-function stacksWorkload({ fork, people, trace }: WorkloadParts): Workload {
+function stacksWorkload({ fork, people, trace }: WorkloadDeps): Workload {
   const releases = new Releases(fork(), trace);
   return {
     faultsMs: Releases.FAULTS_MS,
@@ -80,7 +80,7 @@ function stacksWorkload({ fork, people, trace }: WorkloadParts): Workload {
   };
 }
 
-function volumesWorkload({ clusterId, fail, fork, people, seed, trace }: WorkloadParts): Workload {
+function volumesWorkload({ clusterId, fail, fork, people, seed, trace }: WorkloadDeps): Workload {
   const hosts = new Hosts(fail);
   const operators = new Operators({ random: fork(), hosts, trace });
   return {

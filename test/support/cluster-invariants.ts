@@ -9,7 +9,7 @@ import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { isIngressPort, printPort } from "../../proto/model/network/port.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 
-export function checkAlways(view: ReadTx): void {
+export function checkClusterInvariants(view: ReadTx): void {
   const tasks = view.tasks.all();
   const outgoing = new Set(tasks.filter((task) => wantsToRun(task.desiredState)).map((task) => task.replaces));
   const slots = new Set<string>();

@@ -32,7 +32,7 @@ import {
 import { replicasOf } from "../../proto/model/service/mode.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { withStatus } from "../../proto/model/task/times.ts";
-import { checkAlways } from "./cluster-invariants.ts";
+import { checkClusterInvariants } from "./cluster-invariants.ts";
 import { FakeProposer } from "./fake-proposer.ts";
 
 /** The cluster counts as settled if its next scheduled work is further away than this. */
@@ -226,7 +226,7 @@ export class FakeCluster {
   run(): boolean {
     const { changed, next } = this.commit((tx) => this.#runner.run(tx, this.nowMs));
     this.#next = next;
-    checkAlways(this.view);
+    checkClusterInvariants(this.view);
     this.afterRun(this.view);
     return changed;
   }

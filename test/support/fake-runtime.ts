@@ -43,7 +43,7 @@ export type FakeCall =
   | "detach";
 
 /** The state shared by the controllers of one node. */
-export class FakeGround {
+export class FakeTaskHost {
   /** Applies to every container. */
   isPaused = false;
   readonly processes: Map<string, Process> = new Map();

@@ -3,7 +3,7 @@
 import { setImmediate } from "node:timers/promises";
 import { type Clock, systemClock } from "../../proto/base/clock.ts";
 
-export const hastyClock: Clock = {
+export const fastClock: Clock = {
   ...systemClock,
   sleep: async (_ms, signal) => {
     await setImmediate();

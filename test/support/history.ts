@@ -6,7 +6,7 @@ import { seededRandom } from "../../proto/base/random.ts";
 import { SimDisk } from "./sim-disk.ts";
 
 /** Starts recording. `.history` serves queries, and `.flush()` writes and expires data as `.run()` does on a timer. */
-export function keepHistory(
+export function openTestHistory(
   options: Pick<HistoryStoreOptions, "store" | "clock"> & Partial<HistoryStoreOptions>,
 ): Promise<HistoryStore> {
   return HistoryStore.open({

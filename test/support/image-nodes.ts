@@ -56,7 +56,7 @@ export function testImage(name: string, layerBytes: readonly number[]): TestImag
 }
 
 /** Holds complete blobs and blobs that are still downloading. */
-export class Shelf implements ContentSource {
+export class MemoryContent implements ContentSource {
   readonly #parts = new Map<string, { readonly pieces: Uint8Array[]; state: "coming" | "whole" | "broken" }>();
   #grown = Promise.withResolvers<undefined>();
 
@@ -157,7 +157,7 @@ export class CountingRegistry implements Origin {
 
 export class ImageNode {
   readonly id: string;
-  readonly shelf: Shelf = new Shelf();
+  readonly shelf: MemoryContent = new MemoryContent();
   readonly peers: ImagePeers;
   readonly identity: TlsIdentity;
   readonly #server: RpcServer;

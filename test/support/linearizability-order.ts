@@ -10,7 +10,7 @@ export interface Move {
 
 type Returned<Input, Output> = Operation<Input, Output> & Required<Pick<Operation<Input, Output>, "returned">>;
 
-export class Places<Input, Output> {
+export class CallOrder<Input, Output> {
   /** The calls that returned, sorted by call time. */
   readonly #calls: readonly Returned<Input, Output>[];
   readonly #isPlaced: boolean[];

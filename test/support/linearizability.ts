@@ -5,7 +5,7 @@
 // grouped by input, used earliest first, and at first treated as reusable. If no order exists even then, none exists at
 // all. If the order found overuses a group, the search is repeated with that group's calls counted.
 
-import { type Move, Places } from "./linearizability-order.ts";
+import { type Move, CallOrder } from "./linearizability-order.ts";
 
 /** One call. Times are positions in a total order: a call that returned before another began has the lower number. */
 export interface Operation<Input, Output> {
@@ -36,7 +36,7 @@ export function checkLinearizable<State extends string | number, Input, Output>(
 ): Verdict {
   const counted = new Set<number>();
   for (let left = stepsMax; ;) {
-    const places = new Places(history, counted);
+    const places = new CallOrder(history, counted);
     const { verdict, steps } = search(model, places, left);
     left -= steps;
     const overdrawn = places.overdrawn();
@@ -49,7 +49,7 @@ export function checkLinearizable<State extends string | number, Input, Output>(
 /** Places calls one at a time and backtracks when none fits. `places` keeps the order that was found. */
 function search<State extends string | number, Input, Output>(
   model: Model<State, Input, Output>,
-  places: Places<Input, Output>,
+  places: CallOrder<Input, Output>,
   stepsMax: number,
 ): { readonly verdict: Verdict; readonly steps: number } {
   const tried = new Tried();
@@ -75,7 +75,7 @@ function search<State extends string | number, Input, Output>(
 
 function movesFrom<State extends string | number, Input, Output>(
   model: Model<State, Input, Output>,
-  places: Places<Input, Output>,
+  places: CallOrder<Input, Output>,
   state: State,
 ): readonly (Move & { readonly after: State })[] {
   const moves: (Move & { readonly after: State })[] = [];

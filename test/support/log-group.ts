@@ -41,7 +41,7 @@ export interface LogGroupOptions {
   readonly features?: readonly Feature[];
 }
 
-export type Fate = "committed" | "dropped" | "ambiguous";
+export type WriteOutcome = "committed" | "dropped" | "ambiguous";
 
 const SNAPSHOT_EVERY = 50;
 
@@ -181,18 +181,18 @@ export class LogGroup {
   }
 
   /** Creates a service in the member's store and returns the outcome. */
-  write(member: GroupMember): Promise<Fate> {
+  write(member: GroupMember): Promise<WriteOutcome> {
     return this.settle(this.begin(member).outcome);
   }
 
   /** Starts creating a service. The caller must advance the clock until the outcome is known. */
-  begin(member: GroupMember): { readonly id: string; readonly outcome: Promise<Fate> } {
+  begin(member: GroupMember): { readonly id: string; readonly outcome: Promise<WriteOutcome> } {
     this.#writes += 1;
     const id = `service-${this.#writes}`;
     const done = member.store.update((tx) => tx.services.create(normalizeService(Service.create({ id }))));
     const outcome = done.then(
-      (): Fate => "committed",
-      (error: unknown): Fate => {
+      (): WriteOutcome => "committed",
+      (error: unknown): WriteOutcome => {
         if (isSwarmError(error, "Unavailable")) return "dropped";
         if (isSwarmError(error, "Internal")) return "ambiguous";
         throw error;

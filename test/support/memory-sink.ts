@@ -13,7 +13,7 @@ import type {
 /** Small, so that readers cross page boundaries. */
 const PAGE_RECORDS = 3;
 
-export class MemoryArchive implements RecordSink {
+export class MemorySink implements RecordSink {
   isSet = true;
   /** If true, reads and writes throw. Offered records are still available afterwards. */
   isAway = false;

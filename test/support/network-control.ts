@@ -87,7 +87,7 @@ export async function make(control: ClusterControl, name: string, change: Partia
   return network?.id ?? "";
 }
 
-export interface Asked {
+export interface ServiceNetworking {
   readonly places?: readonly Partial<NetworkAttachmentConfig>[];
   readonly ports?: readonly Partial<PortConfig>[];
   readonly mode?: EndpointSpec_Mode;
@@ -96,7 +96,7 @@ export interface Asked {
 
 export function web(
   name: string,
-  { mode = EndpointSpec_Mode.VIP, places = [], ports = [], sysctls = {} }: Asked,
+  { mode = EndpointSpec_Mode.VIP, places = [], ports = [], sysctls = {} }: ServiceNetworking,
 ): NormalizedServiceSpec {
   const whole = webSpec();
   const networks = places.map((place) => ({ ...NetworkAttachmentConfig.create(), ...place }));
@@ -112,7 +112,7 @@ export function web(
   };
 }
 
-export async function create(control: ClusterControl, name: string, asked: Asked): Promise<Service> {
+export async function create(control: ClusterControl, name: string, asked: ServiceNetworking): Promise<Service> {
   const { service } = await control.createService({ spec: web(name, asked) }, LOCAL);
   assert.ok(service);
   return service;

@@ -23,7 +23,7 @@ import { spinUntil } from "./spin-until.ts";
 
 const ACCESS = { messages: ["manager"], snapshot: ["manager"] } as const;
 
-export class End implements TransportReceiver {
+export class RaftEndpoint implements TransportReceiver {
   readonly got: Message[] = [];
   readonly lost: number[] = [];
   readonly introductions: Member[] = [];
@@ -157,12 +157,12 @@ export class End implements TransportReceiver {
 }
 
 export async function withPair(
-  body: (ends: { readonly a: End; readonly b: End; readonly ca: ClusterCa }) => Promise<void>,
-  options: Parameters<End["open"]>[1] = {},
+  body: (ends: { readonly a: RaftEndpoint; readonly b: RaftEndpoint; readonly ca: ClusterCa }) => Promise<void>,
+  options: Parameters<RaftEndpoint["open"]>[1] = {},
 ): Promise<void> {
   const ca = await makeClusterCa({ seed: 3 });
-  const a = new End(ca);
-  const b = new End(ca);
+  const a = new RaftEndpoint(ca);
+  const b = new RaftEndpoint(ca);
   try {
     await a.open(1, options);
     await b.open(2);
@@ -178,7 +178,7 @@ export function heartbeat(index: number): Message {
 }
 
 /** Sends until a message arrives, because messages are dropped and reported until the stream is open. */
-export async function untilConnected(a: End, b: End): Promise<void> {
+export async function untilConnected(a: RaftEndpoint, b: RaftEndpoint): Promise<void> {
   await spinUntil(() => {
     a.transport?.send([heartbeat(0)]);
     return b.got.length > 0;
@@ -187,7 +187,7 @@ export async function untilConnected(a: End, b: End): Promise<void> {
 }
 
 /** Whether the transport accepted the message. A loss is reported one microtask later. */
-export async function isTaken(end: End, sent: Message): Promise<boolean> {
+export async function sendIsAccepted(end: RaftEndpoint, sent: Message): Promise<boolean> {
   end.lost.length = 0;
   end.transport?.send([sent]);
   await Promise.resolve();

@@ -80,7 +80,7 @@ function lastOf(state: State): Index {
   return state.base + state.log.length;
 }
 
-export interface Ended {
+export interface ScriptResult {
   /** The number of steps completed. */
   readonly steps: number;
   readonly why: "script" | "fatal" | "opening";
@@ -103,7 +103,7 @@ export class ScriptedStorage {
   }
 
   /** Opens or creates the storage, verifies it, runs the script and closes it. Stops early if the disk fails. */
-  async live(script: readonly Op[]): Promise<Ended> {
+  async live(script: readonly Op[]): Promise<ScriptResult> {
     let storage: RaftStorage;
     try {
       storage = await this.#open();

@@ -8,7 +8,7 @@ import { defined } from "../../proto/base/assert.ts";
 import { Service } from "../../proto/gen/objects.ts";
 import { type NormalizedService, normalizeService } from "../../proto/model/objects.ts";
 import { FakeProposer } from "./fake-proposer.ts";
-import { keepHistory } from "./history.ts";
+import { openTestHistory } from "./history.ts";
 import { ManualClock } from "./manual-clock.ts";
 import { SimDisk } from "./sim-disk.ts";
 
@@ -37,7 +37,7 @@ export class RecordedStore {
   /** Opens a replica, with an empty store unless one is given. */
   async open(options: Partial<HistoryStoreOptions> & { readonly disk?: SimDisk } = {}): Promise<Replica> {
     const { disk = new SimDisk(), store = new Store({ now: () => this.clock.now() }) } = options;
-    const keeper = await keepHistory({ clock: this.clock, ...options, disk, store });
+    const keeper = await openTestHistory({ clock: this.clock, ...options, disk, store });
     return { store, disk, keeper, history: keeper.history };
   }
 

@@ -11,14 +11,14 @@ import type { LocalService } from "../../proto/gen/local.ts";
 import type { Client } from "../../proto/rpc/methods.ts";
 import { type ScriptedApi, serveScript } from "./scripted-api.ts";
 
-export interface Ran {
+export interface CommandOutcome {
   readonly out: string;
   /** Warnings and the error message. */
   readonly err: string;
   readonly code: number;
 }
 
-export interface Stage {
+export interface CommandSetup {
   readonly local?: Partial<Client<typeof LocalService>>;
   /** If unset, the command must not call a manager. */
   readonly control?: Partial<Client<typeof ControlService>>;
@@ -33,7 +33,7 @@ export interface Stage {
 }
 
 /** `words` are the arguments, without the program name. */
-export async function runCommand(words: readonly string[], stage: Stage = {}): Promise<Ran> {
+export async function runCommand(words: readonly string[], stage: CommandSetup = {}): Promise<CommandOutcome> {
   // Output is read only at the end, so a command that waited for backpressure to clear would hang.
   const [stdout, stderr] = [new PassThrough({ highWaterMark: 2 ** 30 }), new PassThrough()];
   let code = 0;

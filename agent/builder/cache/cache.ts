@@ -151,7 +151,7 @@ export class BuildCache {
     for (const { id } of removed) this.records.delete(id);
     // Save the index first, so that a partly removed directory is never reused.
     const saved = this.records.save();
-    const folders = removed
+    const dirs = removed
       .filter(({ type }) => type === "exec.cachemount")
       .map(({ id }) => {
         const removal = Promise.all([this.folder(id), saved])
@@ -160,7 +160,7 @@ export class BuildCache {
         this.#removals.set(id, removal);
         return removal;
       });
-    await Promise.all([saved, ...folders, ...(layers.length > 0 ? [this.#options.store.release(layers)] : [])]);
+    await Promise.all([saved, ...dirs, ...(layers.length > 0 ? [this.#options.store.release(layers)] : [])]);
     return removed;
   }
 }

@@ -44,8 +44,8 @@ export class Context implements BuildContext {
     const fetching = { ...this.#parts, tell, signal };
     if (source.kind === "tar") return (this.#whole ??= fromTar(source.stream, fetching));
     if (source.kind === "url") return (this.#whole ??= fromUrl(source.url, fetching));
-    await using folder = await source.open(selection, signal);
-    return await transferDirectory(folder, fetching);
+    await using dir = await source.open(selection, signal);
+    return await transferDirectory(dir, fetching);
   }
 }
 

@@ -64,12 +64,12 @@ async function* batches(
 }
 
 /** Returns the ID of the resulting tree. */
-export async function transferDirectory(folder: DirectoryTransfer, fetching: FetchDeps): Promise<number> {
+export async function transferDirectory(dir: DirectoryTransfer, fetching: FetchDeps): Promise<number> {
   const { signal, thread } = fetching;
   const id = thread.newId();
   const wanted: number[] = [];
-  for (let at = 0; at < folder.entries.length; at += BATCH_ENTRIES)
-    wanted.push(...(await thread.call("list", [id, folder.entries.slice(at, at + BATCH_ENTRIES)], signal)));
-  await transfer({ id, stream: folder.fetch(wanted), text: TRANSFERRING }, fetching);
+  for (let at = 0; at < dir.entries.length; at += BATCH_ENTRIES)
+    wanted.push(...(await thread.call("list", [id, dir.entries.slice(at, at + BATCH_ENTRIES)], signal)));
+  await transfer({ id, stream: dir.fetch(wanted), text: TRANSFERRING }, fetching);
   return id;
 }

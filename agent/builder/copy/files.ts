@@ -52,9 +52,9 @@ export function openBuildFiles(options: FilesOptions): BuildFiles {
       place: ({ isWritable }, stop) => thread.call("place", [refOf(tree), path, isWritable], stop),
     }),
 
-    async makeDirectory(folder, onto, signal) {
+    async makeDirectory(dir, onto, signal) {
       const id = thread.newId();
-      return (await thread.call("makeDirectory", [id, folder, base(onto)], signal))
+      return (await thread.call("makeDirectory", [id, dir, base(onto)], signal))
         ? piecesOf(thread, id, signal)
         : undefined;
     },

@@ -34,11 +34,11 @@ async function named({ access, source, target }: DeviceMapping): Promise<readonl
 }
 
 /** Devices that are unplugged during the scan are skipped. */
-async function devicesIn(folder: DeviceMapping, depth = 0): Promise<readonly HostDevice[]> {
-  const entries = await readdir(folder.source, { withFileTypes: true }).catch(() => []);
+async function devicesIn(dir: DeviceMapping, depth = 0): Promise<readonly HostDevice[]> {
+  const entries = await readdir(dir.source, { withFileTypes: true }).catch(() => []);
   const found = entries.map(async (entry) => {
-    const source = posix.join(folder.source, entry.name);
-    const mapping = { ...folder, source, target: posix.join(folder.target, entry.name) };
+    const source = posix.join(dir.source, entry.name);
+    const mapping = { ...dir, source, target: posix.join(dir.target, entry.name) };
     if (OWN.includes(source) || entry.isSymbolicLink() || entry.isFile()) return [];
     if (entry.isDirectory()) return depth < DEPTH_MAX ? devicesIn(mapping, depth + 1) : [];
     return stat(source, { bigint: true }).then(

@@ -43,9 +43,9 @@ function isNumber(text: string): boolean {
 async function groupFile(layers: readonly string[]): Promise<string> {
   for (const layer of layers) {
     const path = join(layer, "etc", "group");
-    const [folder, file] = [await kindOf(join(layer, "etc")), await kindOf(path)];
-    if (folder === undefined || (folder.isDirectory() && file === undefined)) continue;
-    if (!folder.isDirectory() || file?.isFile() !== true || file.size > FILE_BYTES_MAX) return "";
+    const [dir, file] = [await kindOf(join(layer, "etc")), await kindOf(path)];
+    if (dir === undefined || (dir.isDirectory() && file === undefined)) continue;
+    if (!dir.isDirectory() || file?.isFile() !== true || file.size > FILE_BYTES_MAX) return "";
     return readFile(path, "utf8");
   }
   return "";

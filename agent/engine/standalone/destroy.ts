@@ -13,11 +13,14 @@ import { REMOVED_SUFFIX, hasRestartPolicy } from "./records.ts";
 import { releaseVolumes } from "./volumes.ts";
 
 /** Requires the container's lock. On failure the container becomes "dead", and removal can be retried. */
-export async function destroy(kept: StandaloneContainer, { volumes }: { readonly volumes: boolean }): Promise<void> {
-  const { dir, id, live, parts, stored } = kept;
-  kept.phase = "removing";
+export async function destroy(
+  container: StandaloneContainer,
+  { volumes }: { readonly volumes: boolean },
+): Promise<void> {
+  const { dir, id, live, parts, stored } = container;
+  container.phase = "removing";
   try {
-    await kept.untilReleased();
+    await container.untilReleased();
     // Detaching may have failed when the container exited.
     await parts.network.detach(id, parts.signal);
     await rename(dir, `${dir}${REMOVED_SUFFIX}`).catch(async (error: unknown) => {
@@ -27,8 +30,8 @@ export async function destroy(kept: StandaloneContainer, { volumes }: { readonly
     if (hasRestartPolicy(stored)) await syncDirectory(parts.dir);
     await releaseVolumes(parts, stored, { remove: volumes });
   } catch (error) {
-    kept.phase = "dead";
-    kept.note({ error: errorText(error) });
+    container.phase = "dead";
+    container.note({ error: errorText(error) });
     live.notRemoved();
     throw error;
   }

@@ -23,8 +23,8 @@ export class Lifecycle {
   #restarts = 0;
   #isRemoving = false;
 
-  constructor(kept: StandaloneContainer) {
-    this.kept = kept;
+  constructor(container: StandaloneContainer) {
+    this.kept = container;
   }
 
   /** Adopts a run started by an earlier daemon. */

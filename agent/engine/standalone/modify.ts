@@ -16,38 +16,38 @@ import { withNetworks } from "./networks.ts";
 import { type Stored, hasRestartPolicy } from "./records.ts";
 import { networkRequestOf, requestOf } from "./request.ts";
 
-export async function rename(kept: StandaloneContainer, name: string): Promise<void> {
-  const { live, parts, stored: before } = kept;
+export async function rename(container: StandaloneContainer, name: string): Promise<void> {
+  const { live, parts, stored: before } = container;
   const after = { ...before, name: checkName(name) };
   if (after.name === before.name) throw invalid("Renaming a container with the same name as its current name");
   parts.directory.claimName(after);
   try {
-    await applyNetworkChange(kept, after);
+    await applyNetworkChange(container, after);
   } finally {
-    parts.directory.releaseName(kept.stored === after ? before : after);
+    parts.directory.releaseName(container.stored === after ? before : after);
   }
   live.publish("rename", { oldName: `/${before.name}` });
 }
 
 export async function update(
-  kept: StandaloneContainer,
+  container: StandaloneContainer,
   { description, limits, options, restart }: NormalizedConfig,
 ): Promise<void> {
-  const after = { ...kept.stored, config: { ...kept.stored.config, description, limits, options, restart } };
+  const after = { ...container.stored, config: { ...container.stored.config, description, limits, options, restart } };
   if (after.config.autoRemove && hasRestartPolicy(after))
     throw conflict("Restart policy cannot be updated because AutoRemove is enabled for the container");
-  if (limits.nanoCpus !== kept.stored.config.limits.nanoCpus) checkCpus(limits);
-  const resources = changedResources({ before: kept.stored.config, after: after.config });
-  const { running } = kept.live;
+  if (limits.nanoCpus !== container.stored.config.limits.nanoCpus) checkCpus(limits);
+  const resources = changedResources({ before: container.stored.config, after: after.config });
+  const { running } = container.live;
   if (running !== undefined) await unlessExited(running, () => running.update(resources));
-  await kept.store(after);
+  await container.store(after);
   // A new restart policy needs the state to survive a power failure.
-  await kept.save();
-  kept.live.publish("update");
+  await container.save();
+  container.live.publish("update");
 }
 
-export async function connect(kept: StandaloneContainer, place: NetworkPlace): Promise<void> {
-  const { live, parts, stored } = kept;
+export async function connect(container: StandaloneContainer, place: NetworkPlace): Promise<void> {
+  const { live, parts, stored } = container;
   const { networkMode, places } = stored.config;
   if (peerOf(networkMode) !== undefined)
     throw invalid(
@@ -57,18 +57,24 @@ export async function connect(kept: StandaloneContainer, place: NetworkPlace): P
   const others = places.filter(({ network }) => stored.networkNames[network] !== name);
   if (others.length < places.length && live.running !== undefined)
     throw new SwarmError("PermissionDenied", `endpoint with name ${stored.name} already exists in network ${name}`);
-  await rewriteFiles(kept, await applyNetworkChange(kept, await withNetworks(parts, stored, [...others, place])));
+  await rewriteFiles(
+    container,
+    await applyNetworkChange(container, await withNetworks(parts, stored, [...others, place])),
+  );
   if (live.running !== undefined) live.publishNetwork("connect", { networkId: id, name });
 }
 
 /** Also accepts the name of a network that no longer exists. */
-export async function disconnect(kept: StandaloneContainer, ref: string): Promise<void> {
-  const { live, parts, stored } = kept;
+export async function disconnect(container: StandaloneContainer, ref: string): Promise<void> {
+  const { live, parts, stored } = container;
   const name = parts.network.nameOf(ref) ?? ref;
-  const left = kept.view().networks.find((each) => each.networkId === ref || each.name === name);
+  const left = container.view().networks.find((each) => each.networkId === ref || each.name === name);
   if (left === undefined) throw conflict(`container ${stored.id} is not connected to network ${name}`);
   const places = stored.config.places.filter(({ network }) => network !== left.networkId);
-  await rewriteFiles(kept, await applyNetworkChange(kept, { ...stored, config: { ...stored.config, places } }));
+  await rewriteFiles(
+    container,
+    await applyNetworkChange(container, { ...stored, config: { ...stored.config, places } }),
+  );
   if (live.running !== undefined) live.publishNetwork("disconnect", left);
 }
 
@@ -76,8 +82,8 @@ export async function disconnect(kept: StandaloneContainer, ref: string): Promis
  * Applies and stores a network change. Returns the new reservation, or undefined if the container is stopped or uses
  * another's network.
  */
-async function applyNetworkChange(kept: StandaloneContainer, after: Stored): Promise<Reservation | undefined> {
-  const { id, live, parts } = kept;
+async function applyNetworkChange(container: StandaloneContainer, after: Stored): Promise<Reservation | undefined> {
+  const { id, live, parts } = container;
   const wire = async (stored: Stored): Promise<Reservation | undefined> => {
     if (live.running === undefined || peerOf(stored.config.networkMode) !== undefined) return undefined;
     return parts.network.change(
@@ -87,9 +93,9 @@ async function applyNetworkChange(kept: StandaloneContainer, after: Stored): Pro
   };
   const reservation = await wire(after);
   try {
-    await kept.store(after);
+    await container.store(after);
   } catch (error) {
-    await wire(kept.stored);
+    await wire(container.stored);
     throw error;
   }
   return reservation;

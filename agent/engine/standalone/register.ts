@@ -10,24 +10,24 @@ import { Lifecycle } from "./lifecycle.ts";
 import { type Records, hasRestartPolicy } from "./records.ts";
 
 export function registerContainer(parts: EngineDeps, records: Records, imageConfig: ImageConfig): Lifecycle {
-  const kept = new StandaloneContainer(parts, records, imageConfig);
-  const life = new Lifecycle(kept);
-  const handle = handleOf(kept.live, {
-    id: kept.id,
-    view: () => kept.view(),
+  const container = new StandaloneContainer(parts, records, imageConfig);
+  const life = new Lifecycle(container);
+  const handle = handleOf(container.live, {
+    id: container.id,
+    view: () => container.view(),
     start: (options) => life.start(options?.size),
     stop: (options) => life.stop(options),
     restart: (options) => life.restart(options),
     kill: (number) => life.kill(number),
     remove: (options) => life.remove(options),
-    hold: (signal) => kept.hold(signal),
-    rename: (name) => kept.inTurn(() => rename(kept, name)),
-    connect: (place) => kept.inTurn(() => connect(kept, place)),
-    disconnect: (network) => kept.inTurn(() => disconnect(kept, network)),
+    hold: (signal) => container.hold(signal),
+    rename: (name) => container.inTurn(() => rename(container, name)),
+    connect: (place) => container.inTurn(() => connect(container, place)),
+    disconnect: (network) => container.inTurn(() => disconnect(container, network)),
     update: (change) =>
-      kept.inTurn(async () => {
-        await update(kept, change(kept.stored.config));
-        if (!hasRestartPolicy(kept.stored)) life.callOffRestart();
+      container.inTurn(async () => {
+        await update(container, change(container.stored.config));
+        if (!hasRestartPolicy(container.stored)) life.callOffRestart();
       }),
   });
   parts.directory.add(handle, records.stored.createdAtMs);

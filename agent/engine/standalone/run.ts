@@ -25,87 +25,95 @@ const NOT_STARTED_EXIT_CODE = 128;
  * Resolves once the process is running. On failure, the error is stored in the container's state and all resources are
  * released.
  */
-export async function beginRun(kept: StandaloneContainer, size: TerminalSize | undefined): Promise<ContainerUnit> {
-  const unit = unitOf(kept, { existing: { kind: "none" }, record: undefined });
+export async function beginRun(container: StandaloneContainer, size: TerminalSize | undefined): Promise<ContainerUnit> {
+  const unit = unitOf(container, { existing: { kind: "none" }, record: undefined });
   try {
-    await launch(kept, unit, size);
+    await launch(container, unit, size);
     return unit;
   } catch (error) {
-    kept.parts.signal.throwIfAborted();
+    container.parts.signal.throwIfAborted();
     if (unit.existing.kind === "created") await unit.release({ kind: "lost" });
     const fault = execFailureCode(error);
-    const told = fault === undefined ? error : invalid(`unable to start container process: ${errorText(error)}`);
-    kept.note({ exitCode: fault ?? NOT_STARTED_EXIT_CODE, error: errorText(told) });
-    kept.live.dismiss();
-    await closeRun(kept);
-    throw told;
+    const reported = fault === undefined ? error : invalid(`unable to start container process: ${errorText(error)}`);
+    container.note({ exitCode: fault ?? NOT_STARTED_EXIT_CODE, error: errorText(reported) });
+    container.live.dismiss();
+    await closeRun(container);
+    throw reported;
   }
 }
 
-async function launch(kept: StandaloneContainer, unit: ContainerUnit, size: TerminalSize | undefined): Promise<void> {
-  const { live, parts } = kept;
+async function launch(
+  standalone: StandaloneContainer,
+  unit: ContainerUnit,
+  size: TerminalSize | undefined,
+): Promise<void> {
+  const { live, parts } = standalone;
   const { clock, network, signal } = parts;
-  const { places } = kept.stored.config;
+  const { places } = standalone.stored.config;
   if (places.some((place) => network.nameOf(place.network) === undefined))
-    await kept.store(await withNetworks(parts, kept.stored, places));
-  const image = await parts.image(kept.stored.imageId);
-  const check = await unit.make({ ...requestOf(parts, kept.stored), size }, image, signal);
+    await standalone.store(await withNetworks(parts, standalone.stored, places));
+  const image = await parts.image(standalone.stored.imageId);
+  const check = await unit.make({ ...requestOf(parts, standalone.stored), size }, image, signal);
   assert(unit.existing.kind === "created", "a created container waits at the start barrier");
   const { container } = unit.existing;
   const health = check === undefined ? Health.NONE : Health.STARTING;
   const state = { isRunning: true, startedAtMs: clock.now(), exitCode: 0, oomKilled: false, error: "", health };
   // Store the state before the process starts, but expose it only afterwards.
-  await Promise.all([kept.saveAhead(state), live.connect(container)]);
+  await Promise.all([standalone.saveAhead(state), live.connect(container)]);
   await unit.start(signal);
-  kept.note(state);
+  standalone.note(state);
   live.started(container);
 }
 
 /** Adopts an earlier daemon's run. Returns undefined, after storing the exit, if the run has ended. */
-export async function adoptRun(kept: StandaloneContainer): Promise<ContainerUnit | undefined> {
-  const { network, signal } = kept.parts;
-  const cgroupParent = cgroupParentOf(kept.stored.config.options, kept.parts.cgroupParent);
-  const found = await findContainer({ ...kept.parts, cgroupParent }, kept.id, signal);
+export async function adoptRun(container: StandaloneContainer): Promise<ContainerUnit | undefined> {
+  const { network, signal } = container.parts;
+  const cgroupParent = cgroupParentOf(container.stored.config.options, container.parts.cgroupParent);
+  const found = await findContainer({ ...container.parts, cgroupParent }, container.id, signal);
   const { existing } = found;
-  const unit = unitOf(kept, found);
+  const unit = unitOf(container, found);
   if (existing.kind === "running") {
-    kept.live.adopted(existing.container);
-    const wires = { containerId: kept.id, pid: existing.container.pid, network: networkRequestOf(kept.stored) };
+    container.live.adopted(existing.container);
+    const wires = {
+      containerId: container.id,
+      pid: existing.container.pid,
+      network: networkRequestOf(container.stored),
+    };
     // Not awaited, because cluster networks are known only after the node has reconnected.
-    network.resume(wires, signal).catch(kept.logged("resume the networks of a running container"));
+    network.resume(wires, signal).catch(container.logged("resume the networks of a running container"));
     return unit;
   }
   await unit.release(existing.kind === "ended" ? existing : { kind: "lost" });
-  if (kept.state.isRunning) kept.note(endOf(kept, unit));
-  await closeRun(kept);
+  if (container.state.isRunning) container.note(endOf(container, unit));
+  await closeRun(container);
   return undefined;
 }
 
 /** Runs health checks until the container has exited and released its resources. Returns the exit state. */
-export async function followRun(kept: StandaloneContainer, unit: ContainerUnit): Promise<Partial<StoredState>> {
-  const { signal } = kept.parts;
+export async function followRun(container: StandaloneContainer, unit: ContainerUnit): Promise<Partial<StoredState>> {
+  const { signal } = container.parts;
   const checking = childSignal(signal);
-  const check = healthCheckOf(kept.imageConfig, kept.stored.config.container.healthcheck);
-  if (check !== undefined) watchHealth(kept, check, checking.signal);
+  const check = healthCheckOf(container.imageConfig, container.stored.config.container.healthcheck);
+  if (check !== undefined) watchHealth(container, check, checking.signal);
   try {
     await unit.ended(signal);
   } catch (error) {
     // Builds do not outlive the daemon.
-    if (signal.aborted && kept.stored.isOfBuild) await unit.release({ kind: "lost" });
+    if (signal.aborted && container.stored.isOfBuild) await unit.release({ kind: "lost" });
     signal.throwIfAborted();
-    kept.logged("get a container's exit status")(error);
+    container.logged("get a container's exit status")(error);
     if (unit.existing.kind === "running") await unit.release({ kind: "lost" });
   } finally {
     checking.abort();
     checking.release();
     unit.close();
   }
-  return endOf(kept, unit);
+  return endOf(container, unit);
 }
 
 /** After this, the next daemon does not need to look for a shim. */
-export async function closeRun(kept: StandaloneContainer): Promise<void> {
-  if (await kept.save()) await removeRecord(kept.dir);
+export async function closeRun(container: StandaloneContainer): Promise<void> {
+  if (await container.save()) await removeRecord(container.dir);
 }
 
 function endOf({ parts, state }: StandaloneContainer, { existing }: ContainerUnit): Partial<StoredState> {
@@ -120,32 +128,32 @@ function endOf({ parts, state }: StandaloneContainer, { existing }: ContainerUni
   };
 }
 
-function watchHealth(kept: StandaloneContainer, check: HealthCheck, signal: AbortSignal): void {
-  const { id, live, parts, state } = kept;
+function watchHealth(container: StandaloneContainer, check: HealthCheck, signal: AbortSignal): void {
+  const { id, live, parts, state } = container;
   const onChange = (health: Health): void => {
-    void kept.save({ health });
+    void container.save({ health });
     live.healthChanged();
   };
-  kept.health = new HealthMonitor({
+  container.health = new HealthMonitor({
     check,
     clock: parts.clock,
     startedAtMs: state.startedAtMs,
     initial: state.health,
     onChange,
   });
-  kept.health
+  container.health
     .run(live.need(), signal)
     .catch(logFailure({ logger: parts.logger, signal }, { id, what: "check a container's health" }));
 }
 
-function unitOf(kept: StandaloneContainer, found: Pick<FoundContainer, "existing" | "record">): ContainerUnit {
-  const { id, name } = kept.stored;
+function unitOf(container: StandaloneContainer, found: Pick<FoundContainer, "existing" | "record">): ContainerUnit {
+  const { id, name } = container.stored;
   return new ContainerUnit({
     ...found,
     id,
     title: name,
-    parts: kept.parts,
-    making: kept.parts.making,
+    parts: container.parts,
+    making: container.parts.making,
     keepsFiles: true,
   });
 }

@@ -120,7 +120,7 @@ export class ImageLookup {
     const unpinned = { ...UNPINNED, warning: say.unpinned(name, failure) };
     if (current !== undefined && isSameTag(current.image, name)) {
       if (current.digest === "") return unpinned;
-      return { ...answerWith(current), warning: say.kept(current, failure), kept: true };
+      return { ...answerWith(current), warning: say.keptDigestWarning(current, failure), kept: true };
     }
     if (held === undefined || held.digest === "") return unpinned;
     if (current === undefined) {
@@ -167,7 +167,7 @@ function unconfirmed(
   const isOwn = current?.digest === image.digest && isSameTag(current.image, name);
   // Docker Hub denies access to unknown names, and offline clusters never reach it. Neither may fail a deploy.
   if (isOwn && registryOfImage(name) !== "docker.io")
-    return { ...answer, warning: say.kept(image, failure), kept: true };
+    return { ...answer, warning: say.keptDigestWarning(image, failure), kept: true };
   return { ...answer, warning: `${failure}\n${say.localElsewhere(image)}` };
 }
 

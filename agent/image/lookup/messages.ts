@@ -19,7 +19,7 @@ possibly leading to different nodes running different
 versions of the image.`;
 }
 
-export function kept({ digest, image }: PinnedImage, failure: string): string {
+export function keptDigestWarning({ digest, image }: PinnedImage, failure: string): string {
   return `${failure}
 image ${image} was not updated: its tag could not be looked up, so the service keeps ${digest}.`;
 }

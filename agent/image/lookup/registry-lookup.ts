@@ -10,7 +10,7 @@ import { isSameCredential } from "../../../proto/model/image/registry-credential
 import type { Descriptor, Registries } from "../content.ts";
 import { platformsOf, volumesOf } from "../platforms.ts";
 import { RegistryAccess } from "../transfer/registry-access.ts";
-import { loginFor } from "../transfer/transfers.ts";
+import { credentialsFor } from "../transfer/transfers.ts";
 
 export interface RegistryLookupOptions {
   readonly registries: Pick<Registries, "resolve" | "origin">;
@@ -111,7 +111,7 @@ export class RegistryLookup {
     const { clock, loginsFor, registries } = this.#options;
     const limit = { clock, ms: LOOKUP_MS, what: `the request to ${reference.domain}`, parent };
     return withDeadline(limit, async (signal) => {
-      const own = loginFor(reference, login);
+      const own = credentialsFor(reference, login);
       const others = await loginsFor(reference.domain, current?.serviceId ?? "", signal);
       const logins = own === undefined ? others : [own, ...others.filter((other) => !isSameCredential(other, own))];
       return action(new RegistryAccess({ registries, reference, logins }), signal);

@@ -34,8 +34,8 @@ export class ContentStore {
   }
 
   async open(): Promise<void> {
-    for (const folder of [this.#dir, join(this.#dir, "sha256"), join(this.#dir, "incoming")]) {
-      await mkdir(folder, { recursive: true, mode: 0o700 });
+    for (const dir of [this.#dir, join(this.#dir, "sha256"), join(this.#dir, "incoming")]) {
+      await mkdir(dir, { recursive: true, mode: 0o700 });
     }
     for (const name of await readdir(join(this.#dir, "sha256"))) {
       const digest = `sha256:${name}`;

@@ -162,14 +162,14 @@ export class LayerStore {
     for (const chainId of [...this.#layers.keys()]) {
       const trash = await this.#lock.run(chainId, async () => {
         if (!this.#layers.has(chainId) || this.#pins.has(chainId) || isReferenced(chainId)) return undefined;
-        const [folder, name] = [join(this.#dir, digestHex(chainId)), this.#temporary(digestHex(chainId))];
-        await rename(folder, name).catch(async (error: unknown) => {
+        const [dir, name] = [join(this.#dir, digestHex(chainId)), this.#temporary(digestHex(chainId))];
+        await rename(dir, name).catch(async (error: unknown) => {
           if (!isDiskFull(error)) throw error;
           // There is no space for the longer name. Remove layer.json first, so that a crash leaves a layer that counts
           // as incomplete.
-          await rm(join(folder, "layer.json"), { force: true });
+          await rm(join(dir, "layer.json"), { force: true });
           this.#layers.delete(chainId);
-          await removeTree(folder);
+          await removeTree(dir);
         });
         this.#layers.delete(chainId);
         return name;

@@ -36,7 +36,7 @@ export class Transfers {
   ): AsyncGenerator<ImageProgress> {
     const { images, registries } = this.#options;
     const reference = parseImageReference(text);
-    const own = loginFor(reference, login);
+    const own = credentialsFor(reference, login);
     const wanted = allTags
       ? (await registries.tags(reference, own, signal)).map((tag) => ({ ...reference, tag, digest: undefined }))
       : [reference];
@@ -65,7 +65,7 @@ export class Transfers {
   ): AsyncGenerator<ImageProgress> {
     const { images, registries } = this.#options;
     const reference = parseImageReference(text);
-    const own = loginFor(reference, login);
+    const own = credentialsFor(reference, login);
     const repository = familiarRepository(reference);
     const names = allTags ? await this.#tagsHere(repository) : [familiarReference(reference)];
     const [first] = names;
@@ -112,7 +112,10 @@ export class Transfers {
 }
 
 /** Ensures that credentials go only to their own registry. Throws InvalidArgument if they are for another. */
-export function loginFor({ domain }: ImageReference, login: RegistryLogin | undefined): RegistryLogin | undefined {
+export function credentialsFor(
+  { domain }: ImageReference,
+  login: RegistryLogin | undefined,
+): RegistryLogin | undefined {
   if (login === undefined || login.registry === domain) return login;
   throw new SwarmError("InvalidArgument", `the credentials are for ${login.registry}, but the image is on ${domain}`);
 }

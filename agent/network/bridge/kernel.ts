@@ -75,7 +75,7 @@ export class BridgeKernel {
   /** Describes everything that was changed or removed externally. Returns an empty list if nothing was. */
   async drift({ subnets, elements, veths }: DesiredBridge): Promise<readonly string[]> {
     const families = familiesOf(subnets);
-    const asked = this.#worker.run([
+    const requested = this.#worker.run([
       { protocol: "route", messages: [rtnetlink.dumpLinks()] },
       ...families.flatMap(([family]) => [
         { protocol: "route" as const, messages: [rtnetlink.dumpAddresses(FAMILY[family])] },
@@ -85,7 +85,7 @@ export class BridgeKernel {
     ]);
     let lists;
     try {
-      lists = await asked;
+      lists = await requested;
     } catch (error) {
       if (isErrno(error, "ENOENT")) return ["an nftables table"];
       throw error;

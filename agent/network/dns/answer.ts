@@ -73,9 +73,9 @@ function firstOf(count: number, turn: number): number {
 }
 
 export function response(query: DecodedPacket, rcode: number, answers: Answer[] = []): Packet {
-  const asked = (query.flags ?? 0) & RECURSION_DESIRED;
+  const requested = (query.flags ?? 0) & RECURSION_DESIRED;
   const own = answers.length > 0 || rcode === RCODE.NO_ERROR ? AUTHORITATIVE_ANSWER : 0;
-  const flags = asked | RECURSION_AVAILABLE | own | rcode;
+  const flags = requested | RECURSION_AVAILABLE | own | rcode;
   const questions = query.questions ?? [];
   return { type: "response", id: query.id ?? 0, flags, questions, answers };
 }

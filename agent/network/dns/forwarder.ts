@@ -221,8 +221,8 @@ function isAnswerTo(bytes: Buffer, query: Buffer): boolean {
   if (bytes.length < HEADER || bytes.readUInt16BE(0) !== query.readUInt16BE(0)) return false;
   if (((bytes[2] ?? 0) & IS_ANSWER) === 0) return false;
   const end = questionEnd(query);
-  const asked = query.subarray(HEADER, end).toString("latin1").toLowerCase();
-  return bytes.subarray(HEADER, end).toString("latin1").toLowerCase() === asked;
+  const requested = query.subarray(HEADER, end).toString("latin1").toLowerCase();
+  return bytes.subarray(HEADER, end).toString("latin1").toLowerCase() === requested;
 }
 
 /** Returns the offset at which the query's single question ends. */

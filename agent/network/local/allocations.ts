@@ -133,9 +133,9 @@ export class NetworkAllocations {
     const [usual = ""] = members
       .flatMap((each) => each.network.options[OPTION.hostIp] ?? [])
       .filter((each) => !isEverywhere(each));
-    const asked = request.ports.map((port) => ({ ...port, hostIp: port.hostIp || usual }));
+    const requested = request.ports.map((port) => ({ ...port, hostIp: port.hostIp || usual }));
     try {
-      return { ...empty, members, ports: await ports.take(id, asked) };
+      return { ...empty, members, ports: await ports.take(id, requested) };
     } catch (error) {
       await ports.release(id);
       await places.settle({ from: members, to: [] }, signal);

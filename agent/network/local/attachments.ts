@@ -60,16 +60,16 @@ export class LocalAttachments {
   }
 
   /** Allocates all attachments or none. The caller must still release the ones that are no longer requested. */
-  async take(asked: AttachmentsRequest, signal: AbortSignal): Promise<readonly Member[]> {
-    const found = await this.check(asked.request.places, signal);
+  async take(requested: AttachmentsRequest, signal: AbortSignal): Promise<readonly Member[]> {
+    const found = await this.check(requested.request.places, signal);
     const bridge = NetworkPlace.create({ network: BRIDGE.id });
-    const hidden = needsDefaultBridge(found, asked.request) ? [await this.find(bridge, signal)] : [];
+    const hidden = needsDefaultBridge(found, requested.request) ? [await this.find(bridge, signal)] : [];
     const taken: Member[] = [];
     try {
       for (const each of [...hidden, ...found])
-        taken.push(await this.#join({ ...each, isHidden: hidden.includes(each) }, asked, signal));
+        taken.push(await this.#join({ ...each, isHidden: hidden.includes(each) }, requested, signal));
     } catch (error) {
-      await this.settle({ from: taken, to: asked.had }, signal);
+      await this.settle({ from: taken, to: requested.had }, signal);
       throw error;
     }
     return taken;
@@ -86,11 +86,11 @@ export class LocalAttachments {
 
   async #join(
     found: ResolvedAttachment & { readonly isHidden: boolean },
-    asked: AttachmentsRequest,
+    requested: AttachmentsRequest,
     signal: AbortSignal,
   ): Promise<Member> {
     const { isHidden, network, place, scope } = found;
-    const { containerId, had, request } = asked;
+    const { containerId, had, request } = requested;
     const id = idOf(containerId, network.id);
     const old = had.find((each) => each.id === id);
     const names = [...new Set([request.name, ...place.aliases, containerId.slice(0, 12), request.hostname])].filter(

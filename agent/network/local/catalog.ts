@@ -114,9 +114,9 @@ export class Catalog {
     );
   }
 
-  create(wish: LocalNetworkRequest, signal: AbortSignal): Promise<LocalNetwork> {
+  create(request: LocalNetworkRequest, signal: AbortSignal): Promise<LocalNetwork> {
     return this.#turn.run(async () => {
-      const network = await this.#plan(wish);
+      const network = await this.#plan(request);
       const entry = entryOf(network);
       await this.#records.keep(network);
       try {
@@ -180,10 +180,10 @@ export class Catalog {
     }, signal);
   }
 
-  async #plan(wish: LocalNetworkRequest): Promise<LocalNetwork> {
+  async #plan(request: LocalNetworkRequest): Promise<LocalNetwork> {
     const { clock, others, random } = this.#options;
-    const { spec } = wish;
-    checkNetwork(wish);
+    const { spec } = request;
+    checkNetwork(request);
     const known = [...this.list().map(entryOf), ...others()];
     if (known.some(({ name }) => name === spec.name))
       throw new SwarmError("AlreadyExists", `network with name ${spec.name} already exists`);
@@ -204,7 +204,7 @@ export class Catalog {
       subnets.map((subnet) => ({ subnet, by: `network ${name}`, isWide: false })),
     );
     const ipam = allocateSubnets(spec, [...used, ...(await this.#bridges.routed())]);
-    return { ...wish, id: Buffer.from(random.bytes(32)).toString("hex"), createdAtMs: clock.now(), ipam };
+    return { ...request, id: Buffer.from(random.bytes(32)).toString("hex"), createdAtMs: clock.now(), ipam };
   }
 
   /**

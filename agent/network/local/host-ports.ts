@@ -47,12 +47,12 @@ export class HostPorts {
     const bound: BoundPort[] = [];
     // Bind fixed ports first, so that a dynamic port cannot take one of them.
     const isOpen = ({ lastPort = 0, port }: PublishedPort): number => Number(lastPort > 0 || port?.publishedPort === 0);
-    for (const asked of ports.toSorted((a, b) => isOpen(a) - isOpen(b))) {
-      const first = await this.#choose(containerId, asked);
+    for (const requested of ports.toSorted((a, b) => isOpen(a) - isOpen(b))) {
+      const first = await this.#choose(containerId, requested);
       bound.push(first);
       const onV6 = { ...first, hostIp: "::" };
       // If IPv6 is unavailable or the port is in use there, publish on IPv4 only.
-      if (asked.hostIp === "" && (await this.#hold(containerId, onV6)) === undefined) bound.push(onV6);
+      if (requested.hostIp === "" && (await this.#hold(containerId, onV6)) === undefined) bound.push(onV6);
     }
     return bound;
   }
@@ -72,13 +72,13 @@ export class HostPorts {
     await Promise.all(held.map((release) => release()));
   }
 
-  async #choose(containerId: string, asked: PublishedPort): Promise<BoundPort> {
-    const { lastPort = 0, port = PortConfig.create() } = asked;
-    if (asked.hostIp !== "" && parseAddress(asked.hostIp) === undefined)
-      throw new SwarmError("InvalidArgument", `invalid host IP address for a published port: ${asked.hostIp}`);
+  async #choose(containerId: string, requested: PublishedPort): Promise<BoundPort> {
+    const { lastPort = 0, port = PortConfig.create() } = requested;
+    if (requested.hostIp !== "" && parseAddress(requested.hostIp) === undefined)
+      throw new SwarmError("InvalidArgument", `invalid host IP address for a published port: ${requested.hostIp}`);
     if (port.targetPort === 0 || Math.max(port.targetPort, port.publishedPort, lastPort) > PORT_MAX)
       throw new SwarmError("InvalidArgument", `invalid port specification: ports must be from 1 to ${PORT_MAX}`);
-    const hostIp = canonical(asked.hostIp || "0.0.0.0");
+    const hostIp = canonical(requested.hostIp || "0.0.0.0");
     const isAny = port.publishedPort === 0;
     const { first, last } = isAny
       ? DYNAMIC_PORTS

@@ -24,14 +24,15 @@ export interface UsedSubnet {
 export function allocateSubnets(spec: NetworkSpec, used: readonly UsedSubnet[]): readonly IpamConfig[] {
   const others = used.map((each) => ({ ...each, range: toIpRange(each.subnet) }));
   return (spec.ipv6 ? ([32, 128] as const) : ([32] as const)).map((bits) => {
-    const asked = spec.ipam.find(({ subnet }) => toIpRange(subnet).bits === bits);
-    if (asked === undefined) return withIpamDefaults(IpamConfig.create({ subnet: freeSubnet(bits, others) }));
-    const own = toIpRange(asked.subnet);
+    const requested = spec.ipam.find(({ subnet }) => toIpRange(subnet).bits === bits);
+    if (requested === undefined) return withIpamDefaults(IpamConfig.create({ subnet: freeSubnet(bits, others) }));
+    const own = toIpRange(requested.subnet);
     const other = others.find(({ isWide, range }) => (isWide ? covers(own, range) : overlaps(own, range)));
-    if (other === undefined) return withIpamDefaults({ ...asked, gateway: asked.gateway && canonical(asked.gateway) });
+    if (other === undefined)
+      return withIpamDefaults({ ...requested, gateway: requested.gateway && canonical(requested.gateway) });
     throw new SwarmError(
       "PermissionDenied",
-      `invalid pool request: Pool overlaps with other one on this address space: ${asked.subnet} overlaps with ${other.subnet} of ${other.by}`,
+      `invalid pool request: Pool overlaps with other one on this address space: ${requested.subnet} overlaps with ${other.subnet} of ${other.by}`,
     );
   });
 }

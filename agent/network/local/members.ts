@@ -51,10 +51,10 @@ export class Members {
 
   /** Also resolves "NAME.NETWORK". Returns all containers that share an alias. */
   find(name: string, { links, network }: Member): NameRecord | undefined {
-    const asked = name.toLowerCase().replace(/\.$/, "");
-    const link = links.map((each) => each.toLowerCase().split(":")).find((names) => names.includes(asked));
+    const requested = name.toLowerCase().replace(/\.$/, "");
+    const link = links.map((each) => each.toLowerCase().split(":")).find((names) => names.includes(requested));
     if (link === undefined && network.id === BRIDGE.id) return undefined;
-    const wanted = link?.[0] ?? asked;
+    const wanted = link?.[0] ?? requested;
     const suffix = `.${network.name.toLowerCase()}`;
     const spellings = wanted.endsWith(suffix) ? [wanted, wanted.slice(0, -suffix.length)] : [wanted];
     const found = this.on(network.id).filter(({ names }) =>

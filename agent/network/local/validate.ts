@@ -123,6 +123,6 @@ function invalid(what: string, value: unknown, expected: string): SwarmError {
   return invalidArgument(`invalid ${what} ${JSON.stringify(value).slice(0, 100)}: ${expected}`);
 }
 
-function invalidArgument(sentence: string): SwarmError {
-  return new SwarmError("InvalidArgument", sentence);
+function invalidArgument(message: string): SwarmError {
+  return new SwarmError("InvalidArgument", message);
 }

@@ -15,8 +15,8 @@ export type PortConflicts = ReadonlyMap<string, readonly string[] | "all">;
 export async function findPortConflicts(worker: NetworkWorker, taken: readonly MeshPort[]): Promise<PortConflicts> {
   const found = new Map<string, readonly string[] | "all">();
   for (const protocol of ["tcp", "udp"] as const) {
-    const asked = taken.filter((port) => port.protocol === protocol);
-    if (asked.length === 0) continue;
+    const requested = taken.filter((port) => port.protocol === protocol);
+    if (requested.length === 0) continue;
     // One dump per job, because the kernel runs only one dump at a time on a socket.
     const jobs = dumpListeners(PROTOCOL_NUMBER[protocol]).map((message) => ({
       protocol: "sockets" as const,
@@ -24,7 +24,7 @@ export async function findPortConflicts(worker: NetworkWorker, taken: readonly M
     }));
     const answers = await worker.run(jobs);
     const listeners = answers.flatMap(listenersOf);
-    for (const port of asked) {
+    for (const port of requested) {
       const addresses = addressesOf(listeners, port.port);
       if (addresses.length > 0) found.set(portKey(port), addresses);
     }

@@ -111,7 +111,7 @@ export class Prober {
     yield { frame: { $case: "exit", value: { code: 0 } } };
   }
 
-  async *#probe(run: Run, asked: ProbeTargets, signal: AbortSignal): AsyncGenerator<ProbeResult, void, undefined> {
+  async *#probe(run: Run, requested: ProbeTargets, signal: AbortSignal): AsyncGenerator<ProbeResult, void, undefined> {
     const { clock } = this.#options;
     const over = {
       direct: run.direct.asking,
@@ -119,10 +119,10 @@ export class Prober {
       tunnelMtu: run.facts.ready.tunnelMtu,
     };
     const jobs = [
-      ...asked.hosts.slice(0, TARGETS_MAX).map((addr) => async (): Promise<ProbeResult> => {
+      ...requested.hosts.slice(0, TARGETS_MAX).map((addr) => async (): Promise<ProbeResult> => {
         return { of: { $case: "host", value: await probeHost(addr, clock, signal) } };
       }),
-      ...asked.targets.slice(0, TARGETS_MAX).map((target) => async (): Promise<ProbeResult> => {
+      ...requested.targets.slice(0, TARGETS_MAX).map((target) => async (): Promise<ProbeResult> => {
         return { of: { $case: "path", value: await probePath(target, over) } };
       }),
     ].values();

@@ -46,13 +46,13 @@ export function queueRules({ queue, subnets, gone, near }: QueueRuleOptions): re
       statements.inSet({ name: gone[family], from: R.A, not: true }),
       statements.inSet({ name: near[family], from: R.A, not: true }),
     ];
-    const told = statements.queue(queue, LOOKUP_QUEUE);
+    const reported = statements.queue(queue, LOOKUP_QUEUE);
     return [
-      { chain: "ask", comment: `ask what is new in ${subnet}`, expressions: [...unknown(DESTINATION), told] },
+      { chain: "ask", comment: `ask what is new in ${subnet}`, expressions: [...unknown(DESTINATION), reported] },
       {
         chain: "hear",
         comment: `tell who calls from ${subnet}`,
-        expressions: [...unknown(SOURCE), statements.addToSet({ name: near[family], from: R.A }), told],
+        expressions: [...unknown(SOURCE), statements.addToSet({ name: near[family], from: R.A }), reported],
       },
     ];
   });

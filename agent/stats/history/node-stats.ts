@@ -59,7 +59,7 @@ export class NodeStats {
     await clock.sleep(Math.max(0, NOW_MS.min - ageMs(before)), signal);
     this.#last = await sampler.sample(signal);
     const span = { before, after: this.#last };
-    const figures = statsBetween(span, endedRuns.within(span), wanted.services);
-    return { ...figures, services: busiestServices(requestedServices(figures.services, wanted), SERVICES_MAX) };
+    const stats = statsBetween(span, endedRuns.within(span), wanted.services);
+    return { ...stats, services: busiestServices(requestedServices(stats.services, wanted), SERVICES_MAX) };
   }
 }

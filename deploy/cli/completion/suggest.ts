@@ -94,7 +94,7 @@ async function suggestionsAt(
     return values.map(({ word, about }) => ({ word: `${name}=${word}`, about }));
   }
   if (command.commands.length > 0)
-    return visibleCommands(command).map((each) => ({ word: each.name(), about: firstSentence(each.description()) }));
+    return visibleCommands(command).map((each) => ({ word: each.name(), about: firstMessage(each.description()) }));
   const argument = command.registeredArguments[args] ?? command.registeredArguments.at(-1);
   if (argument === undefined || (args >= command.registeredArguments.length && !argument.variadic)) return [];
   const isImage = /^(?:NAME|REPOSITORY|SOURCE_IMAGE|TARGET_IMAGE)\[/.test(argument.name());
@@ -104,7 +104,7 @@ async function suggestionsAt(
 function flagsOf(command: Command): readonly Suggestion[] {
   const flags = visibleOptions(command).map((option) => ({
     word: nameOf(option),
-    about: firstSentence(option.description),
+    about: firstMessage(option.description),
   }));
   return [...flags, { word: "--help", about: "Print usage" }];
 }
@@ -128,6 +128,6 @@ async function named(name: string, namesOf: SuggestDeps["namesOf"]): Promise<rea
   return found.flat().map((word) => ({ word, about: "" }));
 }
 
-function firstSentence(text: string): string {
+function firstMessage(text: string): string {
   return text.split(/\. |\n/, 1)[0] ?? "";
 }

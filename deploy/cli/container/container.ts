@@ -6,9 +6,11 @@ import { addPrune } from "./prune.ts";
 import { CONTAINER_COMMANDS } from "./commands.ts";
 
 export async function loadContainer(): Promise<DefineCommand> {
-  const verbs = await Promise.all(CONTAINER_COMMANDS.map(async (verb) => ({ ...verb, add: await verb.load() })));
+  const subcommands = await Promise.all(
+    CONTAINER_COMMANDS.map(async (subcommand) => ({ ...subcommand, add: await subcommand.load() })),
+  );
   return (command, context) => {
-    for (const { add, description, is } of verbs) {
+    for (const { add, description, is } of subcommands) {
       const [name = "", ...aliases] = is.map((path) => path.slice("container ".length));
       add(command.command(name).aliases(aliases).description(description), context);
     }

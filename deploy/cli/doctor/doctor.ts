@@ -39,18 +39,18 @@ function verdict({ ok, optional }: KernelCheck): string {
 function checkStateDir(stateDir: string): KernelCheck {
   // Scripts select the check by this name.
   const name = "state folder";
-  let folder = stateDir;
-  while (!existsSync(folder)) folder = dirname(folder);
+  let dir = stateDir;
+  while (!existsSync(dir)) dir = dirname(dir);
   try {
-    accessSync(folder, constants.W_OK);
-    const { bavail, bfree, blocks, bsize } = statfsSync(folder);
+    accessSync(dir, constants.W_OK);
+    const { bavail, bfree, blocks, bsize } = statfsSync(dir);
     const free = bavail * bsize;
     const percent = Math.floor((100 * (blocks - bfree)) / Math.max(1, blocks - bfree + bavail));
     const warning = percent < NEARLY_FULL_PERCENT ? "" : `, the disk is ${percent}% full: see "tsswarm system df"`;
-    const room = `${printBytes(free)} free in ${folder}${warning}`;
+    const room = `${printBytes(free)} free in ${dir}${warning}`;
     if (free >= FREE_BYTES_MIN) return { name, ok: true, detail: room };
     return { name, ok: false, detail: `only ${room}; images and logs need at least ${printBytes(FREE_BYTES_MIN)}` };
   } catch (error) {
-    return { name, ok: false, detail: `cannot write to ${folder}: ${errorText(error)}` };
+    return { name, ok: false, detail: `cannot write to ${dir}: ${errorText(error)}` };
   }
 }

@@ -11,11 +11,13 @@ export function withAt(add: DefineCommand, verbs?: readonly string[]): DefineCom
     // A spread would open stdin.
     const context = Object.defineProperties({}, Object.getOwnPropertyDescriptors(present)) as Context;
     add(command, context);
-    for (const verb of verbs === undefined ? [command] : command.commands.filter((each) => verbs.includes(each.name())))
-      verb
+    for (const subcommand of verbs === undefined
+      ? [command]
+      : command.commands.filter((each) => verbs.includes(each.name())))
+      subcommand
         .option("--at <string>", `Show the state at a past time (${TIMESTAMP_EXAMPLES})`)
         .hook("preAction", async () => {
-          const { at } = verb.opts<{ at?: string }>();
+          const { at } = subcommand.opts<{ at?: string }>();
           if (at !== undefined) Object.assign(context, await (await import("./context-at.ts")).contextAt(present, at));
         });
   };

@@ -23,13 +23,13 @@ export async function contextAt(present: Context, at: string): Promise<Pick<Cont
 
 function controlAt(local: Client<LocalService>, atMs: number): Client<ControlService> {
   const entries = Object.entries<Method>(ControlService).map(([method, codec]) => {
-    async function* stream(asked: never, options: CallOptions): AsyncGenerator {
-      const request = codec.requestSerialize(asked);
+    async function* stream(requested: never, options: CallOptions): AsyncGenerator {
+      const request = codec.requestSerialize(requested);
       for await (const { response } of local.readPast({ atMs, method, request }, options))
         yield codec.responseDeserialize(Buffer.from(response));
     }
-    const unary = async (asked: never, options: CallOptions): Promise<unknown> =>
-      (await Array.fromAsync(stream(asked, options)))[0];
+    const unary = async (requested: never, options: CallOptions): Promise<unknown> =>
+      (await Array.fromAsync(stream(requested, options)))[0];
     return [method, codec.responseStream ? stream : unary];
   });
   return Object.fromEntries(entries) as Client<ControlService>;

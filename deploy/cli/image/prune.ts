@@ -41,6 +41,6 @@ export async function pruneImages(context: Context, { all, filter }: PruneOption
   });
   const lines = [...untagged.map((name) => `untagged: ${name}`), ...deleted.map((digest) => `deleted: ${digest}`)];
   if (lines.length > 0) print(context, `Deleted Images:\n${lines.join("\n")}\n\n`);
-  for (const sentence of kept) warn(context, sentence);
+  for (const message of kept) warn(context, message);
   return reclaimedBytes;
 }

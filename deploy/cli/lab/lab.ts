@@ -30,7 +30,7 @@ interface UpOptions extends Named {
 
 export function addLab(command: Command, context: Context): void {
   const { signal } = context;
-  const named = (verb: Command): Command => verb.option("--name <name>", "Name of the lab", "lab");
+  const named = (subcommand: Command): Command => subcommand.option("--name <name>", "Name of the lab", "lab");
   /** Adds a subcommand that acts on one node. */
   const onNode = (name: string, description: string, act: (lab: Lab, node: string) => Promise<void>): void => {
     named(command.command(name).description(description).argument("<node>")).action(

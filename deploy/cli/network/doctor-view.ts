@@ -18,8 +18,8 @@ export function doctorText(found: NetworkDoctorResponse, options: { readonly ver
   const { dataPathPort, findings, networkMtu, nodes, paths, pathMtuNeeded, pathsTried } = found;
   const problems = problemsOf(found);
   const notes = findings.filter((each) => !problems.includes(each));
-  const asked = nodes.filter(({ silence }) => silence === "").length;
-  const what = `${count(asked, "node")} of ${nodes.length}, ${count(pathsTried, "path")} between them (one per direction)`;
+  const requested = nodes.filter(({ silence }) => silence === "").length;
+  const what = `${count(requested, "node")} of ${nodes.length}, ${count(pathsTried, "path")} between them (one per direction)`;
   const verdict = problems.length === 0 ? "No problems found" : `${count(problems.length, "problem")} found`;
   return [
     table([
@@ -32,8 +32,8 @@ export function doctorText(found: NetworkDoctorResponse, options: { readonly ver
       ? ""
       : `Networks have an MTU of up to ${networkMtu}, which needs a path MTU of ${pathMtuNeeded}; VXLAN uses UDP port ${dataPathPort}.\n`,
     `${verdict}: ${what}.\n`,
-    ...problems.map(({ text }, at) => `\n${at + 1}. ${sentence(text)}\n`),
-    ...notes.map(({ text }) => `\nNote: ${sentence(text)}\n`),
+    ...problems.map(({ text }, at) => `\n${at + 1}. ${message(text)}\n`),
+    ...notes.map(({ text }) => `\nNote: ${message(text)}\n`),
   ].join("");
 }
 
@@ -83,7 +83,7 @@ function count(number: number, noun: string): string {
   return `${number} ${noun}${number === 1 ? "" : "s"}`;
 }
 
-function sentence(text: string): string {
+function message(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }
 
@@ -97,7 +97,7 @@ export function doctorJson(found: NetworkDoctorResponse): Json {
       Severity: severity === DoctorFinding_Severity.PROBLEM ? "problem" : "note",
       Kind: kind,
       NodeIDs: [...nodeIds],
-      Text: sentence(text),
+      Text: message(text),
     })),
     Nodes: found.nodes.map((node) => ({
       ID: node.id,

@@ -31,7 +31,7 @@ export function prettyFile({ data, file, isEmpty, versions }: FileDetails): stri
   const { current, id, meta, spec } = normalizeFile(file);
   const versionText = ({ createdAtMs, number, services }: VersionUse): string =>
     `${number}${number === current ? " (current)" : ""}, of ${isoTime(createdAtMs)}${services.length === 0 ? "" : `: ${services.join(", ")}`}`;
-  const facts = pretty([
+  const info = pretty([
     ["ID", id],
     ["Name", spec.name],
     ["Labels", labelTexts(spec.labels)],
@@ -42,6 +42,6 @@ export function prettyFile({ data, file, isEmpty, versions }: FileDetails): stri
     ["Versions", versions.map(versionText)],
   ]);
   return data.length === 0
-    ? facts
-    : `${facts}Data:\n${sanitizeText(Buffer.from(data).toString().replaceAll("\r\n", "\n"))}`;
+    ? info
+    : `${info}Data:\n${sanitizeText(Buffer.from(data).toString().replaceAll("\r\n", "\n"))}`;
 }

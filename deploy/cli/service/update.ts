@@ -42,8 +42,8 @@ export function updatedSpec(
   return { ...changed, task: { ...changed.task, forceUpdate: changed.task.forceUpdate + 1 } };
 }
 
-export async function updateService(context: Context, ref: string, asked: FlagValues): Promise<void> {
-  const given = await withNetworkIds(context, asked);
+export async function updateService(context: Context, ref: string, requested: FlagValues): Promise<void> {
+  const given = await withNetworkIds(context, requested);
   if (given["rollback"] === true) return updateWithRollback(context, ref, given);
   const { onVolumeUnavailable: policy } = given;
   if (typeof policy === "string")

@@ -54,8 +54,8 @@ export function addSwarm(command: Command, context: Context): void {
   const { signal } = context;
   addUnsupportedCommands(command);
   addWebhookCommands(command, context);
-  const addressFlags = (verb: Command): Command =>
-    verb
+  const addressFlags = (subcommand: Command): Command =>
+    subcommand
       .option("--listen-addr <node-addr>", 'Listen address (format: "<ip|interface>[:port]")', "")
       .option("--advertise-addr <string>", 'Advertised address (format: "<ip|interface>[:port]")', "")
       .option(

@@ -24,13 +24,13 @@ export const VOLUME_ROUTES: Routes = {
   "POST /volumes/create": async (request, { local }) => {
     const body = await request.json();
     if (body.has("ClusterVolumeSpec")) throw new HttpError(501, NO_CLUSTER_VOLUMES);
-    const asked = {
+    const requested = {
       name: body.string("Name"),
       driver: body.string("Driver"),
       labels: body.stringMap("Labels"),
       options: body.stringMap("DriverOpts"),
     };
-    const { volume = Volume.create() } = await local.createVolume(asked, request);
+    const { volume = Volume.create() } = await local.createVolume(requested, request);
     return json(volumeJson(volume), 201);
   },
   "PUT /volumes/{ref}": () => {

@@ -15,8 +15,8 @@ const BYTES_MAX = 4 * 1024 * 1024;
 const LINKS_MAX = 40;
 
 export function configPath(env: Environment): string {
-  const folder = env["DOCKER_CONFIG"] ?? "";
-  return join(folder === "" ? join(env["HOME"] || homedir(), ".docker") : folder, "config.json");
+  const dir = env["DOCKER_CONFIG"] ?? "";
+  return join(dir === "" ? join(env["HOME"] || homedir(), ".docker") : dir, "config.json");
 }
 
 /**

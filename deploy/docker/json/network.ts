@@ -47,7 +47,7 @@ export function networkMetadataJson(
     return kept.length === 0 ? {} : { AuxiliaryAddresses: Object.fromEntries(kept) };
   };
   const { ipam, meta, spec, vni } = network;
-  const asked = spec.ipam.map(({ subnet }) => subnet);
+  const requested = spec.ipam.map(({ subnet }) => subnet);
   return {
     Name: spec.name,
     Id: network.id,
@@ -61,7 +61,7 @@ export function networkMetadataJson(
       Options: null,
       Config: ipam.map(({ gateway, ipRange, subnet }) => ({
         Subnet: subnet,
-        ...(asked.includes(subnet) && ipRange !== subnet ? { IPRange: ipRange } : {}),
+        ...(requested.includes(subnet) && ipRange !== subnet ? { IPRange: ipRange } : {}),
         Gateway: gateway,
         ...keptIn(subnet),
       })),

@@ -50,8 +50,8 @@ Description: container cluster manager
 `;
 }
 
-function kibibytes(folder: string): number {
-  return readdirSync(folder, { recursive: true, encoding: "utf8" })
-    .map((name) => lstatSync(join(folder, name)))
+function kibibytes(dir: string): number {
+  return readdirSync(dir, { recursive: true, encoding: "utf8" })
+    .map((name) => lstatSync(join(dir, name)))
     .reduce((sum, file) => sum + (file.isFile() ? Math.ceil(file.size / 1024) : 1), 0);
 }

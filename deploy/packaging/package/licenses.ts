@@ -15,7 +15,7 @@ export const LICENSES_FILE_NAME = "THIRD-PARTY-LICENSES";
 export function licensesOfBundle(dist: string): string {
   const all = [
     ...bundledPackages(dist).map(({ folder, files }) => readLicense(folder, files)),
-    ...unbundledPackages(join(dist, "node_modules")).map((folder) => readLicense(folder, [])),
+    ...unbundledPackages(join(dist, "node_modules")).map((dir) => readLicense(dir, [])),
     ...debianLicenses(),
   ];
   const unique = [...new Map(all.map((terms) => [terms.name, terms])).values()];
@@ -23,8 +23,8 @@ export function licensesOfBundle(dist: string): string {
 }
 
 /** Returns the license of a package that ships unbundled, such as Node in the archive and the Debian package. */
-export function licensesOfPackage(folder: string): string {
-  return formatLicenses([readLicense(folder, [])]);
+export function licensesOfPackage(dir: string): string {
+  return formatLicenses([readLicense(dir, [])]);
 }
 
 interface BundledPackage {
@@ -51,22 +51,22 @@ function bundledPackages(dist: string): readonly BundledPackage[] {
 }
 
 /** Lists the packages that ship unbundled, such as "koffi" and "@koromix/koffi-linux-x64". */
-function unbundledPackages(folder: string): readonly string[] {
-  const names = readdirSync(folder).sort();
-  return names.flatMap((name) => (name.startsWith("@") ? unbundledPackages(join(folder, name)) : [join(folder, name)]));
+function unbundledPackages(dir: string): readonly string[] {
+  const names = readdirSync(dir).sort();
+  return names.flatMap((name) => (name.startsWith("@") ? unbundledPackages(join(dir, name)) : [join(dir, name)]));
 }
 
 /** Reads a package's license files or, if it has none, the copyright headers of its source files. */
-function readLicense(folder: string, files: readonly string[]): LicenseNotice {
-  const about = JSON.parse(readFileSync(join(folder, "package.json"), "utf8")) as Readonly<Record<string, string>>;
-  const own = readdirSync(folder).filter((name) => LICENSE_FILE_PATTERN.test(name));
-  const texts = own.map((name) => readFileSync(join(folder, name), "utf8").trim());
+function readLicense(dir: string, files: readonly string[]): LicenseNotice {
+  const about = JSON.parse(readFileSync(join(dir, "package.json"), "utf8")) as Readonly<Record<string, string>>;
+  const own = readdirSync(dir).filter((name) => LICENSE_FILE_PATTERN.test(name));
+  const texts = own.map((name) => readFileSync(join(dir, name), "utf8").trim());
   const notices = texts.length > 0 ? [] : [...new Set(files.filter((file) => existsSync(file)).map(noticeOf))];
   const license = about["license"] ?? "";
   const shown = [...texts, ...notices].filter((text) => text !== "");
   if (shown.length === 0 && license === "")
-    throw new SwarmError("FailedPrecondition", `cannot ship ${folder}: it has no license information`);
-  return { name: `${about["name"] ?? basename(folder)} ${about["version"] ?? ""} (${license})`, texts: shown };
+    throw new SwarmError("FailedPrecondition", `cannot ship ${dir}: it has no license information`);
+  return { name: `${about["name"] ?? basename(dir)} ${about["version"] ?? ""} (${license})`, texts: shown };
 }
 
 function noticeOf(file: string): string {

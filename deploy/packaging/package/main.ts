@@ -43,34 +43,34 @@ function run(program: string, args: readonly string[], env: NodeJS.ProcessEnv = 
 }
 
 /** Returns the archive's path. */
-function makeArchive(folder: string, { out, time }: { readonly out: string; readonly time: string }): string {
+function makeArchive(dir: string, { out, time }: { readonly out: string; readonly time: string }): string {
   const name = `tsswarm-${VERSION}-linux-${process.arch}`;
-  writeInstallTree(join(folder, name, "files"), LOCAL);
-  copyFileSync(join(import.meta.dirname, "install.sh"), join(folder, name, "install.sh"));
+  writeInstallTree(join(dir, name, "files"), LOCAL);
+  copyFileSync(join(import.meta.dirname, "install.sh"), join(dir, name, "install.sh"));
   const archive = join(out, `${name}.tar.gz`);
   const same = ["--sort=name", "--format=gnu", "--owner=0", "--group=0", "--numeric-owner", "--mode=u=rwX,go=rX"];
-  run("tar", [...same, `--mtime=@${time}`, "-C", folder, "-I", "gzip -n", "-cf", archive, name]);
+  run("tar", [...same, `--mtime=@${time}`, "-C", dir, "-I", "gzip -n", "-cf", archive, name]);
   return archive;
 }
 
-function makeDebianPackage(folder: string, { out, time }: { readonly out: string; readonly time: string }): string {
-  const { name } = writeDebianTree(join(folder, "debian"));
+function makeDebianPackage(dir: string, { out, time }: { readonly out: string; readonly time: string }): string {
+  const { name } = writeDebianTree(join(dir, "debian"));
   const path = join(out, name);
-  const words = ["--root-owner-group", "-Zzstd", "--build", join(folder, "debian"), path];
+  const words = ["--root-owner-group", "-Zzstd", "--build", join(dir, "debian"), path];
   run("dpkg-deb", words, { SOURCE_DATE_EPOCH: time });
   return path;
 }
 
 const { values } = parseArgs({ options: { out: { type: "string", default: ROOT } } });
 const out = resolve(values.out);
-const folder = mkdtempSync(join(tmpdir(), "tsswarm-package-"));
+const dir = mkdtempSync(join(tmpdir(), "tsswarm-package-"));
 // File modes must not depend on the caller's umask.
 process.umask(0o022);
 try {
   mkdirSync(out, { recursive: true });
   const made = { out, time: sourceDateEpoch() };
-  console.log(makeArchive(folder, made));
-  console.log(makeDebianPackage(folder, made));
+  console.log(makeArchive(dir, made));
+  console.log(makeDebianPackage(dir, made));
 } finally {
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(dir, { recursive: true, force: true });
 }

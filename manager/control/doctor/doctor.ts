@@ -134,8 +134,8 @@ export class NetworkDoctor {
       const hosts = [...new Set([...members.values(), ...silent.map(({ host }) => host)])];
       const plan = new Map(planPaths(sheets));
       await step((sheet, link) => {
-        const asked = [...hosts, ...imageServersToProbe(present(), sheet)];
-        return probeFrom(sheet, link, { sheets, hosts: asked, peers: plan.get(sheet) ?? [] });
+        const requested = [...hosts, ...imageServersToProbe(present(), sheet)];
+        return probeFrom(sheet, link, { sheets, hosts: requested, peers: plan.get(sheet) ?? [] });
       });
       await step(async (sheet, link) => {
         sheet.heard = new Map((await link.heard()).map((each) => [each.number, each]));
@@ -152,10 +152,10 @@ export class NetworkDoctor {
     const paths = pathsOf(nodes);
     const isWrong = (path: MeasuredPath): boolean =>
       !path.direct || path.tunnel === false || path.tunnelFull === false || path.mtu < neededMtu(nodes, path.to);
-    const told = paths.length <= PATHS_REPORTED_MAX ? paths : paths.filter(isWrong).slice(0, PATHS_REPORTED_MAX);
+    const reported = paths.length <= PATHS_REPORTED_MAX ? paths : paths.filter(isWrong).slice(0, PATHS_REPORTED_MAX);
     return {
       nodes: nodes.map((node) => doctorNode(node, paths)),
-      paths: told.map(({ from, to, direct, tunnel, mtu, rttUs, tunnelRttUs }) => ({
+      paths: reported.map(({ from, to, direct, tunnel, mtu, rttUs, tunnelRttUs }) => ({
         fromId: from.id,
         toId: to.id,
         direct,

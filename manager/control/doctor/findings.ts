@@ -62,11 +62,11 @@ function unresponsiveNodes(nodes: readonly MeasuredNode[]): readonly DoctorFindi
 
 /** Suggests a fix, depending on whether other nodes can reach the host at all. */
 function signsOfLife({ host }: MeasuredNode, nodes: readonly MeasuredNode[]): string {
-  const asked = nodes.filter(({ hosts }) => hosts.some(({ addr }) => addr === host));
-  const heard = asked.filter(({ hosts }) => hosts.some(({ addr, answered }) => addr === host && answered));
-  if (asked.length === 0) return "Check its host, its daemon and its route to the managers.";
+  const requested = nodes.filter(({ hosts }) => hosts.some(({ addr }) => addr === host));
+  const heard = requested.filter(({ hosts }) => hosts.some(({ addr, answered }) => addr === host && answered));
+  if (requested.length === 0) return "Check its host, its daemon and its route to the managers.";
   if (heard.length === 0)
-    return `Its host does not respond to ${listed(asked)} either (TCP to ${host}): check the host, its cabling and its routes.`;
+    return `Its host does not respond to ${listed(requested)} either (TCP to ${host}): check the host, its cabling and its routes.`;
   return `Its host responds to ${listed(heard)} (TCP to ${host}): check its daemon and its route to the managers.`;
 }
 
@@ -80,11 +80,11 @@ function brokenPaths(paths: readonly MeasuredPath[]): readonly DoctorFinding[] {
   return [
     ...groupPaths(nothing, paths).map((way) => {
       const refusal = way.paths.find(({ error }) => error !== "")?.error;
-      const told = refusal === undefined ? "" : ` (${refusal})`;
+      const reported = refusal === undefined ? "" : ` (${refusal})`;
       return finding(
         "data-path",
         way.nodes,
-        `nothing gets through ${way.text}: neither VXLAN (UDP port ${port}) nor any other UDP packet${told}. Check the cables, routes and firewalls on that path.`,
+        `nothing gets through ${way.text}: neither VXLAN (UDP port ${port}) nor any other UDP packet${reported}. Check the cables, routes and firewalls on that path.`,
       );
     }),
     ...groupPaths(noTunnel, paths).map((way) =>

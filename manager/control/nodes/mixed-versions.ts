@@ -21,16 +21,16 @@ export function mixedVersionWarnings(nodes: readonly NormalizedNode[], needsLeve
   const newest = Math.max(...managers.map(levelOf));
   const older = managers.filter((node) => levelOf(node) < newest);
   const out = managers.filter((node) => levelOf(node) < needsLevel);
-  const sentence = `the nodes run different versions of tsswarm: ${parts.join(", ")}`;
+  const message = `the nodes run different versions of tsswarm: ${parts.join(", ")}`;
   if (out.length > 0)
     return [
-      `${sentence}; the cluster state requires ${firstReleaseOfLevel(needsLevel)}, so older managers cannot participate until they are upgraded: ${named(out)}`,
+      `${message}; the cluster state requires ${firstReleaseOfLevel(needsLevel)}, so older managers cannot participate until they are upgraded: ${named(out)}`,
     ];
   if (older.length > 0)
     return [
-      `${sentence}; the new features of ${firstReleaseOfLevel(newest)} can be used once ${named(older)} ${older.length === 1 ? "is" : "are"} upgraded`,
+      `${message}; the new features of ${firstReleaseOfLevel(newest)} can be used once ${named(older)} ${older.length === 1 ? "is" : "are"} upgraded`,
     ];
-  return [sentence];
+  return [message];
 }
 
 function named(nodes: readonly NormalizedNode[]): string {

@@ -42,7 +42,7 @@ type ReadDeps = Omit<NodeDeps, "store"> & { readonly store: Pick<Store, "needsLe
 
 /** `warnings` are sent with the first page. */
 export function* listNodes(
-  { imageGates, members, programPorts: told, store }: ReadDeps,
+  { imageGates, members, programPorts: reported, store }: ReadDeps,
   { filters }: ListRequest,
   warnings: readonly string[],
 ): Generator<ListNodesResponse> {
@@ -52,7 +52,7 @@ export function* listNodes(
   const mixed = mixedVersionWarnings(store.view().nodes.all(), store.needsLevel);
   const shown = nodes.map((node) => withManagerStatus(node, group));
   let rest = [...warnings, ...restoreWarnings(store.view()), ...mixed, ...imageServerWarnings(nodes, imageGates)];
-  let ports = told === undefined ? [] : [...portConflicts(store.view(), told())];
+  let ports = reported === undefined ? [] : [...portConflicts(store.view(), reported())];
   for (const page of paginate(shown, Node)) {
     yield { nodes: [...page], warnings: rest, programPorts: ports };
     rest = [];

@@ -38,8 +38,8 @@ export async function planService(
 ): Promise<PlanServiceResponse> {
   const view = deps.store.view();
   const before = request.id === "" ? undefined : findService(view, request.id);
-  const asked = withFileVersions(view, mergeVolumePolicy(checkedSpec(request), before?.spec), before?.spec);
-  const spec = withNetworkIds(view, withEffectiveDigest(asked, { before: before?.spec, isResolved: true }));
+  const requested = withFileVersions(view, mergeVolumePolicy(checkedSpec(request), before?.spec), before?.spec);
+  const spec = withNetworkIds(view, withEffectiveDigest(requested, { before: before?.spec, isResolved: true }));
   if (before === undefined && liveServiceNamed(view, spec.name) !== undefined)
     throw new SwarmError(
       "AlreadyExists",

@@ -23,13 +23,13 @@ const ALL = { sinceMs: 0, untilMs: Infinity, newestFirst: true } as const;
 
 export async function redisCapsules(
   archive: RecordSink,
-  asked: CapsuleQuery,
+  requested: CapsuleQuery,
   signal: AbortSignal,
 ): Promise<CapsulesMessage> {
-  const { max, request } = asked;
+  const { max, request } = requested;
   const capsules: NormalizedCapsule[] = [];
   try {
-    for await (const found of listed(archive, asked, signal)) {
+    for await (const found of listed(archive, requested, signal)) {
       if (capsules.length === max)
         return {
           capsules,

@@ -17,28 +17,31 @@ export function withFileVersions(
   spec: NormalizedServiceSpec,
   before?: NormalizedServiceSpec,
 ): NormalizedServiceSpec {
-  return mapReferences(spec, (asked, noun) => {
+  return mapReferences(spec, (requested, noun) => {
     const files = view[`${noun}s`];
     const path = `task.container.${noun}s`;
-    const file = asked.id === "" ? files.byName(asked.name)[0] : files.get(asked.id);
-    if (file === undefined) throw fieldError(path, `${noun} not found: ${asked.name}`);
+    const file = requested.id === "" ? files.byName(requested.name)[0] : files.get(requested.id);
+    if (file === undefined) throw fieldError(path, `${noun} not found: ${requested.name}`);
     const {
       id,
       spec: { name },
     } = file;
-    if (name.toLowerCase() !== asked.name.toLowerCase())
-      throw fieldError(path, `${noun} not found: ${asked.name}; the ID ${id} belongs to ${name}`);
-    const version = asked.version || (versionsIn(before?.task, id)[0] ?? file.current);
+    if (name.toLowerCase() !== requested.name.toLowerCase())
+      throw fieldError(path, `${noun} not found: ${requested.name}; the ID ${id} belongs to ${name}`);
+    const version = requested.version || (versionsIn(before?.task, id)[0] ?? file.current);
     if (view.fileVersions.get(versionId({ id, version })) === undefined)
       throw fieldError(path, `${noun} ${name} has no version ${version}; the current version is ${file.current}`);
-    const { target, uid, gid, mode = FILE_MODE } = asked;
-    return { id, name, version, target: target || asked.name, uid: uid || "0", gid: gid || "0", mode };
+    const { target, uid, gid, mode = FILE_MODE } = requested;
+    return { id, name, version, target: target || requested.name, uid: uid || "0", gid: gid || "0", mode };
   });
 }
 
 /** Restores the references dropped by a client that does not support secrets and configs. */
-export function withExistingFiles(asked: NormalizedServiceSpec, before: NormalizedServiceSpec): NormalizedServiceSpec {
-  return fileReferences(asked.task.container).length > 0 ? asked : withFiles(asked, before.task.container);
+export function withExistingFiles(
+  requested: NormalizedServiceSpec,
+  before: NormalizedServiceSpec,
+): NormalizedServiceSpec {
+  return fileReferences(requested.task.container).length > 0 ? requested : withFiles(requested, before.task.container);
 }
 
 export function mapReferences(

@@ -17,19 +17,19 @@ export interface RollbackDeps {
  * the digest up for this name.
  */
 export function withEffectiveDigest(
-  asked: NormalizedServiceSpec,
+  requested: NormalizedServiceSpec,
   { before, isResolved }: { readonly before: NormalizedServiceSpec | undefined; readonly isResolved: boolean },
 ): NormalizedServiceSpec {
-  const { image, imageDigest } = asked.task.container;
+  const { image, imageDigest } = requested.task.container;
   const isSame = before !== undefined && before.task.container.image === image;
-  if (imageDigest === undefined) return withDigest(asked, isSame ? before : undefined);
+  if (imageDigest === undefined) return withDigest(requested, isSame ? before : undefined);
   // Pushing the image, or deploying from another manager, must not replace tasks that run the same digest.
   if (isSame && imageDigest === before.task.container.imageDigest) {
-    const container = { ...asked.task.container, localImage: before.task.container.localImage };
-    return { ...asked, task: { ...asked.task, container } };
+    const container = { ...requested.task.container, localImage: before.task.container.localImage };
+    return { ...requested, task: { ...requested.task, container } };
   }
   const isStale = !isSame && !isResolved && before?.task.container.imageDigest === imageDigest;
-  return imageDigest === "" || isStale ? withDigest(asked, undefined) : asked;
+  return imageDigest === "" || isStale ? withDigest(requested, undefined) : requested;
 }
 
 /** Removes the digest while any manager is too old to store it. */

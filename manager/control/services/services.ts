@@ -62,14 +62,14 @@ export async function createService(
   request: CreateServiceRequest,
   context: CallContext,
 ): Promise<CreateServiceResponse> {
-  const asked = mergeVolumePolicy(checkedSpec(request), undefined);
+  const requested = mergeVolumePolicy(checkedSpec(request), undefined);
   const logins = checkedCredentials(request.login === undefined ? [] : [request.login], deps.random);
   const id = newId(deps.random);
   const revisionId = newId(deps.random);
   await deps.store.update((tx) => {
     const spec = withSupportedDigest(
       tx,
-      withNetworkIds(tx, withEffectiveDigest(withFileVersions(tx, asked), { before: undefined, isResolved: true })),
+      withNetworkIds(tx, withEffectiveDigest(withFileVersions(tx, requested), { before: undefined, isResolved: true })),
     );
     if (liveServiceNamed(tx, spec.name) !== undefined)
       throw new SwarmError(

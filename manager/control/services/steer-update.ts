@@ -34,7 +34,7 @@ export function resumed(status: UpdateStatus): UpdateStatus {
 function steered(service: NormalizedService, action: SteerUpdateRequest_Action): UpdateStatus {
   const { updateStatus: status } = service;
   const { name } = service.spec;
-  const no = (sentence: string): SwarmError => new SwarmError("FailedPrecondition", sentence);
+  const no = (message: string): SwarmError => new SwarmError("FailedPrecondition", message);
   switch (action) {
     case SteerUpdateRequest_Action.PAUSE:
       if (isPaused(status)) throw no(`the update of service ${name} is already paused`);

@@ -48,9 +48,9 @@ export async function updateService(
   request: UpdateServiceRequest,
   context: CallContext,
 ): Promise<UpdateServiceResponse> {
-  const asked = request.rollbackTo === undefined ? checkedSpec(request) : undefined;
+  const requested = request.rollbackTo === undefined ? checkedSpec(request) : undefined;
   checkCanary(request);
-  if (asked === undefined) checkImageVolumes(request.imageVolumes);
+  if (requested === undefined) checkImageVolumes(request.imageVolumes);
   const logins = checkedCredentials(request.login === undefined ? [] : [request.login], deps.random);
   const { id } = findService(deps.store.view(), request.id);
   const revisionId = newId(deps.random);
@@ -58,10 +58,10 @@ export async function updateService(
     const service = findService(tx, id);
     checkVersion({ found: service.meta.version, asked: request.version });
     const change =
-      asked === undefined
+      requested === undefined
         ? rollbackChange(tx, service, request)
         : forward(
-            withEffectiveDigest(mergeVolumePolicy(asked, service.spec), {
+            withEffectiveDigest(mergeVolumePolicy(requested, service.spec), {
               before: service.spec,
               isResolved: request.imageResolved === true,
             }),
@@ -107,8 +107,12 @@ export function withEarlierSpec(
   return { ...changed, workingSpec: isJob(spec) ? undefined : spec };
 }
 
-function checkedUpdate(tx: ReadTx, service: NormalizedService, asked: NormalizedServiceSpec): NormalizedServiceSpec {
-  const spec = resolveReferences(tx, asked, service.spec);
+function checkedUpdate(
+  tx: ReadTx,
+  service: NormalizedService,
+  requested: NormalizedServiceSpec,
+): NormalizedServiceSpec {
+  const spec = resolveReferences(tx, requested, service.spec);
   checkConflicts(tx, service.id, spec);
   checkHostSysctls(tx, spec, service.spec);
   return spec;

@@ -19,9 +19,9 @@ import { type Writer, withRollbackSpec, writeService } from "./write-service.ts"
 
 /** Writes the object and marks the step as started or done. Throws the same errors as the API. */
 export function applyStep(writer: Writer, step: NormalizedStep): void {
-  const facts = step.action === Action.KEEP ? {} : written(writer, step);
+  const info = step.action === Action.KEEP ? {} : written(writer, step);
   const state = step.kind === StepKind.SERVICE && !isRemoval(step) ? StepState.STARTED : StepState.DONE;
-  writer.tx.deploymentSteps.update(withoutPayload({ ...step, ...facts, state }));
+  writer.tx.deploymentSteps.update(withoutPayload({ ...step, ...info, state }));
 }
 
 function written(writer: Writer, step: NormalizedStep): Partial<NormalizedStep> {

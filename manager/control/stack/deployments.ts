@@ -35,8 +35,8 @@ export function stepsOf(view: ReadTx, deploymentId: string): readonly Normalized
   return view.deploymentSteps.byDeployment(deploymentId).toSorted((a, b) => a.position - b.position);
 }
 
-export function newStep(deploymentId: string, position: number, facts: Partial<NormalizedStep>): NormalizedStep {
-  return withMeta({ ...DeploymentStep.create(), ...facts, id: `${deploymentId}-${position}`, deploymentId, position });
+export function newStep(deploymentId: string, position: number, info: Partial<NormalizedStep>): NormalizedStep {
+  return withMeta({ ...DeploymentStep.create(), ...info, id: `${deploymentId}-${position}`, deploymentId, position });
 }
 
 export function withDeploymentState(

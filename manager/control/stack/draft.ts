@@ -54,10 +54,10 @@ export class Draft {
 
   /** Adds a step and returns its position. */
   add(
-    facts: Partial<NormalizedStep>,
+    info: Partial<NormalizedStep>,
     more: { readonly data?: Uint8Array; readonly differences?: readonly string[] } = {},
   ): number {
-    const step = newStep(this.#options.deployment.id, this.steps.length, facts);
+    const step = newStep(this.#options.deployment.id, this.steps.length, info);
     const content = more.data === undefined ? undefined : stagedContent(step, more.data);
     this.steps.push({ step, content, differences: more.differences });
     this.#put("deploymentStep", step);

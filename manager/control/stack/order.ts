@@ -63,9 +63,9 @@ function checked(
     const other = specs.get(service);
     if (other === undefined) {
       // Docker accepts this, because a stack is often deployed from several files in turn.
-      const sentence = `service ${spec.name} depends on ${service}, which is not part of this deploy`;
-      if (condition !== StackDependency_Condition.STARTED) throw fieldError("depends_on", sentence);
-      warn(`${sentence}: the dependency is ignored`);
+      const message = `service ${spec.name} depends on ${service}, which is not part of this deploy`;
+      if (condition !== StackDependency_Condition.STARTED) throw fieldError("depends_on", message);
+      warn(`${message}: the dependency is ignored`);
       return [];
     }
     if (condition === StackDependency_Condition.COMPLETED && !runsOnce(other))

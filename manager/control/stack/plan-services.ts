@@ -28,7 +28,7 @@ export async function planServices(
   { prune }: { readonly prune: boolean },
 ): Promise<void> {
   const ordered = sortByDependencies(services, (warning) => draft.warnings.push(warning));
-  const changes = withReruns(draft, await draft.map(ordered, titleOf, (asked) => changeOf(draft, asked)));
+  const changes = withReruns(draft, await draft.map(ordered, titleOf, (requested) => changeOf(draft, requested)));
   const names = new Set(ordered.map(({ spec }) => spec.name));
   const others = draft.view.services.all().filter(({ pendingDelete, spec }) => !pendingDelete && !names.has(spec.name));
   others.sort((a, b) => compareText(a.spec.name, b.spec.name));
@@ -56,10 +56,10 @@ export async function planServices(
 
 /** Call this after all steps are simulated, because a warning can involve several services of the stack. */
 export async function addServiceWarnings(draft: Draft, services: readonly StackService[]): Promise<void> {
-  await draft.map(services, titleOf, (asked) => {
-    const service = liveServiceNamed(draft.view, asked.spec?.name ?? "");
-    const warnings = service === undefined ? [] : warningsOf(draft.view, service.spec, asked.imageVolumes);
-    draft.warnings.push(...warnings.map((warning) => `${titleOf(asked)}: ${warning}`));
+  await draft.map(services, titleOf, (requested) => {
+    const service = liveServiceNamed(draft.view, requested.spec?.name ?? "");
+    const warnings = service === undefined ? [] : warningsOf(draft.view, service.spec, requested.imageVolumes);
+    draft.warnings.push(...warnings.map((warning) => `${titleOf(requested)}: ${warning}`));
   });
 }
 
@@ -72,8 +72,8 @@ function addChange(
   { action, before, differences, spec }: ServiceChange,
   after: readonly number[],
 ): number {
-  const facts = { kind, action, name: spec.name, objectId: before?.id ?? "", after };
-  if (before === undefined || action !== Action.KEEP) return draft.add({ ...facts, service: spec }, { differences });
+  const info = { kind, action, name: spec.name, objectId: before?.id ?? "", after };
+  if (before === undefined || action !== Action.KEEP) return draft.add({ ...info, service: spec }, { differences });
   const { runningTasks, desiredTasks } = serviceWithCounts(draft.real, before);
   if (runningTasks < desiredTasks && !isJob(spec))
     draft.warnings.push(`service ${spec.name} is unchanged, and runs ${runningTasks} of ${desiredTasks} tasks`);
@@ -81,7 +81,7 @@ function addChange(
     draft.warnings.push(
       `job ${spec.name} is unchanged, and has not completed: "service update --force ${spec.name}" runs it again`,
     );
-  return draft.add(facts);
+  return draft.add(info);
 }
 
 function hasCompleted({ real }: Draft, job: NormalizedService): boolean {
@@ -95,11 +95,11 @@ function withReruns(draft: Draft, changes: readonly ServiceChange[]): readonly S
     if (before === undefined || !runsOnce(spec) || !awaited.has(spec.name)) return false;
     return preDeploy || action !== Action.KEEP || !hasCompleted(draft, before);
   };
-  const judged = changes.toReversed().map((asked) => {
-    const { task } = asked.spec;
-    const spec = { ...asked.spec, task: { ...task, forceUpdate: task.forceUpdate + 1 } };
-    const differences = [...asked.differences, "the job runs again"];
-    const change = isDue(asked) ? { ...asked, spec, action: Action.UPDATE, differences } : asked;
+  const judged = changes.toReversed().map((requested) => {
+    const { task } = requested.spec;
+    const spec = { ...requested.spec, task: { ...task, forceUpdate: task.forceUpdate + 1 } };
+    const differences = [...requested.differences, "the job runs again"];
+    const change = isDue(requested) ? { ...requested, spec, action: Action.UPDATE, differences } : requested;
     if (change.action !== Action.KEEP) for (const name of change.after) awaited.add(name);
     return change;
   });

@@ -50,8 +50,8 @@ export async function planStack(draft: Draft, stack: StackSpec, options: { reado
   await addServiceWarnings(draft, stack.services);
 }
 
-function planNetwork(draft: Draft, asked: NetworkSpec): void {
-  const network = labelled({ ...asked, driver: asked.driver || OVERLAY_DRIVER }, draft.stack);
+function planNetwork(draft: Draft, requested: NetworkSpec): void {
+  const network = labelled({ ...requested, driver: requested.driver || OVERLAY_DRIVER }, draft.stack);
   const { name } = network;
   if (network.ingress)
     throw fieldError("ingress", "a stack cannot create an ingress network: the cluster already has one");
@@ -89,9 +89,9 @@ function planFile(draft: Draft, kind: StepKind, { data, ...asked }: StackFile): 
     ...(isSame ? [] : [`~ content: version ${found.current} -> ${found.newest + 1}`]),
     ...(!isOurs || equalValues(found.spec.labels, file.labels) ? [] : ["~ labels"]),
   ];
-  const facts = { kind, name, objectId: found.id };
-  if (differences.length === 0) draft.add(facts);
-  else draft.add({ ...facts, action: Action.UPDATE, file: { ...file, name: found.spec.name } }, { data, differences });
+  const info = { kind, name, objectId: found.id };
+  if (differences.length === 0) draft.add(info);
+  else draft.add({ ...info, action: Action.UPDATE, file: { ...file, name: found.spec.name } }, { data, differences });
 }
 
 function foreign(owner: string): SwarmError {

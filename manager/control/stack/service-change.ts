@@ -32,18 +32,18 @@ export interface ServiceChange extends OrderedService {
 }
 
 /** The returned spec still refers to networks, secrets and configs by name, because new ones have no IDs yet. */
-export function changeOf(draft: Draft, asked: OrderedService): ServiceChange {
+export function changeOf(draft: Draft, requested: OrderedService): ServiceChange {
   const { view, stack } = draft;
-  const before = liveServiceNamed(view, asked.spec.name);
-  const meant = mergeVolumePolicy(labelled(asked.spec, stack), before?.spec);
+  const before = liveServiceNamed(view, requested.spec.name);
+  const meant = mergeVolumePolicy(labelled(requested.spec, stack), before?.spec);
   validateServiceSpec(meant);
-  checkImageVolumes(asked.imageVolumes);
+  checkImageVolumes(requested.imageVolumes);
   checkExternal(view, meant);
   if (before !== undefined) checkSuccessor(before.spec, { spec: meant, stack });
   const pinned = withEffectiveDigest(meant, { before: before?.spec, isResolved: true });
   const spec = before === undefined ? pinned : withoutCosmeticChanges(withSameImage(pinned, before), before);
   const stored = resolveReferences(view, spec);
-  const change = { ...asked, spec, before, differences: [] };
+  const change = { ...requested, spec, before, differences: [] };
   if (before === undefined) return { ...change, action: Action.CREATE };
   if (!equalValues(before.spec, stored))
     return { ...change, action: Action.UPDATE, differences: differencesOf(view, before, stored) };
@@ -73,12 +73,12 @@ function withoutCosmeticChanges(
   { spec: before }: NormalizedService,
 ): NormalizedServiceSpec {
   const alike = <T extends object>(
-    asked: T,
+    requested: T,
     { had, defaults }: { readonly had: T; readonly defaults: Partial<T> },
   ): T =>
     (Object.keys(defaults) as (keyof T)[])
-      .filter((key) => (asked[key] ?? defaults[key]) === (had[key] ?? defaults[key]))
-      .reduce((part, key) => ({ ...part, [key]: had[key] }), asked);
+      .filter((key) => (requested[key] ?? defaults[key]) === (had[key] ?? defaults[key]))
+      .reduce((part, key) => ({ ...part, [key]: had[key] }), requested);
   const defaults = { parallelism: DEFAULTS.updateParallelism, monitorMs: DEFAULTS.updateMonitorMs };
   const { container, restart, forceUpdate } = before.task;
   return {

@@ -60,11 +60,11 @@ export async function* deployStack(
   checkName({ path: "stack name", value: stack.name });
   checkNumber({ path: "timeout_ms", value: options.timeoutMs }, { min: 0, max: TIMEOUT_MAX_MS });
   const logins = checkedCredentials(options.logins?.logins ?? [], deps.random);
-  const facts = deploymentMetadata(deps, options, context);
-  const deployment = nextDeployment(real, { ...facts, noRollback });
+  const info = deploymentMetadata(deps, options, context);
+  const deployment = nextDeployment(real, { ...info, noRollback });
   const draft = new Draft({ real, deployment, clock: deps.clock, signal: context.signal });
   if (dryRun) await planStack(draft, stack, options);
-  else if (deploymentOf(real, facts) === undefined) {
+  else if (deploymentOf(real, info) === undefined) {
     checkIdle(real, stack.name);
     await planStack(draft, stack, options);
     const timeoutMs = options.timeoutMs || defaultTimeoutMs(draft);
@@ -81,9 +81,9 @@ export async function* deployStack(
 /** Also ends a deployment in progress. Throws NotFound if the stack has no objects. */
 export async function removeStack(deps: StackDeps, request: StackRequest, context: CallContext): Promise<Deployment> {
   const { store } = deps;
-  const facts = deploymentMetadata(deps, request, context);
-  const { author, id, stack } = facts;
-  if (deploymentOf(store.view(), facts) === undefined)
+  const info = deploymentMetadata(deps, request, context);
+  const { author, id, stack } = info;
+  if (deploymentOf(store.view(), info) === undefined)
     await submitDeployment(store, (tx) => {
       const members = membersOf(tx, stack);
       const other = deploymentOf(tx, { stack, requestId: "" });
@@ -91,9 +91,9 @@ export async function removeStack(deps: StackDeps, request: StackRequest, contex
         tx.deployments.update({ ...other, state: DeploymentState.FAILED, reason: author + IS_REMOVING });
       else if (members.length === 0) throw new SwarmError("NotFound", `nothing found in stack: ${stack}`);
       const steps = members.map((member, at) => ({ step: newStep(id, at, { ...member, action: Action.REMOVE }) }));
-      return { deployment: nextDeployment(tx, { ...facts, isRemoval: true }), steps };
+      return { deployment: nextDeployment(tx, { ...info, isRemoval: true }), steps };
     });
-  return findDeployment(store.view(), facts);
+  return findDeployment(store.view(), info);
 }
 
 /** Rolls a deploy back. During a rollback, stops waiting and restores all remaining specs at once. */

@@ -16,9 +16,9 @@ const STORING_MS = 60_000;
 /** Creates a deployment numbered after the stack's newest. */
 export function nextDeployment(
   view: ReadTx,
-  facts: Partial<Deployment> & { readonly stack: string },
+  info: Partial<Deployment> & { readonly stack: string },
 ): NormalizedDeployment {
-  return withMeta(Deployment.create({ ...facts, number: (newestDeployment(view, facts.stack)?.number ?? 0) + 1 }));
+  return withMeta(Deployment.create({ ...info, number: (newestDeployment(view, info.stack)?.number ?? 0) + 1 }));
 }
 
 /** `begin` runs in the first transaction. Throws FailedPrecondition if another deployment of the stack intervenes. */

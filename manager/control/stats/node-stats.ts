@@ -46,21 +46,21 @@ class Gathered {
   rows = 0;
 
   /** Returns false if the row limit is exceeded. */
-  add(figures: Figures): boolean {
-    this.rows += 1 + figures.services.length + figures.tasks.length;
-    if (this.rows <= ROWS_MAX) this.figures.push(figures);
+  add(stats: Figures): boolean {
+    this.rows += 1 + stats.services.length + stats.tasks.length;
+    if (this.rows <= ROWS_MAX) this.figures.push(stats);
     return this.rows <= ROWS_MAX;
   }
 }
 
-export async function statsOf(deps: NodeStatsDeps, asked: StatsQuery, signal: AbortSignal): Promise<StatsMessage> {
-  const { id, name } = asked.source;
-  const own = await fromNode(deps, asked, signal);
+export async function statsOf(deps: NodeStatsDeps, requested: StatsQuery, signal: AbortSignal): Promise<StatsMessage> {
+  const { id, name } = requested.source;
+  const own = await fromNode(deps, requested, signal);
   const found = typeof own === "string" ? new Gathered() : own;
   const standsIn = typeof own === "string" ? `node ${name} ${own}: its stats are` : undefined;
   let warning = "";
   try {
-    const lost = await addFromRedis(deps, { ...asked, found }, signal);
+    const lost = await addFromRedis(deps, { ...requested, found }, signal);
     if (standsIn !== undefined) warning = `${standsIn} ${found.rows === 0 ? "missing" : "read from Redis"}`;
     if (lost > 0) warning += `${warning && "; "}up to ${lost} minutes of stats from node ${name} never reached Redis`;
   } catch (error) {

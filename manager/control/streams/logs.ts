@@ -252,11 +252,11 @@ class TaskLogs {
       return;
     }
     if (node.status.state === NodeStatus_State.DOWN) {
-      const told = this.#down.has(node.id);
+      const reported = this.#down.has(node.id);
       this.#down.add(node.id);
       if (!isKept) this.#silent.add(nodeName(node));
       const outcome = isKept ? "are shown only if they reached Redis" : "are missing";
-      if (!told) yield warning(`node ${nodeName(node)} is down: the logs of its tasks ${outcome}`);
+      if (!reported) yield warning(`node ${nodeName(node)} is down: the logs of its tasks ${outcome}`);
       return;
     }
     const target = { nodeId: node.id, nodeName: nodeName(node) };

@@ -17,8 +17,8 @@ export function invalidField(field: Field<unknown>, expected: string): SwarmErro
 }
 
 /** Builds an InvalidArgument error for a field, with a custom message. */
-export function fieldError(path: string, sentence: string): SwarmError {
-  return new SwarmError("InvalidArgument", sentence, { details: { field: path } });
+export function fieldError(path: string, message: string): SwarmError {
+  return new SwarmError("InvalidArgument", message, { details: { field: path } });
 }
 
 /** Requires at most `max` UTF-16 code units and no NUL characters. */
@@ -78,12 +78,12 @@ export function checkEnum<T extends number>(field: Field<T>, values: Readonly<Re
 export function checkUnique<T>(
   field: Field<readonly T[]>,
   keyOf: (item: T) => string,
-  sentence: (key: string) => string,
+  message: (key: string) => string,
 ): void {
   const seen = new Set<string>();
   field.value.forEach((item, index) => {
     const key = keyOf(item);
-    if (seen.has(key)) throw fieldError(`${field.path}[${index}]`, sentence(key));
+    if (seen.has(key)) throw fieldError(`${field.path}[${index}]`, message(key));
     seen.add(key);
   });
 }

@@ -46,7 +46,7 @@ export async function why(deps: ReadDeps, { ref }: RefRequest, { signal }: CallC
   const view = store.view();
   const now = clock.now();
   // Equivalent tasks get the same verdicts, so only the first one lists them.
-  const told = new Set<string>();
+  const reported = new Set<string>();
   let room = VERDICTS_MAX;
   const tasks = found.tasks.map((task): WhyTask => {
     const node = view.nodes.get(task.nodeId);
@@ -57,8 +57,8 @@ export async function why(deps: ReadDeps, { ref }: RefRequest, { signal }: CallC
       history: [...failuresBefore(view, task)],
     };
     const kind = `${task.specVersion}/${task.slot === 0 ? task.nodeId : task.spec.container.mounts.some(isPerSlot) ? task.slot : ""}`;
-    if (!isUnscheduled(task) || told.has(kind)) return { ...answer, verdicts: [], remedies: [] };
-    told.add(kind);
+    if (!isUnscheduled(task) || reported.has(kind)) return { ...answer, verdicts: [], remedies: [] };
+    reported.add(kind);
     const placing = book.without(displacedPredecessor(view, task), () => whyNotPlaced(view, book, { task, room }));
     room -= placing.verdicts.length;
     const isRefused = !placing.verdicts.some(({ accepted }) => accepted);

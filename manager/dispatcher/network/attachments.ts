@@ -35,19 +35,19 @@ export function findAttachable(view: ReadTx, ref: string): NetworkEntry | undefi
 /** Returns the allocated addresses. */
 export async function attachContainer(
   store: Store,
-  asked: AttachRequest,
+  requested: AttachRequest,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
-  check(asked);
+  check(requested);
   const decided = Promise.withResolvers<NormalizedAttachment>();
   const unsubscribe = store.subscribe(({ events }) => {
     for (const event of events) {
-      if (event.kind !== "attachment" || event.object.id !== asked.id || event.action === "remove") continue;
+      if (event.kind !== "attachment" || event.object.id !== requested.id || event.action === "remove") continue;
       if (event.object.addresses.length > 0 || event.object.error !== "") decided.resolve(event.object);
     }
   });
   try {
-    const written = await store.update((tx) => write(tx, asked));
+    const written = await store.update((tx) => write(tx, requested));
     const { addresses, error } = written.addresses.length > 0 ? written : await abortable(decided.promise, signal);
     if (error !== "") throw new SwarmError("FailedPrecondition", error);
     return addresses;
@@ -74,7 +74,7 @@ function write(tx: WriteTx, { asked, id, names, networkId, nodeId }: AttachReque
     );
   const has = old?.networkId === networkId ? old.addresses : [];
   const wishes = asked.flatMap((address) => parseAddress(address) ?? []).map(printAddress);
-  const addresses = wishes.every((wish) => has.some((each) => each.startsWith(`${wish}/`))) ? has : [];
+  const addresses = wishes.every((request) => has.some((each) => each.startsWith(`${request}/`))) ? has : [];
   const attachment = normalizeAttachment({
     ...(old ?? Attachment.create({ id, nodeId })),
     networkId,

@@ -180,13 +180,13 @@ export class NetworkCatalog {
         const task = tasks.get(id);
         if (task === undefined) return undefined;
         const [withdrawn, announced] = [this.#withdrawn.has(id), this.#announced.has(id)];
-        const facts = {
+        const info = {
           node: nodes.get(task.nodeId),
           isHostGone: this.#goneHosts.has(task.nodeId),
           withdrawn,
           announced,
         };
-        return { $case: kind, value: endpointEntry(task, facts) };
+        return { $case: kind, value: endpointEntry(task, info) };
       }
       default:
         return never(kind);

@@ -33,14 +33,14 @@ export async function* readAt(
   };
   const reads = {
     getCluster: () => [{ ...Cluster.create(), spec: view.clusters.all()[0]?.spec }],
-    listNodes: (asked) => listNodes(then, asked, []),
+    listNodes: (requested) => listNodes(then, requested, []),
     getNode: ({ ref }) => [getNode(then, ref)],
-    listNetworks: (asked) => listNetworks(view, asked),
-    listServices: (asked) => listServices(view, asked),
+    listNetworks: (requested) => listNetworks(view, requested),
+    listServices: (requested) => listServices(view, requested),
     getService: ({ ref }) => [findService(view, ref)],
-    listTasks: (asked) => listTasks(view, asked),
-    listFiles: (asked) => listFiles(view, asked),
-    why: async (asked) => [await why(then, asked, context)],
+    listTasks: (requested) => listTasks(view, requested),
+    listFiles: (requested) => listFiles(view, requested),
+    why: async (requested) => [await why(then, requested, context)],
   } satisfies Reads;
   if (!Object.hasOwn(reads, method))
     throw new SwarmError("InvalidArgument", `history queries do not support "${method}"`);

@@ -51,8 +51,8 @@ export class JobPass implements Pass {
       this.#timetables.delete(id);
       return 0;
     }
-    const facts = { now: run.now, run: runOf(tx, found), timetable: this.#timetable(found) };
-    const jobStatus = nextJobStatus(found, facts);
+    const info = { now: run.now, run: runOf(tx, found), timetable: this.#timetable(found) };
+    const jobStatus = nextJobStatus(found, info);
     const service = { ...found, jobStatus };
     if (jobStatus !== found.jobStatus) {
       if (!tx.fits(run.limit, [service])) return "full";

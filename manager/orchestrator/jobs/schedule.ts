@@ -35,9 +35,9 @@ export function parseJobSchedule({ expression, timeZone }: CronSchedule): Parsed
 /** Returns the job's current status, or the same object if it is unchanged. `timetable` is its parsed schedule. */
 export function nextJobStatus(
   service: NormalizedService,
-  facts: { readonly now: UnixMs; readonly run: JobRun; readonly timetable: ParsedSchedule | undefined },
+  info: { readonly now: UnixMs; readonly run: JobRun; readonly timetable: ParsedSchedule | undefined },
 ): JobStatus {
-  const { now, timetable } = facts;
+  const { now, timetable } = info;
   const before = service.jobStatus;
   const { specVersion } = service;
   const { forceUpdate } = service.spec.task;
@@ -48,12 +48,12 @@ export function nextJobStatus(
   }
   if (timetable.kind === "invalid") return settledOn(before, { ...known, nextRunAtMs: 0, message: timetable.reason });
   const isForced = before !== undefined && before.forceUpdate !== forceUpdate;
-  return settledOn(before, scheduled(service, { ...facts, timetable, known, isForced }));
+  return settledOn(before, scheduled(service, { ...info, timetable, known, isForced }));
 }
 
 function scheduled(
   service: NormalizedService,
-  facts: {
+  info: {
     readonly now: UnixMs;
     readonly run: JobRun;
     readonly timetable: ParsedSchedule & { readonly kind: "timetable" };
@@ -61,7 +61,7 @@ function scheduled(
     readonly isForced: boolean;
   },
 ): JobStatus {
-  const { now, run, timetable, known, isForced } = facts;
+  const { now, run, timetable, known, isForced } = info;
   const due = dueSince(known.nextRunAtMs, { now, timetable });
   const nextRunAtMs = nextRun(timetable.cron, { offset: timetable.offset, after: now }) ?? 0;
   const waiting = { ...known, nextRunAtMs };
@@ -81,9 +81,9 @@ function scheduled(
 /** Returns the run to start now, if any, and the number of earlier runs that were missed. */
 function dueSince(
   nextRunAtMs: UnixMs,
-  facts: { readonly now: UnixMs; readonly timetable: ParsedSchedule & { readonly kind: "timetable" } },
+  info: { readonly now: UnixMs; readonly timetable: ParsedSchedule & { readonly kind: "timetable" } },
 ): { readonly missed: number; readonly startsFor: UnixMs | undefined } {
-  const { now, timetable } = facts;
+  const { now, timetable } = info;
   const { cron, offset } = timetable;
   // A time that does not match the schedule was left by a previous schedule.
   const isOwn = nextRunAtMs !== 0 && nextRun(cron, { offset, after: nextRunAtMs - 1 }) === nextRunAtMs;

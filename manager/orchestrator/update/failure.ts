@@ -34,9 +34,9 @@ export function isInterrupted(task: NormalizedTask, service: NormalizedService):
 /** Returns the slot's first failure in this update. */
 export function failureOf(
   slot: Slot,
-  facts: { readonly service: NormalizedService; readonly plan: UpdatePlan; readonly now: UnixMs },
+  info: { readonly service: NormalizedService; readonly plan: UpdatePlan; readonly now: UnixMs },
 ): Failure | undefined {
-  const { service, plan, now } = facts;
+  const { service, plan, now } = info;
   // A power failure is not the new version's fault. Only one loss is excused, because a version can crash its node.
   const lost = slot.tasks.find((task) => isInterrupted(task, service));
   const isReplaced = lost !== undefined && (wantsToRun(lost.desiredState) || lost !== slot.tasks.at(-1));

@@ -38,7 +38,7 @@ export function withUpdateStarted(service: NormalizedService, now: UnixMs): Norm
 }
 
 /** Records new failures and applies the failure action. */
-export function afterFailures(before: NormalizedService, view: UpdateView, facts: RollbackFacts): Verdict {
+export function afterFailures(before: NormalizedService, view: UpdateView, info: RollbackFacts): Verdict {
   const service = withExcused(before, view);
   const { updateStatus: status } = service;
   const [first] = view.failures;
@@ -56,7 +56,7 @@ export function afterFailures(before: NormalizedService, view: UpdateView, facts
       return { kind: "stop", service: paused(counted, first.reason) };
     case UpdateConfig_FailureAction.ROLLBACK:
       if (isRollback(status)) return { kind: "stop", service: paused(counted, first.reason) };
-      return rolledBack(counted, first.reason, facts);
+      return rolledBack(counted, first.reason, info);
     default:
       return never(failureAction);
   }

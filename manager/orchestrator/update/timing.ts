@@ -46,14 +46,14 @@ export interface Stage {
 
 export function stageOf(
   { current }: Slot,
-  facts: {
+  info: {
     readonly service: NormalizedService;
     readonly plan: UpdatePlan;
     readonly now: UnixMs;
     readonly failure: Failure | undefined;
   },
 ): Stage {
-  const { service, plan, now, failure } = facts;
+  const { service, plan, now, failure } = info;
   const made = isCreatedByUpdate(current, service);
   const over = (from: UnixMs, waitMs: number): UnixMs | null => endOf(from, waitMs, now);
   if (failure !== undefined) {

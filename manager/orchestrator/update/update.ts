@@ -132,14 +132,14 @@ export class UpdatePass implements Pass {
   }
 
   #rollBack(tx: WriteTx, service: NormalizedService, run: Run): boolean {
-    const facts = { id: this.#newId(), author: "tsswarm", action: "automatic rollback" };
+    const info = { id: this.#newId(), author: "tsswarm", action: "automatic rollback" };
     // The new revision, and the oldest one, which is removed.
     const revisions = [
-      { ...facts, spec: service.spec },
-      { ...facts, id: `${facts.id}-oldest` },
+      { ...info, spec: service.spec },
+      { ...info, id: `${info.id}-oldest` },
     ];
     if (!tx.fits(run.limit, [service, ...revisions])) return false;
-    tx.services.update(addRevision(tx, service, facts));
+    tx.services.update(addRevision(tx, service, info));
     return true;
   }
 }

@@ -57,9 +57,9 @@ export function checkTemplateFields({ fields }: Template): void {
 }
 
 /** Throws InvalidArgument if rendering fails or the result is too long. */
-export function renderTemplate(text: string, facts: TemplateContext): string {
+export function renderTemplate(text: string, info: TemplateContext): string {
   if (!isTemplate(text)) return text;
-  const filled = compileTemplate(text)(facts, STEPS_MAX);
+  const filled = compileTemplate(text)(info, STEPS_MAX);
   if (Buffer.byteLength(filled) > TEXT_BYTES_MAX)
     throw new SwarmError("InvalidArgument", `a template expands to more than ${TEXT_BYTES_MAX} bytes`);
   return filled;

@@ -97,13 +97,13 @@ export function mountSourceForSlot(
 ): string {
   const { source } = mount;
   if (!isTemplate(source) || isPerNode(mount) || PER_TASK.test(source)) return source;
-  const facts: TemplateContext = {
+  const info: TemplateContext = {
     Service: { ID: serviceId, Name: serviceName, Labels: serviceLabels },
     Node: { ID: "", Hostname: "", Platform: { OS: "", Architecture: "" } },
     Task: { ID: "", Name: "", Slot: String(slot) },
   };
   try {
-    return renderTemplate(source, facts);
+    return renderTemplate(source, info);
   } catch (error) {
     // The node rejects such a task and reports the reason.
     if (isSwarmError(error, "InvalidArgument")) return source;

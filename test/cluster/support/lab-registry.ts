@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { Transform } from "node:stream";
 import { switchNamespace } from "../../../deploy/lab/lab.ts";
 import { writeTar } from "../../../deploy/packaging/demo-image/tar-writer.ts";
-import type { MockAccess } from "../../support/registry/mock-handler.ts";
+import type { MockAccess } from "../../support/registry/mock-auth.ts";
 import { type MockRegistry, startMockRegistry } from "../../support/registry/mock-registry.ts";
 import { type SampleImage, sampleImage } from "../../support/registry/sample-image.ts";
 import type { TestLab } from "./test-lab.ts";

@@ -21,7 +21,7 @@ interface Settings {
   readonly Networks: Readonly<Record<string, { readonly IPAddress: string }>>;
 }
 
-export class Wired {
+export class NetworkContainers {
   readonly api: ApiClient;
 
   constructor(lab: TestLab, node: string) {

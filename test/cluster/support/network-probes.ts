@@ -32,7 +32,7 @@ interface Truth {
   readonly virtual: readonly string[];
 }
 
-export class Eyes {
+export class NetworkProbes {
   readonly #lab: TestLab;
   readonly #networkId: string;
   /** The containers' main PIDs, by node. */
@@ -48,7 +48,7 @@ export class Eyes {
   }
 
   /** Creates the network, and on each node a container that stays while the node is disconnected. */
-  static async open(lab: TestLab, network: string): Promise<Eyes> {
+  static async open(lab: TestLab, network: string): Promise<NetworkProbes> {
     const networkId = (await lab.run("network", "create", "--ipv6", network)).trim();
     const name = `eye-${network}`;
     await lab.create(name, ...ONE_PER_NODE, "--replicas", `${lab.lab.nodes.length}`, "--network", network, DEMO);
@@ -59,7 +59,7 @@ export class Eyes {
       });
       return pairs.every(([, pid]) => pid > 0) ? new Map(pairs) : undefined;
     });
-    return new Eyes(lab, { networkId, pids });
+    return new NetworkProbes(lab, { networkId, pids });
   }
 
   /** Describes each deviation from the managers' state. `nodes` selects where to probe from, and defaults to all. */

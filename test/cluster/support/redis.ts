@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { REDIS_IMAGE, importRedis } from "../../support/redis-image.ts";
 import { eventually } from "./timeouts.ts";
-import type { LoneMachine } from "./standalone-node.ts";
+import type { StandaloneNode } from "./standalone-node.ts";
 
 export const REDIS_PASSWORD = "open-sesame";
 
@@ -33,7 +33,7 @@ let imported: Promise<void> | undefined;
 let nextPort = 6379;
 
 /** The first argument is the result of `openTestcontainers`. */
-export async function startRedis({ api, lab }: LoneMachine, options: TestRedisOptions = {}): Promise<TestRedis> {
+export async function startRedis({ api, lab }: StandaloneNode, options: TestRedisOptions = {}): Promise<TestRedis> {
   const port = nextPort++;
   const { GenericContainer, Wait } = await import("testcontainers");
   await (imported ??= importRedis(api));
@@ -65,7 +65,7 @@ export async function startRedis({ api, lab }: LoneMachine, options: TestRedisOp
 }
 
 /** Configures the cluster to use this Redis. */
-export async function setRedis({ lab }: LoneMachine, { url }: TestRedis): Promise<void> {
+export async function setRedis({ lab }: StandaloneNode, { url }: TestRedis): Promise<void> {
   const ran = await lab.tsswarm(lab.door, ["swarm", "update", "--redis-url-stdin"], { input: url });
   assert.equal(ran.code, 0, ran.stderr);
 }

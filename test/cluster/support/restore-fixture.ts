@@ -16,7 +16,7 @@ const LATE_PORT = 8081;
 const WRITER =
   "trap 'sleep 0.5; echo end $V >>/data/log; exit' TERM; echo start $V >>/data/log; while :; do sleep 0.1; done";
 
-export interface RestoreScene {
+export interface RestoreFixture {
   readonly backup: string;
   /** Unchanged since the backup. */
   readonly same: NormalizedTask;
@@ -32,7 +32,7 @@ export interface RestoreScene {
 export async function changeAfterBackup(
   lab: TestLab,
   run: (...words: readonly string[]) => Promise<string>,
-): Promise<RestoreScene> {
+): Promise<RestoreFixture> {
   const create = (name: string, ...words: readonly string[]): Promise<string> =>
     run("service", "create", "-d", "--name", name, ...ON_W1, ...words);
   await create("same", DEMO);
@@ -73,7 +73,7 @@ export async function untilLateAnswers(lab: TestLab, node: string): Promise<void
   await eventually(() => lab.http(node, `http://${lab.address(node)}:${LATE_PORT}/`));
 }
 
-export async function assertUntouched(lab: TestLab, { again, db, late, same }: RestoreScene): Promise<void> {
+export async function assertUntouched(lab: TestLab, { again, db, late, same }: RestoreFixture): Promise<void> {
   for (const task of [same, again, db, late]) assert.ok(isAlive(task), `${task.serviceName} still runs`);
   assert.equal(readFileSync(inside(late, "/data/rows"), "utf8"), "written after the backup");
   assert.equal(readFileSync(inside(db, "/data/log"), "utf8"), "start 1\nend 1\nstart 2\n");
@@ -81,7 +81,7 @@ export async function assertUntouched(lab: TestLab, { again, db, late, same }: R
 }
 
 /** Applies the backup, and asserts that the differing tasks stopped and that the database never had two writers. */
-export async function assertApplies(lab: TestLab, { db, late, same }: RestoreScene): Promise<void> {
+export async function assertApplies(lab: TestLab, { db, late, same }: RestoreFixture): Promise<void> {
   assert.match(await lab.run("system", "restore", "--apply"), /The backup is applied/);
   assert.deepEqual([db, late, same].map(isAlive), [false, false, true]);
   const log = inside(await running(lab, "db", db), "/data/log");

@@ -8,13 +8,13 @@ import { ApiClient } from "../../support/api-client.ts";
 import { bound } from "./timeouts.ts";
 import { type TestLab, openTestLab } from "./test-lab.ts";
 
-export interface LoneMachine {
+export interface StandaloneNode {
   /** Its node is "m1". */
   readonly lab: TestLab;
   readonly api: ApiClient;
 }
 
-export async function openLoneMachine(name: string): Promise<LoneMachine> {
+export async function openStandaloneNode(name: string): Promise<StandaloneNode> {
   const lab = await openTestLab({
     name,
     workers: 0,

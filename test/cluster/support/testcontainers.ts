@@ -4,7 +4,7 @@
 import { execFileSync } from "node:child_process";
 import { labNodePaths, switchNamespace } from "../../../deploy/lab/lab.ts";
 import { ApiClient } from "../../support/api-client.ts";
-import { type LoneMachine, openLoneMachine } from "./standalone-node.ts";
+import { type StandaloneNode, openStandaloneNode } from "./standalone-node.ts";
 import { type TestLabOptions, openTestLab } from "./test-lab.ts";
 
 const MOVED = "TSSWARM_TEST_MOVED";
@@ -14,7 +14,10 @@ const ADDRESS = "10.77.0.2/24";
  * Call this first in a test file, because it re-executes the process. The containers run on m1, clustered or
  * standalone.
  */
-export async function openTestcontainers(name: string, cluster?: Omit<TestLabOptions, "name">): Promise<LoneMachine> {
+export async function openTestcontainers(
+  name: string,
+  cluster?: Omit<TestLabOptions, "name">,
+): Promise<StandaloneNode> {
   if (process.env[MOVED] !== String(process.pid)) {
     const again = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
     process.execve?.("/usr/bin/unshare", ["unshare", "--net", ...again], {
@@ -23,7 +26,7 @@ export async function openTestcontainers(name: string, cluster?: Omit<TestLabOpt
     });
     throw new Error("this Node cannot replace its process");
   }
-  const lab = cluster === undefined ? (await openLoneMachine(name)).lab : await openTestLab({ name, ...cluster });
+  const lab = cluster === undefined ? (await openStandaloneNode(name)).lab : await openTestLab({ name, ...cluster });
   const api = new ApiClient(labNodePaths(lab.lab.name, "m1").socket);
   const hub = switchNamespace(lab.lab.name);
   for (const line of [

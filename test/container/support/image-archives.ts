@@ -88,14 +88,14 @@ export async function bytesOf(stream: AsyncIterable<Uint8Array>): Promise<Buffer
   return Buffer.concat(pieces);
 }
 
-export function layerFolders(dir: string): string[] {
+export function layerDirs(dir: string): string[] {
   return readdirSync(join(dir, "layers")).sort();
 }
 
 /** Asserts that the store has no partial or temporary content. */
 export function assertClean(dir: string): void {
   assert.deepEqual(readdirSync(join(dir, "tmp")), []);
-  for (const name of layerFolders(dir)) assert.match(name, /^[0-9a-f]{64}$/);
+  for (const name of layerDirs(dir)) assert.match(name, /^[0-9a-f]{64}$/);
 }
 
 export async function refused(

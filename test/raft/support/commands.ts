@@ -5,7 +5,7 @@ import type { ConfChange, ConfState, MessageType } from "../../../manager/raft/i
 import { type Command, parseCommands } from "./datadriven.ts";
 import { EMPTY_START, type NodeOptions, type Recipient, Scenario } from "./scenario.ts";
 import type { ScenarioNode } from "./scenario-node.ts";
-import { messageTypeOf, messageWords, parseChanges, progressWords, roleWord } from "./words.ts";
+import { messageTypeOf, formatMessage, parseChanges, formatProgress, formatRole } from "./format.ts";
 
 type Writable<T> = { -readonly [K in keyof T]: T[K] };
 
@@ -202,13 +202,13 @@ function printStates(scenario: Scenario): void {
   for (const node of scenario.nodes) {
     const { id, role, isVoter, hard, leader } = node.raw.status();
     const vote = isVoter ? "(Voter)" : "(Non-Voter)";
-    scenario.output.write(`${id}: ${roleWord(role)} ${vote} Term:${hard.term} Lead:${leader}\n`);
+    scenario.output.write(`${id}: ${formatRole(role)} ${vote} Term:${hard.term} Lead:${leader}\n`);
   }
 }
 
 function printStatus(scenario: Scenario, node: ScenarioNode): void {
   const progress = [...node.raw.status().progress].sort(([a], [b]) => a - b);
-  for (const [id, view] of progress) scenario.output.write(`${id}: ${progressWords(view)}\n`);
+  for (const [id, view] of progress) scenario.output.write(`${id}: ${formatProgress(view)}\n`);
 }
 
 function sendSnapshot(scenario: Scenario, command: Command): void {
@@ -231,7 +231,7 @@ function sendSnapshot(scenario: Scenario, command: Command): void {
     responses: [],
   } as const;
   scenario.messages.push(m);
-  scenario.output.write(messageWords(m));
+  scenario.output.write(formatMessage(m));
 }
 
 /** A rejected proposal returns only the error message, which is printed after the log lines. */

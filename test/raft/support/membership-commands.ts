@@ -5,7 +5,7 @@ import { type ChangeOutcome, changedSimply, enterJoint, leaveJoint } from "../..
 import { viewProgress } from "../../../manager/raft/core/view.ts";
 import { ProgressTracker } from "../../../manager/raft/tracker/tracker.ts";
 import type { Command } from "./datadriven.ts";
-import { membershipWords, parseChanges, progressWords } from "./words.ts";
+import { formatMembership, parseChanges, formatProgress } from "./format.ts";
 
 export class MembershipScenario {
   readonly #tracker = new ProgressTracker({ maxMessages: 10, maxBytes: 0 });
@@ -20,8 +20,8 @@ export class MembershipScenario {
     tracker.config = outcome.membership.config;
     tracker.progress = outcome.membership.progress;
     const rows = [...tracker.progress].sort(([a], [b]) => a - b);
-    const words = rows.map(([id, progress]) => `${id}: ${progressWords(viewProgress(progress))}\n`);
-    return `${membershipWords(tracker.confState())}\n${words.join("")}`;
+    const words = rows.map(([id, progress]) => `${id}: ${formatProgress(viewProgress(progress))}\n`);
+    return `${formatMembership(tracker.confState())}\n${words.join("")}`;
   }
 
   #outcome(command: Command): ChangeOutcome {

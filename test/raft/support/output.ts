@@ -1,7 +1,7 @@
 // Collects a scenario command's output: printed text, and log lines at or above a level. Level NONE discards
 // everything.
 
-import type { Level } from "./trace-words.ts";
+import type { Level } from "./format-trace.ts";
 
 const LEVELS = ["DEBUG", "INFO", "WARN", "ERROR", "FATAL", "NONE"] as const;
 

@@ -7,7 +7,7 @@ import type { RaftId } from "../../../manager/raft/index.ts";
 import { JointQuorum } from "../../../manager/raft/quorum/joint.ts";
 import { type VoteResult, majorityCommitted, majorityVote } from "../../../manager/raft/quorum/majority.ts";
 import type { Command } from "./datadriven.ts";
-import { hex } from "./words.ts";
+import { hex } from "./format.ts";
 
 const VOTE_WORDS: Readonly<Record<VoteResult, string>> = { won: "VoteWon", lost: "VoteLost", pending: "VotePending" };
 

@@ -14,8 +14,8 @@ import {
 import { freezeDeep } from "./freeze.ts";
 import { Output } from "./output.ts";
 import { ScenarioNode } from "./scenario-node.ts";
-import { traceWords } from "./trace-words.ts";
-import { entriesWords, messageWords, readyWords } from "./words.ts";
+import { formatTrace } from "./format-trace.ts";
+import { formatEntries, formatMessage, formatReady } from "./format.ts";
 
 /** The options of add-nodes. */
 export type NodeOptions = Partial<Omit<ScenarioNode["config"], "id" | "storage" | "trace" | "random">>;
@@ -52,7 +52,7 @@ export class Scenario {
           // Always use the longest timeout, so that only a scenario's explicit ticks start elections.
           random: (below) => below - 1,
           trace: (event) => {
-            const line = traceWords(id, event);
+            const line = formatTrace(id, event);
             if (line !== null) this.output.log(line.level, line.text);
           },
         },
@@ -69,7 +69,7 @@ export class Scenario {
 
   /** Prints the error of a rejected call. */
   report(error: StepError | null): void {
-    if (error !== null) this.output.write(`${errorWords(error)}\n`);
+    if (error !== null) this.output.write(`${formatStepError(error)}\n`);
   }
 
   processReady(node: ScenarioNode): void {
@@ -78,7 +78,7 @@ export class Scenario {
       return;
     }
     const ready: Ready = freezeDeep(node.raw.ready());
-    this.output.write(readyWords(ready));
+    this.output.write(formatReady(ready));
     if (!node.isAsync) {
       node.store({ hard: ready.hardState, entries: ready.entries, snapshot: ready.snapshot });
       node.apply(ready.committedEntries);
@@ -115,12 +115,12 @@ export class Scenario {
   }
 
   #printWork(work: Message): void {
-    this.output.write(`Processing:\n${messageWords({ ...work, responses: [] })}\n`);
+    this.output.write(`Processing:\n${formatMessage({ ...work, responses: [] })}\n`);
   }
 
   #respond(work: Message): void {
     this.output.write("Responses:\n");
-    for (const m of work.responses) this.output.write(`${messageWords(m)}\n`);
+    for (const m of work.responses) this.output.write(`${formatMessage(m)}\n`);
     this.messages.push(...work.responses);
   }
 
@@ -138,7 +138,7 @@ export class Scenario {
       this.messages = this.messages.filter((m) => !this.#isFor(m, recipient, type));
       count += taken.length;
       for (const m of taken) {
-        this.output.write(`${recipient.drop ? "dropped: " : ""}${messageWords(m)}\n`);
+        this.output.write(`${recipient.drop ? "dropped: " : ""}${formatMessage(m)}\n`);
         if (!recipient.drop) this.report(this.node(m.to).raw.step(m));
       }
     }
@@ -184,11 +184,11 @@ export class Scenario {
       return;
     }
     const entries = node.storage.entries(first, last + 1, Infinity);
-    if (entries !== "compacted") this.output.write(entriesWords(entries));
+    if (entries !== "compacted") this.output.write(formatEntries(entries));
   }
 }
 
-export function errorWords(error: StepError): string {
+export function formatStepError(error: StepError): string {
   switch (error.kind) {
     case "proposal-dropped":
       return "raft proposal dropped";

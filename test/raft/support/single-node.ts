@@ -16,7 +16,7 @@ import {
 } from "../../../manager/raft/index.ts";
 import { freezeDeep } from "./freeze.ts";
 
-export interface LoneSetup {
+export interface SingleNodeSetup {
   readonly voters: readonly number[];
   readonly learners?: readonly number[];
   /** The terms of the entries after the bootstrap snapshot at index 1. */
@@ -28,13 +28,13 @@ export interface LoneSetup {
 }
 
 /** The node is member 1. Its election timeout is 10 ticks unless `config` has a random function. */
-export class LoneNode {
+export class SingleNode {
   readonly storage: MemoryStorage = new MemoryStorage();
   readonly raw: RawNode;
   readonly events: TraceEvent[] = [];
   readonly applied: Entry[] = [];
 
-  constructor(setup: LoneSetup) {
+  constructor(setup: SingleNodeSetup) {
     const { voters, vote = 0, commit = 1 } = setup;
     const learners = setup.learners ?? [];
     const terms = setup.terms ?? [];

@@ -9,8 +9,8 @@ import { hasEnded } from "../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
 import type { SimAgent } from "../agent.ts";
 import { tolerating } from "../users.ts";
-import { WORKERS } from "../work.ts";
-import type { Workload, WorkloadParts } from "../workload.ts";
+import { WORKERS } from "../initial-objects.ts";
+import type { Workload, WorkloadDeps } from "../workload.ts";
 import { UpdateChecks } from "./checks.ts";
 import { Commands } from "./commands.ts";
 import { Containers, type Moment } from "./containers.ts";
@@ -21,7 +21,7 @@ const FAULTS_MS = 180_000;
 const OUTAGE_MAX_MS = 30_000;
 const { ACTIVE, DRAIN, PAUSE } = NodeSpec_Availability;
 
-export function updatesWorkload(parts: WorkloadParts): Workload {
+export function updatesWorkload(parts: WorkloadDeps): Workload {
   const { elections, fail, fork, machines, scheduler, seed, trace } = parts;
   const now = (): Moment => ({ atMs: scheduler.nowMs, elections: elections() });
   const containers = new Containers(now);

@@ -19,9 +19,9 @@ import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
 import { withStatus } from "../../../proto/model/task/times.ts";
 import { addCluster } from "../../support/cluster-state.ts";
-import { keepHistory } from "../../support/history.ts";
+import { openTestHistory } from "../../support/history.ts";
 import { LOCAL } from "../../support/network-control.ts";
-import { type Ran, type Stage, runCommand } from "../../support/run-command.ts";
+import { type CommandOutcome, type CommandSetup, runCommand } from "../../support/run-command.ts";
 
 const STEP_MS = 1_000;
 /** The same interval as a manager's history writer. */
@@ -37,7 +37,7 @@ export class FastCluster {
   readonly store: Store;
   readonly keeper: HistoryStore;
   readonly #time: Parts["time"];
-  readonly #stage: Stage;
+  readonly #stage: CommandSetup;
   readonly #runner = new PassRunner({
     passes: leaderPasses(() => newId(this.random)),
     logger: silentLogger,
@@ -88,13 +88,13 @@ export class FastCluster {
         return Promise.resolve({ kind: "committed", index: store.version });
       },
     });
-    const cluster = new FastCluster({ clock, store, time, keeper: await keepHistory({ store, clock, ...files }) });
+    const cluster = new FastCluster({ clock, store, time, keeper: await openTestHistory({ store, clock, ...files }) });
     await addCluster(store);
     return cluster;
   }
 
   /** Runs a `tsswarm` command line whose arguments are separated by single spaces. */
-  command(line: string, stage: Stage = {}): Promise<Ran> {
+  command(line: string, stage: CommandSetup = {}): Promise<CommandOutcome> {
     return runCommand(line.split(" "), { ...this.#stage, now: this.clock.now(), ...stage });
   }
 

@@ -30,7 +30,7 @@ export function reply(status: number, headers: Reply["headers"] = {}, body: stri
 }
 
 /** An error response in the registry format. */
-export function refusal(status: number, code: string, message: string, detail?: unknown): Reply {
+export function errorReply(status: number, code: string, message: string, detail?: unknown): Reply {
   const body = JSON.stringify({ errors: [{ code, message, detail }] });
   return reply(status, { "content-type": "application/json" }, body);
 }
@@ -82,7 +82,7 @@ export class MockContent {
 
   #tagList(repository: string, url: URL): Reply {
     const known = this.#tags.get(repository);
-    if (known === undefined) return refusal(404, "NAME_UNKNOWN", "repository name not known to registry");
+    if (known === undefined) return errorReply(404, "NAME_UNKNOWN", "repository name not known to registry");
     const last = url.searchParams.get("last") ?? "";
     const count = Number(url.searchParams.get("n") ?? 100);
     const left = [...known.keys()].sort().filter((tag) => tag > last);
@@ -95,7 +95,7 @@ export class MockContent {
     if (method === "PUT")
       return this.#putManifest(repository, name, { type: String(headers["content-type"]), bytes: body });
     const found = this.manifest(repository, name);
-    if (found === undefined) return refusal(404, "MANIFEST_UNKNOWN", "manifest unknown", { Tag: name });
+    if (found === undefined) return errorReply(404, "MANIFEST_UNKNOWN", "manifest unknown", { Tag: name });
     return reply(200, { "content-type": found.type, "docker-content-digest": digestOf(found.bytes) }, found.bytes);
   }
 
@@ -122,7 +122,7 @@ export class MockContent {
 
   #getBlob(repository: string, digest: string, { headers }: SeenRequest): Reply {
     const blob = this.blob(repository, digest);
-    if (blob === undefined) return refusal(404, "BLOB_UNKNOWN", "blob unknown to registry", digest);
+    if (blob === undefined) return errorReply(404, "BLOB_UNKNOWN", "blob unknown to registry", digest);
     const from = Number(/^bytes=(\d+)-$/.exec(String(headers["range"]))?.[1] ?? 0);
     const known = { "content-type": "application/octet-stream", "docker-content-digest": digest };
     if (from === 0) return reply(200, known, blob);
@@ -144,14 +144,14 @@ export class MockContent {
     }
     const key = url.pathname + (url.searchParams.get("state") ?? "");
     const before = this.#uploads.get(key);
-    if (before === undefined) return refusal(404, "BLOB_UPLOAD_UNKNOWN", "blob upload unknown to registry");
+    if (before === undefined) return errorReply(404, "BLOB_UPLOAD_UNKNOWN", "blob upload unknown to registry");
     this.#uploads.delete(key);
     if (method === "DELETE") return reply(204);
     const bytes = Buffer.concat([before, body]);
     if (method === "PATCH") return this.#nextUpload(repository, bytes);
     const digest = url.searchParams.get("digest") ?? "";
     if (digestOf(bytes) !== digest)
-      return refusal(400, "DIGEST_INVALID", "provided digest did not match uploaded content");
+      return errorReply(400, "DIGEST_INVALID", "provided digest did not match uploaded content");
     of(this.#blobs, repository).set(digest, bytes);
     return reply(201, { location: `/v2/${repository}/blobs/${digest}`, "docker-content-digest": digest });
   }

@@ -5,7 +5,7 @@ import { type IncomingMessage, type RequestListener, type ServerResponse, create
 import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import type { Pair } from "./certificates.ts";
-import { type MockAccess, MockDoor } from "./mock-handler.ts";
+import { type MockAccess, MockAuth } from "./mock-auth.ts";
 import { MockContent, type Reply, type SeenRequest } from "./mock-content.ts";
 
 export interface MockOptions {
@@ -28,7 +28,7 @@ export interface MockRegistry {
   readonly url: string;
   readonly content: MockContent;
   /** Passwords and tokens; a test may change the password. */
-  readonly door: MockDoor;
+  readonly door: MockAuth;
   /** All requests in order, including rejected ones. */
   readonly requests: SeenRequest[];
   /** The methods and paths of `requests`, for comparisons. */
@@ -80,7 +80,7 @@ export async function startMockRegistry(options: MockOptions = {}): Promise<Mock
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const host = `127.0.0.1:${(server.address() as AddressInfo).port}`;
   const url = `${options.tls === undefined ? "http" : "https"}://${host}`;
-  const door = new MockDoor(url, options.access);
+  const door = new MockAuth(url, options.access);
   return {
     ...{ host, url, content, door, requests },
     calls: (pattern = /^/) =>
@@ -133,4 +133,4 @@ function send(
   } else response.write(answer.body, () => response.destroy());
 }
 
-export { type Reply, type SeenRequest, refusal, reply } from "./mock-content.ts";
+export { type Reply, type SeenRequest, errorReply, reply } from "./mock-content.ts";

@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ListNetworksResponse } from "../../../proto/gen/control.ts";
 import { InfoResponse } from "../../../proto/gen/local.ts";
-import { type Stage, runCommand } from "../../support/run-command.ts";
+import { type CommandSetup, runCommand } from "../../support/run-command.ts";
 
-function local(isManager: boolean): NonNullable<Stage["local"]> {
+function local(isManager: boolean): NonNullable<CommandSetup["local"]> {
   const description = { hostname: "m1" };
   return { info: () => Promise.resolve(InfoResponse.create({ isManager, description, version: "0.1.0", images: 2 })) };
 }
@@ -14,7 +14,7 @@ function local(isManager: boolean): NonNullable<Stage["local"]> {
 test("networks are listed, removed and pruned through the cluster's API", async () => {
   const removed: string[] = [];
   const batches = [["a"], ["b"]];
-  const control: Stage["control"] = {
+  const control: CommandSetup["control"] = {
     listNetworks: () =>
       ReadableStream.from([ListNetworksResponse.create({ networks: [{ spec: { name: "app", driver: "overlay" } }] })]),
     removeNetwork: ({ ref }) => {

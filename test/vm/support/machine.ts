@@ -10,7 +10,7 @@ import { fileURLToPath } from "node:url";
 import { eventually } from "../../cluster/support/timeouts.ts";
 import { type Ran, runProgram } from "../../cluster/support/program.ts";
 import { type System, copyDisk } from "./disks.ts";
-import { type Wire, tapOf } from "./wire.ts";
+import { type Wire, tapOf } from "./network.ts";
 
 const COMMAND = fileURLToPath(new URL("../../../deploy/bin/tsswarm", import.meta.url));
 const SHELL_PORT = 1024;

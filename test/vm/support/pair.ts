@@ -7,7 +7,7 @@ import { after } from "node:test";
 import { eventually } from "../../cluster/support/timeouts.ts";
 import { programDisk, systemDisk } from "./disks.ts";
 import { Machine, PATIENCE_MS } from "./machine.ts";
-import { Wire } from "./wire.ts";
+import { Wire } from "./network.ts";
 
 export const INSTALL = "/root/tsswarm-*/install.sh";
 

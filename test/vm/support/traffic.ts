@@ -1,7 +1,7 @@
 // Steady HTTP requests to the demo server from outside the machines, and the result of each. Every request opens its own
 // connection, and none is retried.
 
-import type { Wire } from "./wire.ts";
+import type { Wire } from "./network.ts";
 
 const TIMEOUT_S = 20;
 /** Follows each response body. */

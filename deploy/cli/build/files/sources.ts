@@ -71,11 +71,11 @@ function localDirectory(path: string): DirectoryLister {
   throw invalid(`unable to prepare context: path ${JSON.stringify(path)} ${why}`);
 }
 
-function defaultDockerfile(folder: string): string {
-  const found = ["Dockerfile", "dockerfile"].map((name) => join(folder, name)).find((path) => existsSync(path));
+function defaultDockerfile(dir: string): string {
+  const found = ["Dockerfile", "dockerfile"].map((name) => join(dir, name)).find((path) => existsSync(path));
   if (found !== undefined) return found;
   throw invalid(
-    `failed to read dockerfile: open ${join(folder, "Dockerfile")}: no such file or directory (use -f to specify another file)`,
+    `failed to read dockerfile: open ${join(dir, "Dockerfile")}: no such file or directory (use -f to specify another file)`,
   );
 }
 

@@ -68,8 +68,8 @@ export class Step {
   }
 }
 
-function msOf(moment: Moment | undefined, otherwise = 0): number {
-  return moment === undefined ? otherwise : moment.seconds * 1_000 + moment.nanos / 1e6;
+function msOf(time: Moment | undefined, otherwise = 0): number {
+  return time === undefined ? otherwise : time.seconds * 1_000 + time.nanos / 1e6;
 }
 
 /** Returns a duration such as "1.2s". */

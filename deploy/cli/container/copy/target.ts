@@ -18,8 +18,8 @@ export function denotesDirectory(typed: string): boolean {
 
 /** Returns the path of the copy. Throws InvalidArgument. */
 export function targetOf({ from, to }: Readonly<Record<"from" | "to", CopySide>>): string {
-  const notFolder = [from, to].find(({ kind, typed }) => kind === "other" && denotesDirectory(typed));
-  if (notFolder !== undefined) throw new SwarmError("InvalidArgument", `${notFolder.typed}: not a directory`);
+  const notDir = [from, to].find(({ kind, typed }) => kind === "other" && denotesDirectory(typed));
+  if (notDir !== undefined) throw new SwarmError("InvalidArgument", `${notDir.typed}: not a directory`);
   if (to.kind === "folder")
     return /^\.{0,2}$/.test(basename(from.typed)) ? to.path : join(to.path, basename(from.typed));
   if (to.kind === "other" && from.kind === "folder")

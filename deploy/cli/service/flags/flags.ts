@@ -78,9 +78,9 @@ const FLAGS = [
 const VALUE_FLAGS = FLAGS.filter((flag) => "flag" in flag);
 export const LIST_FLAGS: readonly ListFlag[] = FLAGS.filter((flag) => "parse" in flag);
 
-export function addFlags(command: Command, verb: FlagCommand): Command {
+export function addFlags(command: Command, subcommand: FlagCommand): Command {
   for (const { choices, flag, help, isCheckedLate = false, set } of VALUE_FLAGS) {
-    const option = new Option(flag, verb === "create" ? help : withoutDefault(help));
+    const option = new Option(flag, subcommand === "create" ? help : withoutDefault(help));
     if (choices !== undefined) option.choices(choices);
     if (option.isBoolean()) addSwitch(command, { flag, help });
     else command.addOption(option.argParser((value) => (isCheckedLate ? value : checked(value, set))));

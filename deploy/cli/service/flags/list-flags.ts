@@ -33,14 +33,14 @@ function applyList(
   return flag.set(spec, [...new Map(items.map((item) => [flag.key(item), item])).values()]);
 }
 
-export function addListFlags(command: Command, verb: FlagCommand): Command {
+export function addListFlags(command: Command, subcommand: FlagCommand): Command {
   for (const list of LIST_FLAGS) {
     const { help, name, one: thing, removedBy, short, type = "list" } = list;
     const add = (flag: string, text: string): unknown =>
       command.addOption(
         new Option(`${flag} <${type}>`, text).argParser(collectChecked((value) => void list.parse(value, {}))),
       );
-    if (verb === "create") add(`${short === undefined ? "" : `${short}, `}--${name}`, help);
+    if (subcommand === "create") add(`${short === undefined ? "" : `${short}, `}--${name}`, help);
     else if (name === "log-opt") add(`--${name}`, help);
     else {
       add(`--${name}-add`, `Add or update ${thing}`);
@@ -50,7 +50,7 @@ export function addListFlags(command: Command, verb: FlagCommand): Command {
       );
     }
   }
-  if (verb === "create") command.option("--env-file <list>", "Read in a file of environment variables", collect);
+  if (subcommand === "create") command.option("--env-file <list>", "Read in a file of environment variables", collect);
   return addCapabilityFlags(command);
 }
 

@@ -94,7 +94,7 @@ function updateSections(
   [orderName, order = ""]: readonly [string, string | undefined],
 ): readonly Section[] {
   const plan = updatePlanOf(config);
-  const asked = orderWord(plan);
+  const requested = orderWord(plan);
   const deadline = plan.progressDeadlineMs === Infinity ? "none" : printDuration(plan.progressDeadlineMs);
   return ordered(
     fieldLines<UpdateConfig, (typeof section)["rows"]>(section, config, {
@@ -102,7 +102,9 @@ function updateSections(
       failureAction: [["On failure", failureActionName(plan.failureAction)]],
       monitorMs: [["Monitoring Period", printDuration(plan.monitorMs)]],
       maxFailureRatio: [["Max failure ratio", String(plan.maxFailureRatio)]],
-      order: [[orderName, order === asked ? order : `${order} (${asked} is not possible with fixed addresses)`]],
+      order: [
+        [orderName, order === requested ? order : `${order} (${requested} is not possible with fixed addresses)`],
+      ],
       progressDeadlineMs: [["Progress deadline", deadline]],
     }),
   );

@@ -67,13 +67,13 @@ function isUp(task: NormalizedTask): boolean {
   return task.desiredState === TaskState.RUNNING && task.status.state === TaskState.RUNNING;
 }
 
-function outcomeOf(facts: {
+function outcomeOf(info: {
   readonly service: NormalizedService;
   readonly places: TasksBySlot;
   readonly sinceMs: number;
   readonly isThere: boolean;
 }): Outcome {
-  const { service, places, sinceMs, isThere } = facts;
+  const { service, places, sinceMs, isThere } = info;
   const { updateStatus: update } = service;
   if (isPaused(update)) {
     if (update.canary > 0 && !stoppedByFailures(update)) return { kind: "held", message: update.message };

@@ -68,9 +68,9 @@ export function slotKeyOf({ slot, nodeId }: Pick<NormalizedTask, "slot" | "nodeI
 /** One line for each slot or node. `last` is the state that fills the bar. */
 export function slotViews(
   places: TasksBySlot,
-  facts: { readonly service: NormalizedService; readonly wanted: number; readonly last: TaskState },
+  info: { readonly service: NormalizedService; readonly wanted: number; readonly last: TaskState },
 ): readonly SlotProgress[] {
-  const { service, wanted, last } = facts;
+  const { service, wanted, last } = info;
   return [...places].map(([name, tasks], index) => ({
     label: isGlobal(service.spec) ? name.slice(0, SHORT_ID) : `${index + 1}/${wanted}`,
     ...slotView(tasks, last),

@@ -3,8 +3,8 @@
 import type { Routes } from "../route.ts";
 
 export const BUILD_ROUTES: Routes = {
-  "POST /build": async (...asked) => (await import("./classic/build.ts")).build(...asked),
-  "POST /build/prune": async (...asked) => (await import("./classic/cache.ts")).prune(...asked),
-  "POST /grpc": async (...asked) => (await import("./grpc/control.ts")).control(...asked),
-  "POST /session": async (...asked) => (await import("./session/sessions.ts")).acceptSession(...asked),
+  "POST /build": async (...requested) => (await import("./classic/build.ts")).build(...requested),
+  "POST /build/prune": async (...requested) => (await import("./classic/cache.ts")).prune(...requested),
+  "POST /grpc": async (...requested) => (await import("./grpc/control.ts")).control(...requested),
+  "POST /session": async (...requested) => (await import("./session/sessions.ts")).acceptSession(...requested),
 };

@@ -35,14 +35,14 @@ export const create: CheckedRoute<"POST /containers/create"> = async (request, {
 };
 
 /** NotFound makes clients pull the image for that platform. */
-async function checkPlatform({ images }: Machine, asked: { image: string; platform: string }): Promise<void> {
-  if (asked.platform === "") return;
-  const { os, architecture } = await images.inspect(asked.image);
-  const wanted = asked.platform.toLowerCase().split("/", 2).map(normalizeArchitecture);
+async function checkPlatform({ images }: Machine, requested: { image: string; platform: string }): Promise<void> {
+  if (requested.platform === "") return;
+  const { os, architecture } = await images.inspect(requested.image);
+  const wanted = requested.platform.toLowerCase().split("/", 2).map(normalizeArchitecture);
   if (wanted.every((part) => part === os || part === architecture)) return;
   throw new SwarmError(
     "NotFound",
-    `image with reference ${asked.image} was found but its platform (${os}/${architecture}) does not match the specified platform (${asked.platform})`,
+    `image with reference ${requested.image} was found but its platform (${os}/${architecture}) does not match the specified platform (${requested.platform})`,
   );
 }
 

@@ -21,7 +21,7 @@ export const STORAGE_DRIVER = "overlay2";
 export const inspect: CheckedRoute<"GET /containers/{ref}/json"> = async ({ query, ref, signal }, { machine }) => {
   const view = machine.engine.find(ref).view();
   const { container, options } = view.config;
-  const asked = requestedConfigOf(view.config);
+  const requested = requestedConfigOf(view.config);
   const [path = "", ...args] = [...container.command, ...container.args];
   const paths = (usual: readonly string[]): Json => (options.privileged ? null : options.unmasked ? [] : usual);
   return json({
@@ -39,15 +39,15 @@ export const inspect: CheckedRoute<"GET /containers/{ref}/json"> = async ({ quer
     AppArmorProfile: "",
     ExecIDs: listOrNull(view.execIds),
     HostConfig: {
-      NetworkMode: networkModeOf(view, asked),
-      ...hostConfigJson(view.config, asked),
+      NetworkMode: networkModeOf(view, requested),
+      ...hostConfigJson(view.config, requested),
       MaskedPaths: paths(MASKED_PATHS),
       ReadonlyPaths: paths(READ_ONLY_PATHS),
     },
     ...filesJson(view),
-    Mounts: mountsJson(view, asked),
-    Config: configJson(view, asked),
-    NetworkSettings: networkSettingsJson(view, asked),
+    Mounts: mountsJson(view, requested),
+    Config: configJson(view, requested),
+    NetworkSettings: networkSettingsJson(view, requested),
     ...(query.boolean("size") ? await sizesOf(view, machine, signal) : {}),
   });
 };
@@ -64,16 +64,16 @@ function filesJson({ dir, id, logPath, state }: ContainerView): JsonObject {
   };
 }
 
-export function configJson(view: ContainerView, asked: RequestedConfig): JsonObject & ContainerDetails["Config"] {
+export function configJson(view: ContainerView, requested: RequestedConfig): JsonObject & ContainerDetails["Config"] {
   const { container, options } = view.config;
   const setOf = (keys: readonly string[]): Json => Object.fromEntries(keys.map((key) => [key, {}]));
-  const volumes = [...Object.keys(view.imageConfig.Volumes ?? {}), ...asked.volumes];
+  const volumes = [...Object.keys(view.imageConfig.Volumes ?? {}), ...requested.volumes];
   const check = {
     ...view.imageConfig.Healthcheck,
     ...(healthcheckJson(container.healthcheck) as JsonObject | undefined),
   };
   const optional = {
-    ExposedPorts: setOf(exposedOf(view, asked)),
+    ExposedPorts: setOf(exposedOf(view, requested)),
     Healthcheck: check as Json,
     StopSignal: container.stopSignal,
   };
@@ -81,7 +81,7 @@ export function configJson(view: ContainerView, asked: RequestedConfig): JsonObj
     Hostname: container.hostname,
     Domainname: options.domainName,
     User: container.user,
-    ...asked.attach,
+    ...requested.attach,
     Tty: container.tty,
     OpenStdin: options.openStdin,
     StdinOnce: options.stdinOnce,
@@ -101,11 +101,11 @@ export function configJson(view: ContainerView, asked: RequestedConfig): JsonObj
 /** Excludes the mounts of HostConfig.Tmpfs. */
 export function mountsJson(
   { mounts }: ContainerView,
-  asked: RequestedConfig,
+  requested: RequestedConfig,
 ): readonly (JsonObject & ContainerSummary["Mounts"][number])[] {
-  const binds = asked.binds.map((text) => text.split(":"));
+  const binds = requested.binds.map((text) => text.split(":"));
   const modes = new Map(binds.map(([source = "", target = source, mode = ""]) => [cleanTarget(target), mode]));
-  const hidden = new Set(Object.keys(asked.tmpfs).map(cleanTarget));
+  const hidden = new Set(Object.keys(requested.tmpfs).map(cleanTarget));
   return mounts
     .filter(({ mount }) => !hidden.has(mount.target))
     .map(({ mount, path }) => ({

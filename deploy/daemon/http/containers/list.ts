@@ -56,7 +56,7 @@ function summaryJson(
   view: ContainerView,
 ): Omit<ContainerSummary, "Status"> & { readonly ImageID: string; readonly HostConfig: JsonObject } {
   const { args, command, image, labels } = view.config.container;
-  const asked = requestedConfigOf(view.config);
+  const requested = requestedConfigOf(view.config);
   return {
     Id: view.id,
     Names: [`/${view.name}`],
@@ -64,12 +64,12 @@ function summaryJson(
     ImageID: view.imageId,
     Command: [...command, ...args].map((word, at) => (at > 0 && word.includes(" ") ? `'${word}'` : word)).join(" "),
     Created: Math.floor(view.createdAtMs / 1_000),
-    Ports: portsJson(view, asked),
+    Ports: portsJson(view, requested),
     Labels: labels,
     State: view.state.status,
-    HostConfig: { NetworkMode: networkModeOf(view, asked) },
+    HostConfig: { NetworkMode: networkModeOf(view, requested) },
     NetworkSettings: { Networks: networksJson(view) },
-    Mounts: mountsJson(view, asked),
+    Mounts: mountsJson(view, requested),
   };
 }
 

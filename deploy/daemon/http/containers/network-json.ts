@@ -8,35 +8,39 @@ import type { ContainerDetails, ListedPort } from "../../../docker/json/response
 import { type Json, compact } from "../../../docker/json/value.ts";
 
 /** Returns entries such as "80/tcp". */
-export function exposedOf({ config, imageConfig }: ContainerView, asked: RequestedConfig): string[] {
-  return exposedPorts([...Object.keys(imageConfig.ExposedPorts ?? {}), ...asked.exposed, ...config.ports.map(portKey)]);
+export function exposedOf({ config, imageConfig }: ContainerView, requested: RequestedConfig): string[] {
+  return exposedPorts([
+    ...Object.keys(imageConfig.ExposedPorts ?? {}),
+    ...requested.exposed,
+    ...config.ports.map(portKey),
+  ]);
 }
 
-export function networkModeOf({ config }: ContainerView, asked: RequestedConfig): string {
+export function networkModeOf({ config }: ContainerView, requested: RequestedConfig): string {
   return config.networkMode.startsWith("container:")
     ? config.networkMode
-    : asked.networkMode || config.networkMode || "bridge";
+    : requested.networkMode || config.networkMode || "bridge";
 }
 
 /** Ports that are exposed but not published. Empty unless the container is running with its own IP address. */
-function unpublished(view: ContainerView, asked: RequestedConfig): string[] {
+function unpublished(view: ContainerView, requested: RequestedConfig): string[] {
   if (view.networks.every(({ address }) => address === "")) return [];
   const published = new Set(view.ports.map(portKey));
-  return exposedOf(view, asked).filter((key) => !published.has(key));
+  return exposedOf(view, requested).filter((key) => !published.has(key));
 }
 
 /** Ports in the format of the container list. */
-export function portsJson(view: ContainerView, asked: RequestedConfig): readonly ListedPort[] {
+export function portsJson(view: ContainerView, requested: RequestedConfig): readonly ListedPort[] {
   const inner = (key: string): ListedPort => ({ PrivatePort: parseInt(key), Type: key.slice(key.indexOf("/") + 1) });
   return [
     ...view.ports.map((one) => ({ IP: one.hostIp, ...inner(portKey(one)), PublicPort: one.port?.publishedPort ?? 0 })),
-    ...unpublished(view, asked).map(inner),
+    ...unpublished(view, requested).map(inner),
   ];
 }
 
 export function networkSettingsJson(
   view: ContainerView,
-  asked: RequestedConfig,
+  requested: RequestedConfig,
 ): JsonObject & ContainerDetails["NetworkSettings"] {
   const { pid } = view.state;
   const bridge = view.networks.find(({ name }) => name === "bridge");
@@ -44,7 +48,10 @@ export function networkSettingsJson(
     Bridge: "",
     SandboxID: pid === 0 ? "" : view.id,
     SandboxKey: pid === 0 ? "" : `/proc/${pid}/ns/net`,
-    Ports: { ...Object.fromEntries(unpublished(view, asked).map((key) => [key, null])), ...bindingsJson(view.ports) },
+    Ports: {
+      ...Object.fromEntries(unpublished(view, requested).map((key) => [key, null])),
+      ...bindingsJson(view.ports),
+    },
     HairpinMode: false,
     LinkLocalIPv6Address: "",
     LinkLocalIPv6PrefixLen: 0,

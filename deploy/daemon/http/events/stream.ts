@@ -31,11 +31,11 @@ export interface EventSources {
 /** May yield events outside the requested period. */
 export async function* streamEvents(
   sources: EventSources,
-  asked: EventPeriod & { readonly withPast: boolean },
+  requested: EventPeriod & { readonly withPast: boolean },
   signal: AbortSignal,
 ): AsyncGenerator<EventOrWarning> {
   const { bus, clock } = sources;
-  const { sinceMs, untilMs, withPast } = asked;
+  const { sinceMs, untilMs, withPast } = requested;
   const [reading, until] = [childSignal(signal), childSignal(signal)];
   const leftMs = untilMs - clock.now();
   const cancel = leftMs > TIMER_MS_MAX ? undefined : clock.after(leftMs, () => until.abort());
@@ -46,7 +46,7 @@ export async function* streamEvents(
     const oldestMs = (own[0]?.atUs ?? 0) / 1_000;
     if (bus.hasForgotten && sinceMs > 0 && sinceMs < oldestMs)
       yield { warning: `container events on this node only go back to ${printEarliestTimestamp(oldestMs)}` };
-    if (withPast) yield* byTime(own, cluster?.past(asked, signal) ?? []);
+    if (withPast) yield* byTime(own, cluster?.past(requested, signal) ?? []);
     if (leftMs <= 0) return;
     const merge = new MergedStream<EventOrWarning>();
     merge.add(untilAborted(later, until.signal));

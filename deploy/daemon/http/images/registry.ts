@@ -30,9 +30,9 @@ export const REGISTRY_ROUTES: Routes = {
     return progressStream(await prefetchFirst(messages(steps)));
   }),
   "POST /images/{ref}/push": async (request, backend) => {
-    const asked = transferOf(request.ref, request);
-    if (platformOf(request) !== "") await findImage(asked.reference, request, backend);
-    return progressStream(messages(backend.local.pushImage(asked, request)));
+    const requested = transferOf(request.ref, request);
+    if (platformOf(request) !== "") await findImage(requested.reference, request, backend);
+    return progressStream(messages(backend.local.pushImage(requested, request)));
   },
   "GET /images/search": withStatuses(REGISTRY_FAILED, search),
   "POST /auth": withStatuses({ ...REGISTRY_FAILED, PermissionDenied: 401 }, async (request, { local }) => {

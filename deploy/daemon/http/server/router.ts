@@ -26,8 +26,8 @@ export function createRouter(routes: Routes): Router {
     .sort(([a], [b]) => b.length - a.length)
     .map(([key, route]) => ({ form: new RegExp(`^${key.replace("{ref}", "(.+)")}$`), route }));
   return ({ method = "", url = "" }) => {
-    const [, asked, path = "", search = ""] = /^(?:https?:\/\/[^/]*)?(?:\/v([\d.]+))?([^?]*)(.*)$/s.exec(url) ?? [];
-    const common = { version: versionOf(asked), query: new Query(search) };
+    const [, requested, path = "", search = ""] = /^(?:https?:\/\/[^/]*)?(?:\/v([\d.]+))?([^?]*)(.*)$/s.exec(url) ?? [];
+    const common = { version: versionOf(requested), query: new Query(search) };
     const target = `${method} ${decoded(path)}`;
     const plain = exact.get(target.replace(/\/$/, ""));
     if (plain !== undefined) return { ...common, route: plain, ref: "" };
@@ -39,15 +39,15 @@ export function createRouter(routes: Routes): Router {
   };
 }
 
-function versionOf(asked: string | undefined): number {
-  if (asked === undefined) return NEWEST;
-  const [major = 0, minor = 0] = asked.split(".").map(Number);
+function versionOf(requested: string | undefined): number {
+  if (requested === undefined) return NEWEST;
+  const [major = 0, minor = 0] = requested.split(".").map(Number);
   if (major === 1 && minor >= OLDEST && minor <= NEWEST) return minor;
   throw new HttpError(
     400,
     major > 1 || (major === 1 && minor > NEWEST)
-      ? `client version ${asked} is too new. Maximum supported API version is ${API_VERSIONS.newest}`
-      : `client version ${asked} is too old. Minimum supported API version is ${API_VERSIONS.oldest}, please upgrade your client to a newer version`,
+      ? `client version ${requested} is too new. Maximum supported API version is ${API_VERSIONS.newest}`
+      : `client version ${requested} is too old. Minimum supported API version is ${API_VERSIONS.oldest}, please upgrade your client to a newer version`,
   );
 }
 

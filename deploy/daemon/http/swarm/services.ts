@@ -58,10 +58,10 @@ function listedJson(counted: ServiceWithCounts, { query }: ApiRequest): Json {
 
 async function create(request: ApiRequest, backend: Backend): Promise<ApiResponse> {
   const body = await request.json();
-  const { spec: asked, warnings: ofImage } = await withImagePinned(readServiceSpec(body), { request, backend });
+  const { spec: requested, warnings: ofImage } = await withImagePinned(readServiceSpec(body), { request, backend });
   const ignored = [...serviceWarnings(body), ...ofImage];
-  const offered = await offerRequestCredentials(asked, request, backend);
-  const spec = { ...asked, name: asked.name || randomName(systemRandom) };
+  const offered = await offerRequestCredentials(requested, request, backend);
+  const spec = { ...requested, name: requested.name || randomName(systemRandom) };
   const imageVolumes = await imageVolumesOf(spec, { request, backend, isChanged: true });
   const { service, warnings } = await backend.control.createService(
     { spec, imageVolumes, login: offered.logins[0] },

@@ -14,11 +14,11 @@ const KINDS = ["container", "image", "volume", "build-cache"];
 
 export const diskUsage: CheckedRoute<"GET /system/df"> = async ({ query, signal, version }, backend) => {
   const { machine } = backend;
-  const asked = query.strings("type");
-  const unknown = asked.find((kind) => !KINDS.includes(kind));
+  const requested = query.strings("type");
+  const unknown = requested.find((kind) => !KINDS.includes(kind));
   if (unknown !== undefined)
     throw new SwarmError("InvalidArgument", `unknown object type: ${unknown}; valid types are ${KINDS.join(", ")}`);
-  const wants = (kind: string): boolean => asked.length === 0 || asked.includes(kind);
+  const wants = (kind: string): boolean => requested.length === 0 || requested.includes(kind);
   const views = machine.engine.list().map((container) => container.view());
   return json({
     ...(wants("image") ? await imageUsage(machine, version) : { LayersSize: 0, Images: null }),

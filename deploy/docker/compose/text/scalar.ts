@@ -38,9 +38,9 @@ function dateText(word: string): string | undefined {
   const [, year, month, day, joint = " ", hour, minute, second, fraction = "", zone] = DATE.exec(word) ?? [];
   if (year === undefined || (joint === " ") !== (zone === undefined)) return undefined;
   const two = (part = "0"): string => part.padStart(2, "0");
-  const moment = `${year}-${two(month)}-${two(day)}T${two(hour)}:${two(minute)}:${two(second)}`;
-  const ms = Date.parse(`${moment}Z`);
-  if (Number.isNaN(ms) || !new Date(ms).toISOString().startsWith(moment)) return undefined;
+  const time = `${year}-${two(month)}-${two(day)}T${two(hour)}:${two(minute)}:${two(second)}`;
+  const ms = Date.parse(`${time}Z`);
+  if (Number.isNaN(ms) || !new Date(ms).toISOString().startsWith(time)) return undefined;
   const offset = zone === undefined || zone === "Z" ? "+0000" : zone.replace(":", "");
-  return `${moment.replace("T", " ")}${fraction.replace(/\.?0*$/, "")} ${offset} ${offset === "+0000" ? "UTC" : offset}`;
+  return `${time.replace("T", " ")}${fraction.replace(/\.?0*$/, "")} ${offset} ${offset === "+0000" ? "UTC" : offset}`;
 }

@@ -41,7 +41,7 @@ export function readMount(given: Fields): Mount {
 export function readMounts(body: Fields): { readonly mounts: Mount[]; readonly tmpfsOptions: Record<string, string> } {
   const host = body.object("HostConfig");
   checkVolumeDriver(host.string("VolumeDriver"));
-  const asked = [
+  const requested = [
     ...host.strings("Binds").map((text) => ({ mount: parseBind(text), options: [] })),
     ...host
       .objects("Mounts")
@@ -50,7 +50,7 @@ export function readMounts(body: Fields): { readonly mounts: Mount[]; readonly t
   ];
   const mounts = new Map<string, Mount>();
   const tmpfsOptions: Record<string, string> = {};
-  for (const { mount, options } of asked) {
+  for (const { mount, options } of requested) {
     const target = cleanTarget(mount.target);
     if (mounts.has(target)) throw invalid(`Duplicate mount point: ${target}`);
     checkSource(mount);

@@ -23,7 +23,7 @@ import type { HealthConfig } from "../../../../proto/gen/specs.ts";
 import type { NormalizedTask } from "../../../../proto/model/objects.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { spinUntil } from "../../../support/spin-until.ts";
-import { FakeGround } from "../../../support/fake-runtime.ts";
+import { FakeTaskHost } from "../../../support/fake-runtime.ts";
 import { ManualClock, settled } from "../../../support/manual-clock.ts";
 import { makeTask, taskId } from "../../../support/tasks.ts";
 
@@ -126,7 +126,7 @@ test("the health log keeps the last five checks", () => {
 
 interface Bench {
   readonly clock: ManualClock;
-  readonly ground: FakeGround;
+  readonly ground: FakeTaskHost;
   readonly statuses: NormalizedTask[];
   /** Restarts the daemon from its journal. */
   readonly restart: () => Promise<void>;
@@ -140,7 +140,7 @@ const CHECK = { Test: ["CMD", "ask"], Interval: 1_000 * NS, Timeout: 500 * NS, R
 async function withTask(body: (bench: Bench) => Promise<void>): Promise<void> {
   const dir = await mkdtemp(join(tmpdir(), "tsswarm-health-"));
   const clock = new ManualClock();
-  const ground = new FakeGround(clock);
+  const ground = new FakeTaskHost(clock);
   ground.healthcheck = { ...CHECK, StartInterval: 1_000 * NS };
   const statuses: NormalizedTask[] = [];
   let newest = makeTask("t1", { state: TaskState.ASSIGNED });

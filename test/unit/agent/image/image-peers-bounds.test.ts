@@ -13,7 +13,7 @@ import { SwarmError } from "../../../../proto/base/errors.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { BlobChunk, type ImageSource, type ReadBlobRequest, TellImagesRequest } from "../../../../proto/gen/blobs.ts";
 import type { CallContext } from "../../../../proto/rpc/caller.ts";
-import { Shelf, digestOf, testImage } from "../../../support/image-nodes.ts";
+import { MemoryContent, digestOf, testImage } from "../../../support/image-nodes.ts";
 import { ManualClock, settled } from "../../../support/manual-clock.ts";
 
 const never = new AbortController().signal;
@@ -210,14 +210,14 @@ function as(nodeId: string, signal: AbortSignal = never): CallContext {
 interface Door {
   readonly clock: ManualClock;
   readonly door: BlobServer;
-  readonly shelf: Shelf;
+  readonly shelf: MemoryContent;
   fetch: object | undefined;
   refusal: SwarmError | undefined;
 }
 
 function doorOf(held?: ContentSource): Door {
   const clock = new ManualClock();
-  const shelf = new Shelf();
+  const shelf = new MemoryContent();
   const state: { fetch: object | undefined; refusal: SwarmError | undefined } = { fetch: {}, refusal: undefined };
   const check = (): Promise<void> => (state.refusal === undefined ? Promise.resolve() : Promise.reject(state.refusal));
   const door = new BlobServer({ held: held ?? shelf, rights: { check }, fetchOf: () => state.fetch, clock });

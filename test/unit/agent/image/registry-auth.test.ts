@@ -9,8 +9,8 @@ import { type ErrorCode, isSwarmError } from "../../../../proto/base/errors.ts";
 import { RegistryLogin } from "../../../../proto/gen/specs.ts";
 import { parseImageReference } from "../../../../proto/model/image/reference.ts";
 import { bytesOf, loginOf, testClient } from "../../../support/registry/client.ts";
-import type { MockAccess } from "../../../support/registry/mock-handler.ts";
-import { type MockRegistry, refusal, reply, startMockRegistry } from "../../../support/registry/mock-registry.ts";
+import type { MockAccess } from "../../../support/registry/mock-auth.ts";
+import { type MockRegistry, errorReply, reply, startMockRegistry } from "../../../support/registry/mock-registry.ts";
 import { sampleImage } from "../../../support/registry/sample-image.ts";
 
 const signal = new AbortController().signal;
@@ -107,13 +107,13 @@ test("replaces a token that the registry no longer accepts, once", async () => {
   registry.door.endTokens();
   assert.equal((await client.resolve(reference, login, signal)).digest, image.root.digest);
   assert.equal(registry.calls(/token/).length, 2);
-  registry.change(/manifests/, () => refusal(401, "UNAUTHORIZED", "authentication required"), 4);
+  registry.change(/manifests/, () => errorReply(401, "UNAUTHORIZED", "authentication required"), 4);
   await refused(client.resolve(reference, login, signal), "PermissionDenied", /rejected the credentials/);
 });
 
 test("uses the challenge of /v2/ if a rejection has none", async () => {
   const { registry, reference, login } = await guarded({ expiresInS: 300 });
-  registry.change(/manifests/, () => refusal(401, "UNAUTHORIZED", "who are you"));
+  registry.change(/manifests/, () => errorReply(401, "UNAUTHORIZED", "who are you"));
   assert.equal((await testClient().client.resolve(reference, login, signal)).digest, image.root.digest);
 });
 

@@ -10,7 +10,7 @@ import { parseImageReference } from "../../../../proto/model/image/reference.ts"
 import { ManualClock } from "../../../support/manual-clock.ts";
 import { spinUntil } from "../../../support/spin-until.ts";
 import { bytesOf, testClient } from "../../../support/registry/client.ts";
-import { type MockRegistry, refusal, reply, startMockRegistry } from "../../../support/registry/mock-registry.ts";
+import { type MockRegistry, errorReply, reply, startMockRegistry } from "../../../support/registry/mock-registry.ts";
 import { type SampleImage, sampleImage } from "../../../support/registry/sample-image.ts";
 
 const signal = new AbortController().signal;
@@ -185,7 +185,7 @@ test("retries transient errors with backoff, or after the delay that the registr
   const { registry, image, reference } = await withImage();
   const { client, pauses } = testClient();
   const busy = (headers: Record<string, string> = {}): ReturnType<typeof reply> => ({
-    ...refusal(429, "TOOMANYREQUESTS", "slow down"),
+    ...errorReply(429, "TOOMANYREQUESTS", "slow down"),
     headers,
   });
   registry.change(/^HEAD .*manifests/, () => reply(503), 2);
@@ -206,7 +206,7 @@ test("reports a rate limit that lasts for hours immediately", async () => {
   const { client, pauses } = testClient();
   const spent = { "ratelimit-remaining": "0;w=21600" };
   const words = "You have reached your unauthenticated pull rate limit.";
-  registry.change(/manifests/, () => ({ ...refusal(429, "TOOMANYREQUESTS", words), headers: spent }));
+  registry.change(/manifests/, () => ({ ...errorReply(429, "TOOMANYREQUESTS", words), headers: spent }));
   const result = client.resolve(reference, undefined, signal);
   await refused(
     result,
@@ -223,13 +223,13 @@ test("reports a missing image with Docker's messages", async () => {
   const name = registry.host.replaceAll(".", "\\.");
   const words = new RegExp(`^manifest for ${name}/team/web:9 not found: manifest unknown: manifest unknown$`);
   await refused(missing, "NotFound", words);
-  registry.change(/^GET .*manifests/, () => refusal(404, "NAME_UNKNOWN", "repository name not known to registry"));
+  registry.change(/^GET .*manifests/, () => errorReply(404, "NAME_UNKNOWN", "repository name not known to registry"));
   await refused(
     client.resolve({ ...reference, tag: "9" }, undefined, signal),
     "NotFound",
     /^repository .* not found: name unknown: repo/,
   );
-  registry.change(/manifests/, () => refusal(403, "DENIED", "requested access to the resource is denied"), 2);
+  registry.change(/manifests/, () => errorReply(403, "DENIED", "requested access to the resource is denied"), 2);
   const denied = client.resolve(reference, undefined, signal);
   await refused(
     denied,

@@ -6,8 +6,8 @@ import { after, test } from "node:test";
 import { isSwarmError } from "../../../../proto/base/errors.ts";
 import { parseImageReference } from "../../../../proto/model/image/reference.ts";
 import { loginOf, outgoing, testClient } from "../../../support/registry/client.ts";
-import type { MockAccess } from "../../../support/registry/mock-handler.ts";
-import { type MockRegistry, refusal, reply, startMockRegistry } from "../../../support/registry/mock-registry.ts";
+import type { MockAccess } from "../../../support/registry/mock-auth.ts";
+import { type MockRegistry, errorReply, reply, startMockRegistry } from "../../../support/registry/mock-registry.ts";
 import { type SampleImage, sampleImage, sampleIndex } from "../../../support/registry/sample-image.ts";
 
 const signal = new AbortController().signal;
@@ -99,7 +99,7 @@ test("mounts a blob from the closest repository that has it, or uploads it if th
     registry.calls(/token/).some((call) => /web%3Apull%2Cpush&scope=repository%3Ateam%2Fbase%3Apull/.test(call)),
   );
 
-  for (const answer of [undefined, refusal(403, "DENIED", "no"), refusal(405, "UNSUPPORTED", "no mounts")]) {
+  for (const answer of [undefined, errorReply(403, "DENIED", "no"), errorReply(405, "UNSUPPORTED", "no mounts")]) {
     const strict = await empty();
     if (answer !== undefined) strict.change(/mount=/, () => answer, 2);
     assert.deepEqual(await push(strict, image, { from: [`${strict.host}/team/gone`] }), ["Pushed", "Pushed"]);
@@ -113,14 +113,14 @@ test("an interrupted upload restarts and completes", async () => {
   const { client, pauses } = testClient();
   assert.deepEqual(await push(registry, image, { client }), ["Pushed", "Pushed"]);
   assert.equal(pauses.length, 2);
-  registry.change(/^PUT .*uploads/, () => refusal(404, "BLOB_UPLOAD_UNKNOWN", "blob upload unknown to registry"));
+  registry.change(/^PUT .*uploads/, () => errorReply(404, "BLOB_UPLOAD_UNKNOWN", "blob upload unknown to registry"));
   await push(registry, sampleImage({ content: "new" }), { client });
   assert.equal(pauses.length, 3);
 });
 
 test("reports a rejection during an upload, and does not mistake it for a broken connection", async () => {
   const registry = await empty();
-  registry.change(/^POST .*uploads/, () => refusal(413, "SIZE_INVALID", "the quota of team is used up"), 9);
+  registry.change(/^POST .*uploads/, () => errorReply(413, "SIZE_INVALID", "the quota of team is used up"), 9);
   await assert.rejects(push(registry, sampleImage()), (error) => {
     assert.ok(isSwarmError(error, "FailedPrecondition"), String(error));
     assert.match(error.message, /^cannot push .*team\/web:2: size invalid: the quota of team is used up$/);

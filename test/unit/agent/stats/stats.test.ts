@@ -11,7 +11,7 @@ import { type Figures, Usage } from "../../../../proto/gen/figures.ts";
 import { MINUTE_MS, OTHER_SERVICES, totalUsage } from "../../../../proto/model/monitoring/stats.ts";
 import { MeasuredNode, START_MS, containerSample, nodeSample } from "../../../support/measured-node.ts";
 import { ManualClock } from "../../../support/manual-clock.ts";
-import { MemoryArchive } from "../../../support/memory-sink.ts";
+import { MemorySink } from "../../../support/memory-sink.ts";
 
 const { signal } = new AbortController();
 const at = (minute: number): number => START_MS + minute * MINUTE_MS;
@@ -104,7 +104,7 @@ test("counter resets and containers seen late cause no spike, and exited contain
 
 test("a clock change shifts the minutes but changes no rate", async (t) => {
   const clock = new ManualClock(START_MS);
-  const node = new MeasuredNode(t, { id: "n1", clock, archive: new MemoryArchive() });
+  const node = new MeasuredNode(t, { id: "n1", clock, archive: new MemorySink() });
   for (const aheadMs of [0, 10 * MINUTE_MS, -5 * MINUTE_MS]) {
     await clock.advance(MINUTE_MS / 2);
     clock.now = () => clock.monotonicMs() + aheadMs;
@@ -118,7 +118,7 @@ test("a clock change shifts the minutes but changes no rate", async (t) => {
 
 test("minutes that do not fit on a full disk are served from memory and written later", async (t) => {
   const clock = new ManualClock(START_MS);
-  const node = new MeasuredNode(t, { id: "n1", clock, archive: new MemoryArchive() });
+  const node = new MeasuredNode(t, { id: "n1", clock, archive: new MemorySink() });
   node.isDiskFull = true;
   await clock.advance(130 * MINUTE_MS);
   const range = { sinceMs: at(0), untilMs: at(130), stepMs: MINUTE_MS };

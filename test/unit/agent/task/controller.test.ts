@@ -13,7 +13,7 @@ import { NodeDescription } from "../../../../proto/gen/objects.ts";
 import { PortConfig, PortConfig_PublishMode } from "../../../../proto/gen/specs.ts";
 import type { StreamFrame } from "../../../../proto/gen/streams.ts";
 import type { NormalizedTask } from "../../../../proto/model/objects.ts";
-import { FakeGround, type FakeCall } from "../../../support/fake-runtime.ts";
+import { FakeTaskHost, type FakeCall } from "../../../support/fake-runtime.ts";
 import { ManualClock, settled } from "../../../support/manual-clock.ts";
 import { makeTask, taskId } from "../../../support/tasks.ts";
 
@@ -25,7 +25,7 @@ const task: NormalizedTask = { ...makeTask("t1"), ports: [port] };
 interface Bench {
   readonly dir: string;
   readonly clock: ManualClock;
-  readonly ground: FakeGround;
+  readonly ground: FakeTaskHost;
   readonly executor: () => ContainerExecutor;
   /** Opens a controller for the task, as a started or restarted agent does. */
   readonly open: (of?: NormalizedTask) => Promise<Controller>;
@@ -35,7 +35,7 @@ interface Bench {
 async function withBench(body: (bench: Bench) => Promise<void>): Promise<void> {
   const dir = await mkdtemp(join(tmpdir(), "tsswarm-controller-"));
   const clock = new ManualClock();
-  const ground = new FakeGround(clock);
+  const ground = new FakeTaskHost(clock);
   const make = (): ContainerExecutor =>
     new ContainerExecutor({ ...ground.parts(dir), describe: () => Promise.resolve(NodeDescription.create()) });
   let executor = make();

@@ -20,8 +20,8 @@ import { silentLogger } from "../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { recordText } from "../../../../proto/model/redis/helpers.ts";
 import { spinUntil } from "../../../support/spin-until.ts";
-import { hastyClock } from "../../../support/fast-clock.ts";
-import { MemoryArchive } from "../../../support/memory-sink.ts";
+import { fastClock } from "../../../support/fast-clock.ts";
+import { MemorySink } from "../../../support/memory-sink.ts";
 
 function numbers(from: number, to: number): number[] {
   return Array.from({ length: to - from + 1 }, (_, index) => from + index);
@@ -29,14 +29,14 @@ function numbers(from: number, to: number): number[] {
 
 class Bench {
   readonly base = mkdtempSync(join(tmpdir(), "shipper-"));
-  readonly archive = new MemoryArchive();
+  readonly archive = new MemorySink();
   #daemon = new AbortController();
   #shipper: LogShipper | undefined;
 
   async restart(): Promise<void> {
     this.#daemon.abort();
     const { signal } = (this.#daemon = new AbortController());
-    const parts = { archive: this.archive, clock: hastyClock, random: seededRandom(1), logger: silentLogger };
+    const parts = { archive: this.archive, clock: fastClock, random: seededRandom(1), logger: silentLogger };
     this.#shipper = new LogShipper({ ...parts, signal, spoolDir: join(this.base, "spool") });
     await this.#shipper.open();
   }

@@ -13,11 +13,11 @@ import { seededRandom } from "../../../../proto/base/random.ts";
 import type { TellImagesRequest } from "../../../../proto/gen/blobs.ts";
 import { makeClusterCa } from "../../../support/cluster-ca.ts";
 import { spinUntil } from "../../../support/spin-until.ts";
-import { Shelf } from "../../../support/image-nodes.ts";
+import { MemoryContent } from "../../../support/image-nodes.ts";
 
 test("a port in use disables only image sharing, and the leader is told why", async () => {
   const surroundings = { clock: systemClock, random: seededRandom(1), logger: silentLogger };
-  const peers = new ImagePeers({ ...surroundings, held: new Shelf(), images: () => [] });
+  const peers = new ImagePeers({ ...surroundings, held: new MemoryContent(), images: () => [] });
   const told: Partial<TellImagesRequest>[] = [];
   const over = new AbortController();
   const leader = {

@@ -12,13 +12,13 @@ import { systemClock } from "../../../../proto/base/clock.ts";
 import { addCluster } from "../../../support/cluster-state.ts";
 import { LOCAL } from "../../../support/network-control.ts";
 import { makeCertificates } from "../../../support/registry/certificates.ts";
-import { type Ran, runCommand } from "../../../support/run-command.ts";
+import { type CommandOutcome, runCommand } from "../../../support/run-command.ts";
 import { StackCluster } from "../../../support/stack-cluster.ts";
 import { SECRET, hookAt } from "../../../support/webhooks.ts";
 
 const { url: HOOK } = hookAt("a");
 
-async function swarm({ control }: StackCluster, line: string, input = ""): Promise<Ran> {
+async function swarm({ control }: StackCluster, line: string, input = ""): Promise<CommandOutcome> {
   const ran = await runCommand(["swarm", ...line.split(" ")], {
     stdin: Readable.from([Buffer.from(`\uFEFF${input}\r\n`, "utf16le")]),
     control: {

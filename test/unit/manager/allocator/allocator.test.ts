@@ -1,4 +1,4 @@
-// Tests the allocation of slot addresses, virtual IPs and published ports, including exhaustion. checkAlways
+// Tests the allocation of slot addresses, virtual IPs and published ports, including exhaustion. checkClusterInvariants
 // (test/support) verifies in every state that each address is unique and inside its network.
 
 import assert from "node:assert/strict";

@@ -19,9 +19,9 @@ import {
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { FakeCluster } from "../../../support/fake-cluster.ts";
-import { type Asked, web } from "../../../support/network-control.ts";
+import { type ServiceNetworking, web } from "../../../support/network-control.ts";
 
-type Version = Asked & { readonly image?: string; readonly replicas?: number };
+type Version = ServiceNetworking & { readonly image?: string; readonly replicas?: number };
 
 function specOf(name: string, { image = "web:1", replicas = 3, ...asked }: Version): NormalizedServiceSpec {
   const spec = web(name, asked);
@@ -112,7 +112,7 @@ class Scene {
   }
 }
 
-const port = (publishedPort: number, targetPort: number): NonNullable<Asked["ports"]>[number] => ({
+const port = (publishedPort: number, targetPort: number): NonNullable<ServiceNetworking["ports"]>[number] => ({
   publishedPort,
   targetPort,
 });

@@ -11,7 +11,7 @@ import {
   PortConfig_Protocol,
   PortConfig_PublishMode,
 } from "../../../../proto/gen/specs.ts";
-import { type Asked, LOCAL, set, refusal, make, web, create } from "../../../support/network-control.ts";
+import { type ServiceNetworking, LOCAL, set, refusal, make, web, create } from "../../../support/network-control.ts";
 
 test("a service refers to networks by name or id, and stores their ids", async () => {
   const { control } = await set();
@@ -20,7 +20,7 @@ test("a service refers to networks by name or id, and stores their ids", async (
     const service = await create(control, `web${index}`, { places: [{ target }] });
     assert.equal(service.spec?.task?.networks[0]?.target, id);
   }
-  const refused = async (asked: Asked, code: string, message: RegExp | string): Promise<void> =>
+  const refused = async (asked: ServiceNetworking, code: string, message: RegExp | string): Promise<void> =>
     assert.rejects(create(control, "late", asked), refusal(code, message));
   await refused({ places: [{ target: "foo" }] }, "NotFound", "network foo not found");
   await refused(
@@ -204,12 +204,12 @@ test("immediately rejects a published port that another service uses", async () 
 test("rejects colliding DNS names on a network, but a service keeps one that it already has", async () => {
   const { control, store } = await set();
   for (const network of ["app", "back"]) await make(control, network);
-  const on = (target: string): Asked => ({ places: [{ target }] });
+  const on = (target: string): ServiceNetworking => ({ places: [{ target }] });
   const foo = await create(control, "foo", on("app"));
   const clash = /^service FOO cannot join network app: its name conflicts with service foo, /;
   await assert.rejects(create(control, "FOO", on("app")), refusal("AlreadyExists", clash));
   const apart = await create(control, "FOO", on("back"));
-  const update = async ({ id, meta }: typeof foo, name: string, asked: Asked): Promise<typeof foo> => {
+  const update = async ({ id, meta }: typeof foo, name: string, asked: ServiceNetworking): Promise<typeof foo> => {
     const { service } = await control.updateService({ id, version: meta?.version ?? 0, spec: web(name, asked) }, LOCAL);
     return service ?? assert.fail(name);
   };

@@ -10,8 +10,8 @@ import type { LogLine } from "../../../../proto/gen/streams.ts";
 import { lineRecord, lineSeries, listingRecord, listingSeries } from "../../../../proto/model/redis/logs.ts";
 import { levelForTask } from "../../../../proto/model/features.ts";
 import { addNode, addService, addTask, memoryStore, webSpec } from "../../../support/cluster-state.ts";
-import { hastyClock as clock } from "../../../support/fast-clock.ts";
-import { MemoryArchive } from "../../../support/memory-sink.ts";
+import { fastClock as clock } from "../../../support/fast-clock.ts";
+import { MemorySink } from "../../../support/memory-sink.ts";
 
 const spec = webSpec({ logDriver: "redis" });
 
@@ -33,7 +33,7 @@ const LIVE = linesAt(10, 20, 30, 40, 50, 60, 70);
  * the store.
  */
 class Bench {
-  readonly archive = new MemoryArchive();
+  readonly archive = new MemorySink();
   breaks = false;
   /** If set, the task writes line 7 once the node has been queried. */
   isWriting = false;

@@ -11,11 +11,11 @@ import { DAY_MS } from "../../../../proto/model/redis/sink.ts";
 import { normalizeCluster, normalizeNode } from "../../../../proto/model/objects.ts";
 import { memoryStore } from "../../../support/cluster-state.ts";
 import { ManualClock } from "../../../support/manual-clock.ts";
-import { MemoryArchive } from "../../../support/memory-sink.ts";
+import { MemorySink } from "../../../support/memory-sink.ts";
 
 test("a failed Redis check changes nothing, omitted settings are kept, and older nodes do not get the setting", async () => {
   const store = memoryStore(new ManualClock());
-  const deps = { store, random: seededRandom(1), archive: new MemoryArchive() };
+  const deps = { store, random: seededRandom(1), archive: new MemorySink() };
   const set = (request: Partial<SetRedisRequest>): Promise<unknown> =>
     setRedis(deps, { remove: false, ...request }, new AbortController().signal);
   await store.update((tx) => {

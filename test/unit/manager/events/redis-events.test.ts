@@ -14,14 +14,14 @@ import { recordText } from "../../../../proto/model/redis/helpers.ts";
 import { CLUSTER_EVENTS, CONTAINER_EVENTS, eventRecord } from "../../../../proto/model/redis/events.ts";
 import { addNode, memoryStore } from "../../../support/cluster-state.ts";
 import { spinUntil } from "../../../support/spin-until.ts";
-import { hastyClock } from "../../../support/fast-clock.ts";
-import { keepHistory } from "../../../support/history.ts";
-import { MemoryArchive } from "../../../support/memory-sink.ts";
+import { fastClock } from "../../../support/fast-clock.ts";
+import { openTestHistory } from "../../../support/history.ts";
+import { MemorySink } from "../../../support/memory-sink.ts";
 
 const never = new AbortController().signal;
 
 interface Bench extends Disposable {
-  readonly archive: MemoryArchive;
+  readonly archive: MemorySink;
   readonly history: History;
   /** Adds a node for each letter: "a" at 10 s, "b" at 11 s. */
   add(letters: string): Promise<void>;
@@ -31,9 +31,9 @@ interface Bench extends Disposable {
 
 async function openBench(): Promise<Bench> {
   let nowMs = 5_000;
-  const clock = { ...hastyClock, now: () => nowMs };
-  const [store, archive] = [memoryStore(clock), new MemoryArchive()];
-  const { history } = await keepHistory({ store, clock });
+  const clock = { ...fastClock, now: () => nowMs };
+  const [store, archive] = [memoryStore(clock), new MemorySink()];
+  const { history } = await openTestHistory({ store, clock });
   const sent = (): string => archive.records.map((record) => recordText(record, "id")).join("");
   let leader = new Group(never);
   return {

@@ -1,4 +1,4 @@
-// Property tests of global services and jobs. A node has at most one desired task per service (see checkAlways), a job
+// Property tests of global services and jobs. A node has at most one desired task per service (see checkClusterInvariants), a job
 // never exceeds its concurrency, all work eventually completes, and a new leader continues exactly as the old one
 // would.
 

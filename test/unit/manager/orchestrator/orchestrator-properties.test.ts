@@ -1,4 +1,4 @@
-// Property tests that a cluster converges to its specs. checkAlways (test/support) verifies every intermediate state:
+// Property tests that a cluster converges to its specs. checkClusterInvariants (test/support) verifies every intermediate state:
 // one desired task per slot, no overcommitted node, no port allocated twice, and no node over its replica limit.
 
 import assert from "node:assert/strict";

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../../../support/fast-check.ts";
-import { placeFor } from "../../../../manager/placement/choose.ts";
+import { choosePlacement } from "../../../../manager/placement/choose.ts";
 import { filtersFor } from "../../../../manager/placement/filters.ts";
 import { LoadBook } from "../../../../manager/placement/load-book.ts";
 import { planMoves } from "../../../../manager/placement/rebalance.ts";
@@ -394,7 +394,7 @@ test("the scheduler accepts any node with no reason against it, and a task waits
       const { verdicts, remedies } = verdictsOf(book, filtersFor(wish), 10);
       assert.ok(verdicts.every(({ accepted, refusals }) => !accepted && refusals.length > 0));
       assert.ok(remedies.length > 0, "there is always something to do");
-      assert.equal(placeFor(book, wish, fake.nowMs).kind, "none");
+      assert.equal(choosePlacement(book, wish, fake.nowMs).kind, "none");
     }),
     { numRuns: 200 },
   );
@@ -415,11 +415,11 @@ test("the predicted node is where the next task goes, and predicting changes not
         status: { ...task.status, state: TaskState.PENDING },
       };
       const wish = { task: asPending, placement: task.spec.placement };
-      const place = placeFor(book, wish, fake.nowMs);
+      const place = choosePlacement(book, wish, fake.nowMs);
       const accepting = verdictsOf(book, filtersFor(wish), 10).verdicts.filter(({ accepted }) => accepted);
       assert.equal(place.kind === "node", accepting.length > 0);
       assert.equal(place.kind === "node" ? place.nodeId : "", task.nodeId);
-      assert.deepEqual(placeFor(book, wish, fake.nowMs), place);
+      assert.deepEqual(choosePlacement(book, wish, fake.nowMs), place);
       if (place.kind === "node") assert.deepEqual(place.generic, task.generic);
     }),
     { numRuns: 200 },

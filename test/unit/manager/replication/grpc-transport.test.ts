@@ -12,7 +12,7 @@ import { createClient } from "../../../../proto/rpc/client.ts";
 import { Outbox } from "../../../../manager/replication/grpc/outbox.ts";
 import { NO_MEMBERSHIP } from "../../../../manager/replication/membership.ts";
 import { spinUntil } from "../../../support/spin-until.ts";
-import { heartbeat, isTaken, turn, untilConnected, withPair } from "../../../support/raft-endpoints.ts";
+import { heartbeat, sendIsAccepted, turn, untilConnected, withPair } from "../../../support/raft-endpoints.ts";
 
 test("messages arrive in order, with the sender's identity and address", async () => {
   await withPair(async ({ a, b }) => {
@@ -203,9 +203,9 @@ test("a peer that reads nothing uses limited memory, and the overflow is reporte
     const entry = { term: 3, index: 6, type: 0, data: new Uint8Array(1_048_576) } as const;
     const large = message({ type: "app", from: 1, to: 2, term: 3, index: 5, entries: [entry] });
     // Nothing is accepted until the stream is open. After that, a loss means that the queue is full.
-    while (!(await isTaken(a, heartbeat(0)))) await turn();
+    while (!(await sendIsAccepted(a, heartbeat(0)))) await turn();
     let sent = 0;
-    while (await isTaken(a, large)) {
+    while (await sendIsAccepted(a, large)) {
       sent += 1;
       await turn();
     }
@@ -299,7 +299,7 @@ test("an empty append is superseded only by a later one with at least as much in
 test("each end learns the other's version, and assumes the first release if none is sent", async () => {
   await withPair(async ({ a, b }) => {
     a.transport?.setPeers([b.member]);
-    while (!(await isTaken(a, heartbeat(0)))) await turn();
+    while (!(await sendIsAccepted(a, heartbeat(0)))) await turn();
     assert.deepEqual(a.transport?.programOf(2), THIS_RELEASE);
     assert.deepEqual(b.transport?.programOf(1), THIS_RELEASE);
     // Reply with bare acknowledgements, as 74fe8e6 does.

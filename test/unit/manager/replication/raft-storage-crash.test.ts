@@ -6,7 +6,7 @@ import { test } from "node:test";
 import type { Disk, DiskFile } from "../../../../proto/base/disk.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { decodeRecord } from "../../../../manager/replication/storage/record.ts";
-import { type Ended, SCRIPT, STORAGE_DIR, ScriptedStorage } from "../../../support/raft-storage-script.ts";
+import { type ScriptResult, SCRIPT, STORAGE_DIR, ScriptedStorage } from "../../../support/raft-storage-script.ts";
 import { LOSSES, type Loss, SimDisk } from "../../../support/sim-disk.ts";
 
 /**
@@ -52,7 +52,7 @@ test("a crash at every call of the recovery from a crash loses nothing either", 
   const calls = await countCalls();
   for (const loss of LOSSES) {
     for (const firstCrash of [0.45, 0.8].map((part) => Math.floor(part * calls))) {
-      let ended: Ended = { steps: 0, why: "opening" };
+      let ended: ScriptResult = { steps: 0, why: "opening" };
       for (let call = 1; ended.why !== "script"; call += STEP) {
         const random = seededRandom(call * 1_009 + firstCrash);
         const disk = new SimDisk();

@@ -32,11 +32,15 @@ async function buildTraced(request: ApiRequest, backend: Backend): Promise<ApiRe
   );
 }
 
-function start(asked: ParsedBuildRequest, { machine, clock }: Backend, signal: AbortSignal): RunningBuild<TimedEvent> {
+function start(
+  requested: ParsedBuildRequest,
+  { machine, clock }: Backend,
+  signal: AbortSignal,
+): RunningBuild<TimedEvent> {
   const progress = new Progress(clock);
   const result = machine
     .builder()
-    .then((builder) => builder.build({ ...asked, progress: (event) => progress.report(event, signal) }, signal));
+    .then((builder) => builder.build({ ...requested, progress: (event) => progress.report(event, signal) }, signal));
   // The reader of the result may have disconnected.
   void result
     .finally(() => progress.end())

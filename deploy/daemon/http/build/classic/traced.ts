@@ -13,7 +13,7 @@ import { sessionsOf } from "../session/sessions.ts";
 import type { RunningBuild } from "./lines.ts";
 
 export async function withSession(
-  asked: ParsedBuildRequest,
+  requested: ParsedBuildRequest,
   request: ApiRequest,
   backend: Backend,
 ): Promise<ParsedBuildRequest> {
@@ -22,16 +22,16 @@ export async function withSession(
     throw invalidBuildRequest(
       "uploading the context in a separate request is not supported: install buildx, or set DOCKER_BUILDKIT=0",
     );
-  if (query.string("session") === "") return asked;
+  if (query.string("session") === "") return requested;
   const session = await sessionsOf(backend).find(query.string("session"), request.signal);
   const secrets = clientSecrets(session);
   return {
-    ...asked,
+    ...requested,
     ...secrets,
-    login: async (registry, signal) => (await asked.login?.(registry, signal)) ?? secrets.login(registry, signal),
+    login: async (registry, signal) => (await requested.login?.(registry, signal)) ?? secrets.login(registry, signal),
     ...(query.string("remote") === "client-session" && {
       context: clientDirectory(session, "context"),
-      dockerfile: { ...asked.dockerfile, from: clientDirectory(session, "dockerfile") },
+      dockerfile: { ...requested.dockerfile, from: clientDirectory(session, "dockerfile") },
     }),
   };
 }

@@ -115,10 +115,10 @@ async function build(
   const request = await abortable(job.asked.promise, signal);
   const session = await sessionsOf(backend).find(request.session, signal);
   const client = { session, signal, spoolDir: backend.options.stateDir };
-  const asked = readSolve(request, await withLinkedImages(plan, jobs, signal), client);
-  const output = job.isContext === true && asked.output.kind === "cache" ? imageOutput([]) : asked.output;
+  const requested = readSolve(request, await withLinkedImages(plan, jobs, signal), client);
+  const output = job.isContext === true && requested.output.kind === "cache" ? imageOutput([]) : requested.output;
   try {
-    return await (await backend.machine.builder()).build({ ...asked, output, progress }, signal);
+    return await (await backend.machine.builder()).build({ ...requested, output, progress }, signal);
   } catch (error) {
     throw withExcerpt(error);
   }

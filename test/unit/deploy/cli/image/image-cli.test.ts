@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { Image, ImageProgress, ImageStep, type ImageUpload } from "../../../../../proto/gen/local.ts";
-import { type Ran, runCommand } from "../../../../support/run-command.ts";
+import { type CommandOutcome, runCommand } from "../../../../support/run-command.ts";
 import { Terminal } from "../../../../support/terminal.ts";
 
 const PROGRESS: readonly ImageProgress[] = [
@@ -49,7 +49,7 @@ const images = [
   { id: `sha256:${"c".repeat(64)}`, tags: ["db:2"], repoDigests: [`db@${DIGEST}`, `other@${DIGEST}`] },
 ].map((image) => Image.create(image));
 
-const list = (...words: readonly string[]): Promise<Ran> =>
+const list = (...words: readonly string[]): Promise<CommandOutcome> =>
   runCommand(words, { local: { listImages: () => Promise.resolve({ images }) }, now: 10 * DAY });
 
 test("images are listed as docker lists them", async () => {

@@ -9,7 +9,7 @@ import { after, test } from "node:test";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { Image, ImageProgress, type PullImageRequest, type PushImageRequest } from "../../../../../proto/gen/local.ts";
 import { RegistryLogin } from "../../../../../proto/gen/specs.ts";
-import { type Ran, type Stage, runCommand } from "../../../../support/run-command.ts";
+import { type CommandOutcome, type CommandSetup, runCommand } from "../../../../support/run-command.ts";
 import { Terminal } from "../../../../support/terminal.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "tsswarm-transfer-cli-"));
@@ -27,13 +27,13 @@ const steps: readonly ImageProgress[] = [
 
 test("a pull sends the registry's credentials and shows progress", async () => {
   const asked: PullImageRequest[] = [];
-  const local: Stage["local"] = {
+  const local: CommandSetup["local"] = {
     pullImage: (request) => {
       asked.push(request);
       return Readable.from(steps);
     },
   };
-  const pull = (...words: readonly string[]): Promise<Ran> => runCommand(["pull", ...words], { local, env });
+  const pull = (...words: readonly string[]): Promise<CommandOutcome> => runCommand(["pull", ...words], { local, env });
   const lines = "1: Pulling from library/web\n0123456789ab: Pull complete\nStatus: Downloaded newer image for web:1\n";
   assert.equal((await pull("web")).out, `Using default tag: latest\n${lines}docker.io/library/web:latest\n`);
   assert.equal((await pull("-q", "--platform=linux/arm/v7", "reg.example:5000/web:1")).out, "reg.example:5000/web:1\n");
@@ -81,14 +81,14 @@ test("warns that signatures are not verified when that is requested", async () =
 test("pushes an image", async () => {
   const asked: PushImageRequest[] = [];
   const image = Image.create({ os: "linux", architecture: "arm64" });
-  const local: Stage["local"] = {
+  const local: CommandSetup["local"] = {
     inspectImage: () => Promise.resolve({ image }),
     pushImage: (request) => {
       asked.push(request);
       return Readable.from([ImageProgress.create({ status: "1: digest: sha256:1 size: 9" })]);
     },
   };
-  const push = (...words: readonly string[]): Promise<Ran> => runCommand(["push", ...words], { local, env });
+  const push = (...words: readonly string[]): Promise<CommandOutcome> => runCommand(["push", ...words], { local, env });
   assert.equal((await push("--platform", "linux/aarch64", "web:1")).out, "1: digest: sha256:1 size: 9\n");
   assert.equal((await push("-q", "web:1")).out, "docker.io/library/web:1\n");
   assert.equal((await push(`web@sha256:${"0".repeat(64)}`)).err, "cannot push a digest reference\n");
@@ -100,14 +100,14 @@ test("pushes an image", async () => {
 });
 
 test("saves images atomically to a file, or to a pipe", async () => {
-  const local: Stage["local"] = {
+  const local: CommandSetup["local"] = {
     saveImages: ({ refs }) => Readable.from(refs.map((ref) => ({ chunk: Buffer.from(`${ref};`) }))),
   };
   const file = join(dir, "web.tar");
   assert.equal((await runCommand(["save", "a", "b"], { local })).out, "a;b;");
   assert.deepEqual(await runCommand(["save", "-o", file, "a"], { local }), { out: "", err: "", code: 0 });
   assert.equal(readFileSync(file, "utf8"), "a;");
-  const broken: Stage["local"] = {
+  const broken: CommandSetup["local"] = {
     saveImages: async function* () {
       yield { chunk: Buffer.from("half") };
       throw await Promise.resolve(new SwarmError("NotFound", "No such image: b"));
@@ -125,7 +125,7 @@ test("saves images atomically to a file, or to a pipe", async () => {
 
 test("prunes images after confirmation, with docker's filters", async () => {
   const asked: object[] = [];
-  const local: Stage["local"] = {
+  const local: CommandSetup["local"] = {
     pruneImages: (request) => {
       asked.push(request);
       return Promise.resolve({ untagged: ["web:1"], deleted: ["sha256:1"], reclaimedBytes: 1_234_567, kept: [] });

@@ -9,7 +9,7 @@ import { after, beforeEach, test } from "node:test";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { RegistryCredential } from "../../../../../proto/gen/objects.ts";
 import type { RegistryLogin } from "../../../../../proto/gen/specs.ts";
-import { type Ran, type Stage, runCommand } from "../../../../support/run-command.ts";
+import { type CommandOutcome, type CommandSetup, runCommand } from "../../../../support/run-command.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "tsswarm-login-"));
 const file = join(dir, "config.json");
@@ -17,7 +17,7 @@ after(() => rmSync(dir, { recursive: true, force: true }));
 beforeEach(() => rmSync(file, { force: true }));
 
 const tried: string[] = [];
-const local: Stage["local"] = {
+const local: CommandSetup["local"] = {
   checkLogin: ({ login }) => {
     const { identityToken, password, registry, username } = login as RegistryLogin;
     tried.push(`${username}:${password}${identityToken}@${registry}`);
@@ -27,11 +27,11 @@ const local: Stage["local"] = {
   },
 };
 
-const run = (words: readonly string[], stage: Stage = {}): Promise<Ran> =>
+const run = (words: readonly string[], stage: CommandSetup = {}): Promise<CommandOutcome> =>
   runCommand(words, { local, env: { DOCKER_CONFIG: dir }, ...stage });
 
 /** A terminal that types one of these lines at each prompt. */
-function typing(...lines: readonly string[]): NonNullable<Stage["stdin"]> & { readonly modes: boolean[] } {
+function typing(...lines: readonly string[]): NonNullable<CommandSetup["stdin"]> & { readonly modes: boolean[] } {
   const modes: boolean[] = [];
   const stdin = Object.assign(new PassThrough(), { isTTY: true, modes, setRawMode: (raw: boolean) => modes.push(raw) });
   stdin.write(lines.join(""));
@@ -110,7 +110,7 @@ test("stores nothing after a rejected login", async () => {
 
 test("--cluster sends the accepted credentials to the managers, and logout removes them", async () => {
   const kept = new Map<string, RegistryLogin>();
-  const control: Stage["control"] = {
+  const control: CommandSetup["control"] = {
     setRegistryLogin: ({ login }) => {
       assert.ok(login !== undefined);
       kept.set(login.registry, login);
@@ -133,7 +133,7 @@ test("--cluster sends the accepted credentials to the managers, and logout remov
 });
 
 test("does not store credentials locally if no manager accepts them", async () => {
-  const control: Stage["control"] = {
+  const control: CommandSetup["control"] = {
     setRegistryLogin: () => Promise.reject(new SwarmError("FailedPrecondition", "this node is not a swarm manager")),
   };
   const { code, err } = await run(["login", "--cluster", "-u", "me", "-p", "good", "r.example"], { control });
@@ -144,7 +144,7 @@ test("does not store credentials locally if no manager accepts them", async () =
 test("lists the cluster's credentials by registry and username", async () => {
   const spec = { registry: "r.example", username: "me", password: "", identityToken: "", registryToken: "" };
   const meta = { version: 1, createdAtMs: 0, updatedAtMs: 0 };
-  const control: Stage["control"] = {
+  const control: CommandSetup["control"] = {
     listRegistryLogins: async function* () {
       await Promise.resolve();
       yield { credentials: [{ id: "r1", meta, spec, serviceId: "", deploymentId: "", state: 0 }] };

@@ -9,13 +9,13 @@ import { readReferences, referencesJson } from "../../../../../deploy/docker/jso
 import { readFile } from "../../../../../deploy/docker/json/files.ts";
 import { seededRandom } from "../../../../../proto/base/random.ts";
 import { LOCAL, set } from "../../../../support/network-control.ts";
-import { type Stage, runCommand } from "../../../../support/run-command.ts";
+import { type CommandSetup, runCommand } from "../../../../support/run-command.ts";
 
 const control = Object.fromEntries(
   Object.entries((await set()).control).map(([name, call]) => [name, (request: never) => call(request, LOCAL)]),
-) as NonNullable<Stage["control"]>;
+) as NonNullable<CommandSetup["control"]>;
 
-async function run(line: string, input = "", stage: Stage = {}): Promise<string> {
+async function run(line: string, input = "", stage: CommandSetup = {}): Promise<string> {
   const { err, out } = await runCommand(line.split(" "), {
     control,
     stdin: Readable.from([Buffer.from(input)]),

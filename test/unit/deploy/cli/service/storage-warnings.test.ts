@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { Image } from "../../../../../proto/gen/local.ts";
 import { LOCAL, refusal } from "../../../../support/network-control.ts";
-import { runCommand, type Stage } from "../../../../support/run-command.ts";
+import { runCommand, type CommandSetup } from "../../../../support/run-command.ts";
 import { StackCluster } from "../../../../support/stack-cluster.ts";
 import { shop, web } from "../../docker/compose/support/project.ts";
 
@@ -16,7 +16,7 @@ const CONFIG = Buffer.from(JSON.stringify({ config: { Volumes: { "/var/lib/db": 
  * The image "here" is on the node and "remote" is only in a registry. Both declare /var/lib/db. Other images are
  * unknown.
  */
-const local: NonNullable<Stage["local"]> = {
+const local: NonNullable<CommandSetup["local"]> = {
   inspectImage: ({ ref }) =>
     ref.startsWith("here")
       ? Promise.resolve({ image: { ...Image.create(), configJson: CONFIG } })

@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { collectPages } from "../../../../../proto/rpc/pages.ts";
 import { LOCAL } from "../../../../support/network-control.ts";
-import { type Ran, type Stage, runCommand } from "../../../../support/run-command.ts";
+import { type CommandOutcome, type CommandSetup, runCommand } from "../../../../support/run-command.ts";
 import { StackCluster } from "../../../../support/stack-cluster.ts";
 
 const digestOf = (digit: string): string => `sha256:${digit.repeat(64)}`;
@@ -16,8 +16,8 @@ const digestOf = (digit: string): string => `sha256:${digit.repeat(64)}`;
 function deploy(
   cluster: StackCluster,
   flags: readonly string[],
-  { digest = "", ...stage }: Stage & { readonly digest?: string } = {},
-): Promise<Ran> {
+  { digest = "", ...stage }: CommandSetup & { readonly digest?: string } = {},
+): Promise<CommandOutcome> {
   const { control } = cluster;
   return runCommand(["stack", "deploy", "-c", "-", ...flags, "shop"], {
     stdin: Readable.from([Buffer.from("services: {web: {image: 'registry.example/web:1'}}")]),

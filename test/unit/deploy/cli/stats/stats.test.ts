@@ -17,16 +17,18 @@ import { addCluster, addNode, memoryStore } from "../../../../support/cluster-st
 import { spinUntil } from "../../../../support/spin-until.ts";
 import { ManualClock } from "../../../../support/manual-clock.ts";
 import { MeasuredNode, START_MS } from "../../../../support/measured-node.ts";
-import { MemoryArchive } from "../../../../support/memory-sink.ts";
+import { MemorySink } from "../../../../support/memory-sink.ts";
 import { LOCAL } from "../../../../support/network-control.ts";
-import { type Ran, runCommand } from "../../../../support/run-command.ts";
+import { type CommandOutcome, runCommand } from "../../../../support/run-command.ts";
 
 /**
  * Ten minutes of stats for a removed service. "down" and "gone" ran for the first five. "up" ran throughout but lost
  * the first three.
  */
-async function tenMinutes(t: TestContext): Promise<{ archive: MemoryArchive; run: (line: string) => Promise<Ran> }> {
-  const [clock, archive] = [new ManualClock(START_MS), new MemoryArchive()];
+async function tenMinutes(
+  t: TestContext,
+): Promise<{ archive: MemorySink; run: (line: string) => Promise<CommandOutcome> }> {
+  const [clock, archive] = [new ManualClock(START_MS), new MemorySink()];
   const store = memoryStore(clock);
   await addCluster(store);
   await addNode(store, "up");
@@ -44,7 +46,7 @@ async function tenMinutes(t: TestContext): Promise<{ archive: MemoryArchive; run
       return up.figures.serve(open.kind.value, signal);
     },
   };
-  const run = (line: string): Promise<Ran> =>
+  const run = (line: string): Promise<CommandOutcome> =>
     runCommand([...line.split(" "), "--format", "{{.Name}} {{.Tasks}} {{.CPUPerc}}"], {
       now: clock.now(),
       control: { stats: (request) => stats({ store, clock, archive, streams }, request, LOCAL) },
@@ -52,7 +54,7 @@ async function tenMinutes(t: TestContext): Promise<{ archive: MemoryArchive; run
   return { archive, run };
 }
 
-function reachOf({ err }: Ran): number {
+function reachOf({ err }: CommandOutcome): number {
   return Date.parse(/available from (.*)\.$/m.exec(err)?.[1] ?? "");
 }
 
@@ -74,7 +76,7 @@ test("Redis covers down or removed nodes and older times, and no minute counts t
 });
 
 test("long steps use the hourly means from Redis, and minutes for the rest", async (t) => {
-  const [clock, archive] = [new ManualClock(START_MS + 30 * MINUTE_MS), new MemoryArchive()];
+  const [clock, archive] = [new ManualClock(START_MS + 30 * MINUTE_MS), new MemorySink()];
   const node = new MeasuredNode(t, { id: "n1", clock, archive });
   await clock.advance(160 * MINUTE_MS);
   node.stop();

@@ -12,7 +12,7 @@ import {
   PruneImagesResponse,
   Volume,
 } from "../../../../../proto/gen/local.ts";
-import { type Ran, type Stage, runCommand } from "../../../../support/run-command.ts";
+import { type CommandOutcome, type CommandSetup, runCommand } from "../../../../support/run-command.ts";
 
 const EMPTY = DiskUsageResponse.create();
 const image = {
@@ -56,7 +56,7 @@ const step = {
 const times = { CreatedAt: "1970-01-01T00:00:00Z", LastUsedAt: "1970-01-01T01:55:00Z" };
 const BuildCache = [false, true].map((Shared) => ({ ...step, ...times, Shared }));
 
-const df = (...words: readonly string[]): Promise<Ran> =>
+const df = (...words: readonly string[]): Promise<CommandOutcome> =>
   runCommand(["system", "df", ...words], {
     local: { diskUsage: () => Readable.from(parts) },
     engine: () => ({ BuildCache }),
@@ -107,7 +107,7 @@ dddddddddddd   regular      2kB       2 hours ago   5 minutes ago   3         tr
 
 test("a worker prunes only its own objects, and announces that first", async () => {
   const asked: object[] = [];
-  const local: Stage["local"] = {
+  const local: CommandSetup["local"] = {
     info: () => Promise.resolve(InfoResponse.create()),
     pruneVolumes: (request) => {
       asked.push(request);
@@ -118,7 +118,7 @@ test("a worker prunes only its own objects, and announces that first", async () 
       return Promise.resolve({ untagged: [], deleted: ["sha256:1"], reclaimedBytes: 500, kept: [] });
     },
   };
-  const engine: Stage["engine"] = () => ({
+  const engine: CommandSetup["engine"] = () => ({
     ContainersDeleted: ["c1"],
     BuildCache,
     CachesDeleted: [step.ID],
@@ -140,11 +140,11 @@ test("a worker prunes only its own objects, and announces that first", async () 
 });
 
 test("the build cache has no labels: system prune keeps it for label, and clears it for label!", async () => {
-  const local: Stage["local"] = {
+  const local: CommandSetup["local"] = {
     info: () => Promise.resolve(InfoResponse.create()),
     pruneImages: () => Promise.resolve(PruneImagesResponse.create()),
   };
-  const engine: Stage["engine"] = () => ({ BuildCache, CachesDeleted: [step.ID], SpaceReclaimed: 0 });
+  const engine: CommandSetup["engine"] = () => ({ BuildCache, CachesDeleted: [step.ID], SpaceReclaimed: 0 });
   const prune = async (filter: string): Promise<string> =>
     (await runCommand(["system", "prune", "-f", "--filter", filter], { local, engine })).out;
   assert.equal(await prune("label=a"), "Total reclaimed space: 0B\n");
@@ -153,7 +153,7 @@ test("the build cache has no labels: system prune keeps it for label, and clears
 
 test("a prune's --all and its filter are equivalent, and must agree", async () => {
   const asked: boolean[] = [];
-  const local: Stage["local"] = {
+  const local: CommandSetup["local"] = {
     pruneImages: ({ all }) => {
       asked.push(all);
       return Promise.resolve(PruneImagesResponse.create());
@@ -163,7 +163,7 @@ test("a prune's --all and its filter are equivalent, and must agree", async () =
       return Readable.from([]);
     },
   };
-  const run = (line: string): Promise<Ran> => runCommand(line.split(" "), { local, input: "y\n" });
+  const run = (line: string): Promise<CommandOutcome> => runCommand(line.split(" "), { local, input: "y\n" });
   assert.match((await run("volume prune --filter all=1")).err, /remove all local volumes/);
   await run("image prune -f --filter dangling=true");
   for (const line of ["volume prune -af --filter all=false", "image prune -af --filter dangling=true"])
@@ -177,13 +177,13 @@ test("lists search results, most popular first", async () => {
     { name: "nginx", description: "Official build of Nginx.", stars: 20_000, isOfficial: true },
   ].map((found) => FoundRepository.create(found));
   const asked: object[] = [];
-  const local: Stage["local"] = {
+  const local: CommandSetup["local"] = {
     searchImages: (request) => {
       asked.push(request);
       return Promise.resolve({ repositories });
     },
   };
-  const search = (...words: readonly string[]): Promise<Ran> =>
+  const search = (...words: readonly string[]): Promise<CommandOutcome> =>
     runCommand(["search", ...words], { local, env: { DOCKER_CONFIG: "/nowhere" } });
   assert.equal(
     (await search("nginx")).out,

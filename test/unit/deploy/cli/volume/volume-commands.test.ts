@@ -11,7 +11,7 @@ import { seededRandom } from "../../../../../proto/base/random.ts";
 import type { ClusterEvent } from "../../../../../proto/gen/events.ts";
 import { VolumePolicy } from "../../../../../proto/gen/specs.ts";
 import { clientOf } from "../../../../support/network-control.ts";
-import { type Ran, runCommand } from "../../../../support/run-command.ts";
+import { type CommandOutcome, runCommand } from "../../../../support/run-command.ts";
 import { NFS, VolumeCluster, local } from "../../../../support/volume-cluster.ts";
 
 /**
@@ -20,7 +20,7 @@ import { NFS, VolumeCluster, local } from "../../../../support/volume-cluster.ts
 function setUp(
   policy: VolumePolicy,
   mount = local("data"),
-): { cluster: VolumeCluster; run: (line: string) => Promise<Ran> } {
+): { cluster: VolumeCluster; run: (line: string) => Promise<CommandOutcome> } {
   const cluster = new VolumeCluster(policy);
   assert.equal(cluster.start("db", [mount]).nodeId, "a");
   const parts = { clock: systemClock, random: seededRandom(1), logger: silentLogger };

@@ -84,7 +84,7 @@ const TRANSITION_WORDS: Readonly<Record<ConfChange["transition"], string>> = {
   explicit: "ConfChangeTransitionJointExplicit",
 };
 
-export function messageTypeWord(type: MessageType): string {
+export function formatMessageType(type: MessageType): string {
   return MESSAGE_WORDS[type];
 }
 
@@ -93,7 +93,7 @@ export function messageTypeOf(word: string): MessageType | undefined {
   return undefined;
 }
 
-export function roleWord(role: Role): string {
+export function formatRole(role: Role): string {
   return ROLE_WORDS[role];
 }
 
@@ -102,13 +102,13 @@ export function hex(id: RaftId): string {
   return id.toString(16);
 }
 
-export function targetWord(id: RaftId): string {
+export function formatTarget(id: RaftId): string {
   if (id === NONE) return "None";
   if (id === APPEND_THREAD) return "AppendThread";
   return id === APPLY_THREAD ? "ApplyThread" : hex(id);
 }
 
-export function progressWords(p: ProgressView): string {
+export function formatProgress(p: ProgressView): string {
   let text = `${PROGRESS_WORDS[p.state]} match=${p.match} next=${p.next}`;
   if (p.isLearner) text += " learner";
   if (p.paused) text += " paused";
@@ -118,7 +118,7 @@ export function progressWords(p: ProgressView): string {
   return text;
 }
 
-export function membershipWords(conf: ConfState): string {
+export function formatMembership(conf: ConfState): string {
   const list = (ids: readonly RaftId[]): string => `(${ids.map(hex).join(" ")})`;
   let text = `voters=${list(conf.voters)}`;
   if (conf.votersOutgoing.length > 0) text += `&&${list(conf.votersOutgoing)}`;
@@ -128,7 +128,7 @@ export function membershipWords(conf: ConfState): string {
   return text;
 }
 
-export function confStateWords(conf: ConfState): string {
+export function formatConfState(conf: ConfState): string {
   const list = (ids: readonly RaftId[]): string => `[${ids.join(" ")}]`;
   return (
     `Voters:${list(conf.voters)} VotersOutgoing:${list(conf.votersOutgoing)} Learners:${list(conf.learners)} ` +
@@ -136,12 +136,12 @@ export function confStateWords(conf: ConfState): string {
   );
 }
 
-export function snapshotWords(snapshot: SnapshotRef): string {
-  return `Index:${snapshot.index} Term:${snapshot.term} ConfState:${confStateWords(snapshot.conf)}`;
+export function formatSnapshot(snapshot: SnapshotRef): string {
+  return `Index:${snapshot.index} Term:${snapshot.term} ConfState:${formatConfState(snapshot.conf)}`;
 }
 
 /** The operations in the input form of propose-conf-change: v1 l2 r3 u4. */
-export function changesWords(changes: readonly ConfChangeSingle[]): string {
+export function formatChanges(changes: readonly ConfChangeSingle[]): string {
   return changes.map((change) => `${CHANGE_LETTERS[change.type]}${change.nodeId}`).join(" ");
 }
 
@@ -159,48 +159,48 @@ export function parseChanges(text: string): readonly ConfChangeSingle[] | string
 }
 
 /** Formats a complete change as log lines do. */
-export function changeValueWords(change: ConfChange): string {
+export function formatChangeValue(change: ConfChange): string {
   const changes = change.changes.map(({ type, nodeId }) => ` changes:{type:${CHANGE_WORDS[type]} node_id:${nodeId}}`);
   const context = change.context.length === 0 ? "" : ` context:${JSON.stringify(utf8.decode(change.context))}`;
   return `transition:${TRANSITION_WORDS[change.transition]}${changes.join("")}${context}`;
 }
 
-export function entryWords(entry: Entry): string {
+export function formatEntry(entry: Entry): string {
   let data: string;
   if (entry.type === 0) {
     data = ` ${JSON.stringify(utf8.decode(entry.data))}`;
   } else {
     const change = decodeConfChange(entry.type, entry.data);
-    const changes = change === null ? "unreadable" : changesWords(change.changes);
+    const changes = change === null ? "unreadable" : formatChanges(change.changes);
     data = changes === "" ? "" : ` ${changes}`;
   }
   return `${entry.term}/${entry.index} ${ENTRY_WORDS[entry.type]}${data}`;
 }
 
-export function entriesWords(entries: readonly Entry[]): string {
-  return entries.map((entry) => `${entryWords(entry)}\n`).join("");
+export function formatEntries(entries: readonly Entry[]): string {
+  return entries.map((entry) => `${formatEntry(entry)}\n`).join("");
 }
 
 /** Formats one message without a trailing newline. Nested lines are indented below `indent`. */
-export function messageWords(m: Message, indent = ""): string {
+export function formatMessage(m: Message, indent = ""): string {
   let text =
-    `${indent}${targetWord(m.from)}->${targetWord(m.to)} ${MESSAGE_WORDS[m.type]} ` +
+    `${indent}${formatTarget(m.from)}->${formatTarget(m.to)} ${MESSAGE_WORDS[m.type]} ` +
     `Term:${m.term} Log:${m.logTerm}/${m.index}`;
   if (m.reject) text += ` Rejected (Hint: ${m.rejectHint})`;
   if (m.commit !== 0) text += ` Commit:${m.commit}`;
   if (m.vote !== 0) text += ` Vote:${m.vote}`;
   const [only] = m.entries;
   if (only !== undefined && m.entries.length === 1) {
-    text += ` Entries:[${entryWords(only)}]`;
+    text += ` Entries:[${formatEntry(only)}]`;
   } else if (m.entries.length > 1) {
     text += " Entries:[";
-    for (const entry of m.entries) text += `\n${indent}  ${entryWords(entry)}`;
+    for (const entry of m.entries) text += `\n${indent}  ${formatEntry(entry)}`;
     text += `\n${indent}]`;
   }
-  if (m.snapshot !== null) text += `\n${indent}  Snapshot: ${snapshotWords(m.snapshot)}`;
+  if (m.snapshot !== null) text += `\n${indent}  Snapshot: ${formatSnapshot(m.snapshot)}`;
   if (m.responses.length > 0) {
     text += " Responses:[";
-    for (const response of m.responses) text += `\n${messageWords(response, `${indent}  `)}`;
+    for (const response of m.responses) text += `\n${formatMessage(response, `${indent}  `)}`;
     text += `\n${indent}]`;
   }
   return text;
@@ -219,17 +219,17 @@ function readStateWords(ready: Ready): string {
 }
 
 /** Formats a Ready with its header and a newline after every line, or as "<empty Ready>". */
-export function readyWords(ready: Ready): string {
+export function formatReady(ready: Ready): string {
   let text = "";
   if (ready.softState !== null) {
     text += `Lead:${ready.softState.leader} State:${ROLE_WORDS[ready.softState.role]}\n`;
   }
   if (ready.hardState !== null) text += `HardState ${hardStateWords(ready.hardState)}\n`;
   if (ready.readStates.length > 0) text += `ReadStates ${readStateWords(ready)}\n`;
-  if (ready.entries.length > 0) text += `Entries:\n${entriesWords(ready.entries)}`;
-  if (ready.snapshot !== null) text += `Snapshot ${snapshotWords(ready.snapshot)}\n`;
-  if (ready.committedEntries.length > 0) text += `CommittedEntries:\n${entriesWords(ready.committedEntries)}`;
+  if (ready.entries.length > 0) text += `Entries:\n${formatEntries(ready.entries)}`;
+  if (ready.snapshot !== null) text += `Snapshot ${formatSnapshot(ready.snapshot)}\n`;
+  if (ready.committedEntries.length > 0) text += `CommittedEntries:\n${formatEntries(ready.committedEntries)}`;
   if (ready.messages.length > 0) text += "Messages:\n";
-  for (const m of ready.messages) text += `${messageWords(m)}\n`;
+  for (const m of ready.messages) text += `${formatMessage(m)}\n`;
   return text === "" ? "<empty Ready>" : `Ready MustSync=${ready.mustSync}:\n${text}`;
 }

@@ -3,14 +3,14 @@
 
 import type { EntryId, RaftId, TraceEvent } from "../../../manager/raft/index.ts";
 import {
-  changeValueWords,
-  confStateWords,
+  formatChangeValue,
+  formatConfState,
   hex,
-  membershipWords,
-  messageTypeWord,
-  progressWords,
-  roleWord,
-} from "./words.ts";
+  formatMembership,
+  formatMessageType,
+  formatProgress,
+  formatRole,
+} from "./format.ts";
 
 export type Level = "DEBUG" | "INFO" | "WARN" | "ERROR";
 
@@ -28,7 +28,7 @@ const at = (id: EntryId): string => `[logterm: ${id.term}, index: ${id.index}]`;
 const snap = (id: EntryId): string => `[index: ${id.index}, term: ${id.term}]`;
 
 /** Returns the log line for a node's event, or null. */
-export function traceWords(self: RaftId, e: TraceEvent): LogLine | null {
+export function formatTrace(self: RaftId, e: TraceEvent): LogLine | null {
   const n = hex(self);
   switch (e.kind) {
     case "started": {
@@ -60,27 +60,27 @@ export function traceWords(self: RaftId, e: TraceEvent): LogLine | null {
     case "forgetLeaderRefused":
       return line("ERROR", "ignoring MsgForgetLeader due to ReadOnlyLeaseBased");
     case "voteRequested":
-      return info(`${n} ${at(e.last)} sent ${messageTypeWord(e.type)} request to ${hex(e.to)} at term ${e.term}`);
+      return info(`${n} ${at(e.last)} sent ${formatMessageType(e.type)} request to ${hex(e.to)} at term ${e.term}`);
     case "voteDecided":
     case "voteIgnored":
       return info(`${n} ${voteWords(e)}`);
     case "voteReceived": {
       const rejection = e.granted ? "" : " rejection";
-      const type = messageTypeWord(e.type === "vote" ? "voteResp" : "preVoteResp");
+      const type = formatMessageType(e.type === "vote" ? "voteResp" : "preVoteResp");
       return info(`${n} received ${type}${rejection} from ${hex(e.from)} at term ${e.term}`);
     }
     case "votesCounted": {
-      const type = messageTypeWord(e.type === "vote" ? "voteResp" : "preVoteResp");
+      const type = formatMessageType(e.type === "vote" ? "voteResp" : "preVoteResp");
       return info(`${n} has received ${e.granted} ${type} votes and ${e.rejected} vote rejections`);
     }
     case "higherTermSeen":
       return info(
-        `${n} [term: ${e.term}] received a ${messageTypeWord(e.type)} message with higher term ` +
+        `${n} [term: ${e.term}] received a ${formatMessageType(e.type)} message with higher term ` +
           `from ${hex(e.from)} [term: ${e.messageTerm}]`,
       );
     case "lowerTermIgnored":
       return info(
-        `${n} [term: ${e.term}] ignored a ${messageTypeWord(e.type)} message with lower term ` +
+        `${n} [term: ${e.term}] ignored a ${formatMessageType(e.type)} message with lower term ` +
           `from ${hex(e.from)} [term: ${e.messageTerm}]`,
       );
     case "staleAppendIgnored":
@@ -116,10 +116,10 @@ export function traceWords(self: RaftId, e: TraceEvent): LogLine | null {
           `from ${hex(e.from)} for index ${e.index}`,
       );
     case "progressDecreased":
-      return debug(`${n} decreased progress of ${hex(e.peer)} to [${progressWords(e.progress)}]`);
+      return debug(`${n} decreased progress of ${hex(e.peer)} to [${formatProgress(e.progress)}]`);
     case "peerUnreachable":
       return debug(
-        `${n} failed to send message to ${hex(e.peer)} because it is unreachable [${progressWords(e.progress)}]`,
+        `${n} failed to send message to ${hex(e.peer)} because it is unreachable [${formatProgress(e.progress)}]`,
       );
     case "noProgress":
       return debug(`${n} no progress available for ${hex(e.peer)}`);
@@ -130,7 +130,7 @@ export function traceWords(self: RaftId, e: TraceEvent): LogLine | null {
 
 function voteWords(e: Extract<TraceEvent, { kind: "voteDecided" | "voteIgnored" }>): string {
   const own = `[logterm: ${e.last.term}, index: ${e.last.index}, vote: ${hex(e.vote)}]`;
-  const type = messageTypeWord(e.type);
+  const type = formatMessageType(e.type);
   const candidate = hex(e.candidate);
   const theirs = at(e.candidateLast);
   if (e.kind === "voteIgnored") {
@@ -146,22 +146,22 @@ function snapshotOrChangeWords(n: string, e: TraceEvent): LogLine | null {
     case "snapshotSent":
       return debug(
         `${n} [firstindex: ${e.firstIndex}, commit: ${e.commit}] sent snapshot${snap(e.snapshot)} ` +
-          `to ${hex(e.peer)} [${progressWords(e.progress)}]`,
+          `to ${hex(e.peer)} [${formatProgress(e.progress)}]`,
       );
     case "replicationPaused":
-      return debug(`${n} paused sending replication messages to ${hex(e.peer)} [${progressWords(e.progress)}]`);
+      return debug(`${n} paused sending replication messages to ${hex(e.peer)} [${formatProgress(e.progress)}]`);
     case "snapshotCaughtUp":
       return debug(
         `${n} recovered from needing snapshot, resumed sending replication messages ` +
-          `to ${hex(e.peer)} [${progressWords(e.progress)}]`,
+          `to ${hex(e.peer)} [${formatProgress(e.progress)}]`,
       );
     case "snapshotReported":
       return debug(
-        `${n} snapshot succeeded, resumed sending replication messages to ${hex(e.peer)} [${progressWords(e.progress)}]`,
+        `${n} snapshot succeeded, resumed sending replication messages to ${hex(e.peer)} [${formatProgress(e.progress)}]`,
       );
     case "snapshotFailed":
       return debug(
-        `${n} snapshot failed, resumed sending replication messages to ${hex(e.peer)} [${progressWords(e.progress)}]`,
+        `${n} snapshot failed, resumed sending replication messages to ${hex(e.peer)} [${formatProgress(e.progress)}]`,
       );
     case "snapshotNotSent":
       if (e.reason === "inactive") {
@@ -186,7 +186,7 @@ function snapshotOrChangeWords(n: string, e: TraceEvent): LogLine | null {
       return info(`${n} [commit: ${e.commit}] ignored snapshot ${snap(e.snapshot)}`);
     case "snapshotLacksSelf":
       return warn(
-        `${n} attempted to restore snapshot but it is not in the ConfState ${confStateWords(e.conf)}; ` +
+        `${n} attempted to restore snapshot but it is not in the ConfState ${formatConfState(e.conf)}; ` +
           "should never happen",
       );
     case "snapshotNotFollower":
@@ -194,16 +194,16 @@ function snapshotOrChangeWords(n: string, e: TraceEvent): LogLine | null {
     case "proposalDropped":
       return droppedWords(n, e);
     case "membershipSwitched":
-      return info(`${n} switched to configuration ${membershipWords(e.conf)}`);
+      return info(`${n} switched to configuration ${formatMembership(e.conf)}`);
     case "confChangeIgnored":
       return info(
-        `${n} ignoring conf change ${changeValueWords(e.change)} at config ${membershipWords(e.conf)}: ${e.reason}`,
+        `${n} ignoring conf change ${formatChangeValue(e.change)} at config ${formatMembership(e.conf)}: ${e.reason}`,
       );
     case "autoLeaveStarted":
-      return info(`initiating automatic transition out of joint configuration ${membershipWords(e.conf)}`);
+      return info(`initiating automatic transition out of joint configuration ${formatMembership(e.conf)}`);
     case "autoLeavePostponed":
       return debug(
-        `not initiating automatic transition out of joint configuration ${membershipWords(e.conf)}: ` +
+        `not initiating automatic transition out of joint configuration ${formatMembership(e.conf)}: ` +
           "raft proposal dropped",
       );
     default:
@@ -250,7 +250,7 @@ function transferWords(n: string, e: TraceEvent): LogLine | null {
         `${n} [term ${e.term}] received MsgTimeoutNow from ${hex(e.from)} and starts an election to get leadership.`,
       );
     case "timeoutNowIgnored":
-      return debug(`${n} [term ${e.term} state ${roleWord(e.role)}] ignored MsgTimeoutNow from ${hex(e.from)}`);
+      return debug(`${n} [term ${e.term} state ${formatRole(e.role)}] ignored MsgTimeoutNow from ${hex(e.from)}`);
     case "transferDropped":
       return info(`${n} no leader at term ${e.term}; dropping leader transfer msg`);
     case "readRefused":

@@ -1,7 +1,7 @@
 // Authentication for the mock registry: a password on every request, or tokens from its own token endpoint.
 
 import { randomUUID } from "node:crypto";
-import { type Reply, type SeenRequest, refusal, reply } from "./mock-content.ts";
+import { type Reply, type SeenRequest, errorReply, reply } from "./mock-content.ts";
 
 export interface MockAccess {
   /** With "token", the password goes to the token server at /token, as with most registries. */
@@ -16,7 +16,7 @@ export interface MockAccess {
   readonly realm?: string;
 }
 
-export class MockDoor {
+export class MockAuth {
   readonly #url: string;
   readonly #access: MockAccess | undefined;
   /** What each token allows: "repository:library/web:pull,push". */
@@ -47,7 +47,7 @@ export class MockDoor {
     if (access.kind === "basic") {
       if (authorization === this.#basic(access)) return undefined;
       const challenge = { "www-authenticate": 'Basic realm="mock, \\"quoted\\""' };
-      return { ...refusal(401, "UNAUTHORIZED", "authentication required"), headers: challenge };
+      return { ...errorReply(401, "UNAUTHORIZED", "authentication required"), headers: challenge };
     }
     const given = this.#tokens.get(String(authorization).replace(/^Bearer /, ""));
     if (given !== undefined && (wanted === undefined || allows(given, wanted))) return undefined;
@@ -56,7 +56,7 @@ export class MockDoor {
     const error =
       authorization === "" ? "" : `,error="${given === undefined ? "invalid_token" : "insufficient_scope"}"`;
     const challenge = { "www-authenticate": `Bearer realm="${realm}",service="mock"${scope}${error}` };
-    return { ...refusal(401, "UNAUTHORIZED", "authentication required"), headers: challenge };
+    return { ...errorReply(401, "UNAUTHORIZED", "authentication required"), headers: challenge };
   }
 
   #basic({ username }: MockAccess): string {
@@ -69,7 +69,7 @@ export class MockDoor {
       headers["authorization"] === this.#basic(access) || this.#identityTokens.has(form.get("refresh_token") ?? "");
     const isNobody = headers["authorization"] === undefined && !form.has("refresh_token");
     if (!isKnown && !(isNobody && access.isPublic === true)) {
-      return refusal(401, "UNAUTHORIZED", "incorrect username or password");
+      return errorReply(401, "UNAUTHORIZED", "incorrect username or password");
     }
     const scopes = form.getAll("scope").flatMap((text) => text.split(" "));
     const token = randomUUID();
