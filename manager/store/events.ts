@@ -65,5 +65,5 @@ export function messageOf<K extends Kind>(kind: K, value: Objects[K]): NonNullab
 export type KindAndObject = { readonly [K in Kind]: { readonly kind: K; readonly object: Objects[K] } }[Kind];
 
 export function normalizeObject({ $case: kind, value }: NonNullable<StoreChange["object"]>): KindAndObject {
-  return { kind, object: KINDS[kind].whole(value as never) } as KindAndObject;
+  return { kind, object: KINDS[kind].normalize(value as never) } as KindAndObject;
 }

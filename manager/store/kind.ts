@@ -14,7 +14,7 @@ export interface KindDescriptor<K extends KindName, T, L> {
   /** The generated type. */
   readonly message: { create(base: { readonly id: string }): MessageOf<K> };
   /** Normalizes an object from a log or snapshot. */
-  readonly whole: (message: MessageOf<K>) => T;
+  readonly normalize: (message: MessageOf<K>) => T;
   readonly lookups: { readonly [Name in keyof L]: Lookup<T, L[Name]> };
   /** Set if there may be a hundred thousand of them. */
   readonly many?: true;

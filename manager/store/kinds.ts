@@ -126,7 +126,7 @@ interface FileType {
 
 const FILE = {
   message: StoredFile,
-  whole: normalizeFile,
+  normalize: normalizeFile,
   lookups: {
     byName: {
       ...by(({ spec }: NormalizedFile) => spec.name.toLowerCase()),
@@ -144,7 +144,7 @@ export type Lookups = { readonly [K in Kind]: Types[K]["lookups"] };
 export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookups[K]> } = {
   cluster: {
     message: Cluster,
-    whole: normalizeCluster,
+    normalize: normalizeCluster,
     lookups: {},
     secrets: {
       "rootCa.caKeyPem": "never shown",
@@ -152,31 +152,36 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
       "rootCa.joinTokenManager": "shown to operators",
     },
   },
-  node: { message: Node, whole: normalizeNode, lookups: {}, secrets: {} },
-  network: { message: Network, whole: normalizeNetwork, lookups: { byName: by(({ spec }) => spec.name) }, secrets: {} },
+  node: { message: Node, normalize: normalizeNode, lookups: {}, secrets: {} },
+  network: {
+    message: Network,
+    normalize: normalizeNetwork,
+    lookups: { byName: by(({ spec }) => spec.name) },
+    secrets: {},
+  },
   secret: FILE,
   config: FILE,
   fileVersion: {
     message: FileVersion,
-    whole: normalizeFileVersion,
+    normalize: normalizeFileVersion,
     lookups: { byFile: by(({ fileId }) => fileId) },
     secrets: { data: "never shown" },
   },
   attachment: {
     message: Attachment,
-    whole: normalizeAttachment,
+    normalize: normalizeAttachment,
     lookups: { byNode: by(({ nodeId }) => nodeId), byNetwork: by(({ networkId }) => networkId) },
     secrets: {},
   },
   volume: {
     message: VolumeCopy,
-    whole: withMeta,
+    normalize: withMeta,
     lookups: { byName: by(({ name }) => name), byNode: by(({ nodeId }) => nodeId) },
     secrets: {},
   },
   service: {
     message: Service,
-    whole: normalizeService,
+    normalize: normalizeService,
     lookups: {
       byName: by(({ spec }) => spec.name),
       byState: by(({ pendingDelete }) => (pendingDelete ? "removing" : "")),
@@ -186,7 +191,7 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
   },
   task: {
     message: Task,
-    whole: normalizeTask,
+    normalize: normalizeTask,
     lookups: {
       byService: by(({ serviceId }) => serviceId),
       byNode: by(({ nodeId }) => nodeId),
@@ -202,40 +207,40 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
   },
   revision: {
     message: Revision,
-    whole: normalizeRevision,
+    normalize: normalizeRevision,
     lookups: { byService: by(({ serviceId }) => serviceId) },
     secrets: {},
     serviceId: ({ serviceId }) => serviceId,
   },
-  deployment: { message: Deployment, whole: withMeta, lookups: { byStack: by(({ stack }) => stack) }, secrets: {} },
+  deployment: { message: Deployment, normalize: withMeta, lookups: { byStack: by(({ stack }) => stack) }, secrets: {} },
   deploymentStep: {
     message: DeploymentStep,
-    whole: withMeta,
+    normalize: withMeta,
     lookups: { byDeployment: by(({ deploymentId }) => deploymentId), byObject: by(({ objectId }) => objectId) },
     secrets: {},
   },
   redisSetting: {
     message: RedisSetting,
-    whole: normalizeRedisSetting,
+    normalize: normalizeRedisSetting,
     lookups: {},
     secrets: { url: "never shown" },
   },
   webhook: {
     message: Webhook,
-    whole: withMeta,
+    normalize: withMeta,
     lookups: {},
     secrets: { url: "never shown", secret: "never shown" },
   },
-  alert: { message: Alert, whole: withMeta, lookups: { byObject: by(({ objectId }) => objectId) }, secrets: {} },
+  alert: { message: Alert, normalize: withMeta, lookups: { byObject: by(({ objectId }) => objectId) }, secrets: {} },
   webhookMessage: {
     message: WebhookMessage,
-    whole: withMeta,
+    normalize: withMeta,
     lookups: { byWebhook: by(({ webhookId }) => webhookId) },
     secrets: {},
   },
   registryCredential: {
     message: RegistryCredential,
-    whole: normalizeRegistryCredential,
+    normalize: normalizeRegistryCredential,
     lookups: {
       byRegistry: by(({ spec }) => spec.registry),
       byService: by(({ serviceId }) => serviceId),

@@ -40,7 +40,7 @@ function marked(value: unknown, [step, ...rest]: readonly string[], text: string
 
 /** Builds an object of the kind with all its secrets set. Its id is the kind's name. */
 function secretive(kind: Kind): { readonly id: string } {
-  const whole = KINDS[kind].whole(KINDS[kind].message.create({ id: kind }) as never);
+  const whole = KINDS[kind].normalize(KINDS[kind].message.create({ id: kind }) as never);
   return marks(kind).reduce<unknown>(
     (object, { path, text }) => marked(object, path.split("."), text),
     whole,

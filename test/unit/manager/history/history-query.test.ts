@@ -183,7 +183,7 @@ test("diff shows Redis, webhooks and credentials without their secrets", async (
   const cluster = await small();
   const meta = Meta.create();
   const login = (password: string): Objects["registryCredential"] =>
-    KINDS.registryCredential.whole(
+    KINDS.registryCredential.normalize(
       RegistryCredential.create({
         id: "l",
         meta,
