@@ -97,6 +97,11 @@ export const PARTS: readonly Part[] = [
         "agent/stats/stats.test.ts": "stores more than a week of stats",
         "task/capsules.test.ts": "writes more than a thousand capsules",
         "packaging/package.test.ts": "packs and installs the npm package",
+        "orchestrator/disconnect.test.ts": "many random disconnects",
+        "http/build-session.test.ts": "fills sockets in both directions",
+        "compose/properties.test.ts": "many random stack files",
+        "cli/volume/volume-commands.test.ts": "waits for blocked tasks",
+        "tar/compression.test.ts": "decompresses large streams",
         "programs.test.ts": "starts every test program",
       },
     },
@@ -170,7 +175,6 @@ export const PARTS: readonly Part[] = [
     quick: {
       only: {
         "cluster/testcontainers.test.ts": "a real Docker API client runs Redis",
-        "cluster/redis.test.ts": "a real Redis is killed, full, slow and behind TLS",
         "cluster/docker-replay.test.ts": "recorded Docker CLI requests get responses of the same shape",
         "cluster/service.test.ts": "a service on three nodes is published, scaled, updated and removed",
       },
