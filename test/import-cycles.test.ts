@@ -4,9 +4,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { readSources } from "./support/source-tree.ts";
 
-/** Areas that still have cycles. Remove a line once its area has none. */
-const NOT_YET_ENFORCED = [/^agent\/(?!network\/)/];
-
 /** Returns one cycle, as "a -> b -> a", for each import that closes one. */
 function findCycles(imports: ReadonlyMap<string, readonly string[]>): string[] {
   const cycles: string[] = [];
@@ -30,9 +27,7 @@ test("the detector reports each cycle, and no file that is merely imported twice
 });
 
 test("source files have no import cycles", () => {
-  const sources = readSources(/^(?!test\/|proto\/gen\/).*\.ts$/).filter(
-    ({ path }) => !NOT_YET_ENFORCED.some((area) => area.test(path)),
-  );
+  const sources = readSources(/^(?!test\/|proto\/gen\/).*\.ts$/);
   const cycles = findCycles(new Map(sources.map(({ path, imports }) => [path, imports])));
   assert.ok(cycles.length === 0, `import cycles (move the shared code to its own file):\n${cycles.join("\n")}`);
 });
