@@ -81,7 +81,7 @@ test("loads the host's platform from a multi-platform image, wherever the platfo
   assert.deepEqual(await loaded(layout.archive(entries)), ["linux/amd64"]);
   await refused(
     loaded(layout.archive(entries.slice(0, 2))),
-    /nothing for amd64, only for windows\/amd64, linux\/arm64\./,
+    /has no image for amd64, only for windows\/amd64, linux\/arm64$/,
   );
 });
 
@@ -103,7 +103,7 @@ test("skips signatures and attestations", async () => {
   assert.deepEqual(await loaded(layout.archive([layout.index([...beside, image], named("web:2"))])), [
     "linux/amd64 web:2",
   ]);
-  await refused(loaded(layout.archive(beside)), /nothing for amd64/);
+  await refused(loaded(layout.archive(beside)), /has no image for amd64/);
 });
 
 test("loads the host's platform from an archive that docker saved on another host, if present", async () => {
