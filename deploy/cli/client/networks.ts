@@ -10,7 +10,7 @@ import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type ListedNetwork, networkMetadataJson, networkJson } from "../../docker/json/network.ts";
 import type { Json } from "../../docker/json/value.ts";
 import { filtersQuery } from "./query.ts";
-import { type Transports, httpIfServed, isManager } from "./transports.ts";
+import { type Transports, daemonStatus, httpIfServed } from "./transports.ts";
 
 /** The daemon waits up to a minute for stopping tasks before it rejects a removal. */
 const REMOVE_TIMEOUT_MS = 90_000;
@@ -51,7 +51,7 @@ export class NetworkClient {
     { auxiliary, scope }: { readonly auxiliary: Readonly<Record<string, string>>; readonly scope: string | undefined },
   ): Promise<{ readonly id: string; readonly warnings: readonly string[] }> {
     const { control, http, signal } = this.#transports;
-    if (scope === "local" || !(await isManager(this.#transports))) {
+    if (scope === "local" || !(await daemonStatus(this.#transports)).isManager) {
       const { Id } = await (await http()).call("POST /networks/create", { body: requestJson(spec, auxiliary, scope) });
       return { id: Id, warnings: [] };
     }
@@ -77,7 +77,7 @@ export class NetworkClient {
       );
     const { control, signal } = this.#transports;
     const names: string[] = [];
-    while (await isManager(this.#transports)) {
+    while ((await daemonStatus(this.#transports)).isManager) {
       const { removed } = await (await control()).pruneNetworks({ filters }, { signal });
       if (removed.length === 0) break;
       names.push(...removed);
@@ -98,8 +98,8 @@ export class NetworkClient {
 
   /** Returns the reference to use with the cluster's API, or undefined if this node answers for the network. */
   async #clusterRef(ref: string): Promise<string | undefined> {
-    if (!(await isManager(this.#transports))) return undefined;
-    const http = await httpIfServed(this.#transports);
+    const { http, isManager } = await daemonStatus(this.#transports);
+    if (!isManager) return undefined;
     const found = await http?.call("GET /networks/{ref}", on(ref)).catch((error: unknown) => {
       if (!isSwarmError(error, "NotFound")) throw error;
       return undefined;

@@ -6,7 +6,7 @@ import type { JsonObject } from "../../docker/json/container/host-config.ts";
 import type { EventMessage } from "../../docker/json/responses.ts";
 import { daemonError } from "./errors.ts";
 import { type TimeRange, filtersQuery } from "./query.ts";
-import { type Transports, httpIfServed, isManager } from "./transports.ts";
+import { type Transports, daemonStatus, httpIfServed } from "./transports.ts";
 
 export type ObjectKind =
   | "container"
@@ -31,8 +31,8 @@ export class SystemClient {
     return (await (await httpIfServed(this.#transports))?.call("GET /info")) ?? {};
   }
 
-  isManager(): Promise<boolean> {
-    return isManager(this.#transports);
+  async isManager(): Promise<boolean> {
+    return (await daemonStatus(this.#transports)).isManager;
   }
 
   /** Returns an object in Docker's JSON. `size` applies to containers. */

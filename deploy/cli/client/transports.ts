@@ -17,21 +17,31 @@ export interface Transports {
   readonly signal: AbortSignal;
 }
 
-/** Returns undefined for a 0.1.0 daemon, which has no HTTP API and so no standalone containers, local networks or build cache. */
-export async function httpIfServed(transports: Transports): Promise<HttpTransport | undefined> {
+export interface DaemonStatus {
+  /** Undefined for a 0.1.0 daemon, which has no HTTP API and so no standalone containers, local networks or build cache. */
+  readonly http: HttpTransport | undefined;
+  readonly isManager: boolean;
+}
+
+async function ping(transports: Transports): Promise<DaemonStatus | undefined> {
   try {
     const http = await transports.http();
-    await http.send("HEAD /_ping");
-    return http;
+    return { http, isManager: (await http.header("HEAD /_ping", { name: "swarm" })) === "active/manager" };
   } catch (error) {
     if (!isSwarmError(error, "Unavailable")) throw error;
     return undefined;
   }
 }
 
+/** Returns undefined for a 0.1.0 daemon. */
+export async function httpIfServed(transports: Transports): Promise<HttpTransport | undefined> {
+  return (await ping(transports))?.http;
+}
+
 /** Prefers the ping, because the Info RPC waits for a leader. */
-export async function isManager(transports: Transports): Promise<boolean> {
-  const http = await httpIfServed(transports);
-  if (http !== undefined) return (await http.header("HEAD /_ping", { name: "swarm" })) === "active/manager";
-  return (await (await transports.local()).info({}, { signal: transports.signal })).isManager;
+export async function daemonStatus(transports: Transports): Promise<DaemonStatus> {
+  const status = await ping(transports);
+  if (status !== undefined) return status;
+  const { isManager } = await (await transports.local()).info({}, { signal: transports.signal });
+  return { http: undefined, isManager };
 }
