@@ -1,6 +1,6 @@
 // Splits a command string into arguments. Only quotes and backslashes are special: nothing is expanded.
 
-import { SwarmError } from "../base/errors.ts";
+import { invalid } from "../base/errors.ts";
 
 const PIECE = /([ \t\r\n]+)|'([^']*)'|"([^"\\]*(?:\\.[^"\\]*)*)"|(\\.|[^ \t\r\n'"\\]+)/sy;
 /** Flag values also split at Unicode whitespace, and cannot escape a line break. */
@@ -28,7 +28,7 @@ export function splitWords(text: string, dialect: "flag" | "compose" | "stack" =
     if (piece === undefined) {
       // Compose adds the file and line instead: its text may hold interpolated secrets.
       const subject = dialect === "flag" ? `invalid command "${text}": ` : "";
-      throw new SwarmError("InvalidArgument", `${subject}a quote is not closed, or the text ends with a backslash`);
+      throw invalid(`${subject}a quote is not closed, or the text ends with a backslash`);
     }
     at += piece.length;
     if (space === undefined) {

@@ -2,7 +2,7 @@
 
 import type { Endpoint, LocalNetwork } from "../../../agent/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import type { ControlService, Filter } from "../../../proto/gen/control.ts";
 import type { NetworkEntry } from "../../../proto/gen/networks.ts";
 import { Meta, Network } from "../../../proto/gen/objects.ts";
@@ -65,10 +65,7 @@ export async function findNetwork(
   const [found, ...more] = all.filter(all.some(isNamed) ? isNamed : ({ id }) => ref !== "" && id.startsWith(ref));
   if (found === undefined) throw new SwarmError("NotFound", `network ${ref} not found`);
   if (more.length === 0) return found;
-  throw new SwarmError(
-    "InvalidArgument",
-    `network ${ref} is ambiguous (${more.length + 1} matches found based on ID prefix)`,
-  );
+  throw invalid(`network ${ref} is ambiguous (${more.length + 1} matches found based on ID prefix)`);
 }
 
 /** The containers of this node that are attached to a network. */

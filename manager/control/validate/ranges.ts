@@ -27,8 +27,9 @@ export function checkRanges(spec: NormalizedServiceSpec): void {
   };
   for (const [name, prefix] of Object.entries(prefixes)) {
     const { empty, get, rows } = SECTIONS[name as keyof Sections];
+    const message = get(spec) ?? empty;
     for (const [key, row] of typedRows(rows)) {
-      const value: unknown = Reflect.get(get(spec) ?? empty, key);
+      const value: unknown = Reflect.get(message, key);
       const isChecked = (row.type === "integer" || row.type === "duration") && value !== Reflect.get(empty, key);
       if (isChecked) checkNumber({ path: prefix + toSnakeCase(key), value: Number(value) }, rangeOf(row));
     }
