@@ -164,7 +164,7 @@ test("names a disconnected node, still reports on the others, and is clean when 
 test("counts and shows the repairs on a node", async () => {
   const flushed = await lab.on("w1", ["nft", "delete", "table", "inet", "tsm"]);
   assert.equal(flushed.code, 0, flushed.stderr);
-  const mended = await untilFound((found) => found.Findings.find(({ Kind }) => Kind === "repairs"));
-  assert.equal(mended.Severity, "note");
-  assert.match(mended.Text, /^Node w1 has made \d+ repairs? .* last: .*the rules on this node/);
+  const repaired = await untilFound((found) => found.Findings.find(({ Kind }) => Kind === "repairs"));
+  assert.equal(repaired.Severity, "note");
+  assert.match(repaired.Text, /^Node w1 has made \d+ repairs? .* last: .*the rules on this node/);
 });

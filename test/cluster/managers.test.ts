@@ -81,8 +81,8 @@ test("every manager responds and knows the leader", async () => {
     const info = await lab.local(name).info({}, { signal: bound() });
     assert.equal(info.managerList.find((manager) => manager.leader)?.addr, `${lab.address(leader)}:2377`);
     assert.match(await lab.run("info"), /Managers: +3\n[^]* Reachable: +3 of 3/);
-    const anew = await refused(name, "swarm", "init", "--force-new-cluster");
-    assert.match(anew, /the other managers are reachable, and \S+ is the leader: .*would create a second cluster/);
+    const forced = await refused(name, "swarm", "init", "--force-new-cluster");
+    assert.match(forced, /the other managers are reachable, and \S+ is the leader: .*would create a second cluster/);
   }
 });
 

@@ -191,7 +191,7 @@ class Simulation {
     this.#isWorking = false;
     const isDeployed = (): boolean => isOver?.(this.#admin.leader()?.store.view()) ?? true;
     this.#checks.check(await this.#until(Releases.END_MS, isDeployed), () => "a deploy does not end");
-    await this.#mend();
+    await this.#repair();
     await this.#rest();
     await this.#judge();
   }
@@ -243,7 +243,7 @@ class Simulation {
    * Without faults, every update ends by itself, whatever its image. Users then repair anything that would never
    * settle.
    */
-  async #mend(): Promise<void> {
+  async #repair(): Promise<void> {
     const underWay = (): readonly NormalizedService[] | undefined =>
       this.#admin
         .leader()

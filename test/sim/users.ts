@@ -108,7 +108,7 @@ export class Users {
    * Lets the cluster converge by making nodes active and fixing bad images, undersized networks and updates that wait
    * for a user.
    */
-  async mend(store: Store): Promise<void> {
+  async repair(store: Store): Promise<void> {
     await store.update((tx) => {
       for (const id of WORKERS) {
         const node = tx.nodes.get(id);

@@ -57,7 +57,7 @@ export function createWorkload(name: WorkloadName | undefined, parts: WorkloadDe
       return {
         faults: { managers: true, agents: true, tasks: true },
         act: ({ store }) => people.act(store),
-        repair: (store) => people.mend(store),
+        repair: (store) => people.repair(store),
       };
     case "stacks":
       return stacksWorkload(parts);
@@ -76,7 +76,7 @@ function stacksWorkload({ fork, people, trace }: WorkloadDeps): Workload {
     act: (leader) => releases.deploy(leader),
     look: (view) => releases.look(view),
     isOver: (view) => releases.isOver(view),
-    repair: (store) => people.mend(store),
+    repair: (store) => people.repair(store),
   };
 }
 
@@ -91,7 +91,7 @@ function volumesWorkload({ clusterId, fail, fork, people, seed, trace }: Workloa
     fill: (store) => Operators.createCluster(store, clusterId),
     disturb: (agents) => operators.disturb(agents),
     act: ({ store }) => operators.act(store),
-    repair: (store) => operators.restoreLabels(store).then(() => people.mend(store)),
+    repair: (store) => operators.restoreLabels(store).then(() => people.repair(store)),
     situations: () => ({ "tasks started on the data of an earlier one": hosts.returns }),
   };
 }

@@ -214,12 +214,12 @@ test("incremental updates match a full rebuild, and leave unchanged entries alon
       const changed = new Kernel();
       changed.take(vipMessages(FRAME, { leads: from, turn }));
       changed.take(vipChangeMessages(changes, turn));
-      const anew = new Kernel();
-      anew.take(vipMessages(FRAME, { leads: to, turn }));
-      assert.deepEqual(changed.ruleCounts, anew.ruleCounts);
+      const fresh = new Kernel();
+      fresh.take(vipMessages(FRAME, { leads: to, turn }));
+      assert.deepEqual(changed.ruleCounts, fresh.ruleCounts);
       for (const [{ set }, keys] of vipKeys(to)) {
         assert.deepEqual(changed.sets.get(set) ?? new Set(), keys, set);
-        assert.deepEqual(anew.sets.get(set) ?? new Set(), keys, set);
+        assert.deepEqual(fresh.sets.get(set) ?? new Set(), keys, set);
       }
       const texts = vipTexts(FRAME, to).map((text) => text.split(":")[0] ?? "");
       for (const [chain, count] of Object.entries(changed.ruleCounts))
