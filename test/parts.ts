@@ -9,8 +9,11 @@ export const ROOT: string = fileURLToPath(new URL("..", import.meta.url));
 
 interface Common {
   readonly name: string;
-  /** The part needs only CPU time, so two such parts run at once. List the longest first. */
-  readonly isCpuOnly?: boolean;
+  /**
+   * `shared` parts need only CPU time, so two run at once; list the longest first. `background` parts run in simulated
+   * time, so they can use whatever CPU time the other parts leave. By default, a part needs the host.
+   */
+  readonly lane?: "shared" | "background";
 }
 
 /** A program that passes or fails by its exit status. */
@@ -75,7 +78,7 @@ export const PARTS: readonly Part[] = [
     name: "unit",
     patterns: ["test/*.test.ts", "test/{unit,parity,raft,conformance}/**/*.test.ts"],
     flags: ["--test-isolation=none"],
-    isCpuOnly: true,
+    lane: "shared",
     variants: () => UNIT_HALVES,
     quick: {
       without: {
@@ -106,12 +109,12 @@ export const PARTS: readonly Part[] = [
       },
     },
   },
-  { kind: "tool", name: "lint", command: ["oxlint"], isCpuOnly: true, isQuick: true },
+  { kind: "tool", name: "lint", command: ["oxlint"], lane: "shared", isQuick: true },
   {
     kind: "tool",
     name: "types",
     command: ["tsc", "-b", "proto", "native", "manager", "agent", "deploy"],
-    isCpuOnly: true,
+    lane: "shared",
     isQuick: true,
   },
   {
@@ -119,36 +122,36 @@ export const PARTS: readonly Part[] = [
     name: "proto",
     patterns: ["test/releases/*.test.ts"],
     flags: [],
-    isCpuOnly: true,
+    lane: "shared",
     quick: { without: {} },
   },
-  { kind: "tool", name: "format", command: ["oxfmt", "--check"], isCpuOnly: true, isQuick: true },
+  { kind: "tool", name: "format", command: ["oxfmt", "--check"], lane: "shared", isQuick: true },
   {
     kind: "tool",
     name: "sim",
     command: ["node", "test/sim/main.ts", "--seeds", "200", "--twice", "5", "--regressions"],
-    isCpuOnly: true,
+    lane: "background",
     isQuick: false,
   },
   {
     kind: "tool",
     name: "sim-stacks",
     command: ["node", "test/sim/main.ts", "--stacks", "--seeds", "8"],
-    isCpuOnly: true,
+    lane: "background",
     isQuick: false,
   },
   {
     kind: "tool",
     name: "sim-volumes",
     command: ["node", "test/sim/main.ts", "--volumes", "--seeds", "40", "--twice", "20"],
-    isCpuOnly: true,
+    lane: "background",
     isQuick: false,
   },
   {
     kind: "tool",
     name: "sim-updates",
     command: ["node", "test/sim/main.ts", "--updates", "--seeds", "24"],
-    isCpuOnly: true,
+    lane: "background",
     isQuick: false,
   },
   {

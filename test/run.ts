@@ -2,6 +2,7 @@
 //
 //     npm test                     the quick selection of test/parts.ts
 //     npm run test:all             every part that is not on demand
+//     npm run test:all -- rest     the same, without the quick selection
 //     npm test -- unit container   all tests of these parts
 
 import { execFileSync, spawn } from "node:child_process";
@@ -73,7 +74,8 @@ async function run(job: Job, isConcurrent: boolean): Promise<Result> {
   console.log(isConcurrent ? `started ${name}` : `\n== ${name}`);
   const started = performance.now();
   const [program = "", ...args] = command;
-  const child = spawn(join(BIN, program), args, {
+  const niceness = job.part.lane === "background" ? "19" : "0";
+  const child = spawn("nice", ["-n", niceness, join(BIN, program), ...args], {
     cwd: ROOT,
     env: { ...process.env, ...job.env },
     stdio: isConcurrent ? "pipe" : "inherit",
@@ -92,18 +94,19 @@ async function run(job: Job, isConcurrent: boolean): Promise<Result> {
 }
 
 /**
- * Runs CPU-only jobs two at a time, and the others one at a time. In the quick selection the others share the host with one
- * CPU-only job, which uses the time they spend waiting. The full suites include timing-sensitive tests, so there they run alone.
+ * Runs shared jobs two at a time, and host jobs one at a time. In the quick selection, host jobs overlap with one shared
+ * job. The full suites include timing-sensitive tests, so there they overlap only with a background job, which has the
+ * lowest priority.
  */
 async function runAll(jobs: readonly Job[], isQuick: boolean): Promise<readonly Result[]> {
-  const cpuOnly = jobs.filter(({ part }) => part.isCpuOnly === true);
-  const others = jobs.filter((job) => !cpuOnly.includes(job));
+  const inLane = (lane: Part["lane"]): Job[] => jobs.filter(({ part }) => part.lane === lane);
+  const [shared, background, host] = [inLane("shared"), inLane("background"), inLane(undefined)];
   const results: Result[] = [];
   const drain = async (queue: Job[], isConcurrent = true): Promise<void> => {
     for (let job = queue.shift(); job !== undefined; job = queue.shift()) results.push(await run(job, isConcurrent));
   };
-  await Promise.all([drain(cpuOnly), drain(isQuick ? others : []).then(() => drain(cpuOnly))]);
-  await drain(others, false);
+  const foreground = Promise.all([drain(shared), drain(isQuick ? host : []).then(() => drain(shared))]);
+  await Promise.all([foreground.then(() => drain(host, false)), drain(background)]);
   return results;
 }
 
@@ -124,7 +127,7 @@ function printOmitted(): void {
 
 const args = process.argv.slice(2);
 const isQuick = args.length === 0;
-const known = [...PARTS.map(({ name }) => name), "all"];
+const known = [...PARTS.map(({ name }) => name), "all", "rest"];
 const unknown = args.filter((arg) => !known.includes(arg));
 if (unknown.length > 0) {
   console.error(`unknown part ${unknown.join(", ")}; expected one of ${known.join(", ")}`);
@@ -135,6 +138,7 @@ function scopeOf(part: Part): Scope | undefined {
   if (args.includes(part.name)) return "all";
   if (isOnDemand(part)) return undefined;
   if (isQuick) return "quick";
+  if (args.includes("rest")) return "rest";
   return args.includes("all") ? "all" : undefined;
 }
 
