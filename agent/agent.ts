@@ -67,7 +67,7 @@ export interface AgentOptions {
   /** Reports this node's volumes. */
   readonly volumes?: VolumeFollower;
   /** Serves this node's resource usage. */
-  readonly figures?: ServeStats;
+  readonly stats?: ServeStats;
   /** Receives the cluster's registry credentials. */
   readonly logins?: Pick<ClusterCredentials, "take">;
   /** Receives the cluster's Redis setting, or undefined if there is none. */
@@ -107,7 +107,7 @@ export class Agent {
     const journal = new Journal({ dir: join(options.dir, "journal"), logger });
     const probe: ServeProbe | undefined = networks?.probe?.bind(networks);
     const receiveImage = options.images?.receive.bind(options.images);
-    const serves = { probe, receiveImage, figures: options.figures, volumes: options.volumes?.serve };
+    const serves = { probe, receiveImage, stats: options.stats, volumes: options.volumes?.serve };
     this.#worker = new TaskSupervisor({
       executor,
       journal,

@@ -55,7 +55,7 @@ import { VolumeReporter } from "./volume/reporter.ts";
 /** The MTU between nodes, unless the cluster sets one. */
 const ETHERNET_MTU = 1_500;
 
-export interface AgentComponentsOptions extends Required<Pick<ClusterNeedsOptions, "askSoleManager">> {
+export interface AgentComponentsOptions extends Required<Pick<ClusterNeedsOptions, "querySoleManager">> {
   readonly stateDir: string;
   readonly runDir: string;
   readonly cgroupParent: string;
@@ -93,7 +93,7 @@ export interface AgentComponents {
   /** Registry credentials received from the cluster's managers. */
   readonly logins: ClusterCredentials;
   /** The sink for the cluster's Redis. */
-  readonly archive: RedisSink;
+  readonly redis: RedisSink;
   readonly volumes: LocalVolumes;
   readonly volumeReporter: VolumeReporter;
   /** This node's part of the cluster's networks. */
@@ -117,7 +117,7 @@ export async function openAgentComponents(
 ): Promise<AgentComponents> {
   const { cgroupParent, clock, daemonPorts, hostCredentials, isDiskNearlyFull, logger, random, runDir, stateDir } =
     options;
-  const archive = RedisSink.open({
+  const redis = RedisSink.open({
     path: join(stateDir, "agent", "redis.json"),
     clock,
     random,
@@ -148,7 +148,7 @@ export async function openAgentComponents(
         new DirectNetworks({ worker, nodeId: id, dataPath }),
         new Macvlans({ worker }),
         services,
-        new ClusterDns({ ...networkOptions, nodeId: id, worker, random, machineServers: hostDnsServers, lead }),
+        new ClusterDns({ ...networkOptions, nodeId: id, worker, random, hostServers: hostDnsServers, lead }),
         new Mesh({
           ...{ ...networkOptions, dir: join(runDir, "netns"), worker, nodeId: id, dataPath },
           counters: bridge.counters,
@@ -158,7 +158,7 @@ export async function openAgentComponents(
     },
   });
   const localNetworks = new LocalNetworks({
-    ...{ ...networkOptions, bridge, node: clusterNetworks, random, machineServers: hostDnsServers },
+    ...{ ...networkOptions, bridge, node: clusterNetworks, random, hostServers: hostDnsServers },
     dir: join(stateDir, "networks"),
     runDir: join(runDir, "endpoints"),
     ownPorts: () => [...clusterNetworks.ownPorts(options.imagePort), ...daemonPorts],
@@ -172,12 +172,12 @@ export async function openAgentComponents(
     random,
     logger: logger.child("images"),
     inUse: () => executor.imagesInUse(engine.imagesInUse()),
-    onChange: () => peers.news.changed(),
+    onChange: () => peers.tracker.changed(),
     named: () => executor.imagesNamed(),
     needed: clusterNeeds({
       isMember: () => existsSync(join(stateDir, "node")),
-      askSoleManager: options.askSoleManager,
-      askLeader: (held, until) => peers.news.needed(held, until),
+      querySoleManager: options.querySoleManager,
+      queryLeader: (held, until) => peers.tracker.needed(held, until),
       tasks: () => executor.taskImages(),
     }),
     registryOf: (repository) => registryOrigin({ registries, reference: parseImageReference(repository), loginsFor }),
@@ -210,7 +210,7 @@ export async function openAgentComponents(
   };
   const lookup = new ImageLookup({
     ...{ images, registries, clock, hostname: nodeHostname },
-    findTag: (tag, until) => peers.news.findTag(tag, until),
+    findTag: (tag, until) => peers.tracker.findTag(tag, until),
     pinnedAs: options.pinnedAs,
     loginsFor: async (registry, serviceId, until) => [
       ...options.managerCredentials(registry, serviceId),
@@ -219,7 +219,7 @@ export async function openAgentComponents(
   });
   const transfers = new Transfers({ images, registries });
   const events = await EventBus.open(clock, new EventFiles({ dir: join(stateDir, "events"), logger }));
-  events.copyTo((event) => offerEvent(archive, event, nodeHostname));
+  events.copyTo((event) => offerEvent(redis, event, nodeHostname));
   const volumes = new LocalVolumes({
     dir: join(stateDir, "volumes"),
     clock,
@@ -229,7 +229,7 @@ export async function openAgentComponents(
       events.publish({ type: "volume", action, id: name, attributes: { driver: "local" } }),
   });
   const endedRuns = new ExitedRuns(clock);
-  const parts = {
+  const deps = {
     onExit: (id: string): void => endedRuns.note(engine.find(id)),
     runtime: openContainerRuntime({ clock }),
     images: new ImageProvider({ images, registries, peers, loginsFor, clock, logger: logger.child("images") }),
@@ -245,7 +245,7 @@ export async function openAgentComponents(
     logger: logger.child("container"),
   };
   const engine: ContainerEngine = new ContainerEngine({
-    ...parts,
+    ...deps,
     dir: join(stateDir, "engine"),
     network: localNetworks,
     image: (ref) => images.resolve(ref),
@@ -254,10 +254,10 @@ export async function openAgentComponents(
     signal,
   });
   const spoolDir = join(stateDir, "agent", "unsent-logs");
-  const shipper = new LogShipper({ archive, spoolDir, clock, random, signal, logger: logger.child("logs") });
+  const shipper = new LogShipper({ redis, spoolDir, clock, random, signal, logger: logger.child("logs") });
   const executor: ContainerExecutor = new ContainerExecutor({
-    ...parts,
-    archive,
+    ...deps,
+    redis,
     shipper,
     engine,
     network: clusterNetworks,
@@ -283,7 +283,7 @@ export async function openAgentComponents(
     ...{ ...buildOptions, records, images, engine, registries, loginsFor },
     runDir: join(runDir, "build"),
     cacheBytes: options.buildCacheBytes,
-    machine: { architecture: HOST_ARCHITECTURE, os: "linux", variant: "" },
+    hostPlatform: { architecture: HOST_ARCHITECTURE, os: "linux", variant: "" },
   });
   return {
     ...builds,
@@ -299,7 +299,7 @@ export async function openAgentComponents(
     files,
     images,
     logins,
-    archive,
+    redis,
     peers,
     lookup,
     transfers,

@@ -107,7 +107,7 @@ export interface NetworkFollower {
   /** `uplink` asks the leader to stop routing connections to a task. It is undefined while there is no session. */
   connect(
     uplink: ((taskId: string, signal: AbortSignal) => Promise<void>) | undefined,
-    tellPorts?: () => Promise<void>,
+    reportPorts?: () => Promise<void>,
     guests?: AttachmentClient,
   ): void;
   /** Published ports that host processes already use, such as "22/tcp". If absent, they are unknown. */

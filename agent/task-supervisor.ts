@@ -44,7 +44,7 @@ export interface TaskSupervisorOptions {
   /** Receives an image from other nodes. If absent, this node accepts none. */
   readonly receiveImage?: ServeImage | undefined;
   /** If absent, this node serves no stats. */
-  readonly figures?: ServeStats | undefined;
+  readonly stats?: ServeStats | undefined;
   /** If absent, this node does not list its volumes. */
   readonly volumes?: ServeVolumes | undefined;
   readonly clock: Clock;
@@ -169,9 +169,9 @@ export class TaskSupervisor {
   }
 
   #stats(open: FiguresOpen, signal: AbortSignal): AsyncIterable<StreamFrame> {
-    const { figures } = this.#options;
-    if (figures === undefined) throw new SwarmError("Unavailable", "this node does not collect stats");
-    return figures(open, signal);
+    const { stats } = this.#options;
+    if (stats === undefined) throw new SwarmError("Unavailable", "this node does not collect stats");
+    return stats(open, signal);
   }
 
   async *#capsules(wanted: CapsulesOpen): AsyncGenerator<StreamFrame, void, undefined> {

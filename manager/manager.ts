@@ -74,7 +74,7 @@ interface ManagerDeps {
   readonly log: ReplicatedLog;
   /** The log's last index when it was opened. */
   readonly lastIndex: number;
-  readonly keeper: HistoryStore;
+  readonly historyStore: HistoryStore;
   readonly raft: RaftTransport;
   readonly clusterId: string;
 }
@@ -85,7 +85,7 @@ export class Manager implements GroupManager {
   readonly control: ClusterControl;
   readonly alerts: Alerts | undefined;
   readonly history: History;
-  readonly past: HistoryQueries;
+  readonly queries: HistoryQueries;
   readonly #options: GroupManagerOptions;
   readonly #network: ManagerNetwork;
   readonly #store: Store;
@@ -103,20 +103,20 @@ export class Manager implements GroupManager {
   readonly #membership: Handlers<RaftMembershipService>;
   readonly #removed: AbortController = new AbortController();
 
-  private constructor(options: GroupManagerOptions, parts: ManagerDeps) {
-    const { log, network, store } = parts;
+  private constructor(options: GroupManagerOptions, deps: ManagerDeps) {
+    const { log, network, store } = deps;
     this.#options = options;
     this.#network = network;
     this.#store = store;
     this.#log = log;
-    this.#lastIndexAtStart = parts.lastIndex;
-    this.#historyStore = parts.keeper;
-    this.history = parts.keeper.history;
+    this.#lastIndexAtStart = deps.lastIndex;
+    this.#historyStore = deps.historyStore;
+    this.history = deps.historyStore.history;
     this.#live = new LiveEvents(this.history, store, options.clock);
-    this.#raft = parts.raft;
+    this.#raft = deps.raft;
     this.nodeId = log.self.nodeId;
-    this.clusterId = parts.clusterId;
-    this.past = createHistoryQueries({ nodeId: this.nodeId, history: this.history, log, clock: options.clock });
+    this.clusterId = deps.clusterId;
+    this.queries = createHistoryQueries({ nodeId: this.nodeId, history: this.history, log, clock: options.clock });
     const peers = new Peers((addr) => network.connect(addr));
     const leadership = new LeaderLocator({ log, store, clock: options.clock });
     this.#peers = peers;
@@ -138,8 +138,8 @@ export class Manager implements GroupManager {
       admit: (context) => checkOperator(store.view(), context),
       repeatable: CONTROL_READS,
       checkPassed: (call, { addr, raftId }) => {
-        const said = log.members().find((member) => member.raftId === raftId)?.program;
-        if (said !== undefined) checkLeaderSupports(call, { ...said, addr });
+        const reported = log.members().find((member) => member.raftId === raftId)?.program;
+        if (reported !== undefined) checkLeaderSupports(call, { ...reported, addr });
       },
     });
     const nodeCa = leaderProxy({
@@ -251,7 +251,7 @@ export class Manager implements GroupManager {
     const store = new Store({ now: () => clock.now() });
     let raft: RaftTransport | undefined;
     try {
-      const keeper = await HistoryStore.open({
+      const historyStore = await HistoryStore.open({
         ...storageOptions(options),
         clock,
         store,
@@ -281,7 +281,7 @@ export class Manager implements GroupManager {
         network,
         store,
         log,
-        keeper,
+        historyStore,
         raft,
         clusterId: storage.meta.clusterId,
         lastIndex: storage.lastIndex(),
@@ -316,19 +316,19 @@ export class Manager implements GroupManager {
     return isCurrent && !this.#log.isRemoved ? neededAmong(this.#store.view(), images) : undefined;
   }
 
-  lookupFacts(): ImageLookupState {
+  lookupState(): ImageLookupState {
     return imageLookupState(this.#store.view());
   }
 
   events(): EventReader {
     const { changedAtMs, version: index } = this.#store;
-    const { archive, clock } = this.#options;
+    const { redis, clock } = this.#options;
     return new EventReader({
       history: this.history,
       live: this.#live,
       index,
       changedAtMs,
-      archive,
+      redis,
       nowMs: clock.now(),
     });
   }
@@ -349,7 +349,7 @@ export class Manager implements GroupManager {
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    const { advertiseAddr, archive, clock, logger, random, strict = false } = this.#options;
+    const { advertiseAddr, redis, clock, logger, random, strict = false } = this.#options;
     const parts = {
       store: this.#store,
       log: this.#log,
@@ -362,7 +362,7 @@ export class Manager implements GroupManager {
     group.spawn((stop) => this.#log.run(stop));
     group.spawn((stop) => this.#historyStore.run(() => segmentSources(this.#log, this.#peers), stop));
     group.spawn((stop) =>
-      runLeaderTerms({ ...parts, alerts: this.alerts, advertiseAddr, archive, clock, logger, random, strict }, stop),
+      runLeaderTerms({ ...parts, alerts: this.alerts, advertiseAddr, redis, clock, logger, random, strict }, stop),
     );
     group.spawn((stop) => announceAddress(this.#options, self, stop));
     group.spawn(async (stop) => this.alerts?.watch(this.#log, storageOptions(this.#options), stop));
@@ -380,7 +380,7 @@ export class Manager implements GroupManager {
 
   async hasMajority(signal: AbortSignal): Promise<boolean> {
     try {
-      await this.#leadership.patience().find(signal);
+      await this.#leadership.leaderWait().find(signal);
       await this.#log.readBarrier(signal);
       return true;
     } catch (error) {
@@ -399,7 +399,7 @@ export class Manager implements GroupManager {
   }
 
   async *backup(signal: AbortSignal, passphrase = ""): AsyncGenerator<Uint8Array, void, undefined> {
-    await this.#leadership.patience().find(signal);
+    await this.#leadership.leaderWait().find(signal);
     await this.#log.readBarrier(signal);
     const header = { clusterId: this.clusterId, index: this.#store.version, createdAtMs: this.#options.clock.now() };
     if (passphrase === "") yield* encodeBackup(header, this.#store.save("without secrets"));

@@ -30,7 +30,7 @@ export interface GroupManagerOptions {
   /** Replaces gRPC over `dial`, for tests and the simulator. */
   readonly network?: ManagerNetwork;
   /** This node's connection to the cluster's Redis. */
-  readonly archive?: RecordSink | undefined;
+  readonly redis?: RecordSink | undefined;
   /** If unset, no alerts are sent. */
   readonly postWebhook?: PostWebhook | undefined;
   readonly clock: Clock;
@@ -100,7 +100,7 @@ export interface GroupManager extends EventSource {
   readonly alerts: Pick<Alerts, "metrics"> | undefined;
   /** This manager's own history. Needs no leader. */
   readonly history: History;
-  readonly past: HistoryQueries;
+  readonly queries: HistoryQueries;
   /**
    * Aborts when this member is removed from the Raft group (demoted or replaced). The caller must then close the
    * manager.
@@ -110,7 +110,7 @@ export interface GroupManager extends EventSource {
   /** Does not contact other managers. */
   metrics(signal: AbortSignal): Promise<readonly MetricFamily[]>;
   /** Reads this manager's copy of the state. Needs no leader. */
-  lookupFacts(): ImageLookupState;
+  lookupState(): ImageLookupState;
   /**
    * Returns the images that services need, without a leader. Undefined unless this is the only manager and it has
    * applied its log.

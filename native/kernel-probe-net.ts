@@ -87,7 +87,7 @@ function makeLink({ kind, name, index = 0, parent }: Link): number {
     ...(parent === undefined ? [] : [attribute(IFLA_LINK, number32(parent))]),
     attribute(IFLA_LINKINFO, Buffer.concat([attribute(IFLA_INFO_KIND, text(kind)), ...data])),
   ]);
-  return ask(NETLINK_ROUTE, message({ type: RTM_NEWLINK, flags: REQUEST_ACK_CREATE, body }));
+  return request(NETLINK_ROUTE, message({ type: RTM_NEWLINK, flags: REQUEST_ACK_CREATE, body }));
 }
 
 const NFNL_SUBSYS_NFTABLES = 10;
@@ -112,7 +112,7 @@ export function probeTables(): number {
     attribute(4 | 0x8000, hook),
     attribute(7, text("nat")),
   ]);
-  return ask(
+  return request(
     NETLINK_NETFILTER,
     Buffer.concat([
       batch(BATCH_BEGIN),
@@ -124,7 +124,7 @@ export function probeTables(): number {
 }
 
 /** Sends messages, one of which requests an ACK, and returns the errno of the first reply. */
-function ask(protocol: number, data: Buffer): number {
+function request(protocol: number, data: Buffer): number {
   const socket = check(openSocket(AF_NETLINK, SOCK_RAW_CLOEXEC, protocol), "opening a netlink socket");
   try {
     const timeout = Buffer.alloc(16);

@@ -104,7 +104,7 @@ export class ImageBuilder implements Builder {
       await mkdir(path, { recursive: true, mode: 0o700 });
       return path;
     };
-    const parts = {
+    const deps = {
       ...this.#options,
       request,
       used,
@@ -116,7 +116,7 @@ export class ImageBuilder implements Builder {
       slots: new Semaphore(STEPS_MAX),
     };
     return await withWorkGroup(signal, (work) =>
-      action({ ...parts, ...work, progress: new Progress(request.progress, id, work.signal) }),
+      action({ ...deps, ...work, progress: new Progress(request.progress, id, work.signal) }),
     );
   }
 }

@@ -21,7 +21,7 @@ export interface BuilderOptions extends Omit<CacheOptions, "store"> {
   readonly engine: Pick<ContainerEngine, "create" | "events" | "lend">;
   readonly registries: Registries;
   readonly loginsFor: ImageProviderOptions["loginsFor"];
-  readonly machine: Platform;
+  readonly hostPlatform: Platform;
   readonly random: Random;
 }
 

@@ -6,7 +6,7 @@ import { keyOf } from "./cache/keys.ts";
 import type { BuildRequest, BuildStep, SourceLocation, ReportStatus } from "./types.ts";
 
 export interface StepReporter {
-  readonly tell: ReportStatus;
+  readonly report: ReportStatus;
   warn(text: string, source?: SourceLocation): void;
   running(containerId: string): void;
   log(stream: "stdout" | "stderr", bytes: Uint8Array): Promise<void>;
@@ -45,7 +45,7 @@ export class Progress {
     void emit({ step, kind: "started" });
     try {
       const end = await action({
-        tell: (status) => void emit({ step, kind: "status", ...status }),
+        report: (status) => void emit({ step, kind: "status", ...status }),
         warn: (text, source) => void emit({ step, kind: "warning", text, ...(source === undefined ? {} : { source }) }),
         running: (containerId) => void emit({ step, kind: "running", containerId }),
         log: (stream, bytes) => abortable(Promise.resolve(emit({ step, kind: "log", stream, bytes })), signal),

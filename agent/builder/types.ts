@@ -182,7 +182,7 @@ export interface BuildFiles extends AsyncDisposable {
   /** Does not fetch anything yet. */
   context(source: ContextSource): BuildContext;
   /** Finds the sources and fetches URLs. Rejects if a source is missing. */
-  prepare(copy: Copy, tell: ReportStatus, signal: AbortSignal): Promise<PreparedCopy>;
+  prepare(copy: Copy, report: ReportStatus, signal: AbortSignal): Promise<PreparedCopy>;
   /** Selects a file or directory of a tree, for RUN --mount=type=bind. */
   select(tree: Tree, path: string, signal: AbortSignal): Promise<SelectedPath>;
   /** Returns the layer that creates a WORKDIR, owned by `user` (as in USER), or undefined if the directory exists. */
@@ -197,9 +197,9 @@ export type ReportStatus = (status: StepStatus) => void;
 
 export interface BuildContext {
   /** Reads small files, even ignored ones. Missing files are omitted. */
-  read(paths: readonly string[], tell: ReportStatus, signal: AbortSignal): Promise<ReadonlyMap<string, Uint8Array>>;
+  read(paths: readonly string[], report: ReportStatus, signal: AbortSignal): Promise<ReadonlyMap<string, Uint8Array>>;
   /** Call once, before the context is used as a tree. */
-  load(selection: Selection, tell: ReportStatus, signal: AbortSignal): Promise<void>;
+  load(selection: Selection, report: ReportStatus, signal: AbortSignal): Promise<void>;
 }
 
 export type Tree =

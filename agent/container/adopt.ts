@@ -15,9 +15,9 @@ export interface FoundContainer {
 }
 
 /** Rejects on a disk error, or if a shim exists but does not respond. */
-export async function findContainer(parts: ContainerDeps, id: string, signal: AbortSignal): Promise<FoundContainer> {
-  const { cgroupParent, runDir, runtime } = parts;
-  const dir = join(parts.dir, id);
+export async function findContainer(deps: ContainerDeps, id: string, signal: AbortSignal): Promise<FoundContainer> {
+  const { cgroupParent, runDir, runtime } = deps;
+  const dir = join(deps.dir, id);
   const read = await readRecord(dir);
   if (read === undefined) return { existing: { kind: "none" }, record: undefined, health: undefined };
   const record = read === "damaged" ? undefined : read;

@@ -21,7 +21,7 @@ const SIGTERM = 15;
 const DISCARD_LOG: LogOptions = { path: "/dev/null", maxBytes: 0, maxFiles: 1 };
 
 export interface CreateContainerOptions {
-  readonly parts: ContainerDeps;
+  readonly deps: ContainerDeps;
   readonly request: ContainerRequest;
   readonly image: ContainerImage;
   /** The container's directory, which must exist and be empty. */
@@ -40,7 +40,7 @@ export interface CreatedContainer {
  * clean up.
  */
 export async function createContainer(options: CreateContainerOptions, signal: AbortSignal): Promise<CreatedContainer> {
-  const { dir, image, parts } = options;
+  const { dir, image, deps } = options;
   const { id, network, spec } = options.request;
   let record: ContainerRecord = {
     taskId: network.taskId,
@@ -58,15 +58,15 @@ export async function createContainer(options: CreateContainerOptions, signal: A
   await note({});
   const check = healthCheckOf(image.config.config, spec.healthcheck);
   if (check !== undefined) await writeHealth(dir, { check, startedAtMs: 0 });
-  const reservation = await parts.network.reserve({ containerId: id, network }, signal);
+  const reservation = await deps.network.reserve({ containerId: id, network }, signal);
   await note({ addresses: reservation.addresses, ports: reservation.ports });
-  const request = await withVolumes(options.request, { image, volumes: parts.volumes }, signal);
+  const request = await withVolumes(options.request, { image, volumes: deps.volumes }, signal);
   const runtimeSpec = await prepareContainer({ ...options, request }, reservation);
-  const container = await parts.runtime.create(
+  const container = await deps.runtime.create(
     {
       id,
       dir,
-      runDir: parts.runDir,
+      runDir: deps.runDir,
       spec: runtimeSpec,
       layers: image.layers,
       log: logOf(spec, dir),
@@ -75,22 +75,22 @@ export async function createContainer(options: CreateContainerOptions, signal: A
     signal,
   );
   options.onProgress(record, container);
-  await parts.network.attach({ containerId: id, pid: container.pid, network }, signal);
+  await deps.network.attach({ containerId: id, pid: container.pid, network }, signal);
   if (request.isTrial !== true) await note({ made: true }, container);
   return { container, check };
 }
 
 /** Writes hosts, resolv.conf and hostname, and returns the runtime spec. */
 export function prepareContainer(
-  { dir, image, parts, request }: Omit<CreateContainerOptions, "onProgress">,
+  { dir, image, deps, request }: Omit<CreateContainerOptions, "onProgress">,
   { hasNames, namespace, ...reservation }: Reservation,
 ): Promise<RuntimeSpec> {
-  const { cgroupParent } = parts;
+  const { cgroupParent } = deps;
   const onHostNetwork = namespace === "host";
-  const ownName = onHostNetwork || request.options.uts === "host" ? parts.hostname : request.id.slice(0, 12);
+  const ownName = onHostNetwork || request.options.uts === "host" ? deps.hostname : request.id.slice(0, 12);
   const hostname = request.spec.hostname || ownName;
   const addresses = reservation.namedAddresses ?? reservation.addresses;
-  return parts.compose({ request, image, cgroupParent, hostname, dir, addresses, hasNames, onHostNetwork });
+  return deps.compose({ request, image, cgroupParent, hostname, dir, addresses, hasNames, onHostNetwork });
 }
 
 function logOf(spec: ContainerSpec, dir: string): LogOptions {

@@ -56,10 +56,10 @@ export type ContainerVolumes = Pick<LocalVolumes, "optionsOf" | "hold" | "releas
 
 export interface ContainerImages {
   /**
-   * Returns a container's image, pulling it if needed. There is no timeout while data keeps arriving. `say` receives
+   * Returns a container's image, pulling it if needed. There is no timeout while data keeps arriving. `report` receives
    * progress. Rejects with the source's own message, and with code Unavailable if a retry may succeed.
    */
-  provide(wanted: RequestedImage, say: (message: string) => void, signal: AbortSignal): Promise<ContainerImage>;
+  provide(wanted: RequestedImage, report: (message: string) => void, signal: AbortSignal): Promise<ContainerImage>;
 }
 
 export interface ContainerImage {

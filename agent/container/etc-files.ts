@@ -15,9 +15,9 @@ export interface EtcFilesRequest {
   /** The container's embedded DNS server, if it has one, which forwards to `dnsServers`. */
   readonly nameServer: string | undefined;
   /** The host's resolv.conf, which supplies defaults for the lists above. */
-  readonly machineResolvConf: string;
+  readonly hostResolvConf: string;
   /** The host's hosts file. Set only for a container on the host network. */
-  readonly machineHosts?: string;
+  readonly hostHostsFile?: string;
 }
 
 export interface EtcFiles {
@@ -35,10 +35,10 @@ export function etcFiles(request: EtcFilesRequest): EtcFiles {
   return { hosts: hostsFile(request), resolvConf: resolvConf(request), hostname: `${request.hostname}\n` };
 }
 
-function hostsFile({ hostname, domainName = "", addresses, hosts, machineHosts }: EtcFilesRequest): string {
+function hostsFile({ hostname, domainName = "", addresses, hosts, hostHostsFile }: EtcFilesRequest): string {
   const requested = hosts.map((line) => line.trim().replace(/\s+/, "\t"));
   // The host's file already names the host's addresses.
-  if (machineHosts !== undefined) return [machineHosts.trimEnd(), ...requested, ""].join("\n");
+  if (hostHostsFile !== undefined) return [hostHostsFile.trimEnd(), ...requested, ""].join("\n");
   const [short = hostname] = hostname.split(".");
   const full = domainName === "" ? hostname : `${hostname}.${domainName}`;
   const names = short === full ? full : `${full} ${short}`;
@@ -56,11 +56,11 @@ function hostsFile({ hostname, domainName = "", addresses, hosts, machineHosts }
 }
 
 function resolvConf(request: EtcFilesRequest): string {
-  const { dnsServers, dnsSearch, dnsOptions, machineResolvConf } = request;
-  const isHost = request.machineHosts !== undefined;
-  if (isHost && machineResolvConf !== "" && dnsServers.length + dnsSearch.length + dnsOptions.length === 0)
-    return machineResolvConf;
-  const machine = parseResolvConf(machineResolvConf);
+  const { dnsServers, dnsSearch, dnsOptions, hostResolvConf } = request;
+  const isHost = request.hostHostsFile !== undefined;
+  if (isHost && hostResolvConf !== "" && dnsServers.length + dnsSearch.length + dnsOptions.length === 0)
+    return hostResolvConf;
+  const machine = parseResolvConf(hostResolvConf);
   const reachable = isHost ? machine.servers : machine.servers.filter(isReachable);
   const requested = dnsServers.length > 0 ? dnsServers : reachable;
   const servers = request.nameServer === undefined ? requested : [request.nameServer];

@@ -20,12 +20,12 @@ export function bindsDockerSocket({ type, source }: Mount): boolean {
 }
 
 export async function withNodeNames(
-  { spec, prefersMachineDocker = false }: ContainerRequest,
+  { spec, prefersHostDocker = false }: ContainerRequest,
   names: NodeNames,
   isSocket: (path: string) => Promise<boolean> = isSocketHere,
 ): Promise<ContainerSpec> {
   const resolved = async (mount: Mount): Promise<Mount> => {
-    if (!bindsDockerSocket(mount) || (prefersMachineDocker && (await isSocket(mount.source)))) return mount;
+    if (!bindsDockerSocket(mount) || (prefersHostDocker && (await isSocket(mount.source)))) return mount;
     return { ...mount, source: names.dockerSocket, bindCreateSrc: false };
   };
   const gateway = spec.hosts.some((line) => HOST_GATEWAY.test(line)) ? await names.hostGateway() : "";

@@ -29,9 +29,9 @@ export async function killOrphans(options: OrphansOptions, signal: AbortSignal):
     if (!CONTAINER_ID.test(id) || dirs.some((dir) => existsSync(join(dir, id)))) continue;
     const path = `${cgroupParent}/${id}`;
     const pids = cgroups.find(path)?.procs() ?? [];
-    const folder = pids.map(dirOf).find((found) => found !== undefined);
-    if (folder !== undefined && existsSync(folder)) {
-      logger.warn("a container of another daemon is running in this daemon's cgroup", { container: id, folder });
+    const dir = pids.map(dirOf).find((found) => found !== undefined);
+    if (dir !== undefined && existsSync(dir)) {
+      logger.warn("a container of another daemon is running in this daemon's cgroup", { container: id, folder: dir });
       continue;
     }
     try {

@@ -73,12 +73,12 @@ async function writeEtcFiles(input: PrepareRequest, options: PrepareOptions): Pr
   const { addresses, dir, hasNames, hostname, onHostNetwork, request } = input;
   const { hosts, dnsServers, dnsSearch, dnsOptions } = request.spec;
   const resolvConfPaths = options.resolvConfPaths ?? RESOLV_CONF_PATHS;
-  const machineFiles = onHostNetwork
+  const hostFiles = onHostNetwork
     ? {
-        machineHosts: await readBounded(options.hostsPath ?? "/etc/hosts"),
-        machineResolvConf: await readBounded(resolvConfPaths[0] ?? ""),
+        hostHostsFile: await readBounded(options.hostsPath ?? "/etc/hosts"),
+        hostResolvConf: await readBounded(resolvConfPaths[0] ?? ""),
       }
-    : { machineResolvConf: await readResolvConf(resolvConfPaths) };
+    : { hostResolvConf: await readResolvConf(resolvConfPaths) };
   const nameServer = hasNames ? NAME_SERVER : undefined;
   const files = etcFiles({
     hostname,
@@ -89,7 +89,7 @@ async function writeEtcFiles(input: PrepareRequest, options: PrepareOptions): Pr
     dnsSearch,
     dnsOptions,
     nameServer,
-    ...machineFiles,
+    ...hostFiles,
   });
   const content = [files.hosts, files.resolvConf, files.hostname];
   for (const [index, [, name]] of ETC_FILES.entries()) {

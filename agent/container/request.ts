@@ -25,7 +25,7 @@ export interface ContainerRequest {
   /**
    * A bind mount of the Docker socket uses the host's socket at that path, if there is one, instead of this daemon's.
    */
-  readonly prefersMachineDocker?: boolean;
+  readonly prefersHostDocker?: boolean;
   /** The writable layer must survive a host reboot. */
   readonly isLasting?: boolean;
   /**

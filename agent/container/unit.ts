@@ -23,7 +23,7 @@ export const CLEANUP_TIMEOUT_MS = 30_000;
 export const CONCURRENT_CREATES_MAX = 16;
 
 export interface UnitOptions {
-  readonly parts: ContainerDeps;
+  readonly deps: ContainerDeps;
   readonly id: string;
   /** The name used in logs. */
   readonly title: string;
@@ -54,10 +54,10 @@ export class ContainerUnit {
   #failed = false;
 
   constructor(options: UnitOptions) {
-    const { existing, id, parts, record } = options;
+    const { existing, id, deps, record } = options;
     this.#options = options;
     this.id = id;
-    this.dir = join(parts.dir, id);
+    this.dir = join(deps.dir, id);
     this.#existing = existing;
     this.#record = record;
     this.#pid = "container" in existing ? (existing.container?.pid ?? 0) : 0;
@@ -133,11 +133,11 @@ export class ContainerUnit {
       await this.release({ kind: "lost" });
       throw new SwarmError("Unavailable", LOST_CONTAINER, { cause: error });
     }
-    const { parts, title } = this.#options;
+    const { deps, title } = this.#options;
     try {
-      parts.onExit?.(this.id);
+      deps.onExit?.(this.id);
     } catch (error) {
-      parts.logger.debug("failed to read a container's final resource usage", {
+      deps.logger.debug("failed to read a container's final resource usage", {
         container: title,
         error: errorText(error),
       });
@@ -158,11 +158,11 @@ export class ContainerUnit {
 
   /** Releases the resources. If that fails, the exit is still reported and removal retries the cleanup. */
   async release(after: ContainerPhase): Promise<void> {
-    const { onEnd, parts, title } = this.#options;
+    const { onEnd, deps, title } = this.#options;
     try {
       await this.#releaseResources();
     } catch (error) {
-      parts.logger.error("failed to release a container's resources; will retry on removal", {
+      deps.logger.error("failed to release a container's resources; will retry on removal", {
         container: title,
         error: errorText(error),
       });
@@ -175,7 +175,7 @@ export class ContainerUnit {
   async remove(signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
     await this.#releaseResources();
-    await this.#options.parts.volumes.forget(this.id, signal);
+    await this.#options.deps.volumes.forget(this.id, signal);
     await removeTree(this.dir);
     this.#failed = true;
     this.#existing = { kind: "none" };
@@ -209,7 +209,7 @@ export class ContainerUnit {
     try {
       const { container, check } = await createContainer(
         {
-          parts: this.#options.parts,
+          deps: this.#options.deps,
           request,
           image,
           dir: this.dir,
@@ -236,7 +236,7 @@ export class ContainerUnit {
    * released. Idempotent.
    */
   async #releaseResources(): Promise<void> {
-    const { clock, network, volumes } = this.#options.parts;
+    const { clock, network, volumes } = this.#options.deps;
     const existing = this.#existing;
     const container = "container" in existing ? existing.container : undefined;
     // Uses its own deadline, so that cleanup finishes even while the agent is stopping.
@@ -252,20 +252,20 @@ export class ContainerUnit {
 
   /** Cleans up after a failed creation. Errors are only logged, so that the caller can report the original one. */
   async #undo(): Promise<void> {
-    const { parts, title } = this.#options;
+    const { deps, title } = this.#options;
     this.#failed = true;
     try {
       await this.#releaseResources();
       if (this.#options.keepsFiles === true) return;
       const what = "removing a container's volumes";
-      await withDeadline({ clock: parts.clock, ms: CLEANUP_TIMEOUT_MS, what }, (signal) =>
-        parts.volumes.forget(this.id, signal),
+      await withDeadline({ clock: deps.clock, ms: CLEANUP_TIMEOUT_MS, what }, (signal) =>
+        deps.volumes.forget(this.id, signal),
       );
       await removeTree(this.dir);
       this.#existing = { kind: "none" };
       this.#record = undefined;
     } catch (error) {
-      parts.logger.error("failed to clean up after a failed container creation", {
+      deps.logger.error("failed to clean up after a failed container creation", {
         container: title,
         error: errorText(error),
       });

@@ -15,13 +15,13 @@ import type { CreateRequest, Engine, EngineContainer, EngineExec } from "./types
 
 export class ContainerEngine implements Engine {
   readonly events: EventBus;
-  readonly #parts: EngineDeps;
+  readonly #deps: EngineDeps;
   readonly #lent = new Map<string, ContainerImage>();
   readonly #ready = Promise.withResolvers<undefined>();
 
   constructor(options: EngineOptions) {
     this.events = options.events;
-    this.#parts = {
+    this.#deps = {
       ...options,
       image: async (ref) => this.#lent.get(ref) ?? options.image(ref),
       directory: new ContainerIndex(),
@@ -37,7 +37,7 @@ export class ContainerEngine implements Engine {
    * volumes.
    */
   open(): Promise<void> {
-    return restoreContainers(this.#parts);
+    return restoreContainers(this.#deps);
   }
 
   /**
@@ -49,7 +49,7 @@ export class ContainerEngine implements Engine {
   }
 
   create(request: CreateRequest, signal: AbortSignal): Promise<EngineContainer> {
-    return createStandalone(this.#parts, request, signal);
+    return createStandalone(this.#deps, request, signal);
   }
 
   /**
@@ -62,24 +62,24 @@ export class ContainerEngine implements Engine {
   }
 
   find(ref: string): EngineContainer {
-    return this.#parts.directory.find(ref);
+    return this.#deps.directory.find(ref);
   }
 
   list(): readonly EngineContainer[] {
-    return this.#parts.directory.list();
+    return this.#deps.directory.list();
   }
 
   findExec(id: string): EngineExec {
-    return this.#parts.execs.find(id);
+    return this.#deps.execs.find(id);
   }
 
   /** Exposes a container that a task controller manages, for as long as it exists. */
-  show(guest: TaskContainerSource): TaskContainer {
-    return new TaskContainer(this.#parts, guest);
+  show(source: TaskContainerSource): TaskContainer {
+    return new TaskContainer(this.#deps, source);
   }
 
   /** The number of standalone containers, running or not, that use each image ID. */
   imagesInUse(): ReadonlyMap<string, number> {
-    return this.#parts.directory.images;
+    return this.#deps.directory.images;
   }
 }

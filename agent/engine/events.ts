@@ -93,15 +93,15 @@ export class EventBus {
     const requested = UNATTRIBUTED_ACTIONS.test(event.action) ? undefined : requests.getStore();
     // Labels become attributes, so drop any "by" label that an image could use to forge the user.
     const { by: _label, ...attributes } = event.attributes;
-    const whole = { ...event, attributes: { ...attributes, ...requested }, atUs: this.#lastUs };
-    this.#ring[this.#count++ % EVENTS_RETAINED] = whole;
-    this.#files?.add(whole);
-    this.#copy?.(whole);
+    const complete = { ...event, attributes: { ...attributes, ...requested }, atUs: this.#lastUs };
+    this.#ring[this.#count++ % EVENTS_RETAINED] = complete;
+    this.#files?.add(complete);
+    this.#copy?.(complete);
     for (const listener of this.#listeners) listener.raise();
   }
 
   /** The retained events, oldest first. Call `follow` in the same tick to avoid gaps and duplicates. */
-  past(): readonly EngineEvent[] {
+  recent(): readonly EngineEvent[] {
     const oldest = this.#count % EVENTS_RETAINED;
     return [...this.#ring.slice(oldest), ...this.#ring.slice(0, oldest)];
   }

@@ -9,9 +9,9 @@ const ACTIONS = /^(create|start|restart|kill|oom|die|stop|destroy|pause|unpause|
 const ATTRIBUTES =
   /^(name|oldName|image|by|exitCode|signal|execDuration|com\.docker\.(swarm\.(node|service|task)\.(id|name)|stack\.namespace))$/;
 
-export function offerEvent(archive: RecordSink, event: EngineEvent, hostname: string): void {
-  if (!archive.isSet || event.type !== "container" || !ACTIONS.test(event.action)) return;
+export function offerEvent(redis: RecordSink, event: EngineEvent, hostname: string): void {
+  if (!redis.isSet || event.type !== "container" || !ACTIONS.test(event.action)) return;
   const container = Object.entries(event.attributes).filter(([name]) => ATTRIBUTES.test(name));
   const attributes = { ...Object.fromEntries(container), node: hostname };
-  archive.offer(CONTAINER_EVENTS, eventRecord({ ...event, attributes, index: 0, place: 0 }));
+  redis.offer(CONTAINER_EVENTS, eventRecord({ ...event, attributes, index: 0, place: 0 }));
 }

@@ -37,7 +37,7 @@ export interface TaskContainerSource {
 
 export class TaskContainer {
   readonly live: LiveContainer;
-  readonly #parts: EngineDeps;
+  readonly #deps: EngineDeps;
   readonly #source: TaskContainerSource;
   #isRegistered = false;
   #imageId = "";
@@ -47,13 +47,13 @@ export class TaskContainer {
   /** When the exit was noticed. Used if the real exit time is unknown. */
   #endedAtMs: number;
 
-  constructor(parts: EngineDeps, guest: TaskContainerSource) {
-    this.#parts = parts;
-    this.#source = guest;
-    this.#startedAtMs = guest.startedAtMs;
-    this.#endedAtMs = guest.endedAtMs || parts.clock.now();
-    this.live = new LiveContainer(parts, () => this.#view());
-    const { existing, record } = guest.unit;
+  constructor(deps: EngineDeps, source: TaskContainerSource) {
+    this.#deps = deps;
+    this.#source = source;
+    this.#startedAtMs = source.startedAtMs;
+    this.#endedAtMs = source.endedAtMs || deps.clock.now();
+    this.live = new LiveContainer(deps, () => this.#view());
+    const { existing, record } = source.unit;
     if (record?.made !== true) return;
     if (existing.kind === "running") this.live.adopted(existing.container);
     this.#register();
@@ -66,10 +66,10 @@ export class TaskContainer {
       this.#register();
       this.live.publish("create");
     } else if (existing.kind === "running") {
-      this.#startedAtMs = this.#parts.clock.now();
+      this.#startedAtMs = this.#deps.clock.now();
       this.live.started(existing.container);
     } else if (this.#isRegistered) {
-      if (this.live.running !== undefined) this.#endedAtMs = this.#parts.clock.now();
+      if (this.live.running !== undefined) this.#endedAtMs = this.#deps.clock.now();
       this.live.ended();
       if (existing.kind === "none") this.#destroy();
     }
@@ -87,7 +87,7 @@ export class TaskContainer {
   }
 
   #register(): void {
-    const { directory, image } = this.#parts;
+    const { directory, image } = this.#deps;
     const { createdAtMs, name, unit } = this.#source;
     this.#isRegistered = true;
     this.#imageId = unit.record?.imageId ?? "";
@@ -106,10 +106,10 @@ export class TaskContainer {
   #handle(): EngineContainer {
     const { live } = this;
     const { name, unit } = this.#source;
-    const refusal = (why: string): Promise<never> =>
+    const reject = (why: string): Promise<never> =>
       Promise.reject(conflict(`container ${name} belongs to a service task: ${why}`));
-    const unchangeable = (): Promise<never> => refusal('change the service with "service update"');
-    const once = (): Promise<never> => refusal("it cannot be started again; the service replaces it with a new task");
+    const unchangeable = (): Promise<never> => reject('change the service with "service update"');
+    const once = (): Promise<never> => reject("it cannot be started again; the service replaces it with a new task");
     return handleOf(live, {
       id: unit.id,
       view: () => this.#view(),
@@ -125,20 +125,20 @@ export class TaskContainer {
       disconnect: unchangeable,
       remove: async ({ force }) => {
         if (force && live.running !== undefined) await live.kill(SIGKILL);
-        if ("container" in unit.existing) await refusal("stop the container before removing or force remove");
+        if ("container" in unit.existing) await reject("stop the container before removing or force remove");
         // The log belongs to the task, and is removed with it.
         this.#destroy();
       },
       hold: async (signal) => {
-        if (live.running === undefined) await refusal("its files are only available while it is running");
-        return { ...(await holdFiles(this.#parts, this.#view(), signal)), running: live.running };
+        if (live.running === undefined) await reject("its files are only available while it is running");
+        return { ...(await holdFiles(this.#deps, this.#view(), signal)), running: live.running };
       },
     });
   }
 
   async #stop(options: StopOptions): Promise<boolean> {
     if (this.live.running === undefined) return false;
-    await this.#source.quiesce(this.#parts.signal);
+    await this.#source.quiesce(this.#deps.signal);
     await this.live.stop(options);
     return true;
   }
@@ -148,7 +148,7 @@ export class TaskContainer {
     this.#config ??= this.#merged();
     const image = { imageId: this.#imageId, imageConfig: this.#imageConfig };
     const info = { id: unit.id, dir: unit.dir, name, createdAtMs, config: this.#config, state: this.#state() };
-    return viewOf(this.#parts, { ...info, ...image, owner: "task" }, {});
+    return viewOf(this.#deps, { ...info, ...image, owner: "task" }, {});
   }
 
   #merged(): NormalizedConfig {

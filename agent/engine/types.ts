@@ -73,7 +73,7 @@ export interface EngineContainer {
   logs(options: LogsOptions, signal: AbortSignal): AsyncIterable<LogLineRecord>;
   createExec(config: ExecConfig): EngineExec;
   /** Works on running and stopped containers. `place.network` and `network` are IDs. */
-  connect(place: NetworkPlace): Promise<void>;
+  connect(attachment: NetworkPlace): Promise<void>;
   disconnect(network: string): Promise<void>;
   /**
    * Holds the container's files. Start and removal wait for `release`, but the container can still exit. Holds can

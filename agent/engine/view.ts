@@ -25,21 +25,21 @@ export function viewOf(
   const { config, dir, id } = info;
   const { endpoints, ports } = network.connectionsOf(id);
   const connected = endpoints.map(({ networkName: name, ...endpoint }) => {
-    const place = config.places.find((each) => each.network === endpoint.networkId);
-    return { ...endpoint, name, place: place ?? NetworkPlace.create({ network: endpoint.networkId }) };
+    const attachment = config.places.find((each) => each.network === endpoint.networkId);
+    return { ...endpoint, name, place: attachment ?? NetworkPlace.create({ network: endpoint.networkId }) };
   });
   const others = config.places
-    .filter((place) => !connected.some((each) => each.place === place))
-    .map((place) => {
-      const name = networkNames[place.network] ?? network.nameOf(place.network) ?? place.network;
-      return { ...UNCONNECTED, name, networkId: place.network, place };
+    .filter((attachment) => !connected.some((each) => each.place === attachment))
+    .map((attachment) => {
+      const name = networkNames[attachment.network] ?? network.nameOf(attachment.network) ?? attachment.network;
+      return { ...UNCONNECTED, name, networkId: attachment.network, place: attachment };
     });
   return {
     ...info,
     networks: [...connected, ...others],
     ports,
     mounts: config.container.mounts.map((mount) => {
-      return { mount, path: mount.type === Mount_Type.VOLUME ? volumes.folderOf(mount.source) : mount.source };
+      return { mount, path: mount.type === Mount_Type.VOLUME ? volumes.dirOf(mount.source) : mount.source };
     }),
     execIds: info.state.pid === 0 ? [] : execs.idsOf(id),
     logPath: config.container.logDriver === "none" ? "" : join(dir, LOG_FILE),

@@ -34,10 +34,10 @@ export interface Controller {
   update(task: NormalizedTask): void;
   /**
    * Gets the image and creates the container, unless it uses a block device volume, in which case `start` creates it.
-   * Rejects with AlreadyExists if it was already created. Any other SwarmError rejects the task. `say` receives
+   * Rejects with AlreadyExists if it was already created. Any other SwarmError rejects the task. `report` receives
    * progress for the task's status message, at any rate.
    */
-  prepare(signal: AbortSignal, say?: (message: string) => void): Promise<void>;
+  prepare(signal: AbortSignal, report?: (message: string) => void): Promise<void>;
   /**
    * Starts the container. Resolves when it is running (healthy, if it has a health check) or has exited. Rejects with
    * AlreadyExists if it is already running.

@@ -31,7 +31,7 @@ export interface IdentityInfo {
 
 export interface StoredIdentity {
   readonly tls: TlsIdentity;
-  readonly facts: IdentityInfo;
+  readonly info: IdentityInfo;
   /** The managers (host:port) through which the node joined, used for the first connection. */
   readonly managers: readonly string[];
 }
@@ -44,8 +44,8 @@ export async function readIdentity(dir: string): Promise<StoredIdentity | undefi
     const caPem = await readText(join(dir, CA));
     if (caPem === undefined) throw new Error(`${CA} is missing`);
     const keyPem = await matchingKey(dir, certPem);
-    const facts = parseIdentity({ certPem, caPem });
-    return { tls: { certPem, keyPem, caPem }, facts, managers: readManagers(await readText(join(dir, METADATA))) };
+    const info = parseIdentity({ certPem, caPem });
+    return { tls: { certPem, keyPem, caPem }, info, managers: readManagers(await readText(join(dir, METADATA))) };
   } catch (error) {
     throw new SwarmError(
       "FailedPrecondition",
@@ -66,7 +66,7 @@ export async function writeNextKey(dir: string, keyPem: string): Promise<void> {
  * member.
  */
 export async function writeIdentity(dir: string, identity: StoredIdentity): Promise<void> {
-  const { nodeId, clusterId, role } = identity.facts;
+  const { nodeId, clusterId, role } = identity.info;
   const info = { nodeId, clusterId, role, managers: identity.managers };
   await writeAtomic(join(dir, CA), identity.tls.caPem, PRIVATE);
   await writeAtomic(join(dir, METADATA), `${JSON.stringify(info, null, 2)}\n`, PRIVATE);

@@ -77,8 +77,8 @@ export class NodeIdentity {
     return new NodeIdentity(options, await obtain(options.dir, issue, signal));
   }
 
-  get facts(): IdentityInfo {
-    return this.#stored.facts;
+  get info(): IdentityInfo {
+    return this.#stored.info;
   }
 
   /** For serverCredentials and clientCredentials. Each renewal replaces the object. */
@@ -102,7 +102,7 @@ export class NodeIdentity {
    */
   expectRole(role: NodeRoleName): void {
     this.#expected = role;
-    if (role !== this.facts.role) this.#wake.raise();
+    if (role !== this.info.role) this.#wake.raise();
   }
 
   /** Gets a certificate for a new key and switches to it. On failure the old identity remains. */
@@ -123,21 +123,21 @@ export class NodeIdentity {
     const { clock, random, logger } = this.#options;
     const backoff = new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: RETRY_MAX_MS, random });
     for (;;) {
-      await this.#untilDue(renewalAt(this.facts, random), signal);
-      const { role } = this.facts;
+      await this.#untilDue(renewalAt(this.info, random), signal);
+      const { role } = this.info;
       for (let done = false; !done;) {
         try {
           await this.renew(issuer, signal);
           backoff.reset();
           done = true;
-          logger.info("node certificate renewed", { until: new Date(this.facts.expiresAtMs).toISOString() });
-          if (this.facts.role !== role) logger.info("node role changed", { role: this.facts.role });
+          logger.info("node certificate renewed", { until: new Date(this.info.expiresAtMs).toISOString() });
+          if (this.info.role !== role) logger.info("node role changed", { role: this.info.role });
         } catch (error) {
           signal.throwIfAborted();
           if (!isSwarmError(error) && (error as NodeJS.ErrnoException).code === undefined) throw error;
-          const level = clock.now() > this.facts.expiresAtMs ? "error" : "warn";
+          const level = clock.now() > this.info.expiresAtMs ? "error" : "warn";
           logger[level]("failed to renew the node certificate", {
-            until: new Date(this.facts.expiresAtMs).toISOString(),
+            until: new Date(this.info.expiresAtMs).toISOString(),
             error: errorText(error),
           });
           await clock.sleep(backoff.nextMs(), signal);
@@ -152,7 +152,7 @@ export class NodeIdentity {
     for (;;) {
       signal.throwIfAborted();
       const leftMs = atMs - clock.now();
-      if (leftMs <= 0 || (this.#expected !== undefined && this.#expected !== this.facts.role)) return;
+      if (leftMs <= 0 || (this.#expected !== undefined && this.#expected !== this.info.role)) return;
       const cancel = clock.after(Math.min(leftMs, SLEEP_MS_MAX), () => this.#wake.raise());
       try {
         await this.#wake.wait(signal);
@@ -180,16 +180,16 @@ async function obtain(dir: string, wanted: Wanted, signal: AbortSignal): Promise
   const { keyPem, csrPem } = await newKeyAndRequest();
   await writeNextKey(dir, keyPem);
   let issued: IssuedIdentity;
-  let facts: IdentityInfo;
+  let info: IdentityInfo;
   try {
     issued = await wanted.issuer(csrPem, signal);
-    facts = checked(issued, wanted.before);
+    info = checked(issued, wanted.before);
   } catch (error) {
     await dropNextKey(dir);
     throw error;
   }
   const { certPem, caPem } = issued;
-  const stored = { tls: { certPem, keyPem, caPem }, facts, managers: wanted.managers };
+  const stored = { tls: { certPem, keyPem, caPem }, info, managers: wanted.managers };
   await writeIdentity(dir, stored);
   return stored;
 }
@@ -206,8 +206,8 @@ function checked(issued: IssuedIdentity, before: StoredIdentity | undefined): Id
   }
   const same =
     before === undefined ||
-    (info.nodeId === before.facts.nodeId &&
-      info.clusterId === before.facts.clusterId &&
+    (info.nodeId === before.info.nodeId &&
+      info.clusterId === before.info.clusterId &&
       issued.caPem === before.tls.caPem);
   if (same) return info;
   throw new SwarmError(

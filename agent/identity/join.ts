@@ -93,7 +93,7 @@ async function fetchRoot(
 
 async function issueFrom(
   channel: RpcChannel,
-  ask: {
+  request: {
     readonly request: {
       readonly csrPem: string;
       readonly token: string;
@@ -106,11 +106,11 @@ async function issueFrom(
   try {
     const client: CaClient = createClient(NodeCaService, channel);
     const answer = await client.issueNodeCertificate(
-      { ...ask.request, csrPem: Buffer.from(ask.request.csrPem) },
-      { signal: ask.signal, timeoutMs: ISSUE_TIMEOUT_MS },
+      { ...request.request, csrPem: Buffer.from(request.request.csrPem) },
+      { signal: request.signal, timeoutMs: ISSUE_TIMEOUT_MS },
     );
     const caPem = Buffer.from(answer.caCertificatePem).toString();
-    checkRoot(caPem, { caDigest: ask.caDigest, peer: channel.peer });
+    checkRoot(caPem, { caDigest: request.caDigest, peer: channel.peer });
     return { certPem: Buffer.from(answer.certificatePem).toString(), caPem };
   } finally {
     channel.close();
@@ -121,12 +121,12 @@ async function issueFrom(
 async function firstResponse<T>(
   addresses: readonly string[],
   signal: AbortSignal,
-  ask: (address: string) => Promise<T>,
+  request: (address: string) => Promise<T>,
 ): Promise<T> {
   const failures: string[] = [];
   for (const address of addresses) {
     try {
-      return await ask(address);
+      return await request(address);
     } catch (error) {
       signal.throwIfAborted();
       if (!isSwarmError(error, "Unavailable", "DeadlineExceeded", "NotLeader")) throw error;

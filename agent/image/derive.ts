@@ -32,28 +32,28 @@ export interface Derivation {
 
 /** Returns the new image's ID. */
 export async function deriveImage(
-  { intake, parts }: { readonly parts: ImageStorage; readonly intake: ImageIngester },
+  { intake, deps }: { readonly deps: ImageStorage; readonly intake: ImageIngester },
   step: Derivation,
   signal: AbortSignal,
 ): Promise<string> {
   const tags = step.reference === "" ? [] : [parseNewTag(step.reference)];
-  const base = requireImage(parts.images, step.baseId).image;
-  const path = parts.temporary();
+  const base = requireImage(deps.images, step.baseId).image;
+  const path = deps.temporary();
   try {
-    return await parts.pinned(async (pins) => {
+    return await deps.pinned(async (pins) => {
       pins.layers(base.layers);
       const hash = createHash("sha256");
       const sizeBytes = await spool(step.layer, { path, onBytes: (bytes) => void hash.update(bytes) }, signal);
       const digest = `sha256:${hash.digest("hex")}`;
-      const config = documentOf(base, { ...step, diffId: digest, created: new Date(parts.clock.now()).toISOString() });
-      const layers = [...layersOf(base, parts), { mediaType: TAR_LAYER_TYPE, digest, sizeBytes }];
+      const config = documentOf(base, { ...step, diffId: digest, created: new Date(deps.clock.now()).toISOString() });
+      const layers = [...layersOf(base, deps), { mediaType: TAR_LAYER_TYPE, digest, sizeBytes }];
       const chosen = synthesizeManifest({ digest: sha256(config), sizeBytes: config.length }, layers);
       const origins = [localOrigin((wanted) => (wanted === digest ? createReadStream(path) : [config]))];
       const arrival = { chosen, beside: [], origins, tags, repositories: [], feed: new ProgressFeed() };
       return (await intake.arrive({ ...arrival, from: "here", lacksBase: true }, signal)).id;
     });
   } catch (error) {
-    throw wrapDiskFullError(error, parts.dir);
+    throw wrapDiskFullError(error, deps.dir);
   } finally {
     await removeTree(path);
   }

@@ -81,10 +81,14 @@ export class ImageProvider {
   }
 
   /**
-   * `say` receives messages for the task's status. Rejects with the registry's message, as Unavailable if a retry may
+   * `report` receives messages for the task's status. Rejects with the registry's message, as Unavailable if a retry may
    * succeed.
    */
-  async provide(wanted: RequestedImage, say: (message: string) => void, signal: AbortSignal): Promise<ResolvedImage> {
+  async provide(
+    wanted: RequestedImage,
+    report: (message: string) => void,
+    signal: AbortSignal,
+  ): Promise<ResolvedImage> {
     const { images } = this.#options;
     const digest = imageDigestOf(wanted);
     const here = await this.#find(wanted);
@@ -95,7 +99,7 @@ export class ImageProvider {
     const reference = { ...parseImageReference(wanted.image), digest };
     const pull = { reference, serviceId: wanted.serviceId, isLocal: wanted.localImage !== undefined };
     try {
-      await (here === undefined ? this.#pull(pull, say, signal) : this.#refresh({ ...pull, here }, say, signal));
+      await (here === undefined ? this.#pull(pull, report, signal) : this.#refresh({ ...pull, here }, report, signal));
     } catch (error) {
       signal.throwIfAborted();
       throw withDemoHint(wanted.image, await this.#explained(wanted, error));
@@ -109,7 +113,7 @@ export class ImageProvider {
   /** Pulls a tag if it has moved. On failure, the local copy is used. */
   async #refresh(
     pull: Pull & { readonly here: FoundImage },
-    say: (message: string) => void,
+    report: (message: string) => void,
     signal: AbortSignal,
   ): Promise<void> {
     const { clock, images, logger } = this.#options;
@@ -119,7 +123,7 @@ export class ImageProvider {
     try {
       const root = await this.#lookUp(pull, signal);
       const known = await images.find(root.digest);
-      if (known?.id !== pull.here.id) await this.#pull({ ...pull, root }, say, signal);
+      if (known?.id !== pull.here.id) await this.#pull({ ...pull, root }, report, signal);
       this.#outages.succeeded(domain);
     } catch (error) {
       signal.throwIfAborted();
@@ -135,22 +139,23 @@ export class ImageProvider {
     const { reference, serviceId = "" } = pull;
     const deadline = { clock: this.#options.clock, ms: LOOKUP_MS, what: `the request to ${reference.domain}` };
     let root: Descriptor | undefined;
-    const work: Work<Descriptor> = (tell, parent) =>
+    const work: Work<Descriptor> = (onProgress, parent) =>
       withDeadline({ ...deadline, parent }, async (until) => {
         const registry = await this.#registry(pull, until);
-        tell(await registry.resolve(until));
+        onProgress(await registry.resolve(until));
       });
     const key = `${serviceId} ${fullReference(reference)}`;
-    await this.#lookups.join(key, { work, onNews: (found) => (root = found) }, signal);
+    await this.#lookups.join(key, { work, onProgress: (found) => (root = found) }, signal);
     return defined(root, "the result of a lookup");
   }
 
-  #pull(pull: Pull, say: (message: string) => void, signal: AbortSignal): Promise<void> {
+  #pull(pull: Pull, report: (message: string) => void, signal: AbortSignal): Promise<void> {
     const { reference, root } = pull;
-    say(pullingMessage());
-    const work: Work<ByteProgress> = (tell, until) => this.#pulls.run(() => this.#fetch(pull, tell, until), until);
+    report(pullingMessage());
+    const work: Work<ByteProgress> = (onProgress, until) =>
+      this.#pulls.run(() => this.#fetch(pull, onProgress, until), until);
     const key = reference.digest ?? `${fullReference(reference)} ${root?.digest ?? ""}`;
-    return this.#fetches.join(key, { work, onNews: (bytes) => say(pullingMessage(bytes)) }, signal);
+    return this.#fetches.join(key, { work, onProgress: (bytes) => report(pullingMessage(bytes)) }, signal);
   }
 
   async #registry({ reference, serviceId }: Pull, signal: AbortSignal): Promise<RegistryAccess> {
@@ -179,7 +184,7 @@ export class ImageProvider {
   }
 
   /** Tries other nodes first, and the registry for anything they lack. */
-  async #fetch(pull: Pull, tell: (bytes: ByteProgress) => void, signal: AbortSignal): Promise<void> {
+  async #fetch(pull: Pull, onProgress: (bytes: ByteProgress) => void, signal: AbortSignal): Promise<void> {
     const { clock, images, peers } = this.#options;
     const { isLocal, reference } = pull;
     const registry = await this.#registry(pull, signal);
@@ -193,7 +198,7 @@ export class ImageProvider {
         signal,
       );
       const progress = new PullProgress();
-      for await (const line of images.pull({ reference, ...source }, signal)) tell(progress.add(line));
+      for await (const line of images.pull({ reference, ...source }, signal)) onProgress(progress.add(line));
     } catch (error) {
       const reason = peers.whyNoSource(digest);
       if (reason === "" || !isSwarmError(error)) throw error;

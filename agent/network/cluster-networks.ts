@@ -73,7 +73,7 @@ export class ClusterNetworks {
   readonly #reachable: Set<string> = new Set();
   /** Waiters to notify when the table changes. */
   readonly #newer: Set<Notifier> = new Set();
-  readonly #parts: NetworkComponents;
+  readonly #deps: NetworkComponents;
   #uplink: WithdrawTask | undefined;
   /** Reports `programPorts` to the leader. */
   #reportPorts: (() => Promise<void>) | undefined;
@@ -92,12 +92,12 @@ export class ClusterNetworks {
     const node = (): DiagnosedNode => ({
       id: this.#nodeId,
       address: this.#address,
-      self: this.#parts.self,
+      self: this.#deps.self,
       table: this.#table,
-      parts: this.#parts.all,
+      parts: this.#deps.all,
     });
     this.#survey = new NetworkDiagnostics({ worker: bridge.worker, clock, logger, node });
-    this.#parts = new NetworkComponents({ make: options.parts, table: () => this.#table, logger });
+    this.#deps = new NetworkComponents({ make: options.parts, table: () => this.#table, logger });
     this.#file = new TableFile(options);
   }
 
@@ -154,7 +154,7 @@ export class ClusterNetworks {
 
   /** Returns the published ports that host processes have bound, such as "22/tcp". */
   programPorts(): readonly string[] {
-    return this.#parts.all.flatMap((part) => part.programPorts?.() ?? []);
+    return this.#deps.all.flatMap((part) => part.programPorts?.() ?? []);
   }
 
   /**
@@ -168,7 +168,7 @@ export class ClusterNetworks {
       if (message.resultsIn > 0) this.#file.note(() => this.#table.encode());
       if (changes.nodes.size > 0) this.#survey.measureSoon();
       const self = this.#table.nodes.get(this.#nodeId ?? "");
-      const followed = await this.#parts.follow(self, changes, signal);
+      const followed = await this.#deps.follow(self, changes, signal);
       if (message.complete) this.#listener?.onTable();
       for (const notice of this.#newer) notice.raise();
       return followed ? this.#table.sequence : undefined;
@@ -200,18 +200,18 @@ export class ClusterNetworks {
   }
 
   /** For a container that is already attached, this repairs its attachments. */
-  async attach(wires: NetworkAttachRequest, signal: AbortSignal): Promise<void> {
-    const { containerId, network, pid } = wires;
-    if (!(await this.#enter(wires, signal))) return;
+  async attach(request: NetworkAttachRequest, signal: AbortSignal): Promise<void> {
+    const { containerId, network, pid } = request;
+    if (!(await this.#enter(request, signal))) return;
     if (this.#isBridged(network)) await this.#options.bridge.attach(containerId, pid, signal);
-    await this.#attachNetworks(wires, signal);
+    await this.#attachNetworks(request, signal);
   }
 
   /** Adopts a container from a previous daemon. The default bridge restores its own state. */
-  async resume(wires: NetworkAttachRequest, signal: AbortSignal): Promise<void> {
-    if (!(await this.#enter(wires, signal))) return;
-    this.#note(wires.containerId, wires.network);
-    await this.#attachNetworks(wires, signal);
+  async resume(request: NetworkAttachRequest, signal: AbortSignal): Promise<void> {
+    if (!(await this.#enter(request, signal))) return;
+    this.#note(request.containerId, request.network);
+    await this.#attachNetworks(request, signal);
   }
 
   /**
@@ -220,7 +220,7 @@ export class ClusterNetworks {
    */
   async withdraw(containerId: string, signal: AbortSignal): Promise<void> {
     if (!this.#reachable.has(containerId)) return;
-    const wiring = this.#parts.wired.get(containerId);
+    const wiring = this.#deps.attached.get(containerId);
     if (wiring !== undefined && this.#uplink !== undefined)
       await abortable(this.#uplink(wiring.taskId, signal), signal);
     await this.#options.clock.sleep(DRAIN_MS, signal);
@@ -233,7 +233,7 @@ export class ClusterNetworks {
   async detach(containerId: string, signal: AbortSignal): Promise<void> {
     this.#reachable.delete(containerId);
     this.#running.delete(containerId);
-    await this.#turn.run(() => this.#parts.detach(containerId, signal), signal);
+    await this.#turn.run(() => this.#deps.detach(containerId, signal), signal);
     await this.#options.bridge.detach(containerId, signal);
   }
 
@@ -253,7 +253,7 @@ export class ClusterNetworks {
     this.#stopRepairs();
     this.#stopWatch();
     this.#survey.stop();
-    await this.#turn.run(() => this.#parts.stop(options, signal), signal);
+    await this.#turn.run(() => this.#deps.stop(options, signal), signal);
     if (options.remove) await this.#forget(signal);
     await this.#file.flush();
     await this.#options.bridge.stop(options, signal);
@@ -278,7 +278,7 @@ export class ClusterNetworks {
     if (!this.isInCluster()) return [];
     return reservedPorts({
       listeners: [this.#listenAddr],
-      dataPathPort: this.#parts.self?.dataPathPort ?? 0,
+      dataPathPort: this.#deps.self?.dataPathPort ?? 0,
       imagePort,
     });
   }
@@ -313,19 +313,19 @@ export class ClusterNetworks {
 
   /** Does not wait for the table. Components that are created later attach the container then. */
   resumeStandalone(wiring: NetworkSandbox, signal: AbortSignal): Promise<void> {
-    return this.#turn.run(() => this.#parts.attach(wiring, signal), signal);
+    return this.#turn.run(() => this.#deps.attach(wiring, signal), signal);
   }
 
   resolverOf(containerId: string): Resolver | undefined {
-    const wiring = this.#parts.wired.get(containerId);
-    return wiring && this.#parts.all.flatMap((part) => part.resolver?.(wiring) ?? [])[0];
+    const wiring = this.#deps.attached.get(containerId);
+    return wiring && this.#deps.all.flatMap((part) => part.resolver?.(wiring) ?? [])[0];
   }
 
-  taskWires(containerId: string): TaskNetworkState | undefined {
+  taskNetworkState(containerId: string): TaskNetworkState | undefined {
     const running = this.#running.get(containerId);
     if (running === undefined) return undefined;
     const bridged = this.#options.bridge.reservedFor(containerId) ?? { addresses: [], ports: [], gateway: "" };
-    const attachments = this.#parts.wired.get(containerId)?.attachments ?? [];
+    const attachments = this.#deps.attached.get(containerId)?.attachments ?? [];
     const addresses = [bridged, ...attachments].flatMap((each) => each.addresses);
     return {
       ...running,
@@ -337,7 +337,7 @@ export class ClusterNetworks {
   }
 
   async #forget(signal: AbortSignal): Promise<void> {
-    this.#parts.wired.clear();
+    this.#deps.attached.clear();
     this.#running.clear();
     this.#nodeId = undefined;
     this.#table = new NetworkTableCopy();
@@ -391,26 +391,26 @@ export class ClusterNetworks {
         if (entry === undefined) throw unknown(networkId);
         return { network: entry, addresses };
       });
-      await this.#parts.attach({ containerId, taskId, pid, attachments, dnsServers }, signal);
+      await this.#deps.attach({ containerId, taskId, pid, attachments, dnsServers }, signal);
     }, signal);
   }
 
   /** A task can be assigned before its networks arrive. */
   async #untilKnown(networkIds: readonly string[], signal: AbortSignal): Promise<void> {
     const missing = (): string | undefined => networkIds.find((id) => !this.#table.networks.has(id));
-    const isKnown = (): true | undefined => (missing() === undefined && this.#parts.self !== undefined) || undefined;
+    const isKnown = (): true | undefined => (missing() === undefined && this.#deps.self !== undefined) || undefined;
     await this.#until(isKnown, "waiting for the task's networks from a manager", signal);
   }
 
-  /** Calls `look` after each table update until it returns a value. */
-  async #until<T>(look: () => T | undefined, what: string, signal: AbortSignal): Promise<T> {
+  /** Calls `check` after each table update until it returns a value. */
+  async #until<T>(check: () => T | undefined, what: string, signal: AbortSignal): Promise<T> {
     const notice = new Notifier();
     this.#newer.add(notice);
     try {
       return await withDeadline(
         { clock: this.#options.clock, ms: TABLE_MS_MAX, what, parent: signal },
         async (soon) => {
-          for (let found = look(); ; found = look()) {
+          for (let found = check(); ; found = check()) {
             if (found !== undefined) return found;
             await notice.wait(soon);
           }
@@ -442,9 +442,9 @@ export class ClusterNetworks {
   /** Takes the lock once per component, so that table changes can be applied in between. */
   async #repair(signal: AbortSignal): Promise<void> {
     const before = this.programPorts().join();
-    for (const part of this.#parts.all) {
+    for (const part of this.#deps.all) {
       const found = await this.#turn.run(
-        async () => (this.#parts.all.includes(part) ? part.repair(this.#table, signal) : []),
+        async () => (this.#deps.all.includes(part) ? part.repair(this.#table, signal) : []),
         signal,
       );
       this.#survey.noteRepairs(found);

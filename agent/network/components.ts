@@ -14,7 +14,7 @@ export interface NetworkComponentsOptions {
 
 export class NetworkComponents {
   /** Keyed by container ID. */
-  readonly wired: Map<string, NetworkSandbox> = new Map();
+  readonly attached: Map<string, NetworkSandbox> = new Map();
   readonly #options: NetworkComponentsOptions;
   #self: NodeEntry | undefined;
   #parts: readonly NetworkComponent[] = [];
@@ -33,12 +33,12 @@ export class NetworkComponents {
   }
 
   async attach(wiring: NetworkSandbox, signal: AbortSignal): Promise<void> {
-    this.wired.set(wiring.containerId, wiring);
+    this.attached.set(wiring.containerId, wiring);
     for (const part of this.#parts) await part.attach(wiring, this.#options.table(), signal);
   }
 
   async detach(containerId: string, signal: AbortSignal): Promise<void> {
-    if (!this.wired.delete(containerId)) return;
+    if (!this.attached.delete(containerId)) return;
     for (const part of this.#parts.toReversed()) await part.detach(containerId, signal);
   }
 
@@ -78,7 +78,7 @@ export class NetworkComponents {
 
   async #begin(part: NetworkComponent, signal: AbortSignal): Promise<void> {
     await part.start(this.#options.table(), signal);
-    for (const wiring of this.wired.values()) await part.attach(wiring, this.#options.table(), signal);
+    for (const wiring of this.attached.values()) await part.attach(wiring, this.#options.table(), signal);
   }
 }
 

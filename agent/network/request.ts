@@ -16,7 +16,7 @@ export interface NetworkRequest {
   /** Upstream DNS servers. If empty, the host's are used. */
   readonly dnsServers: readonly string[];
   /** Set for a standalone container, absent for a task. */
-  readonly machine?: StandaloneNetworkRequest;
+  readonly standalone?: StandaloneNetworkRequest;
 }
 
 export interface StandaloneNetworkRequest {

@@ -25,7 +25,7 @@ export function watchRules({ clock, repair, tables, worker }: RulesWatchOptions)
   let there = new Set(tables);
   let cancel = (): void => undefined;
   let ended = false;
-  const look = async (): Promise<void> => {
+  const check = async (): Promise<void> => {
     const found = new Set<TableName>();
     for (const table of tables ?? WATCHED) if (await isThere(worker, table)) found.add(table);
     const isGone = [...there].some((table) => !found.has(table));
@@ -34,7 +34,7 @@ export function watchRules({ clock, repair, tables, worker }: RulesWatchOptions)
   };
   const again = (): void => {
     cancel = clock.after(POLL_MS, () => {
-      void look()
+      void check()
         .catch(() => undefined)
         .finally(() => {
           if (!ended) again();

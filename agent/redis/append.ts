@@ -61,7 +61,7 @@ export async function append(
     const stream = streamKey(setting, what.name, dayOf(atMs));
     const keys = [stream, `${stream}:index`, clusterKey(setting, `writer:${what.writer.id}`)];
     const words = [minuteOf(atMs), expiryOf(setting, dayOf(atMs)), number, bytes, ...records.flatMap(recordArgs)];
-    await connection.ask((client) => client.call("EVAL", [APPEND, keys.length, ...keys, ...words]), signal);
+    await connection.call((client) => client.call("EVAL", [APPEND, keys.length, ...keys, ...words]), signal);
     number += records.length;
   }
 }

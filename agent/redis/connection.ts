@@ -44,8 +44,8 @@ export class RedisConnection {
   }
 
   /** Throws Unavailable, or the signal's reason. */
-  ask<T>(commands: (client: Redis) => Promise<T>, signal: AbortSignal): Promise<T> {
-    return abortable(this.#ask(commands), signal);
+  call<T>(commands: (client: Redis) => Promise<T>, signal: AbortSignal): Promise<T> {
+    return abortable(this.#call(commands), signal);
   }
 
   close(): void {
@@ -53,7 +53,7 @@ export class RedisConnection {
     this.#client?.disconnect();
   }
 
-  async #ask<T>(commands: (client: Redis) => Promise<T>): Promise<T> {
+  async #call<T>(commands: (client: Redis) => Promise<T>): Promise<T> {
     const ready = (this.#ready ??= this.#connect());
     try {
       return await commands(await ready);

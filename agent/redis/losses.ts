@@ -56,7 +56,7 @@ export class Losses {
     for (const spell of this.unsent) {
       const { day, id, name } = spell;
       const key = `${streamKey(setting, name, day)}:lost`;
-      await connection.ask(
+      await connection.call(
         (client) => client.eval(RECORD_LOSS, 1, key, id, textOf(spell), expiryOf(setting, day)),
         signal,
       );
@@ -74,7 +74,7 @@ export class Losses {
     const keys = retainedDays(setting, this.#options.clock.now()).map(
       (day) => `${streamKey(setting, range.name, day)}:lost`,
     );
-    const days = await connection.ask((client) => Promise.all(keys.map((key) => client.hgetall(key))), signal);
+    const days = await connection.call((client) => Promise.all(keys.map((key) => client.hgetall(key))), signal);
     const spells = new Map(days.flatMap((day) => Object.entries(day)));
     const own = this.#spells.get(range.name);
     if (own !== undefined) spells.set(own.id, textOf(own));

@@ -18,7 +18,7 @@ export async function* readRecords(
   const requested = retainedDays(connection.setting, nowMs).filter(
     (day) => day >= dayOf(sinceMs) && day <= dayOf(untilMs),
   );
-  const found = await connection.ask(
+  const found = await connection.call(
     (client) => Promise.all(requested.map((day) => client.exists(streamKey(connection.setting, name, day)))),
     signal,
   );
@@ -29,7 +29,7 @@ export async function* readRecords(
     let high = day === dayOf(untilMs) ? `(${minuteOf(untilMs)}~` : "+";
     for (;;) {
       const [from, to] = newestFirst ? [high, low] : [low, high];
-      const members = await connection.ask(
+      const members = await connection.call(
         (client) =>
           client[newestFirst ? "zrevrangebylex" : "zrangebylex"](`${stream}:index`, from, to, "LIMIT", 0, RUNS_AT_ONCE),
         signal,
@@ -37,7 +37,7 @@ export async function* readRecords(
       const runs = pageOf(members);
       const end = runs.at(-1);
       if (end === undefined) break;
-      const entries = await connection.ask(
+      const entries = await connection.call(
         (client) => Promise.all(runs.map(({ first, last }) => client.xrangeBuffer(stream, first, last))),
         signal,
       );

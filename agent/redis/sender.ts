@@ -112,7 +112,7 @@ export class Sender {
       await losses.send(this.connection, signal);
     } while (await backlog.turn(({ records, series }) => this.#append(series, records, signal)));
     // Reconnect if the connection has closed, so that the state is accurate on an idle node too.
-    await this.connection.ask(() => Promise.resolve(), signal);
+    await this.connection.call(() => Promise.resolve(), signal);
   }
 
   async #append(series: Series, records: readonly RedisRecord[], signal: AbortSignal): Promise<void> {

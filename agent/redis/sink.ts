@@ -43,7 +43,7 @@ export class RedisSink implements RecordSink {
   /** When each topic last lost a record. */
   readonly #lostMs = new Map<string, number>();
   /** Set while the cluster has a Redis. */
-  #parts: SenderOptions | undefined;
+  #deps: SenderOptions | undefined;
   /** Set once this node also knows its address. */
   #sender: Sender | undefined;
 
@@ -52,14 +52,14 @@ export class RedisSink implements RecordSink {
   }
 
   static open(options: RedisSinkOptions): RedisSink {
-    const archive = new RedisSink(options);
+    const redis = new RedisSink(options);
     const spells = loadState(options);
-    if (spells !== undefined) archive.#parts = archive.#newParts(spells);
-    return archive;
+    if (spells !== undefined) redis.#deps = redis.#senderOptions(spells);
+    return redis;
   }
 
   get isSet(): boolean {
-    return this.#parts !== undefined;
+    return this.#deps !== undefined;
   }
 
   /** Applies the setting received from the managers. Undefined means that the cluster has no Redis. */
@@ -68,34 +68,34 @@ export class RedisSink implements RecordSink {
     this.#sender?.stop();
     if (setting === undefined) {
       this.#loseBacklog();
-      this.#parts = undefined;
+      this.#deps = undefined;
       this.#sender = undefined;
     } else {
-      this.#parts ??= this.#newParts();
-      this.#sender = new Sender(setting, this.#parts);
+      this.#deps ??= this.#senderOptions();
+      this.#sender = new Sender(setting, this.#deps);
       void this.#sender.run();
     }
-    saveState(this.#options, this.#parts?.losses.unsent);
+    saveState(this.#options, this.#deps?.losses.unsent);
     for (const listener of this.#listeners) listener();
   }
 
   /** Records that are still queued are lost. The next daemon reports the loss to readers. */
   async close(): Promise<void> {
     const { clock } = this.#options;
-    const parts = this.#parts;
-    if (parts === undefined) return;
+    const deps = this.#deps;
+    if (deps === undefined) return;
     const endMs = clock.monotonicMs() + CLOSE_MS;
-    while (this.#sender?.state === "ready" && parts.backlog.all.length > 0 && clock.monotonicMs() < endMs)
+    while (this.#sender?.state === "ready" && deps.backlog.all.length > 0 && clock.monotonicMs() < endMs)
       await clock.sleep(POLL_MS, new AbortController().signal);
     this.#sender?.stop();
     this.#loseBacklog();
-    this.#parts = { ...parts, backlog: new Backlog() };
-    saveState(this.#options, parts.losses.unsent);
+    this.#deps = { ...deps, backlog: new Backlog() };
+    saveState(this.#options, deps.losses.unsent);
   }
 
   status(): RedisStatus | undefined {
-    if (this.#parts === undefined) return undefined;
-    const { backlog } = this.#parts;
+    if (this.#deps === undefined) return undefined;
+    const { backlog } = this.#deps;
     const topics = TOPICS.map((topic) => ({
       topic,
       ...backlog.sizeOf(topic),
@@ -120,7 +120,7 @@ export class RedisSink implements RecordSink {
   }
 
   async check(setting: RedisSetting, signal: AbortSignal): Promise<void> {
-    const sender = new Sender(setting, this.#newParts());
+    const sender = new Sender(setting, this.#senderOptions());
     try {
       await sender.probe(signal);
     } catch (error) {
@@ -132,7 +132,7 @@ export class RedisSink implements RecordSink {
   }
 
   offer(series: Series, record: RedisRecord): void {
-    if (this.#parts?.backlog.add(series, record) === true) this.#sender?.work.raise();
+    if (this.#deps?.backlog.add(series, record) === true) this.#sender?.work.raise();
     else this.lost(series, lossOf(record));
   }
 
@@ -141,9 +141,9 @@ export class RedisSink implements RecordSink {
   }
 
   lost(series: Series, loss: Loss): void {
-    if (this.#parts === undefined || loss.records === 0) return;
+    if (this.#deps === undefined || loss.records === 0) return;
     this.#lost[series.topic] += loss.records;
-    this.#parts.losses.add(seriesName(series), loss);
+    this.#deps.losses.add(seriesName(series), loss);
     const { clock, logger } = this.#options;
     if (clock.monotonicMs() > (this.#lostMs.get(series.topic) ?? -Infinity) + 5 * MINUTE_MS)
       logger.warn("dropping records for Redis; see `tsswarm info` for counts", { topic: series.topic });
@@ -153,7 +153,7 @@ export class RedisSink implements RecordSink {
 
   async lostIn(series: Series, range: RedisRange, signal: AbortSignal): Promise<number> {
     const wanted = { ...range, name: seriesName(series) };
-    return (await this.#parts?.losses.count(this.#requireSender().connection, wanted, signal)) ?? 0;
+    return (await this.#deps?.losses.count(this.#requireSender().connection, wanted, signal)) ?? 0;
   }
 
   async *read(series: Series, range: RedisRange, signal: AbortSignal): AsyncGenerator<readonly StoredRedisRecord[]> {
@@ -167,11 +167,11 @@ export class RedisSink implements RecordSink {
   }
 
   #loseBacklog(): void {
-    for (const { records, series } of this.#parts?.backlog.all ?? [])
+    for (const { records, series } of this.#deps?.backlog.all ?? [])
       for (const record of records) this.lost(series, lossOf(record));
   }
 
-  #newParts(spells?: readonly LossPeriod[]): SenderOptions {
+  #senderOptions(spells?: readonly LossPeriod[]): SenderOptions {
     return {
       ...this.#options,
       backlog: new Backlog(),

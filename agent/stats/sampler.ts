@@ -31,12 +31,12 @@ export function createSampler(options: SamplerOptions): Sampler<DetailedSample> 
   return {
     async sample(signal) {
       const time = { atMs: clock.now(), monotonicMs: clock.monotonicMs() };
-      const [machine, ports, containers] = await Promise.all([
+      const [host, ports, containers] = await Promise.all([
         sampleHost(stateDir),
         options.ports(signal),
         sampleContainers(options, meters, signal),
       ]);
-      return { ...time, machine, containers, ports };
+      return { ...time, host, containers, ports };
     },
   };
 }

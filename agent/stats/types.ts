@@ -73,7 +73,7 @@ export interface HostSample {
 export interface NodeSample<Container = ContainerSample> {
   readonly atMs: UnixMs;
   readonly monotonicMs: number;
-  readonly machine: HostSample;
+  readonly host: HostSample;
   /** Running containers only. */
   readonly containers: readonly Container[];
   readonly ports: readonly PortSample[];

@@ -33,8 +33,8 @@ export function usesBlockDevice({ node, volumes }: TaskDeps, task: NormalizedTas
  * Resolves once an exited task's volumes are unmounted, or held only by other containers. Retries until `signal`
  * aborts.
  */
-export async function untilUnmounted(parts: TaskDeps, taskId: string, signal: AbortSignal): Promise<void> {
-  const { clock, logger, volumes } = parts;
+export async function untilUnmounted(deps: TaskDeps, taskId: string, signal: AbortSignal): Promise<void> {
+  const { clock, logger, volumes } = deps;
   const bound = { clock, ms: CLEANUP_TIMEOUT_MS, what: "unmounting a volume", parent: signal };
   for (;;) {
     try {

@@ -43,12 +43,12 @@ const DRAIN_TIMEOUT_MS = 30_000;
 
 interface CreateOptions {
   readonly task: NormalizedTask;
-  readonly say: (message: string) => void;
+  readonly report: (message: string) => void;
   readonly isTrial?: boolean;
 }
 
 export class ContainerController implements Controller {
-  readonly #parts: TaskDeps;
+  readonly #deps: TaskDeps;
   readonly #unit: ContainerUnit;
   readonly #engineView: TaskContainer | undefined;
   readonly #files: TaskFiles;
@@ -64,7 +64,7 @@ export class ContainerController implements Controller {
   #readyImage: ContainerImage | undefined;
 
   constructor(options: {
-    readonly parts: TaskDeps;
+    readonly deps: TaskDeps;
     readonly task: NormalizedTask;
     readonly found: FoundContainer;
     readonly files: TaskFiles;
@@ -72,15 +72,15 @@ export class ContainerController implements Controller {
     readonly making: Semaphore;
     readonly onClose: (controller: ContainerController) => void;
   }) {
-    const { found, making, parts, task } = options;
-    this.#parts = parts;
+    const { found, making, deps, task } = options;
+    this.#deps = deps;
     this.#files = options.files;
     this.#task = task;
     this.#health = found.health;
     this.#onClose = options.onClose;
     this.#unit = new ContainerUnit({
       ...found,
-      parts,
+      deps,
       making,
       id: containerIdOf(task.id),
       title: `${taskName(task)} (${task.id})`,
@@ -90,8 +90,8 @@ export class ContainerController implements Controller {
         this.#shipLog();
       },
     });
-    this.#engineView = parts.engine?.show({
-      ...taskContainerSource(task, parts.node),
+    this.#engineView = deps.engine?.show({
+      ...taskContainerSource(task, deps.node),
       unit: this.#unit,
       health: () =>
         healthView({ health: this.#healthNow(), failures: this.#monitor?.failures ?? 0 }, this.healthResults),
@@ -134,18 +134,18 @@ export class ContainerController implements Controller {
     this.#task = task;
   }
 
-  async prepare(signal: AbortSignal, say: (message: string) => void = ignored): Promise<void> {
+  async prepare(signal: AbortSignal, report: (message: string) => void = ignored): Promise<void> {
     const { kind } = this.#unit.existing;
     if (kind === "created" || kind === "running" || kind === "ended") {
       throw new SwarmError("AlreadyExists", `the container of task ${this.#task.id} was already created`);
     }
-    const image = await this.#image(say, signal);
-    if (usesBlockDevice(this.#parts, this.#task)) this.#readyImage = image;
+    const image = await this.#image(report, signal);
+    if (usesBlockDevice(this.#deps, this.#task)) this.#readyImage = image;
     else if (needsTrial(this.#task)) {
-      await this.#create(image, { task: withoutNetworks(this.#task), say, isTrial: true }, signal);
+      await this.#create(image, { task: withoutNetworks(this.#task), report, isTrial: true }, signal);
       this.#readyImage = image;
       await this.#unit.discard(signal);
-    } else await this.#create(image, { task: this.#task, say }, signal);
+    } else await this.#create(image, { task: this.#task, report }, signal);
   }
 
   start(signal: AbortSignal): Promise<void> {
@@ -161,7 +161,7 @@ export class ContainerController implements Controller {
   }
 
   async remove(signal: AbortSignal): Promise<void> {
-    if (this.spec.logDriver === REDIS_DRIVER) await this.#parts.shipper?.rescue(this.#unit.dir);
+    if (this.spec.logDriver === REDIS_DRIVER) await this.#deps.shipper?.rescue(this.#unit.dir);
     return this.#unit.remove(signal);
   }
 
@@ -192,7 +192,7 @@ export class ContainerController implements Controller {
         container: existing.kind === "running" ? existing.container : undefined,
         logPath: join(dir, LOG_FILE),
         ended: () => this.#isLogComplete(),
-        clock: this.#parts.clock,
+        clock: this.#deps.clock,
       },
       input,
       signal,
@@ -201,7 +201,7 @@ export class ContainerController implements Controller {
 
   close(): void {
     this.#engineView?.close();
-    this.#parts.shipper?.release(this.#unit.dir);
+    this.#deps.shipper?.release(this.#unit.dir);
     this.#unit.close();
     this.#onClose(this);
   }
@@ -216,19 +216,19 @@ export class ContainerController implements Controller {
     } finally {
       this.#readyImage = undefined;
       const { kind } = this.#unit.existing;
-      if (kind !== "running" && kind !== "created" && usesBlockDevice(this.#parts, this.#task))
-        await untilUnmounted(this.#parts, this.#task.id, signal);
+      if (kind !== "running" && kind !== "created" && usesBlockDevice(this.#deps, this.#task))
+        await untilUnmounted(this.#deps, this.#task.id, signal);
     }
   }
 
   async #create(
     image: ContainerImage,
-    { task, say, isTrial = false }: CreateOptions,
+    { task, report, isTrial = false }: CreateOptions,
     signal: AbortSignal,
   ): Promise<void> {
     const check = await this.#files.provide(
       task,
-      { make: (request) => this.#unit.make({ ...request, isTrial }, image, signal), say },
+      { make: (request) => this.#unit.make({ ...request, isTrial }, image, signal), report },
       signal,
     );
     this.#health = check === undefined ? undefined : { check, startedAtMs: 0 };
@@ -237,10 +237,10 @@ export class ContainerController implements Controller {
   async #start(signal: AbortSignal): Promise<void> {
     const isUnmade = this.#unit.existing.kind === "none" || this.#unit.existing.kind === "half";
     // #readyImage is lost if the daemon restarted after the task was prepared.
-    const isDeferred = mayHaveTrial(this.#task) || usesBlockDevice(this.#parts, this.#task);
+    const isDeferred = mayHaveTrial(this.#task) || usesBlockDevice(this.#deps, this.#task);
     if (isUnmade && (this.#readyImage !== undefined || isDeferred)) {
       const image = this.#readyImage ?? (await this.#image(ignored, signal));
-      await this.#create(image, { task: this.#task, say: ignored }, signal);
+      await this.#create(image, { task: this.#task, report: ignored }, signal);
     }
     const { existing } = this.#unit;
     const checked = this.#health !== undefined && this.#task.status.state < TaskState.RUNNING;
@@ -277,11 +277,11 @@ export class ContainerController implements Controller {
   }
 
   /** Runs outside the limit on concurrent creations, so that a slow pull does not block other tasks. */
-  async #image(say: (message: string) => void, signal: AbortSignal): Promise<ContainerImage> {
+  async #image(report: (message: string) => void, signal: AbortSignal): Promise<ContainerImage> {
     try {
       const { serviceId, spec } = this.#task;
-      const image = await this.#parts.images.provide({ ...spec.container, serviceId }, say, signal);
-      say("preparing");
+      const image = await this.#deps.images.provide({ ...spec.container, serviceId }, report, signal);
+      report("preparing");
       return image;
     } catch (error) {
       throw withoutAlreadyExists(error);
@@ -292,8 +292,8 @@ export class ContainerController implements Controller {
     const { dir, existing } = this.#unit;
     if (this.spec.logDriver !== REDIS_DRIVER || !["running", "ended", "lost"].includes(existing.kind)) return;
     const { id, nodeId, serviceName, slot } = this.#task;
-    const task = { id, serviceName, slot, nodeId, nodeName: this.#parts.node.hostname };
-    this.#parts.shipper?.follow(dir, { task, isEnded: existing.kind !== "running" });
+    const task = { id, serviceName, slot, nodeId, nodeName: this.#deps.node.hostname };
+    this.#deps.shipper?.follow(dir, { task, isEnded: existing.kind !== "running" });
   }
 
   #isLogComplete(): boolean {
@@ -311,7 +311,7 @@ export class ContainerController implements Controller {
   /** Stores the start time, from which a restarted daemon measures the start period. */
   async #recordStart(): Promise<void> {
     if (this.#health === undefined) return;
-    this.#health = { ...this.#health, startedAtMs: this.#parts.clock.now() };
+    this.#health = { ...this.#health, startedAtMs: this.#deps.clock.now() };
     await writeHealth(this.#unit.dir, this.#health);
     this.#monitor = this.#monitorOf({ adopted: false });
   }
@@ -320,7 +320,7 @@ export class ContainerController implements Controller {
     if (this.#health === undefined) return undefined;
     return new HealthMonitor({
       ...this.#health,
-      clock: this.#parts.clock,
+      clock: this.#deps.clock,
       initial:
         this.#task.status.state >= TaskState.RUNNING ? ContainerStatus_Health.HEALTHY : ContainerStatus_Health.STARTING,
       onChange: () => this.#engineView?.live.healthChanged(),
@@ -372,7 +372,7 @@ export class ContainerController implements Controller {
         return;
       } catch (error) {
         if (signal.aborted || !isSwarmError(error, "DeadlineExceeded")) throw error;
-        this.#parts.logger.warn("an unhealthy container did not stop; retrying", { task: this.#task.id });
+        this.#deps.logger.warn("an unhealthy container did not stop; retrying", { task: this.#task.id });
       }
     }
   }
@@ -383,7 +383,7 @@ export class ContainerController implements Controller {
    */
   async #quiesce(signal: AbortSignal): Promise<void> {
     if (this.#withdrawn) return;
-    const { clock, logger, network } = this.#parts;
+    const { clock, logger, network } = this.#deps;
     try {
       await withDeadline({ clock, ms: DRAIN_TIMEOUT_MS, what: "draining traffic", parent: signal }, (soon) =>
         abortable(network.withdraw(this.#unit.id, soon), soon),
@@ -399,7 +399,7 @@ export class ContainerController implements Controller {
   }
 
   async #stop(container: Container, signal: AbortSignal): Promise<void> {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     await this.#quiesce(signal);
     const send = async (number: number): Promise<void> => {
       await this.#engineView?.live.thaw();
@@ -424,7 +424,7 @@ export class ContainerController implements Controller {
 
   /** Saves a capsule, so that users can investigate after the container is gone. */
   async #saveCapsule(exit: ExitRecord): Promise<void> {
-    const { archive, capsules, clock, logger, node } = this.#parts;
+    const { redis, capsules, clock, logger, node } = this.#deps;
     const monitor = this.#monitor;
     const isUnhealthy = monitor?.health === ContainerStatus_Health.UNHEALTHY;
     try {
@@ -439,8 +439,7 @@ export class ContainerController implements Controller {
           clock,
         };
         const capsule = await capsuleOf(source, signal);
-        if (archive !== undefined)
-          offerCapsule(archive, { capsule, nodeId: this.#task.nodeId, nodeName: node.hostname });
+        if (redis !== undefined) offerCapsule(redis, { capsule, nodeId: this.#task.nodeId, nodeName: node.hostname });
         await capsules.put(capsule);
       });
     } catch (error) {

@@ -9,7 +9,7 @@ import type { LogShipper } from "./shipping/shipper.ts";
 
 export interface TaskDeps extends ContainerDeps {
   readonly capsules: Pick<CapsuleStore, "put" | "read">;
-  readonly archive?: RecordSink;
+  readonly redis?: RecordSink;
   readonly shipper?: LogShipper;
   /** Makes the container visible alongside the node's other containers. */
   readonly engine?: Pick<ContainerEngine, "show">;

@@ -33,7 +33,7 @@ function configOf(task: NormalizedTask, name: string): NormalizedConfig {
     "com.docker.swarm.task.id": task.id,
     "com.docker.swarm.task.name": name,
   };
-  const places = task.networks.map(({ networkId }) => NetworkPlace.create({ network: networkId }));
+  const attachments = task.networks.map(({ networkId }) => NetworkPlace.create({ network: networkId }));
   const plain = ContainerConfig.create({ networkMode: "bridge" });
-  return normalizeConfig({ ...plain, container: { ...container, labels }, limits, places });
+  return normalizeConfig({ ...plain, container: { ...container, labels }, limits, places: attachments });
 }

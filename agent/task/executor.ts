@@ -72,7 +72,7 @@ export class ContainerExecutor implements Executor {
       this.#resume({ containerId, pid: found.existing.container.pid, network: networkRequestOf(task) }, signal);
     const onClose = (closed: ContainerController): void => void this.#controllers.delete(closed);
     const controller = new ContainerController({
-      parts: this.#options,
+      deps: this.#options,
       task,
       found,
       files: this.#files,
@@ -117,11 +117,11 @@ export class ContainerExecutor implements Executor {
   }
 
   /** Not awaited, because the container keeps running whether or not its networks can be resumed now. */
-  #resume(wires: NetworkAttachRequest, signal: AbortSignal): void {
-    this.#options.network.resume(wires, signal).catch((error: unknown) => {
+  #resume(request: NetworkAttachRequest, signal: AbortSignal): void {
+    this.#options.network.resume(request, signal).catch((error: unknown) => {
       if (signal.aborted) return;
       this.#options.logger.error("failed to resume the networks of a running container", {
-        container: wires.containerId,
+        container: request.containerId,
         error: errorText(error),
       });
     });

@@ -34,7 +34,7 @@ export function requestOf(requested: NormalizedTask, node: TemplateNode): Contai
     requiredVolumes: task.volumes?.required,
     // Existing services may bind a real Docker daemon's socket, from before tsswarm had its own. Stacks were introduced
     // later, so they never do.
-    prefersMachineDocker: container.labels[STACK_LABEL] === undefined,
+    prefersHostDocker: container.labels[STACK_LABEL] === undefined,
   };
 }
 

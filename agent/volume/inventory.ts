@@ -56,7 +56,7 @@ export class VolumeInventory {
     const listed = records.map((record) => ({ name: record.name, shared: isShared(record) }));
     for (const volumes of batchesOf<NodeVolume>(listed, NodeVolume)) yield frameOf(volumes);
     for (const volume of sizes ? listed.filter(({ shared }) => !shared) : [])
-      yield frameOf([{ ...volume, sizeBytes: await directoryBytes(this.#volumes.folderOf(volume.name), signal) }]);
+      yield frameOf([{ ...volume, sizeBytes: await directoryBytes(this.#volumes.dirOf(volume.name), signal) }]);
     yield { frame: { $case: "exit", value: { code: 0 } } };
   }
 
@@ -68,7 +68,7 @@ export class VolumeInventory {
     const unchecked = open.filter((record) => lastCheck(record) === 0).length;
     for (const record of open.sort((a, b) => lastCheck(a) - lastCheck(b)).slice(0, unchecked + RECHECKS_MAX)) {
       signal.throwIfAborted();
-      if (await hasFiles(this.#volumes.folderOf(record.name))) this.#filled.add(record);
+      if (await hasFiles(this.#volumes.dirOf(record.name))) this.#filled.add(record);
       else this.#emptyAt.set(record, this.#checks);
     }
   }

@@ -186,7 +186,7 @@ export class LocalVolumes {
   }
 
   /** The directory that containers mount. */
-  folderOf(name: string): string {
+  dirOf(name: string): string {
     return join(this.#path(name), DATA);
   }
 
@@ -211,7 +211,7 @@ export class LocalVolumes {
       const owner = uses[index]?.name === "" ? containerId : "";
       await this.#withLock(use.name, () => this.#prepare(use, owner, signal), signal);
     }
-    return volumes.map((name) => this.folderOf(name));
+    return volumes.map((name) => this.dirOf(name));
   }
 
   /** Unmounts the volumes that only this exited container was using. Idempotent. */
@@ -372,7 +372,7 @@ export class LocalVolumes {
   }
 
   #show(record: VolumeRecord, containers = 0): Volume {
-    return { ...record, mountpoint: this.folderOf(record.name), containers };
+    return { ...record, mountpoint: this.dirOf(record.name), containers };
   }
 
   #path(name: string): string {

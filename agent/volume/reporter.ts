@@ -20,8 +20,8 @@ const REPORT_MS_MAX = 10_000;
 /** How long a command waits for its change to reach the leader. */
 const FLUSH_MS_MAX = 2_000;
 /** How long a prune waits for the leader. It is long enough for an election. */
-const ASK_MS_MAX = 10_000;
-const ASK_AGAIN_MS = 200;
+const REQUEST_MS_MAX = 10_000;
+const RETRY_MS = 200;
 
 type Leader = Pick<Client<typeof DispatcherService>, "neededVolumes" | "reportVolumes">;
 /** The reports that the leader has stored, by volume name. */
@@ -99,7 +99,7 @@ export class VolumeReporter {
   ): Promise<readonly string[] | "no leader" | "older leader"> {
     const { clock } = this.#options;
     try {
-      return await withDeadline({ clock, ms: ASK_MS_MAX, what: "asking the leader", parent }, async (signal) => {
+      return await withDeadline({ clock, ms: REQUEST_MS_MAX, what: "asking the leader", parent }, async (signal) => {
         for (;;) {
           try {
             if (this.#leader !== undefined) return (await this.#leader.neededVolumes({ names }, { signal })).names;
@@ -107,7 +107,7 @@ export class VolumeReporter {
             if (isUnimplemented(error)) return "older leader";
             if (!isSwarmError(error)) throw error;
           }
-          await clock.sleep(ASK_AGAIN_MS, signal);
+          await clock.sleep(RETRY_MS, signal);
         }
       });
     } catch (error) {

@@ -71,7 +71,7 @@ function verdictsTable(verdicts: readonly NodeVerdict[]): string {
     ...verdicts.flatMap(({ accepted, hostname, refusals }) =>
       accepted
         ? [[hostname, "yes", ""]]
-        : refusals.map((refusal, index) => (index === 0 ? [hostname, "no", refusal] : ["", "", refusal])),
+        : refusals.map((reason, index) => (index === 0 ? [hostname, "no", reason] : ["", "", reason])),
     ),
   ]);
 }

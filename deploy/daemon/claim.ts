@@ -12,10 +12,10 @@ export function claimStateDir(stateDir: string): FileLock {
   mkdirSync(stateDir, { recursive: true, mode: 0o700 });
   const lock = lockFile(join(stateDir, "tsswarmd.lock"));
   if ("heldBy" in lock) {
-    const who = lock.heldBy === 0 ? "another tsswarmd" : `another tsswarmd (pid ${lock.heldBy})`;
+    const holder = lock.heldBy === 0 ? "another tsswarmd" : `another tsswarmd (pid ${lock.heldBy})`;
     throw new SwarmError(
       "FailedPrecondition",
-      `state directory ${stateDir} is in use by ${who}; stop it, or choose another --state-dir`,
+      `state directory ${stateDir} is in use by ${holder}; stop it, or choose another --state-dir`,
     );
   }
   return lock;

@@ -41,17 +41,17 @@ export async function openImageListener(options: ImageListenerOptions): Promise<
   const { host } = splitHostPort(listenAddr, { flag: "--listen-addr" });
   try {
     await server.listenTls(joinHostPort({ host, port }), credentials);
-    peers.news.gate = { port, problem: "" };
+    peers.tracker.gate = { port, problem: "" };
   } catch (error) {
     if (!isSwarmError(error)) throw error;
     const problem = `it cannot listen on port ${port}/tcp (${errorText(error.cause ?? error)}); free the port and restart tsswarmd, or choose another --image-port`;
-    peers.news.gate = { port: 0, problem };
+    peers.tracker.gate = { port: 0, problem };
     logger.warn("cannot serve images to other nodes", { problem });
   }
   return async () => {
     leave();
     forget();
-    peers.news.gate = { port: 0, problem: "" };
+    peers.tracker.gate = { port: 0, problem: "" };
     await server.close(CLOSE_GRACE_MS);
   };
 }

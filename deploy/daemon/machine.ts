@@ -30,13 +30,13 @@ export type Machine = AgentComponents;
 
 export async function openMachine(
   context: DaemonContext &
-    Pick<AgentComponentsOptions, "askSoleManager"> & {
+    Pick<AgentComponentsOptions, "querySoleManager"> & {
       /** Undefined on a node that is not a manager. */
-      readonly lookupFacts: () => ImageLookupState | undefined;
+      readonly lookupState: () => ImageLookupState | undefined;
     },
   signal: AbortSignal,
 ): Promise<Machine> {
-  const { options, lookupFacts, ...shared } = context;
+  const { options, lookupState, ...shared } = context;
   const registryLogger = shared.logger.child("registries");
   const diskPressure = new DiskPressure(() => statfs(join(options.stateDir, "images")));
   return openAgentComponents(
@@ -49,8 +49,8 @@ export async function openMachine(
       keepsStatsFilesOpen: options.metricsAddr !== undefined,
       registries: await registryOptions({ flags: options, environment: process.env }, registryLogger),
       hostCredentials: (registry, until) => readHostCredentials(registry, registryLogger, until),
-      managerCredentials: (registry, serviceId) => lookupFacts()?.loginsFor(registry, serviceId) ?? [],
-      pinnedAs: (tag) => lookupFacts()?.pinnedAs(tag) ?? [],
+      managerCredentials: (registry, serviceId) => lookupState()?.loginsFor(registry, serviceId) ?? [],
+      pinnedAs: (tag) => lookupState()?.pinnedAs(tag) ?? [],
       isDiskNearlyFull: () => diskPressure.check(),
     },
     signal,

@@ -52,8 +52,8 @@ async function serve(options: DaemonOptions): Promise<void> {
   const machine = await openMachine(
     {
       ...context,
-      askSoleManager: (images) => (node.role() === "manager" ? node.manager().neededImages(images) : undefined),
-      lookupFacts: () => (node.role() === "manager" ? node.manager().lookupFacts() : undefined),
+      querySoleManager: (images) => (node.role() === "manager" ? node.manager().neededImages(images) : undefined),
+      lookupState: () => (node.role() === "manager" ? node.manager().lookupState() : undefined),
     },
     stopping.signal,
   );
@@ -95,7 +95,7 @@ async function serve(options: DaemonOptions): Promise<void> {
   await server.close(CLOSE_GRACE_MS);
   await node.close();
   await machine.clusterNetworks.save();
-  await machine.archive.close();
+  await machine.redis.close();
   await imageGc;
   await machine.images.close();
   await machine.engine.events.flush();

@@ -67,7 +67,7 @@ export class ManagerServer {
     const listener = createListener(options);
     try {
       await listener.listen();
-      const { clusterId, nodeId } = options.identity.facts;
+      const { clusterId, nodeId } = options.identity.info;
       const manager = await managers.join(
         managerOptions(options, () => options.identity),
         { nodeId, clusterId, managers: contacts },
@@ -120,7 +120,7 @@ export function managerOptions(
       const { environment } = await registryOptions({ flags: options.options, environment: process.env }, logger);
       return environment;
     }),
-    archive: options.machine.archive,
+    redis: options.machine.redis,
     clock,
     random,
     logger: logger.child("manager"),

@@ -62,14 +62,14 @@ export class Membership {
     this.#addresses = addresses;
     const dir = join(options.options.stateDir, "agent");
     this.#stats = new NodeStats({
-      node: { id: identity.facts.nodeId, name: hostname() },
+      node: { id: identity.info.nodeId, name: hostname() },
       file: new MinuteFile(dir),
       hasAdopted: () => machine.executor.hasAdopted,
       sampler: machine.sampler,
       endedRuns: machine.endedRuns,
-      archive: machine.archive,
+      redis: machine.redis,
       clock,
-      logger: logger.child("figures"),
+      logger: logger.child("stats"),
     });
     this.agent = new Agent({
       dir,
@@ -84,16 +84,16 @@ export class Membership {
           close: () => channel.close(),
         };
       },
-      figures: (open, signal) => this.#stats.serve(open, signal),
+      stats: (open, signal) => this.#stats.serve(open, signal),
       executor: machine.executor,
       networks: machine.clusterNetworks,
       images: {
-        run: (client, signal) => machine.peers.news.run(client, signal),
+        run: (client, signal) => machine.peers.tracker.run(client, signal),
         receive: (open, signal) => receiveImage({ store: machine.images, peers: machine.peers, clock }, open, signal),
       },
       volumes: machine.volumeReporter,
       logins: machine.logins,
-      onRedis: (setting) => machine.archive.use(setting),
+      onRedis: (setting) => machine.redis.use(setting),
       clock,
       random,
       logger: logger.child("agent"),
@@ -108,7 +108,7 @@ export class Membership {
       await options.machine.clusterNetworks.start(signal);
       const { advertiseAddr, dataPathAddr, listenAddr } = options.addresses;
       const { host } = splitHostPort(advertiseAddr, { flag: "--advertise-addr" });
-      const { nodeId } = options.identity.facts;
+      const { nodeId } = options.identity.info;
       await options.machine.clusterNetworks.join({ nodeId, advertised: host, dataPathAddr, listenAddr }, signal);
     } catch (error) {
       await options.part?.close();
@@ -183,7 +183,7 @@ export class Membership {
     const others = renewingIssuer(() => identity, { addresses: () => this.#issuers(), dial: this.#dial });
     const issuer: typeof others = (csrPem, signal) => {
       const { manager } = this;
-      const hasExpired = this.#options.clock.now() >= identity.facts.expiresAtMs;
+      const hasExpired = this.#options.clock.now() >= identity.info.expiresAtMs;
       // No peer accepts an expired certificate, and the other managers' certificates may have expired too.
       return hasExpired && manager !== undefined ? manager.certifySelf(csrPem) : others(csrPem, signal);
     };
@@ -207,7 +207,7 @@ export class Membership {
   async #followRole(signal: AbortSignal): Promise<void> {
     const { clock, logger, options, random } = this.#options;
     const backoff = new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: RETRY_MAX_MS, random });
-    if (this.identity.facts.role === "worker") await removeManagerState(options.stateDir);
+    if (this.identity.info.role === "worker") await removeManagerState(options.stateDir);
     for (;;) {
       let retryMs: number | undefined;
       try {
@@ -232,7 +232,7 @@ export class Membership {
   /** Starts or stops the manager as needed. Returns the remaining problem, or an empty string. */
   async #reconcileRole(signal: AbortSignal): Promise<string> {
     signal.throwIfAborted();
-    const { role } = this.identity.facts;
+    const { role } = this.identity.info;
     const { logger, options } = this.#options;
     if (this.#managerServer !== undefined) {
       const removed = this.#managerServer.manager.removed.aborted;
@@ -257,7 +257,7 @@ export class Membership {
     const options = { ...this.#options, addresses: this.#addresses };
     const child = childSignal(signal);
     const unsubscribe = identity.onChange(() => {
-      if (identity.facts.role === "worker") child.abort(new Error("this node was demoted to a worker"));
+      if (identity.info.role === "worker") child.abort(new Error("this node was demoted to a worker"));
     });
     try {
       const managers = await loadManagers();

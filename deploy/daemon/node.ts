@@ -114,7 +114,7 @@ export class SwarmNode {
       return;
     }
     const addresses = await currentAddresses(this.#nodeDir, this.#options);
-    const { nodeId, role } = identity.facts;
+    const { nodeId, role } = identity.info;
     logger.info("this node is a member of a cluster", { node: nodeId, role });
     let part: ManagerServer | undefined;
     if (role === "manager") {
@@ -226,7 +226,7 @@ export class SwarmNode {
           { ...this.#identityOptions(), remotes, token, availability, dial: tlsChannel },
           signal,
         );
-        const { nodeId, role } = identity.facts;
+        const { nodeId, role } = identity.info;
         const part =
           role === "manager"
             ? await joinRaftGroup({ ...this.#options, identity, addresses }, remotes, signal)
@@ -262,8 +262,8 @@ export class SwarmNode {
       await this.close();
       await machine.clusterNetworks.stop({ remove: true }, until);
       await machine.volumes.reconcile(new Set(), until);
-      await machine.archive.close();
-      machine.archive.use(undefined);
+      await machine.redis.close();
+      machine.redis.use(undefined);
       await removeClusterState(options.stateDir);
       // A node that failed to start has no agent to stop its tasks.
       await this.#stopOrphans(signal);
@@ -353,7 +353,7 @@ export class SwarmNode {
     await this.#untilSession(membership, signal);
     const caller = { kind: "local" } as const;
     const cluster = await this.manager().control.getCluster({}, { caller, signal });
-    const { clusterId, nodeId } = membership.identity.facts;
+    const { clusterId, nodeId } = membership.identity.info;
     const joinTokenWorker = cluster.rootCa?.joinTokenWorker ?? "";
     return { nodeId, clusterId, joinTokenWorker, addr: addresses.advertiseAddr };
   }
@@ -377,7 +377,7 @@ export class SwarmNode {
     const { agent, identity } = membership;
     await agent.learn(remoteAddrs.map((addr) => managerAddr(addr)));
     await this.#untilSession(membership, signal);
-    const { nodeId, role } = identity.facts;
+    const { nodeId, role } = identity.info;
     const { connection } = agent;
     if (connection.kind === "connected")
       return { nodeId, role: role === "manager" ? NodeRole.MANAGER : NodeRole.WORKER };
@@ -394,7 +394,7 @@ export class SwarmNode {
     await machine.clusterNetworks.stop({ remove: true }, AbortSignal.timeout(LEAVE_MS)).catch((error: unknown) => {
       logger.error("failed to remove the cluster's networks after a failed join", { error: errorText(error) });
     });
-    machine.archive.use(undefined);
+    machine.redis.use(undefined);
     await removeClusterState(this.#options.options.stateDir);
   }
 

@@ -22,19 +22,19 @@ export const BIN_DIR: string = fileURLToPath(
 
 /** Starts the node's daemon detached, with its output in the node's log file. */
 export async function startDaemon(lab: Lab, node: LabNode): Promise<void> {
-  const places = labNodePaths(lab.name, node.name);
+  const paths = labNodePaths(lab.name, node.name);
   if (daemonPid(lab, node.name) !== undefined)
     throw new SwarmError("FailedPrecondition", `the daemon on ${node.name} is already running`);
-  await mkdir(places.stateDir, { recursive: true, mode: 0o700 });
-  await mkdir(places.runDir, { recursive: true, mode: 0o700 });
-  const log = openSync(places.log, "a");
+  await mkdir(paths.stateDir, { recursive: true, mode: 0o700 });
+  await mkdir(paths.runDir, { recursive: true, mode: 0o700 });
+  const log = openSync(paths.log, "a");
   try {
     const daemon = [
       `${BIN_DIR}/tsswarmd`,
-      ...["--state-dir", places.stateDir],
-      ...["--run-dir", places.runDir],
-      ...["--socket", places.socket],
-      ...["--cgroup-parent", places.cgroupParent],
+      ...["--state-dir", paths.stateDir],
+      ...["--run-dir", paths.runDir],
+      ...["--socket", paths.socket],
+      ...["--cgroup-parent", paths.cgroupParent],
       ...["--advertise-addr", node.address],
       ...["--insecure-registry", LAB_NETWORK],
       ...(lab.metrics === true ? ["--metrics-addr", "0.0.0.0"] : []),
@@ -42,7 +42,7 @@ export async function startDaemon(lab: Lab, node: LabNode): Promise<void> {
     ];
     // Each command in the chain execs the next, so the child's PID is the daemon's.
     const named = ["unshare", "--uts", "--", "sh", "-c", 'hostname "$0" && exec "$@"', node.name, ...daemon];
-    const child = spawn("nsenter", [`--net=/run/netns/${places.netns}`, "--", ...named], {
+    const child = spawn("nsenter", [`--net=/run/netns/${paths.netns}`, "--", ...named], {
       detached: true,
       stdio: ["ignore", log, log],
       cwd: "/",
@@ -50,7 +50,7 @@ export async function startDaemon(lab: Lab, node: LabNode): Promise<void> {
     child.unref();
     if (child.pid === undefined)
       throw new SwarmError("Internal", `cannot start the daemon on ${node.name}: failed to run nsenter`);
-    await writeFile(places.pidFile, `${child.pid}\n`);
+    await writeFile(paths.pidFile, `${child.pid}\n`);
   } finally {
     closeSync(log);
   }

@@ -39,10 +39,10 @@ export class AnnouncePass implements Pass {
   }
 
   #announceDue(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
-    const news = tx.alerts.all().filter((alert) => !alert.announced || alert.resolved);
-    news.sort((a, b) => a.meta.updatedAtMs - b.meta.updatedAtMs);
+    const unannounced = tx.alerts.all().filter((alert) => !alert.announced || alert.resolved);
+    unannounced.sort((a, b) => a.meta.updatedAtMs - b.meta.updatedAtMs);
     const wakes: UnixMs[] = [];
-    for (const [group, alerts] of Map.groupBy(news, ({ announced, event }) => `${event} ${announced}`)) {
+    for (const [group, alerts] of Map.groupBy(unannounced, ({ announced, event }) => `${event} ${announced}`)) {
       const [first] = alerts;
       if (first === undefined) continue;
       const dueAtMs = Math.max(first.meta.updatedAtMs + GATHER_MS, (this.#lastAtMs.get(group) ?? 0) + INTERVAL_MS);

@@ -32,7 +32,9 @@ const STEADY_MS = 15_000;
 /** Returns a function that stops watching. */
 export function watchQuorum(
   options: QuorumOptions,
-  tell: (news: Pick<AlertNotification, "status"> & { readonly alert: Alert; readonly outage: Outage }) => void,
+  notify: (
+    notification: Pick<AlertNotification, "status"> & { readonly alert: Alert; readonly outage: Outage },
+  ) => void,
 ): () => void {
   const { clock, log, store } = options;
   let open = options.unresolved;
@@ -43,9 +45,9 @@ export function watchQuorum(
     const outage = open ?? newOutage(options);
     open = status === "firing" ? outage : undefined;
     reported = status;
-    tell({ alert: noQuorum(options, outage, status), outage, status });
+    notify({ alert: noQuorum(options, outage, status), outage, status });
   };
-  const look = (): void => {
+  const check = (): void => {
     const isLost = store.view().webhooks.count() > 0 && !log.isRemoved && log.status().leader === undefined;
     const status = isLost ? "firing" : "resolved";
     if (status === seen) return;
@@ -54,12 +56,12 @@ export function watchQuorum(
     cancel = status === reported ? undefined : clock.after(STEADY_MS, () => turn(status));
   };
   const ends = [
-    log.subscribe(look),
+    log.subscribe(check),
     store.subscribe(({ events }) => {
-      if (events.some(({ kind }) => kind === "webhook")) look();
+      if (events.some(({ kind }) => kind === "webhook")) check();
     }),
   ];
-  look();
+  check();
   return () => {
     for (const end of ends) end();
     cancel?.();

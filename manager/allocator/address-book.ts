@@ -79,7 +79,7 @@ export class AddressBook {
     return this.#sets.get(networkId) ?? [];
   }
 
-  hasNews(): boolean {
+  hasChanges(): boolean {
     return this.#stale.size > 0;
   }
 

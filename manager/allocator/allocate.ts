@@ -96,7 +96,7 @@ export class AllocatePass implements Pass {
 
   #run(tx: WriteTx, run: Run): UnixMs | null {
     const marked = this.#tasks.size + this.#services.size + this.#nodes.size + this.#attachments.size;
-    if (marked === 0 && !this.#addresses.hasNews()) return null;
+    if (marked === 0 && !this.#addresses.hasChanges()) return null;
     if (!this.#addresses.sync(tx)) return run.now;
     this.#ports.sync(tx);
     const before = [

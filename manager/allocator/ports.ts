@@ -21,7 +21,10 @@ export class PortBook {
   readonly #holders = new Map<string, string>();
   /** How many services request each port in their spec or use it in tasks of earlier versions. */
   readonly #requested = new Map<string, number>();
-  readonly #byService = new Map<string, { readonly inForce: readonly string[]; readonly asked: readonly string[] }>();
+  readonly #byService = new Map<
+    string,
+    { readonly effective: readonly string[]; readonly requested: readonly string[] }
+  >();
   readonly #stale = new Set<string>();
   #isRead = false;
   #released = false;
@@ -40,18 +43,18 @@ export class PortBook {
   wrote(tx: ReadTx, id: string, tasks: readonly NormalizedTask[]): void {
     this.#stale.delete(id);
     const before = this.#byService.get(id);
-    for (const key of before?.asked ?? []) this.#count(key, -1);
-    for (const key of before?.inForce ?? []) if (this.#holders.get(key) === id) this.#holders.delete(key);
+    for (const key of before?.requested ?? []) this.#count(key, -1);
+    for (const key of before?.effective ?? []) if (this.#holders.get(key) === id) this.#holders.delete(key);
     const service = tx.services.get(id);
-    const asked =
+    const requested =
       service === undefined || service.pendingDelete
         ? []
         : fixedKeys([...service.spec.endpoint.ports, ...earlierPorts(service, tasks)]);
-    const inForce = fixedKeys(service?.endpoint?.ports ?? []);
-    if (before?.inForce.some((key) => !inForce.includes(key)) === true) this.#released = true;
-    for (const key of asked) this.#count(key, 1);
-    for (const key of inForce) if (!this.#holders.has(key)) this.#holders.set(key, id);
-    if (asked.length + inForce.length > 0) this.#byService.set(id, { inForce, asked });
+    const effective = fixedKeys(service?.endpoint?.ports ?? []);
+    if (before?.effective.some((key) => !effective.includes(key)) === true) this.#released = true;
+    for (const key of requested) this.#count(key, 1);
+    for (const key of effective) if (!this.#holders.has(key)) this.#holders.set(key, id);
+    if (requested.length + effective.length > 0) this.#byService.set(id, { effective, requested });
     else this.#byService.delete(id);
   }
 
@@ -64,11 +67,11 @@ export class PortBook {
 
   /** Assigns a published port to each of the service's ports, keeping those assigned earlier. */
   portsFor(tx: ReadTx, service: NormalizedService, tasks: readonly NormalizedTask[]): PortsOutcome {
-    const inForce = service.endpoint?.ports ?? [];
+    const effective = service.endpoint?.ports ?? [];
     // A rollback returns to the ports that the earlier tasks still have.
     const earlier = earlierPorts(service, tasks);
-    const before = [...inForce, ...earlier.filter((port) => !this.#holders.has(printPort(port)))];
-    const unused = inForce.filter((old) => !service.spec.endpoint.ports.some((port) => isRequestedBy(old, port)));
+    const before = [...effective, ...earlier.filter((port) => !this.#holders.has(printPort(port)))];
+    const unused = effective.filter((old) => !service.spec.endpoint.ports.some((port) => isRequestedBy(old, port)));
     const ports: PortConfig[] = [];
     for (const port of service.spec.endpoint.ports) {
       if (port.publishMode !== PortConfig_PublishMode.INGRESS) {
@@ -118,11 +121,11 @@ export class PortBook {
   }
 }
 
-function isRequestedBy(inForce: PortConfig, requested: PortConfig): boolean {
-  if (inForce.protocol !== requested.protocol) return false;
+function isRequestedBy(effective: PortConfig, requested: PortConfig): boolean {
+  if (effective.protocol !== requested.protocol) return false;
   return requested.publishedPort === 0
-    ? requested.targetPort === inForce.targetPort
-    : requested.publishedPort === inForce.publishedPort;
+    ? requested.targetPort === effective.targetPort
+    : requested.publishedPort === effective.publishedPort;
 }
 
 /** Matches a dynamically assigned port that suits `port` and is not already in `given`. */

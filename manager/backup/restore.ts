@@ -20,10 +20,10 @@ import type { Store } from "../store/store.ts";
 
 /** Throws InvalidArgument for an invalid or incomplete backup, or an invalid signing request. */
 export async function restoreGroup(
-  parts: { readonly clock: Clock; readonly random: Random; readonly advertiseAddr: string },
+  deps: { readonly clock: Clock; readonly random: Random; readonly advertiseAddr: string },
   request: RestoreGroupRequest,
 ): Promise<{ readonly draft: Store; readonly made: BootstrapResult }> {
-  const { advertiseAddr, clock, random } = parts;
+  const { advertiseAddr, clock, random } = deps;
   const backup = await decodeBackup(decryptBackup(request.backup, request.passphrase ?? ""));
   const draft = savedStore(clock, backup);
   const [cluster] = draft.view().clusters.all();

@@ -16,7 +16,7 @@ import { findNode } from "./nodes/nodes.ts";
 
 export interface CapsulesDeps extends NodeQueryDeps {
   readonly store: Store;
-  readonly archive?: RecordSink | undefined;
+  readonly redis?: RecordSink | undefined;
 }
 
 /** Timeout for a node's complete response. */
@@ -32,16 +32,16 @@ export async function* capsules(
   { signal }: CallContext,
 ): AsyncGenerator<CapsulesMessage, void, undefined> {
   const view = deps.store.view();
-  const { archive = NO_REDIS } = deps;
+  const { redis = NO_REDIS } = deps;
   const shown = new Set<string>();
   const max = request.withLog ? WITH_LOG_MAX : CAPSULES_MAX;
-  const fromArchive = (nodeRef: string): Promise<CapsulesMessage> =>
-    redisCapsules(archive, { request: { ...request, nodeRef }, shown, max }, signal);
+  const fromRedis = (nodeRef: string): Promise<CapsulesMessage> =>
+    redisCapsules(redis, { request: { ...request, nodeRef }, shown, max }, signal);
   let named: NormalizedNode | undefined;
   try {
     if (request.nodeRef !== "") named = findNode(view, request.nodeRef);
   } catch (error) {
-    if (isSwarmError(error, "NotFound") && archive.isSet) yield await fromArchive(request.nodeRef);
+    if (isSwarmError(error, "NotFound") && redis.isSet) yield await fromRedis(request.nodeRef);
     if (shown.size === 0) throw error;
     return;
   }
@@ -50,7 +50,7 @@ export async function* capsules(
     for (const { capsule } of message.capsules) shown.add(capsule?.taskId ?? "");
     yield message;
   }
-  if (archive.isSet) yield await fromArchive(named?.id ?? "");
+  if (redis.isSet) yield await fromRedis(named?.id ?? "");
 }
 
 async function capsulesOf(
@@ -60,7 +60,7 @@ async function capsulesOf(
 ): Promise<CapsulesMessage> {
   const { max, node, request } = requested;
   const name = nodeName(node);
-  const outcome = deps.archive?.isSet === true ? "are shown only if they reached Redis" : "are missing";
+  const outcome = deps.redis?.isSet === true ? "are shown only if they reached Redis" : "are missing";
   if (node.status.state === NodeStatus_State.DOWN)
     return { capsules: [], warning: `node ${name} is down: the capsules of its tasks ${outcome}` };
   const { service, task, withLog } = request;

@@ -34,7 +34,7 @@ export async function updateCluster(
   if (request.spec !== undefined) validateClusterSpec(request.spec);
   await store.update((tx) => {
     const cluster = theCluster(tx);
-    checkVersion({ found: cluster.meta.version, asked: request.version });
+    checkVersion({ found: cluster.meta.version, requested: request.version });
     const { spec, rotateWorkerToken, rotateManagerToken } = request;
     if (spec !== undefined) checkImmutable(cluster.spec, spec);
     tx.clusters.update({

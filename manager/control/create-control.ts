@@ -44,7 +44,7 @@ import { type WhyDeps, why } from "./why/why.ts";
 export interface ControlDeps
   extends ClusterDeps, NodeDeps, ServiceDeps, WhyDeps, PlanDeps, PlanDrainDeps, WebhookDeps, SendImageDeps {
   /** This node's connection to the cluster's Redis. */
-  readonly archive?: RecordSink | undefined;
+  readonly redis?: RecordSink | undefined;
   readonly streams: TaskStreams;
 }
 

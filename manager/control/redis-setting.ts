@@ -18,11 +18,11 @@ const CA_BYTES_MAX = 65_536;
 interface RedisDeps {
   readonly store: Store;
   readonly random: Random;
-  readonly archive?: RecordSink | undefined;
+  readonly redis?: RecordSink | undefined;
 }
 
 export async function setRedis(
-  { archive, random, store }: RedisDeps,
+  { redis, random, store }: RedisDeps,
   request: SetRedisRequest,
   signal: AbortSignal,
 ): Promise<SetRedisResponse> {
@@ -37,7 +37,7 @@ export async function setRedis(
   const [before] = store.view().redisSettings.all();
   const first = RedisSetting.create({ id: newId(random), clusterId: cluster.id, retentionMs: RETENTION_DAYS * DAY_MS });
   const setting = normalizeRedisSetting(changed(before ?? first, request));
-  if (request.url !== undefined || request.caPem !== undefined) await archive?.check(setting, signal);
+  if (request.url !== undefined || request.caPem !== undefined) await redis?.check(setting, signal);
   await store.update((tx) => {
     if (tx.redisSettings.all()[0]?.meta.version !== before?.meta.version)
       throw new SwarmError("OutOfSequence", "the Redis setting was changed concurrently; try again");

@@ -25,9 +25,9 @@ export class AssignmentSet {
     this.#nodeId = nodeId;
   }
 
-  /** Builds the first, complete message. The changes in `told` precede the tasks that need them. */
-  complete(tasks: Iterable<NormalizedTask>, told: readonly AssignmentChange[] = []): AssignmentsMessage {
-    const changes = [...told];
+  /** Builds the first, complete message. The changes in `reported` precede the tasks that need them. */
+  complete(tasks: Iterable<NormalizedTask>, reported: readonly AssignmentChange[] = []): AssignmentsMessage {
+    const changes = [...reported];
     for (const task of tasks) if (this.#belongs(task)) changes.push(this.#update(task));
     return this.#message(AssignmentsMessage_Type.COMPLETE, changes);
   }

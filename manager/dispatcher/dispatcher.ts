@@ -86,7 +86,7 @@ export class Dispatcher {
       writer: this.#writer,
       isHere: (nodeId) => this.#sessions.has(nodeId),
       onVerdict: (nodeId, isGone) => this.#networks?.noteHost(nodeId, isGone),
-      onSilence: (nodeId) =>
+      onUnresponsive: (nodeId) =>
         this.#end(nodeId, new SwarmError("Unavailable", `heartbeat of node ${nodeId} timed out; register again`)),
     });
     this.handlers = {
@@ -173,7 +173,7 @@ export class Dispatcher {
     const wantsTasks = this.#census.begin(session, request);
     const stream = session.open("session", signal);
     const { streams } = this.#options;
-    const unlisten = streams.listen(nodeId, () => session.news.raise());
+    const unlisten = streams.listen(nodeId, () => session.changed.raise());
     try {
       const addr = this.#addressOf(caller);
       this.#life.arrived(nodeId, addr);
@@ -197,7 +197,7 @@ export class Dispatcher {
           reported = { node, managers: this.#managers };
           yield { sessionId: session.id, node, managers: this.#managers, streams: fresh, leaderAddr: "", wantsTasks };
         }
-        await session.news.wait(stream.signal);
+        await session.changed.wait(stream.signal);
       }
     } finally {
       unlisten();
@@ -335,10 +335,10 @@ export class Dispatcher {
         if (action === "remove") {
           this.#end(id, removed(id));
           this.#life.removed(id);
-        } else this.#sessions.get(id)?.news.raise();
+        } else this.#sessions.get(id)?.changed.raise();
         if (managerStatus !== undefined) this.#findManagers();
       } else if (kind === "cluster") {
-        for (const session of this.#sessions.values()) session.news.raise();
+        for (const session of this.#sessions.values()) session.changed.raise();
       } else if (kind === "registryCredential" || kind === "redisSetting") {
         for (const session of this.#sessions.values()) session.work.raise();
       }
@@ -364,7 +364,7 @@ export class Dispatcher {
       .sort();
     if (found.join() === this.#managers.join()) return;
     this.#managers = found;
-    for (const session of this.#sessions.values()) session.news.raise();
+    for (const session of this.#sessions.values()) session.changed.raise();
   }
 }
 

@@ -17,7 +17,7 @@ export class Session {
   readonly id: string;
   readonly nodeId: string;
   /** Notified when the session message may have changed. */
-  readonly news: Notifier = new Notifier();
+  readonly changed: Notifier = new Notifier();
   /** Notified when `dirty` grows. */
   readonly work: Notifier = new Notifier();
   /** Ids of tasks that may need to be sent to the agent. */

@@ -68,18 +68,18 @@ function draftOf(change: StoreEvent, find: Find): Draft {
   if (change.action === "remove") return draft(kind === "deployment" ? "prune" : "remove");
   if (old === undefined) return draft(kind === "deployment" ? "started" : "create", details);
   const before = OUTLINES[kind](old as never, find).facts ?? {};
-  const told: Record<string, Attributes[string]> = {};
+  const changed: Record<string, Attributes[string]> = {};
   for (const [key, now] of Object.entries(facts)) {
     if (now === before[key] || now === undefined) continue;
-    told[`${key}.new`] = now;
-    told[`${key}.old`] = before[key];
+    changed[`${key}.new`] = now;
+    changed[`${key}.old`] = before[key];
   }
-  const isTold = Object.keys(told).length > 0 || (kind === "service" && old.revision !== object.revision);
-  if (kind !== "task" || !isTold) told["changed"] = changedFields(change, isTold ? "spec" : "all").join(" ");
-  const state = told["state.new"];
-  if (state === undefined) return draft("update", told);
+  const isReported = Object.keys(changed).length > 0 || (kind === "service" && old.revision !== object.revision);
+  if (kind !== "task" || !isReported) changed["changed"] = changedFields(change, isReported ? "spec" : "all").join(" ");
+  const state = changed["state.new"];
+  if (state === undefined) return draft("update", changed);
   // Docker uses the action "update" for all node state changes.
-  return draft(kind === "node" ? "update" : String(state), { ...told, ...details });
+  return draft(kind === "node" ? "update" : String(state), { ...changed, ...details });
 }
 
 function volumeWarning({ object, old }: ChangeOf<"task">, find: Find): readonly Draft[] {

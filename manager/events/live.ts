@@ -110,7 +110,7 @@ export class LiveEvents {
   async #read(signal: AbortSignal): Promise<void> {
     try {
       for await (const entry of entryEvents(this.#history, { from: "now", until: "never" }, signal))
-        for (const listener of this.#listeners) this.#give(listener, entry);
+        for (const listener of this.#listeners) this.#deliver(listener, entry);
     } catch (error) {
       if (signal.aborted) return;
       for (const listener of this.#listeners) {
@@ -120,7 +120,7 @@ export class LiveEvents {
     }
   }
 
-  #give(listener: Listener, entry: EntryEvents): void {
+  #deliver(listener: Listener, entry: EntryEvents): void {
     listener.waiting.push(entry);
     listener.waitingEvents += entry.events.length;
     listener.changed.raise();

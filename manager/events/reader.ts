@@ -19,7 +19,7 @@ export interface EventReaderOptions {
   readonly index: number;
   readonly changedAtMs: UnixMs;
   /** Redis is read up to `nowMs`. */
-  readonly archive?: RecordSink | undefined;
+  readonly redis?: RecordSink | undefined;
   readonly nowMs?: UnixMs;
 }
 
@@ -31,19 +31,19 @@ export class EventReader implements ClusterEvents {
   }
 
   async *past(period: EventPeriod, signal: AbortSignal): AsyncGenerator<ClusterEvent | EventWarning> {
-    const { archive = NO_REDIS, history, nowMs = Infinity } = this.#options;
+    const { redis = NO_REDIS, history, nowMs = Infinity } = this.#options;
     const { sinceMs, untilMs } = period;
-    const archived = new RedisEvents(archive, { sinceMs, untilMs: Math.min(untilMs, nowMs) }, signal);
+    const archived = new RedisEvents(redis, { sinceMs, untilMs: Math.min(untilMs, nowMs) }, signal);
     const { fromMs, gaps } = history.reach();
     const before = { fromMs: 0, toMs: fromMs };
     const firstMs = sinceMs > 0 && sinceMs < fromMs ? ((await archived.firstIn(before)) ?? fromMs) : 0;
     if (sinceMs < firstMs)
       yield { warning: `the cluster's history reaches back to ${printEarliestTimestamp(firstMs)}` };
-    const isAsked = (gap: Gap): boolean => gap.toMs >= sinceMs && gap.fromMs <= untilMs;
-    for (const gap of gaps.filter(isAsked)) if ((await archived.firstIn(gap)) === undefined) yield gapWarning(gap);
+    const isRequested = (gap: Gap): boolean => gap.toMs >= sinceMs && gap.fromMs <= untilMs;
+    for (const gap of gaps.filter(isRequested)) if ((await archived.firstIn(gap)) === undefined) yield gapWarning(gap);
     yield* archived.withContainers(archived.filled(this.#recorded(period, signal), [before, ...gaps]));
     // Reading may have uncovered corruption, and with it new gaps.
-    for (const gap of history.reach().gaps.filter(isAsked))
+    for (const gap of history.reach().gaps.filter(isRequested))
       if (!gaps.some((known) => known.fromMs <= gap.fromMs && known.toMs >= gap.toMs)) yield gapWarning(gap);
   }
 

@@ -14,14 +14,14 @@ const MINUTE_US = 60_000_000;
 const SORTED_MAX = 20_000;
 
 export class RedisEvents {
-  readonly #archive: RecordSink;
+  readonly #redis: RecordSink;
   readonly #period: EventPeriod;
   readonly #signal: AbortSignal;
   readonly #warnings: EventWarning[] = [];
   #isAway = false;
 
-  constructor(archive: RecordSink, period: EventPeriod, signal: AbortSignal) {
-    this.#archive = archive;
+  constructor(redis: RecordSink, period: EventPeriod, signal: AbortSignal) {
+    this.#redis = redis;
     this.#period = period;
     this.#signal = signal;
   }
@@ -74,7 +74,7 @@ export class RedisEvents {
     }
     yield* sorted();
     try {
-      const lost = this.#isAway ? 0 : await this.#archive.lostIn(CONTAINER_EVENTS, this.#period, this.#signal);
+      const lost = this.#isAway ? 0 : await this.#redis.lostIn(CONTAINER_EVENTS, this.#period, this.#signal);
       if (lost > 0) this.#warnings.push({ warning: `${lost} container events never reached Redis` });
     } catch (error) {
       this.#failed(error);
@@ -84,7 +84,7 @@ export class RedisEvents {
   async *#read(series: Series, range: EventPeriod): AsyncGenerator<ClusterEvent> {
     if (this.#isAway || range.sinceMs > range.untilMs) return;
     try {
-      for await (const page of this.#archive.read(series, range, this.#signal)) yield* page.map(eventFromRecord);
+      for await (const page of this.#redis.read(series, range, this.#signal)) yield* page.map(eventFromRecord);
     } catch (error) {
       this.#failed(error);
     }

@@ -61,7 +61,7 @@ class EventShipper {
   async run(signal: AbortSignal): Promise<void> {
     this.#last = await retryWithRedis(this.#options, () => this.#newest(signal), signal);
     const group = new Group(signal);
-    const unlisten = this.#options.archive.onChange(() => group.stop());
+    const unlisten = this.#options.redis.onChange(() => group.stop());
     group.spawn((stop) => this.#read(this.#last, stop));
     group.spawn((stop) => this.#write(stop).then(() => group.stop()));
     await group.join().finally(unlisten);
@@ -80,7 +80,7 @@ class EventShipper {
   }
 
   async #write(signal: AbortSignal): Promise<void> {
-    const { archive, clock } = this.#options;
+    const { redis, clock } = this.#options;
     for (;;) {
       while (this.#waiting.length === 0) await this.#more.wait(signal);
       const events = this.#waiting.splice(0, BATCH_EVENTS);
@@ -92,7 +92,7 @@ class EventShipper {
       });
       const append = async (): Promise<boolean> => {
         if (!isSame(await this.#newest(signal), this.#last)) return false;
-        await archive.write(CLUSTER_EVENTS, records, signal);
+        await redis.write(CLUSTER_EVENTS, records, signal);
         // The first events may be older than the retention period.
         this.#last = this.#last === undefined ? await this.#newest(signal) : events.at(-1);
         return true;
@@ -103,7 +103,7 @@ class EventShipper {
   }
 
   async #newest(signal: AbortSignal): Promise<ClusterEvent | undefined> {
-    const record = await newestRecord(this.#options.archive, CLUSTER_EVENTS, signal);
+    const record = await newestRecord(this.#options.redis, CLUSTER_EVENTS, signal);
     this.#atMs = Math.max(this.#atMs, record?.atMs ?? 0);
     return record && eventFromRecord(record);
   }

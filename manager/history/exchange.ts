@@ -9,11 +9,11 @@ import type { Store } from "../store/store.ts";
 import type { Source } from "./fetcher.ts";
 import type { HistoryStore } from "./history-store.ts";
 
-export function segmentHandlers(keeper: HistoryStore, store: Store): Handlers<HistorySegmentsService> {
+export function segmentHandlers(historyStore: HistoryStore, store: Store): Handlers<HistorySegmentsService> {
   return {
     async *fetch(range, context) {
       checkOperator(store.view(), context);
-      yield* keeper.serve(range);
+      yield* historyStore.serve(range);
     },
   };
 }

@@ -40,14 +40,14 @@ export class HistoryStore {
       this.#recorder.recover();
       this.#fetcher.want();
     };
-    const parts = { ...options, segments, onLoss };
-    for (const found of files) segments.add(new Segment(parts, found));
+    const deps = { ...options, segments, onLoss };
+    for (const found of files) segments.add(new Segment(deps, found));
     this.#segments = segments;
-    this.#writer = new Writer({ ...parts, isCurrent: (segment) => segment === this.#recorder.current });
-    this.#fetcher = new Fetcher({ ...parts, writer: this.#writer, onProgress: () => this.#reader.wake() });
-    this.#reader = new Reader({ ...parts, isFetching: () => this.#fetcher.isFetching });
+    this.#writer = new Writer({ ...deps, isCurrent: (segment) => segment === this.#recorder.current });
+    this.#fetcher = new Fetcher({ ...deps, writer: this.#writer, onProgress: () => this.#reader.wake() });
+    this.#reader = new Reader({ ...deps, isFetching: () => this.#fetcher.isFetching });
     this.#recorder = new Recorder({
-      ...parts,
+      ...deps,
       logged: (range) => loggedChanges(options.storage, range),
       onRecord: (sizeBytes) => {
         this.#writer.recorded(sizeBytes);

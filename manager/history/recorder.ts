@@ -72,7 +72,7 @@ export class Recorder implements EntryListener {
     if (range.after >= range.upTo) return;
     const missed = current === undefined ? undefined : logged(range);
     if (current === undefined || missed === undefined) {
-      this.#beginAnew();
+      this.#restart();
       onLoss();
       return;
     }
@@ -82,7 +82,7 @@ export class Recorder implements EntryListener {
 
   /** Starts a new segment after a loss if the current one can no longer take entries. */
   recover(): void {
-    if (this.#current !== undefined && this.#current.condition !== "whole") this.#beginAnew();
+    if (this.#current !== undefined && this.#current.condition !== "whole") this.#restart();
   }
 
   #add(segment: Segment, logged: LoggedEntry): void {
@@ -91,7 +91,7 @@ export class Recorder implements EntryListener {
     this.#options.onRecord(entry.changes.length);
   }
 
-  #beginAnew(): void {
+  #restart(): void {
     const { store } = this.#options;
     this.#begin(redactedState(store.view()), { index: store.version, atMs: store.changedAtMs, isRestored: true });
   }

@@ -133,7 +133,7 @@ class Simulation {
       const { changed, next } = this.#transact((tx) => this.#runner.run(tx, this.#now));
       const stepped = this.#transact((tx) => this.#step(tx));
       if (!changed && !stepped && (next === null || next > this.#now)) {
-        if (next === null || !this.#isUnderWay()) break;
+        if (next === null || !this.#isInProgress()) break;
         this.#now = next;
       }
       await this.#options.clock.sleep(0, signal);
@@ -142,7 +142,7 @@ class Simulation {
   }
 
   /** Whether an update or a task is waiting for a timer. */
-  #isUnderWay(): boolean {
+  #isInProgress(): boolean {
     if (this.#serviceIds.values().some((id) => isUpdateInProgress(this.#tables.rows.service.get(id)?.updateStatus)))
       return true;
     return this.#desiredTasks().some(({ desiredState }) => desiredState === TaskState.READY);

@@ -19,7 +19,7 @@ export class FormatLevelGate implements LevelGate {
     this.#store = parts.store;
   }
 
-  refusal({ level, what }: Feature): string | undefined {
+  rejection({ level, what }: Feature): string | undefined {
     const older = this.#log
       .members()
       .map((member) => ({ member, program: this.#programOf(member) }))

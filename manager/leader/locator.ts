@@ -68,7 +68,7 @@ export class LeaderLocator {
   }
 
   /** Creates the retry budget for one call. It starts to run at the first failure. */
-  patience(): LeaderWait {
+  leaderWait(): LeaderWait {
     return new LeaderWait(this, this.#options.clock);
   }
 

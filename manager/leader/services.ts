@@ -41,7 +41,7 @@ export interface LeaderServicesOptions {
   readonly log: GroupLog;
   readonly history: History;
   /** This node's connection to the cluster's Redis. */
-  readonly archive?: RecordSink | undefined;
+  readonly redis?: RecordSink | undefined;
   readonly alerts?: Alerts | undefined;
   readonly clock: Clock;
   readonly random: Random;
@@ -90,7 +90,7 @@ export class LeaderServices {
       ...{ store, clock, random, streams, ownAddr, logger: logger.child("dispatcher") },
       ...(probeHost === undefined ? {} : { hosts: { probe: probeHost, ownNodeId: log.self.nodeId } }),
     });
-    this.imageSources = new ImageSources({ store, onNews: () => this.#imageCopier.wake() });
+    this.imageSources = new ImageSources({ store, onChange: () => this.#imageCopier.wake() });
     this.#imageCopier = new ImageCopier({
       ...{ store, streams, clock, random, logger: logger.child("images") },
       sources: this.imageSources,
@@ -100,7 +100,7 @@ export class LeaderServices {
       clock,
       random,
       streams,
-      archive: options.archive,
+      redis: options.redis,
       alerts: options.alerts,
       playOut: (service, signal) =>
         simulateService({ view: store.view(), clock, random, logger: logger.child("rehearsal") }, service, signal),
@@ -147,9 +147,8 @@ export class LeaderServices {
     group.spawn((stop) => this.dispatcher.run(stop));
     group.spawn((stop) => roles.run(stop));
     group.spawn((stop) => this.#imageCopier.run(stop));
-    const { archive, history } = this.#options;
-    if (archive !== undefined)
-      group.spawn((stop) => shipEvents({ archive, history, store, clock, random, logger }, stop));
+    const { redis, history } = this.#options;
+    if (redis !== undefined) group.spawn((stop) => shipEvents({ redis, history, store, clock, random, logger }, stop));
     group.spawn(async (stop) => this.#options.alerts?.lead(stop));
     try {
       await group.join();

@@ -39,10 +39,10 @@ export interface BootstrapResult {
 const CLUSTER_NAME = "default";
 
 export async function bootstrap(
-  parts: { readonly store: Store; readonly clock: Clock; readonly random: Random },
+  deps: { readonly store: Store; readonly clock: Clock; readonly random: Random },
   request: BootstrapRequest,
 ): Promise<BootstrapResult> {
-  const { store, clock, random } = parts;
+  const { store, clock, random } = deps;
   const spec = { ...(request.spec ?? ClusterSpec.create()) };
   const nodeSpec = { ...NodeSpec.create(), role: NodeRole.MANAGER, availability: request.availability };
   validateClusterSpec(spec);

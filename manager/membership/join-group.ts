@@ -37,7 +37,7 @@ export async function requestJoin(options: RequestJoinOptions, signal: AbortSign
     let failure: unknown;
     for (const manager of managers) {
       try {
-        return await ask(options, manager, signal);
+        return await request(options, manager, signal);
       } catch (error) {
         signal.throwIfAborted();
         if (isSwarmError(error, "PermissionDenied", "InvalidArgument", "FailedPrecondition", "Unauthenticated"))
@@ -57,7 +57,7 @@ export async function requestJoin(options: RequestJoinOptions, signal: AbortSign
   }
 }
 
-async function ask(options: RequestJoinOptions, manager: string, signal: AbortSignal): Promise<RaftJoinResponse> {
+async function request(options: RequestJoinOptions, manager: string, signal: AbortSignal): Promise<RaftJoinResponse> {
   const link = options.connect(manager);
   try {
     await link.ready({ timeoutMs: CONNECT_MS, signal });

@@ -17,8 +17,8 @@ interface MetricsDeps {
   readonly clock: Clock;
 }
 
-export async function managerMetrics(parts: MetricsDeps, signal: AbortSignal): Promise<MetricFamily[]> {
-  const { clock, leading, log, view } = parts;
+export async function managerMetrics(deps: MetricsDeps, signal: AbortSignal): Promise<MetricFamily[]> {
+  const { clock, leading, log, view } = deps;
   const { leader, role, term } = log.status();
   const own = [
     gauge("tsswarm_raft_term", "Current Raft term, which increases with each election.", term),

@@ -69,8 +69,8 @@ export function newTask(
     cause,
     jobIteration: options.jobIteration ?? service.jobStatus?.iteration ?? 0,
   });
-  const whole = normalizeTask({ ...task, spec: like?.spec ?? service.spec.task, ports: like?.ports ?? [] });
-  return waits || !mustWait(tx, service, whole) ? whole : { ...whole, desiredState: TaskState.READY };
+  const normalized = normalizeTask({ ...task, spec: like?.spec ?? service.spec.task, ports: like?.ports ?? [] });
+  return waits || !mustWait(tx, service, normalized) ? normalized : { ...normalized, desiredState: TaskState.READY };
 }
 
 /** Whether another task must exit before this one may start, however long that takes. */

@@ -46,10 +46,10 @@ export class RebalancePass implements Pass {
     if (event.kind === "service") this.#watch(event.object, event.action === "remove");
     else if (event.kind === "node") this.#retry();
     else if (event.kind === "task") {
-      const isOnItsWay = event.action !== "remove" && isComing(event.object);
-      if (isOnItsWay) this.#moving.add(event.object.serviceId);
+      const isStarting = event.action !== "remove" && isComing(event.object);
+      if (isStarting) this.#moving.add(event.object.serviceId);
       if (this.#moving.has(event.object.serviceId)) this.#dirty.add(event.object.serviceId);
-      if (isOnItsWay) this.#coming.add(event.object.id);
+      if (isStarting) this.#coming.add(event.object.id);
       else if (this.#coming.delete(event.object.id)) this.#retry();
     }
   }

@@ -14,8 +14,8 @@ import type { LoadBook } from "./load-book.ts";
 import type { NodeLoad } from "./node-load.ts";
 
 export function chooserFor(choice: ChooserInput): Chooser {
-  const { book, wish, filters } = choice;
-  const { placement, task } = wish;
+  const { book, request, filters } = choice;
+  const { placement, task } = request;
   if (task.slot === 0) return new OwnNode(book.get(task.nodeId), filters);
   const isPlain = placement.preferences.length === 0 && placement.strategy === Placement_Strategy.SPREAD;
   return isPlain ? new LevelSpread(choice) : new PreferenceTree(choice);
@@ -56,12 +56,13 @@ export type PlacementResult =
  * Returns where the task would be placed now, without changing anything. An assigned task is treated as if it had left
  * its node, and may get the same node again.
  */
-export function choosePlacement(book: LoadBook, wish: PlacementRequest, now: UnixMs): PlacementResult {
-  const { task } = wish;
+export function choosePlacement(book: LoadBook, request: PlacementRequest, now: UnixMs): PlacementResult {
+  const { task } = request;
   return book.without(task, (): PlacementResult => {
-    const filters = filtersFor(wish);
-    const load = chooserFor({ book, wish, filters, now }).next();
-    if (load === undefined) return { kind: "none", reason: explainNoSuitableNode(filters, candidateNodes(book, wish)) };
+    const filters = filtersFor(request);
+    const load = chooserFor({ book, request, filters, now }).next();
+    if (load === undefined)
+      return { kind: "none", reason: explainNoSuitableNode(filters, candidateNodes(book, request)) };
     return { kind: "node", nodeId: load.node.id, generic: load.chooseGeneric(task) };
   });
 }

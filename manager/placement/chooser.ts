@@ -19,7 +19,7 @@ export interface Chooser {
 /** The input of every chooser. */
 export interface ChooserInput {
   readonly book: LoadBook;
-  readonly wish: PlacementRequest;
+  readonly request: PlacementRequest;
   readonly filters: readonly Filter[];
   readonly now: UnixMs;
 }

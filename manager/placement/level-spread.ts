@@ -39,7 +39,7 @@ export class LevelSpread implements Chooser {
   }
 
   taken(): void {
-    const tasks = this.#current?.tasksOf(this.#choice.wish.task.serviceId) ?? 0;
+    const tasks = this.#current?.tasksOf(this.#choice.request.task.serviceId) ?? 0;
     // A walk over the remainder of an earlier walk will not visit this node again.
     if (tasks > this.#level) this.#nextLevel = Math.min(this.#nextLevel, tasks);
     this.#current = undefined;
@@ -55,8 +55,8 @@ export class LevelSpread implements Chooser {
 
   /** The level only rises, to the count of an accepted node or of one that just received a task. */
   #isNext(load: NodeLoad): boolean {
-    const { wish, filters, now } = this.#choice;
-    const { serviceId } = wish.task;
+    const { request, filters, now } = this.#choice;
+    const { serviceId } = request.task;
     this.#looks += 1;
     const tasks = load.tasksOf(serviceId);
     if (tasks !== this.#level && tasks >= this.#nextLevel) {

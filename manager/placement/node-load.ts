@@ -65,7 +65,7 @@ export class NodeLoad {
   }
 
   /** The larger of the reserved CPU and memory fractions, from 0 to 1. */
-  get fullness(): number {
+  get utilization(): number {
     const { resources } = this.node.description;
     return Math.max(
       shareOf(resources?.nanoCpus ?? 0, { reserved: this.#nanoCpus }),

@@ -17,7 +17,7 @@ interface Candidate {
   /** Tasks of the service. */
   tasks: number;
   /** Used only by binpack. */
-  fullness: number;
+  utilization: number;
 }
 
 /** A group of nodes, with its subgroups or, at a leaf, its nodes. */
@@ -65,7 +65,7 @@ export class PreferenceTree implements Chooser {
 
   taken(): void {
     if (this.#current === undefined) return;
-    this.#current.fullness = this.#current.load.fullness;
+    this.#current.utilization = this.#current.load.utilization;
     this.#current.tasks += 1;
     for (const branch of this.#path) {
       branch.tasks += 1;
@@ -104,19 +104,19 @@ export class PreferenceTree implements Chooser {
   }
 
   #tree(): Branch {
-    const { wish, book, now } = this.#choice;
-    const { serviceId } = wish.task;
-    const isPacked = wish.placement.strategy === Placement_Strategy.BINPACK;
+    const { request, book, now } = this.#choice;
+    const { serviceId } = request.task;
+    const isPacked = request.placement.strategy === Placement_Strategy.BINPACK;
     const candidates: Candidate[] = [];
     for (const load of book.all())
       candidates.push({
         load,
         faulty: load.isFaulty(serviceId, now),
         tasks: load.tasksOf(serviceId),
-        fullness: isPacked ? load.fullness : 0,
+        utilization: isPacked ? load.utilization : 0,
       });
     this.#looks += candidates.length;
-    return this.#branch("", candidates, subjectsOf(wish.placement.preferences));
+    return this.#branch("", candidates, subjectsOf(request.placement.preferences));
   }
 
   #branch(value: string, candidates: readonly Candidate[], subjects: readonly NodeProperty[]): Branch {
@@ -137,7 +137,7 @@ export class PreferenceTree implements Chooser {
   }
 
   #order(): (pair: { readonly a: Candidate; readonly b: Candidate }) => boolean {
-    return this.#choice.wish.placement.strategy === Placement_Strategy.BINPACK ? isFuller : isEmptier;
+    return this.#choice.request.placement.strategy === Placement_Strategy.BINPACK ? isFuller : isEmptier;
   }
 }
 
@@ -161,7 +161,7 @@ function isFuller({ a, b }: { readonly a: Candidate; readonly b: Candidate }): b
   if (a.faulty !== b.faulty) return b.faulty;
   const empty = Number(a.load.tasks === 0) - Number(b.load.tasks === 0);
   if (empty !== 0) return empty < 0;
-  if (a.fullness !== b.fullness) return a.fullness > b.fullness;
+  if (a.utilization !== b.utilization) return a.utilization > b.utilization;
   if (a.load.tasks !== b.load.tasks) return a.load.tasks > b.load.tasks;
   const free = a.load.memory.free - b.load.memory.free || a.load.cpus.free - b.load.cpus.free;
   return free === 0 ? a.load.node.id < b.load.node.id : free < 0;

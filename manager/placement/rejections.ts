@@ -13,24 +13,24 @@ import { taskName } from "../../proto/model/task/name.ts";
 import type { NodeLoad, Capacity } from "./node-load.ts";
 
 export interface Rejection {
-  readonly sentence: string;
+  readonly message: string;
   /** What would satisfy this filter, such as "drop constraint node.labels.zone==a". */
   readonly remedy: string;
 }
 
 export function rejectedByOwner(nodeId: string): Rejection {
-  return { sentence: `the task belongs to node ${nodeId}`, remedy: `wait for node ${nodeId}` };
+  return { message: `the task belongs to node ${nodeId}`, remedy: `wait for node ${nodeId}` };
 }
 
 export function rejectedByState(node: NormalizedNode): Rejection {
   const name = nodeName(node);
   if (node.status.state === NodeStatus_State.DOWN)
-    return { sentence: `the node is down${because(node)}`, remedy: `bring node ${name} back` };
+    return { message: `the node is down${because(node)}`, remedy: `bring node ${name} back` };
   if (node.status.state !== NodeStatus_State.READY)
-    return { sentence: `the node has not reported yet${because(node)}`, remedy: `wait for node ${name} to report` };
+    return { message: `the node has not reported yet${because(node)}`, remedy: `wait for node ${name} to report` };
   const availability = node.spec.availability === NodeSpec_Availability.DRAIN ? "drain" : "pause";
   return {
-    sentence: `the node accepts no new tasks: its availability is ${availability}`,
+    message: `the node accepts no new tasks: its availability is ${availability}`,
     remedy: `make node ${name} active`,
   };
 }
@@ -42,7 +42,7 @@ function because({ status }: NormalizedNode): string {
 export function rejectedByLevel(node: NormalizedNode, level: number): Rejection {
   const runs = node.description.engineVersion || "an older version";
   return {
-    sentence: `the task needs tsswarm ${firstReleaseOfLevel(level)} or later: the node runs ${runs}`,
+    message: `the task needs tsswarm ${firstReleaseOfLevel(level)} or later: the node runs ${runs}`,
     remedy: `upgrade node ${nodeName(node)}`,
   };
 }
@@ -54,7 +54,7 @@ export function rejectedByConstraint(node: NormalizedNode, constraint: Constrain
   const remedy = `drop constraint ${text}`;
   const isLabel = subject.kind === "nodeLabel" && constraint.equal;
   return {
-    sentence: `constraint ${text} is not met: the node ${found}`,
+    message: `constraint ${text} is not met: the node ${found}`,
     remedy: isLabel ? `${remedy} or label node ${nodeName(node)} with ${subject.label}=${constraint.value}` : remedy,
   };
 }
@@ -62,13 +62,13 @@ export function rejectedByConstraint(node: NormalizedNode, constraint: Constrain
 export function rejectedByPlatform({ description }: NormalizedNode, wanted: readonly Platform[]): Rejection {
   const names = wanted.map(platformText).join(" or ");
   const own = description.platform === undefined ? "an unknown platform" : platformText(description.platform);
-  return { sentence: `platform ${names} is required: the node is ${own}`, remedy: `allow --platform ${own}` };
+  return { message: `platform ${names} is required: the node is ${own}`, remedy: `allow --platform ${own}` };
 }
 
 export function rejectedByImage({ description }: NormalizedNode, offered: readonly Platform[]): Rejection {
   const names = offered.map(platformText).join(", ");
   const own = description.platform === undefined ? "an unknown platform" : platformText(description.platform);
-  return { sentence: `the image is for ${names}: the node is ${own}`, remedy: `use an image for ${own}` };
+  return { message: `the image is for ${names}: the node is ${own}`, remedy: `use an image for ${own}` };
 }
 
 function platformText({ os, architecture }: Platform): string {
@@ -103,7 +103,7 @@ export function rejectedByResources(
       const { total, free }: Capacity = room;
       const lower = free > 0 ? `, or lower ${flag} to ${print(free)}` : "";
       return {
-        sentence: `insufficient ${what}: needs ${print(needs)}, ${print(free)} of ${print(total)} unreserved`,
+        message: `insufficient ${what}: needs ${print(needs)}, ${print(free)} of ${print(total)} unreserved`,
         remedy: `free or add ${print(needs - free)}${unit} on ${name}${lower}`,
       };
     });
@@ -116,7 +116,7 @@ export function rejectedByPort(load: NodeLoad, port: PortConfig): readonly Rejec
   const name = task === undefined ? holder : taskName(task);
   return [
     {
-      sentence: `host port ${printPort(port)} is held by ${name}`,
+      message: `host port ${printPort(port)} is held by ${name}`,
       remedy: `publish a port other than ${port.publishedPort}, or stop ${name} on ${nodeName(load.node)}`,
     },
   ];
@@ -124,7 +124,7 @@ export function rejectedByPort(load: NodeLoad, port: PortConfig): readonly Rejec
 
 export function rejectedByReplicas({ most, tasks }: { readonly most: number; readonly tasks: number }): Rejection {
   return {
-    sentence: `it has ${tasks} of the service's tasks, and --replicas-max-per-node is ${most}`,
+    message: `it has ${tasks} of the service's tasks, and --replicas-max-per-node is ${most}`,
     remedy: `raise --replicas-max-per-node to ${tasks + 1}`,
   };
 }
@@ -139,9 +139,9 @@ export function rejectedByAffinity(info: {
   const { affinity, companion, isOwn } = info;
   if (!isOwn)
     return {
-      sentence: `a task on the node has affinity ${affinity.text}`,
+      message: `a task on the node has affinity ${affinity.text}`,
       remedy: `drop affinity ${affinity.text} from the service that has it`,
     };
   const found = companion === undefined ? "no matching task is on the node" : `${taskName(companion)} is on the node`;
-  return { sentence: `affinity ${affinity.text} is not met: ${found}`, remedy: `drop affinity ${affinity.text}` };
+  return { message: `affinity ${affinity.text} is not met: ${found}`, remedy: `drop affinity ${affinity.text}` };
 }

@@ -26,7 +26,7 @@ export function verdictsOf(book: LoadBook, filters: readonly Filter[], limit: nu
     nodeId: node.id,
     hostname: nodeName(node),
     accepted: refusals.length === 0,
-    refusals: refusals.map(({ sentence }) => sentence),
+    refusals: refusals.map(({ message }) => message),
   }));
   return { verdicts, remedies: remediesOf(requested.map(({ refusals }) => refusals)) };
 }

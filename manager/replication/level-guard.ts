@@ -43,7 +43,7 @@ export class LevelGuard {
   }
 
   /** Returns why a manager of this version cannot participate, or undefined if it can. */
-  refusal(reported: ReleaseInfo | undefined): string | undefined {
+  rejection(reported: ReleaseInfo | undefined): string | undefined {
     const { level, version } = releaseInfoOrFirst(reported);
     if (level >= this.#needed) return undefined;
     return tooOldMessage({ needsLevel: this.#needed, version });

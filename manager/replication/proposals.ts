@@ -38,7 +38,7 @@ export type Submitted =
 export interface ProposalsOptions {
   readonly clock: Clock;
   /** Returns why proposals cannot be accepted now, or undefined if they can. */
-  readonly refusal: () => string | undefined;
+  readonly rejection: () => string | undefined;
   /** Appends a batch to the log atomically. */
   readonly submit: (batch: readonly Uint8Array[]) => Submitted;
   /** Whether to keep batching. If so, a later turn is scheduled. */
@@ -74,8 +74,8 @@ export class Proposals {
 
   propose(changes: StoreChanges, onCommit: OnCommit): Promise<ProposalResult> {
     const bytes = encodeStored(changes);
-    const refusal = this.#refusal(bytes.length);
-    if (refusal !== undefined) return Promise.resolve(this.#dropped(refusal));
+    const rejection = this.#rejection(bytes.length);
+    if (rejection !== undefined) return Promise.resolve(this.#dropped(rejection));
     return new Promise((resolve) => {
       this.#queue.push({ bytes, onCommit, resolve });
       this.#bytes += bytes.length;
@@ -86,7 +86,7 @@ export class Proposals {
   /** Appends the queued proposals, unless they should wait for more. */
   flush(): void {
     if (this.#queue.length === 0 || this.#options.shouldWait()) return;
-    const reason = this.#options.refusal();
+    const reason = this.#options.rejection();
     const outcome: Submitted =
       reason === undefined ? this.#options.submit(this.#queue.map((each) => each.bytes)) : { kind: "dropped", reason };
     const batch = this.#queue;
@@ -150,9 +150,9 @@ export class Proposals {
   }
 
   /** Returns why a proposal of this size cannot be accepted now. */
-  #refusal(bytes: number): string | undefined {
-    const refusal = this.#options.refusal();
-    if (refusal !== undefined) return refusal;
+  #rejection(bytes: number): string | undefined {
+    const rejection = this.#options.rejection();
+    if (rejection !== undefined) return rejection;
     if (this.#falling !== undefined) return this.#falling;
     if (this.#unknown !== undefined)
       return "the outcome of earlier changes is still unknown; try again when the managers have a quorum";

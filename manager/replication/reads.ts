@@ -9,7 +9,7 @@ import type { Random } from "../../proto/base/random.ts";
 /** Timeout for a majority to confirm a read. */
 export const READ_TIMEOUT_MS = 5_000;
 /** Retry interval, because a request that was forwarded to the leader may be lost. */
-const ASK_AGAIN_MS = 500;
+const RETRY_MS = 500;
 /** Limit on waiting barriers. Further ones are rejected. */
 const WAITING_MAX = 10_000;
 
@@ -23,13 +23,13 @@ interface Barrier {
 interface Round {
   readonly context: Uint8Array;
   readonly barriers: readonly Barrier[];
-  askedMs: number;
+  requestedMs: number;
 }
 
 export interface ReadsOptions {
   readonly clock: Clock;
   readonly random: Random;
-  readonly ask: (context: Uint8Array) => StepError | null;
+  readonly request: (context: Uint8Array) => StepError | null;
   /** Explains why no majority is responding. */
   readonly why: () => string;
   /** Requests a turn of the driver loop. */
@@ -83,10 +83,10 @@ export class Reads {
   flush(): void {
     if (this.#gathering.length === 0) return;
     // The context is random, so that a response meant for this node before a restart cannot match.
-    const round: Round = { context: this.#options.random.bytes(16), barriers: this.#gathering, askedMs: 0 };
+    const round: Round = { context: this.#options.random.bytes(16), barriers: this.#gathering, requestedMs: 0 };
     this.#gathering = [];
     this.#rounds.set(keyOf(round.context), round);
-    this.#ask(round);
+    this.#request(round);
   }
 
   answered(state: ReadState): void {
@@ -112,7 +112,7 @@ export class Reads {
     for (const [key, round] of this.#rounds) {
       for (const barrier of round.barriers) if (!barrier.isOver && nowMs >= barrier.deadlineMs) barrier.reject(why());
       if (round.barriers.every((barrier) => barrier.isOver)) this.#rounds.delete(key);
-      else if (nowMs - round.askedMs >= ASK_AGAIN_MS) this.#ask(round);
+      else if (nowMs - round.requestedMs >= RETRY_MS) this.#request(round);
     }
     for (const { barriers } of this.#confirmed)
       for (const barrier of barriers) if (nowMs >= barrier.deadlineMs) barrier.reject(why());
@@ -133,9 +133,9 @@ export class Reads {
     for (const barrier of waiting) barrier.reject(error);
   }
 
-  #ask(round: Round): void {
-    round.askedMs = this.#options.clock.monotonicMs();
-    const error = this.#options.ask(round.context);
+  #request(round: Round): void {
+    round.requestedMs = this.#options.clock.monotonicMs();
+    const error = this.#options.request(round.context);
     if (error === null) return;
     this.#rounds.delete(keyOf(round.context));
     this.#refuse(round);

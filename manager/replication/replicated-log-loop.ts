@@ -78,7 +78,7 @@ export class ReplicatedLogLoop {
   #isTurnDue = false;
   #membership: Membership;
   #applied: { readonly index: Index; readonly term: Term };
-  #wasToldRemoved = false;
+  #wasNotifiedOfRemoval = false;
   #hasAcceptedSnapshot = false;
 
   constructor(
@@ -156,7 +156,7 @@ export class ReplicatedLogLoop {
       unreachable: (id) => this.guard(() => this.node.reportUnreachable(id)),
       removed: () => this.guard(() => this.#onRemoved()),
       isRemoved: (id) => this.peers.isRemoved(id),
-      refusal: (said) => this.#levels.refusal(said),
+      rejection: (reported) => this.#levels.rejection(reported),
       introduced: (member) => this.guard(() => this.peers.introduced(member)),
     });
     this.peers = new Peers({ self: raftId, clock, transport: this.#transport, seeds: options.seeds ?? [] });
@@ -178,7 +178,7 @@ export class ReplicatedLogLoop {
   }
 
   get isRemoved(): boolean {
-    return this.#wasToldRemoved || this.peers.isRemoved(this.#options.storage.meta.raftId);
+    return this.#wasNotifiedOfRemoval || this.peers.isRemoved(this.#options.storage.meta.raftId);
   }
 
   programOf(id: RaftId): ReleaseInfo | undefined {
@@ -267,7 +267,7 @@ export class ReplicatedLogLoop {
   }
 
   #tick(lateMs: number): void {
-    if (!this.#wasToldRemoved) this.node.tick();
+    if (!this.#wasNotifiedOfRemoval) this.node.tick();
     this.#append.flush();
     this.#hooks.onTick(lateMs);
   }
@@ -281,7 +281,7 @@ export class ReplicatedLogLoop {
         !this.#levels.mayTake(message)
       )
         continue;
-      this.peers.heard(message.from);
+      this.peers.recordContact(message.from);
       this.#check(this.node.step(message), message);
     }
   }
@@ -312,7 +312,7 @@ export class ReplicatedLogLoop {
     if (!this.isRunning) throw new SwarmError("Unavailable", "the manager is stopping");
     this.#hasAcceptedSnapshot = false;
     this.guard(() => {
-      this.peers.heard(message.from);
+      this.peers.recordContact(message.from);
       this.#check(this.node.step(message), message);
     });
     return this.#hasAcceptedSnapshot;
@@ -376,7 +376,7 @@ export class ReplicatedLogLoop {
   #onRemoved(): void {
     if (this.isRemoved) return;
     this.#options.logger.warn("this manager was removed from the cluster's managers");
-    this.#wasToldRemoved = true;
+    this.#wasNotifiedOfRemoval = true;
   }
 
   #fail(error: unknown): void {

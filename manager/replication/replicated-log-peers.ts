@@ -26,7 +26,7 @@ export class Peers {
   #removed: ReadonlySet<RaftId> = new Set();
   #known = new Map<RaftId, Member>();
   #unlisted: readonly Member[];
-  readonly #heardMs = new Map<RaftId, number>();
+  readonly #lastContactMs = new Map<RaftId, number>();
   /** Incremented on each membership change. */
   version = 0;
 
@@ -73,16 +73,16 @@ export class Peers {
     return this.#known.get(id);
   }
 
-  heard(id: RaftId): void {
-    if (this.#known.has(id)) this.#heardMs.set(id, this.#clock.monotonicMs());
+  recordContact(id: RaftId): void {
+    if (this.#known.has(id)) this.#lastContactMs.set(id, this.#clock.monotonicMs());
   }
 
   /**
    * With `byAnswers`, only Raft messages count, since responses are expected. Otherwise a live connection is enough.
    */
   isReachable(id: RaftId, options: { readonly byAnswers: boolean }): boolean {
-    const heardMs = options.byAnswers ? this.#heardMs.get(id) : this.#transport.lastHeardMs(id);
-    const silentMs = this.#clock.monotonicMs() - (heardMs ?? -Infinity);
+    const lastContactMs = options.byAnswers ? this.#lastContactMs.get(id) : this.#transport.lastContactMs(id);
+    const silentMs = this.#clock.monotonicMs() - (lastContactMs ?? -Infinity);
     return silentMs < (options.byAnswers ? ANSWERS_MS : CONNECTED_MS);
   }
 
@@ -91,7 +91,7 @@ export class Peers {
     this.#unlisted = this.#unlisted.filter((each) => !named.has(each.raftId) && !this.#removed.has(each.raftId));
     const peers = [...this.#membership.members, ...this.#unlisted].filter((each) => each.raftId !== this.#self);
     this.#known = new Map(peers.map((each) => [each.raftId, each]));
-    for (const id of this.#heardMs.keys()) if (!this.#known.has(id)) this.#heardMs.delete(id);
+    for (const id of this.#lastContactMs.keys()) if (!this.#known.has(id)) this.#lastContactMs.delete(id);
     this.#transport.setPeers(peers);
   }
 }

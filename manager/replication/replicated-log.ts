@@ -39,7 +39,7 @@ export class ReplicatedLog implements Proposer {
   #diskFull: string | undefined;
   #ending: SwarmError | undefined;
   /** The state that listeners were last notified of. */
-  #told: readonly unknown[] = [];
+  #lastNotified: readonly unknown[] = [];
 
   private constructor(
     options: ReplicatedLogOptions,
@@ -76,12 +76,12 @@ export class ReplicatedLog implements Proposer {
       },
     });
     const wake = (): void => this.#loop.wake();
-    const refusal = (): string | undefined => this.#refusal();
+    const rejection = (): string | undefined => this.#rejection();
     this.#gathering = new ProposalBatching({ clock, busySinceMs: () => this.#loop.appendSinceMs, wake });
     const shouldWait = (): boolean => this.#gathering.shouldWait();
-    this.#proposals = new Proposals({ clock, refusal, submit: (batch) => this.#submit(batch), shouldWait, wake });
-    const ask = (context: Uint8Array): StepError | null => this.#loop.node.readIndex(context);
-    this.#reads = new Reads({ clock, random, ask, why: () => this.#unavailable(), wake });
+    this.#proposals = new Proposals({ clock, rejection, submit: (batch) => this.#submit(batch), shouldWait, wake });
+    const request = (context: Uint8Array): StepError | null => this.#loop.node.readIndex(context);
+    this.#reads = new Reads({ clock, random, request, why: () => this.#unavailable(), wake });
     this.#changes = new MembershipChanges({
       random,
       waits: this.#waits,
@@ -233,7 +233,7 @@ export class ReplicatedLog implements Proposer {
     this.#proposals.advance({ applied: index, term: status.hard.term });
     this.#reads.advance(index);
     this.#waits.poll(this.#options.clock.monotonicMs());
-    this.#tell(status);
+    this.#notify(status);
   }
 
   #followLeadership(status: BasicStatus): void {
@@ -247,11 +247,11 @@ export class ReplicatedLog implements Proposer {
     this.#loop.cancelSending();
   }
 
-  #tell(status: BasicStatus): void {
+  #notify(status: BasicStatus): void {
     const { hard, role, leader } = status;
-    const news = [hard.term, role, leader, this.#leads(status), this.#loop.peers.version, this.isRemoved];
-    if (news.every((each, i) => each === this.#told[i])) return;
-    this.#told = news;
+    const current = [hard.term, role, leader, this.#leads(status), this.#loop.peers.version, this.isRemoved];
+    if (current.every((each, i) => each === this.#lastNotified[i])) return;
+    this.#lastNotified = current;
     for (const listener of [...this.#listeners]) listener();
   }
 
@@ -325,7 +325,7 @@ export class ReplicatedLog implements Proposer {
   }
 
   /** Returns why proposals cannot be accepted, or undefined if they can. */
-  #refusal(): string | undefined {
+  #rejection(): string | undefined {
     if (this.#ending !== undefined) return this.#ending.message;
     if (!this.#loop.isRunning) return "the manager is not running yet";
     if (this.isRemoved) return REMOVED;
@@ -345,7 +345,7 @@ export class ReplicatedLog implements Proposer {
   #assertLeader(): void {
     if (this.#loop.isRunning && this.#leads(this.#loop.node.basicStatus())) return;
     const { leader } = this.status();
-    throw new SwarmError("NotLeader", this.#refusal() ?? this.#unavailable(), {
+    throw new SwarmError("NotLeader", this.#rejection() ?? this.#unavailable(), {
       details: leader === undefined ? {} : { leader: leader.addr },
     });
   }

@@ -30,7 +30,7 @@ export interface Transport {
   /** Resolves to true if the peer stored the snapshot, and to false otherwise. Never rejects. */
   sendSnapshot(snapshot: OutgoingSnapshot, signal: AbortSignal): Promise<boolean>;
   /** Returns the monotonic time of the peer's last frame on a live connection, or undefined if it is not connected. */
-  lastHeardMs(id: RaftId): number | undefined;
+  lastContactMs(id: RaftId): number | undefined;
   /** Returns the version that the peer last reported, or undefined if it has not reported to this process. */
   programOf(id: RaftId): ReleaseInfo | undefined;
 }
@@ -48,7 +48,7 @@ export interface TransportReceiver {
   /** Whether the member was removed, in which case the transport must reject its messages and tell it so. */
   isRemoved(id: RaftId): boolean;
   /** Returns why a member of this version cannot participate, or undefined if it can. */
-  refusal(said: ReleaseInfo | undefined): string | undefined;
+  rejection(reported: ReleaseInfo | undefined): string | undefined;
   /**
    * Reports a peer's identity and address from an authenticated connection, so that it gets responses even before this
    * log lists it.

@@ -56,14 +56,14 @@ class LeaderProxy<S extends Service> {
   }
 
   async unary(name: string, request: unknown, context: CallContext): Promise<unknown> {
-    const patience = this.#options.leadership.patience();
+    const leaderWait = this.#options.leadership.leaderWait();
     for (;;) {
-      const found = this.#here(context) ?? (await patience.find(context.signal));
+      const found = this.#here(context) ?? (await leaderWait.find(context.signal));
       try {
         if (found.kind === "here") return await this.#handler(name, found.leading)(request, context);
         return await this.#forward(name, { request, context, member: found.member });
       } catch (error) {
-        await this.#afterFailure(error, { name, context, patience });
+        await this.#afterFailure(error, { name, context, leaderWait });
       }
     }
   }
@@ -72,9 +72,9 @@ class LeaderProxy<S extends Service> {
    * Until its first message a stream is retried like a unary call. After that it ends with the serving leader's term.
    */
   async *stream(name: string, input: unknown, context: CallContext): AsyncGenerator {
-    const patience = this.#options.leadership.patience();
+    const leaderWait = this.#options.leadership.leaderWait();
     for (;;) {
-      const found = this.#here(context) ?? (await patience.find(context.signal));
+      const found = this.#here(context) ?? (await leaderWait.find(context.signal));
       let begun = false;
       try {
         for await (const message of this.#messages(name, { input, context, found })) {
@@ -85,7 +85,7 @@ class LeaderProxy<S extends Service> {
       } catch (error) {
         const usedUp = begun || (this.#options.service[name]?.requestStream === true && !isNotApplied(error));
         if (usedUp) throw error;
-        await this.#afterFailure(error, { name, context, patience });
+        await this.#afterFailure(error, { name, context, leaderWait });
       }
     }
   }
@@ -104,14 +104,14 @@ class LeaderProxy<S extends Service> {
     call: {
       readonly name: string;
       readonly context: CallContext;
-      readonly patience: ReturnType<LeaderLocator["patience"]>;
+      readonly leaderWait: ReturnType<LeaderLocator["leaderWait"]>;
     },
   ): Promise<void> {
-    const { context, name, patience } = call;
+    const { context, name, leaderWait } = call;
     const safe = isNotApplied(error) || (this.#isRepeatable(name) && isSwarmError(error, "Unavailable"));
     if (context.signal.aborted || !safe) throw error;
     if (context.forwardedBy !== undefined) throw new SwarmError("NotLeader", errorText(error), { cause: error });
-    await patience.afterFailure(isSwarmError(error, "NotLeader") ? this.#rejection(error) : error, context.signal);
+    await leaderWait.afterFailure(isSwarmError(error, "NotLeader") ? this.#rejection(error) : error, context.signal);
   }
 
   /** Builds the error for when retries run out, distinguishing a leader that rejects calls from having no leader. */

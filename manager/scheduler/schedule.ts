@@ -94,7 +94,7 @@ export class SchedulePass implements Pass {
         this.#groups.forget(id);
         continue;
       }
-      requested ??= this.#ask(tx, task, run);
+      requested ??= this.#findNodes(tx, task, run);
       const load = requested.next();
       if (load === undefined) {
         const note = requested.nothing();
@@ -118,22 +118,22 @@ export class SchedulePass implements Pass {
   }
 
   /** Called once per group. */
-  #ask(tx: ReadTx, task: NormalizedTask, run: Run): NodeSource {
+  #findNodes(tx: ReadTx, task: NormalizedTask, run: Run): NodeSource {
     const book = this.#book;
-    const wish = placementRequestOf(tx, task);
-    const general = filtersFor(wish);
+    const request = placementRequestOf(tx, task);
+    const general = filtersFor(request);
     const ofVolumes = volumeFilter({ tx, book, task, filters: general });
     const filters = ofVolumes === undefined ? general : [...general, ofVolumes];
     if (ofVolumes !== undefined) run.looks += book.size;
     let reason: string | undefined;
     const nothing = (): string => {
       if (reason === undefined) {
-        reason = ofVolumes?.obstacle() ?? explainNoSuitableNode(general, candidateNodes(book, wish));
+        reason = ofVolumes?.obstacle() ?? explainNoSuitableNode(general, candidateNodes(book, request));
         run.looks += task.slot === 0 ? 1 : book.size;
       }
       return reason;
     };
-    const chooser = chooserFor({ book, wish, filters, now: run.now });
+    const chooser = chooserFor({ book, request, filters, now: run.now });
     let counted = 0;
     const next = (): NodeLoad | undefined => {
       const load = chooser.next();

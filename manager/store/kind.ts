@@ -32,11 +32,11 @@ export interface Lookup<T, Asked> {
   readonly keyOf: (object: T) => string;
   /** Whether both objects have the same key. */
   readonly isSame: (a: T, other: { readonly b: T }) => boolean;
-  readonly keyAsked: (requested: Asked) => string;
+  readonly requestedKey: (requested: Asked) => string;
 }
 
 export function by<T>(keyOf: (object: T) => string): Lookup<T, string> {
-  return { keyOf, isSame: (a, { b }) => keyOf(a) === keyOf(b), keyAsked: (key) => key };
+  return { keyOf, isSame: (a, { b }) => keyOf(a) === keyOf(b), requestedKey: (key) => key };
 }
 
 /** The paths of string and bytes fields, except those inside lists. */

@@ -130,7 +130,7 @@ const FILE = {
   lookups: {
     byName: {
       ...by(({ spec }: NormalizedFile) => spec.name.toLowerCase()),
-      keyAsked: (name: string) => name.toLowerCase(),
+      requestedKey: (name: string) => name.toLowerCase(),
     },
   },
   secrets: {},
@@ -198,7 +198,7 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
       bySlot: {
         keyOf: slotKey,
         isSame: isSameSlot,
-        keyAsked: (slot) => (typeof slot === "string" ? slot : slotKey(slot)),
+        requestedKey: (slot) => (typeof slot === "string" ? slot : slotKey(slot)),
       },
     },
     many: true,

@@ -5,8 +5,8 @@ import type { Feature } from "../../proto/model/features.ts";
 
 export interface LevelGate {
   /** Returns a user-facing reason why the feature cannot be stored yet, or undefined if it can. */
-  refusal(feature: Feature): string | undefined;
+  rejection(feature: Feature): string | undefined;
 }
 
 /** For a state that no other manager shares. */
-export const OPEN_GATE: LevelGate = { refusal: () => undefined };
+export const OPEN_GATE: LevelGate = { rejection: () => undefined };

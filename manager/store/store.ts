@@ -60,7 +60,7 @@ export class Store implements ReplayTarget {
   readonly #view: ReadTx;
   /** Oldest first. */
   #flights: InFlightTransaction[] = [];
-  #flightBytes = 0;
+  #inFlightBytes = 0;
   /** Updates that are waiting for an in-flight slot. */
   readonly #waiting: (() => void)[] = [];
   readonly #listeners = new Set<(commit: StoreCommit) => void>();
@@ -156,16 +156,16 @@ export class Store implements ReplayTarget {
     let newest = { version: -1, updatedAtMs: 0 };
     for (const { object } of decodeStored(snapshot).changes) {
       if (object === undefined) continue;
-      const whole = normalizeObject(object);
-      if (whole.object.meta.version > newest.version) newest = whole.object.meta;
-      const old = this.#committed.rows[whole.kind].get(whole.object.id);
-      gone.delete(`${whole.kind}/${whole.object.id}`);
+      const normalized = normalizeObject(object);
+      if (normalized.object.meta.version > newest.version) newest = normalized.object.meta;
+      const old = this.#committed.rows[normalized.kind].get(normalized.object.id);
+      gone.delete(`${normalized.kind}/${normalized.object.id}`);
       // An object's version is the index that wrote it, so equal versions mean equal objects.
-      if (old?.meta.version === whole.object.meta.version) continue;
-      const restored = { kind: whole.kind, id: whole.object.id, object: deepFreeze(whole.object) };
+      if (old?.meta.version === normalized.object.meta.version) continue;
+      const restored = { kind: normalized.kind, id: normalized.object.id, object: deepFreeze(normalized.object) };
       put(this.#committed, restored);
       put(this.#newest, restored);
-      const event = eventOf(whole.kind, { old, object: restored.object });
+      const event = eventOf(normalized.kind, { old, object: restored.object });
       if (event !== undefined) events.push(event);
     }
     for (const { kind, object } of gone.values()) {
@@ -187,10 +187,10 @@ export class Store implements ReplayTarget {
     const events: StoreEvent[] = [];
     for (const { action, object } of changes.changes) {
       if (object === undefined) continue;
-      const whole = normalizeObject(object);
-      const old = this.#committed.rows[whole.kind].get(whole.object.id);
-      const after = action === StoreChange_Action.REMOVE ? undefined : whole.object;
-      const event = eventOf(whole.kind, { old, object: after });
+      const normalized = normalizeObject(object);
+      const old = this.#committed.rows[normalized.kind].get(normalized.object.id);
+      const after = action === StoreChange_Action.REMOVE ? undefined : normalized.object;
+      const event = eventOf(normalized.kind, { old, object: after });
       if (event !== undefined) events.push(event);
     }
     this.#publish(this.#settle(events, { changes, index, bytes }), { index, atMs: changes.atMs }, changes);
@@ -201,7 +201,7 @@ export class Store implements ReplayTarget {
   }
 
   #hasRoom(): boolean {
-    return this.#flights.length < IN_FLIGHT_MAX && this.#flightBytes < IN_FLIGHT_BYTES_MAX;
+    return this.#flights.length < IN_FLIGHT_MAX && this.#inFlightBytes < IN_FLIGHT_BYTES_MAX;
   }
 
   async #execute<T>(fn: (tx: WriteTx) => T, origin: Origin): Promise<T> {
@@ -230,7 +230,7 @@ export class Store implements ReplayTarget {
       return answer;
     }
     const over = Promise.withResolvers<undefined>() as PromiseWithResolvers<unknown> as PromiseWithResolvers<void>;
-    const flight: InFlightTransaction = {
+    const transaction: InFlightTransaction = {
       events,
       atMs,
       origin,
@@ -238,14 +238,16 @@ export class Store implements ReplayTarget {
       state: "flying",
       over,
     };
-    this.#flights.push(flight);
-    this.#flightBytes += flight.bytes;
+    this.#flights.push(transaction);
+    this.#inFlightBytes += transaction.bytes;
     try {
-      const changes = logChanges(events, { atMs: flight.atMs, needsLevel: this.#newest.needsLevel, ...origin });
-      const result = await proposer.propose(changes, (index, bytes) => this.#commit(flight, { changes, index, bytes }));
-      this.#check(flight, result);
+      const changes = logChanges(events, { atMs: transaction.atMs, needsLevel: this.#newest.needsLevel, ...origin });
+      const result = await proposer.propose(changes, (index, bytes) =>
+        this.#commit(transaction, { changes, index, bytes }),
+      );
+      this.#check(transaction, result);
     } finally {
-      this.#undo(flight);
+      this.#undo(transaction);
       over.resolve();
       this.#admit();
     }
@@ -264,12 +266,12 @@ export class Store implements ReplayTarget {
   }
 
   /** Throws the caller's error if the changes were not committed. */
-  #check(flight: InFlightTransaction, result: ProposalResult): void {
+  #check(transaction: InFlightTransaction, result: ProposalResult): void {
     if (result.kind === "committed") {
-      assert(flight.state === "committed", "onCommit runs before the proposal settles");
+      assert(transaction.state === "committed", "onCommit runs before the proposal settles");
       return;
     }
-    assert(flight.state !== "committed", "a committed proposal is not also dropped");
+    assert(transaction.state !== "committed", "a committed proposal is not also dropped");
     if (result.kind === "dropped") throw notAppliedError(`nothing was changed: ${result.reason}`);
     throw new SwarmError(
       "Internal",
@@ -277,13 +279,17 @@ export class Store implements ReplayTarget {
     );
   }
 
-  #commit(flight: InFlightTransaction, entry: LoggedEntry): void {
-    assert(flight.state === "flying", "no proposal is committed after an earlier one was dropped");
-    assert(this.#flights[0] === flight, "proposals are committed in the order in which they were made");
+  #commit(transaction: InFlightTransaction, entry: LoggedEntry): void {
+    assert(transaction.state === "flying", "no proposal is committed after an earlier one was dropped");
+    assert(this.#flights[0] === transaction, "proposals are committed in the order in which they were made");
     this.#flights.shift();
-    this.#flightBytes -= flight.bytes;
-    flight.state = "committed";
-    this.#publish(this.#settle(flight.events, entry), { index: entry.index, atMs: flight.atMs }, flight.origin);
+    this.#inFlightBytes -= transaction.bytes;
+    transaction.state = "committed";
+    this.#publish(
+      this.#settle(transaction.events, entry),
+      { index: entry.index, atMs: transaction.atMs },
+      transaction.origin,
+    );
   }
 
   /**
@@ -322,17 +328,17 @@ export class Store implements ReplayTarget {
   }
 
   /** Removes a failed transaction, and all later ones, from the newest state. */
-  #undo(flight: InFlightTransaction): void {
-    const position = this.#flights.indexOf(flight);
+  #undo(transaction: InFlightTransaction): void {
+    const position = this.#flights.indexOf(transaction);
     if (position >= 0) this.#undoFrom(position);
   }
 
   #undoFrom(position: number): void {
     const undone = this.#flights.splice(position);
-    for (const flight of undone) {
-      flight.state = "undone";
-      this.#flightBytes -= flight.bytes;
-      for (const { kind, object } of flight.events)
+    for (const transaction of undone) {
+      transaction.state = "undone";
+      this.#inFlightBytes -= transaction.bytes;
+      for (const { kind, object } of transaction.events)
         put(this.#newest, { kind, id: object.id, object: this.#committed.rows[kind].get(object.id) });
     }
     if (undone.length === 0) return;

@@ -77,7 +77,7 @@ class Table<K extends Kind> {
     const rows: Rows<Objects[K]> = many === true ? new ShardedMap() : new Map<string, Objects[K]>();
     const found = Object.entries<Lookup<Objects[K], never>>(lookups).map(([name, lookup]) => {
       const index = new Index(lookup, rows);
-      return { index, read: [name, (requested: never) => index.get(lookup.keyAsked(requested))] as const };
+      return { index, read: [name, (requested: never) => index.get(lookup.requestedKey(requested))] as const };
     });
     this.#rows = rows;
     this.#indexes = found.map(({ index }) => index);

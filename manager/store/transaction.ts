@@ -146,13 +146,13 @@ export class Transactions {
 
   #allows(feature: Feature): boolean {
     if (this.#tables.needsLevel >= feature.level) return true;
-    return feature.otherwise !== "leave out" && this.#levels.gate.refusal(feature) === undefined;
+    return feature.otherwise !== "leave out" && this.#levels.gate.rejection(feature) === undefined;
   }
 
   #require(feature: Feature): void {
     if (this.#tables.needsLevel >= feature.level) return;
-    const refusal = this.#levels.gate.refusal(feature);
-    if (refusal !== undefined) throw new SwarmError("FailedPrecondition", refusal);
+    const rejection = this.#levels.gate.rejection(feature);
+    if (rejection !== undefined) throw new SwarmError("FailedPrecondition", rejection);
     const [cluster] = this.#tables.rows.cluster.all();
     if (cluster !== undefined) this.tx.clusters.update({ ...cluster, needsLevel: feature.level });
   }
@@ -239,13 +239,13 @@ export class Transactions {
     return deepFreeze({ ...object, meta: { version: PENDING_VERSION, createdAtMs, updatedAtMs: this.#atMs } });
   }
 
-  /** `asked` is the object as the writer passed it. */
-  #write<K extends Kind>(kind: K, asked: { readonly id: string }, object: Objects[K] | undefined): void {
+  /** `requested` is the object as the writer passed it. */
+  #write<K extends Kind>(kind: K, requested: { readonly id: string }, object: Objects[K] | undefined): void {
     assert(this.#open, "a transaction is written only while its function runs");
-    const { id } = asked;
+    const { id } = requested;
     const before = this.#tables.rows[kind].put(id, object);
     this.#steps.push({ kind, id, before } as Step);
-    const bytes = object === undefined ? REMOVED_BYTES : this.#sizeOf(asked, object);
+    const bytes = object === undefined ? REMOVED_BYTES : this.#sizeOf(requested, object);
     const touched = this.#touched.get(id);
     this.#bytes += bytes - (touched?.bytes ?? 0);
     this.#touched.set(id, { steps: (touched?.steps ?? 0) + 1, bytes });

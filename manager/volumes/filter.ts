@@ -59,7 +59,7 @@ function nowhere(reason: string): VolumeFilter {
   return {
     accepts: () => false,
     reason: () => reason,
-    refusals: () => [{ sentence: reason, remedy: "" }],
+    refusals: () => [{ message: reason, remedy: "" }],
     obstacle: () => reason,
   };
 }
@@ -70,7 +70,7 @@ function onlyWithData(
   { uses, requirements }: { readonly uses: readonly VolumeUse[]; readonly requirements: readonly Requirement[] },
 ): VolumeFilter {
   const { tx, book, service, filters } = question;
-  const refusalOf = ({ node }: NodeLoad): string | undefined => {
+  const rejectionOf = ({ node }: NodeLoad): string | undefined => {
     const unmet = requirements.find((each) => !satisfies([each], node.id));
     if (unmet !== undefined) return `volume ${unmet.name} has its data on ${nodesOf(tx, unmet.copies)}`;
     const stale = staleCopyOn(tx, uses, node.id);
@@ -82,20 +82,20 @@ function onlyWithData(
   const obstacle = (): string | undefined => {
     const [copy] = requirements[0]?.copies ?? [];
     const home = copy === undefined ? undefined : book.get(copy.nodeId);
-    const [refusal] = home === undefined ? [] : filters.flatMap((filter) => filter.refusals(home));
+    const [rejection] = home === undefined ? [] : filters.flatMap((filter) => filter.refusals(home));
     const durable = obstacleOf(tx, service, requirements);
     if (durable !== undefined) return durable;
-    if (copy !== undefined && refusal !== undefined)
-      return `volume ${copy.name} is on ${hostOf(tx, copy)}, ${cannotTake(refusal)}`;
+    if (copy !== undefined && rejection !== undefined)
+      return `volume ${copy.name} is on ${hostOf(tx, copy)}, ${cannotTake(rejection)}`;
     const otherwiseFit = home ?? [...book.all()].find((load) => acceptsAll(filters, load));
-    return otherwiseFit === undefined ? undefined : refusalOf(otherwiseFit);
+    return otherwiseFit === undefined ? undefined : rejectionOf(otherwiseFit);
   };
   return {
     ...(requirements.length === 0 ? preferred(question, uses, isRight) : only(isRight)),
     refusals: (load) =>
-      [refusalOf(load) ?? []]
+      [rejectionOf(load) ?? []]
         .flat()
-        .map((sentence) => ({ sentence, remedy: `choose a copy with ${useCommand("NAME")}` })),
+        .map((message) => ({ message, remedy: `choose a copy with ${useCommand("NAME")}` })),
     obstacle,
   };
 }

@@ -76,8 +76,8 @@ function troubleOf(tx: ReadTx, service: NormalizedService, copy: NormalizedVolum
   if (!meetsPlacement(node, service.spec.task.placement))
     return `${where}, which the service's constraints exclude: change the constraints or the node's labels, ${use}, or ${leave}`;
   if (node.status.state !== NodeStatus_State.READY) return `${where}, which has not reported yet: wait for ${host}`;
-  const refusal = rejectionWhenEmpty(node, service);
-  return refusal === undefined ? undefined : `${where}, ${cannotTake(refusal)}`;
+  const rejection = rejectionWhenEmpty(node, service);
+  return rejection === undefined ? undefined : `${where}, ${cannotTake(rejection)}`;
 }
 
 /** Returns a rejection if the node is too old or too small for the service's tasks even when empty. */
@@ -86,8 +86,8 @@ function rejectionWhenEmpty(node: NormalizedNode, { spec: { task } }: Normalized
   return formatLevelFilter(levelForTask(task))?.refusals(load)[0] ?? rejectedByResources(load, task.reservations)[0];
 }
 
-export function cannotTake({ remedy, sentence }: Rejection): string {
-  return `which cannot take the task (${sentence}): ${remedy}`;
+export function cannotTake({ remedy, message }: Rejection): string {
+  return `which cannot take the task (${message}): ${remedy}`;
 }
 
 export function useCommand(name: string): string {

@@ -101,9 +101,9 @@ export class ShimContainer implements Container {
     );
   }
 
-  attach({ patienceMs = 0, stdin }: AttachOptions, signal: AbortSignal): Promise<Session> {
+  attach({ timeoutMs = 0, stdin }: AttachOptions, signal: AbortSignal): Promise<Session> {
     const open = { type: FRAME.ATTACH, payload: Buffer.alloc(4) };
-    open.payload.writeUInt32LE(patienceMs);
+    open.payload.writeUInt32LE(timeoutMs);
     return openSession({ path: this.#options.socketPath, open, stdin, atEnd: this.#atEnd }, signal);
   }
 

@@ -23,7 +23,7 @@ export class NetlinkReplies {
   readonly #waiting: Map<number, NetlinkMessage>;
   readonly #first: number;
   readonly #answers: ReceivedMessage[] = [];
-  #refusal: SwarmError | undefined;
+  #error: SwarmError | undefined;
   #isInterrupted = false;
 
   /**
@@ -41,7 +41,7 @@ export class NetlinkReplies {
 
   /** If nftables rejects a batch as a whole, it may not reply to each message. */
   get isComplete(): boolean {
-    return this.#waiting.size === 0 || this.#refusal?.details["whole"] === "yes";
+    return this.#waiting.size === 0 || this.#error?.details["whole"] === "yes";
   }
 
   /** The data changed during the dump, so entries may be missing or duplicated. */
@@ -59,17 +59,17 @@ export class NetlinkReplies {
       this.#answers.push(message);
       return;
     }
-    this.#refusal ??= this.#refusalOf(message);
+    this.#error ??= this.#errorOf(message);
     this.#waiting.delete(message.sequence);
   }
 
   /** Returns all replies except acknowledgements. Throws the first error, with the errno name in `details.errno`. */
   all(): readonly ReceivedMessage[] {
-    if (this.#refusal !== undefined) throw this.#refusal;
+    if (this.#error !== undefined) throw this.#error;
     return this.#answers;
   }
 
-  #refusalOf({ flags, payload, sequence }: ReceivedMessage): SwarmError | undefined {
+  #errorOf({ flags, payload, sequence }: ReceivedMessage): SwarmError | undefined {
     const code = payload.length >= 4 ? payload.readInt32LE(0) : 0;
     if (code === 0) return undefined;
     // The error code is followed by the request's header and then the kernel's message.

@@ -79,19 +79,19 @@ export class NetworkWorker {
 
   /** Runs the jobs in order, stopping at the first error and throwing it. */
   async run(jobs: readonly NetworkJob[]): Promise<readonly (readonly ReceivedMessage[])[]> {
-    const answer = await this.#ask((id) => ({ kind: "run", id, jobs }));
+    const answer = await this.#request((id) => ({ kind: "run", id, jobs }));
     return answer.kind === "done" ? answer.results.map((messages) => messages.map(buffered)) : [];
   }
 
   /** Returns the paths or sysctl names that changed. */
   async act(act: NamespaceAction): Promise<readonly string[]> {
-    const answer = await this.#ask((id) => ({ kind: "act", id, act }));
+    const answer = await this.#request((id) => ({ kind: "act", id, act }));
     return answer.kind === "acted" ? answer.changed : [];
   }
 
   /** Opens a UDP socket and a listening TCP socket in a process's network namespace. */
   async openSockets({ pid, ...socket }: SocketsRequest & { readonly pid: number }): Promise<OpenedSockets> {
-    const answer = await this.#ask((id) => ({ kind: "open", id, pid, socket }));
+    const answer = await this.#request((id) => ({ kind: "open", id, pid, socket }));
     assert(answer.kind === "opened", "the Worker's reply matches the request");
     return answer.sockets;
   }
@@ -99,14 +99,14 @@ export class NetworkWorker {
   /** Opens a probe socket in the network namespace pinned at `path`, or else in the daemon's. */
   async openProbe({ path, ...socket }: ProbeSocketRequest & { readonly path?: string }): Promise<ProbeSocket> {
     const place = path === undefined ? {} : { path };
-    const answer = await this.#ask((id) => ({ kind: "openProbe", id, ...place, socket }));
+    const answer = await this.#request((id) => ({ kind: "openProbe", id, ...place, socket }));
     assert(answer.kind === "openedProbe", "the Worker's reply matches the request");
     return answer.socket;
   }
 
   /** Opens a client socket in a process's network namespace. The caller must close the file descriptor. */
   async openCall({ pid, ...socket }: ClientSocketRequest & { readonly pid: number }): Promise<number> {
-    const answer = await this.#ask((id) => ({ kind: "openCall", id, pid, socket }));
+    const answer = await this.#request((id) => ({ kind: "openCall", id, pid, socket }));
     assert(answer.kind === "held" && answer.fd !== undefined, "the Worker's reply matches the request");
     return answer.fd;
   }
@@ -115,7 +115,7 @@ export class NetworkWorker {
    * Opens a netlink socket bound to a packet queue in a process's namespace. The caller must close the file descriptor.
    */
   async openQueue({ pid, queue }: { readonly pid: number; readonly queue: number }): Promise<number> {
-    const answer = await this.#ask((id) => ({ kind: "openQueue", id, pid, queue }));
+    const answer = await this.#request((id) => ({ kind: "openQueue", id, pid, queue }));
     assert(answer.kind === "held" && answer.fd !== undefined, "the Worker's reply matches the request");
     return answer.fd;
   }
@@ -124,12 +124,12 @@ export class NetworkWorker {
    * Binds a host port. The caller must close the file descriptor. Returns undefined if the kernel lacks the protocol.
    */
   async holdPort(port: HeldPort): Promise<number | undefined> {
-    const answer = await this.#ask((id) => ({ kind: "hold", id, port }));
+    const answer = await this.#request((id) => ({ kind: "hold", id, port }));
     assert(answer.kind === "held", "the Worker's reply matches the request");
     return answer.fd;
   }
 
-  async #ask(request: (id: number) => NetworkRequest): Promise<Exclude<NetworkReply, { readonly kind: "failed" }>> {
+  async #request(request: (id: number) => NetworkRequest): Promise<Exclude<NetworkReply, { readonly kind: "failed" }>> {
     if (this.#waiting.size >= WAITING_MAX)
       throw new SwarmError("ResourceExhausted", `too many pending network operations (limit ${WAITING_MAX})`);
     // libuv's pool threads inherit the namespace of the pool's first user, which must be the main thread.

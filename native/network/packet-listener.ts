@@ -35,7 +35,7 @@ export type PacketHandler = (packet: QueuedPacket) => Promise<void> | undefined;
 interface Queue {
   readonly fd: number;
   readonly number: number;
-  readonly hear: PacketHandler;
+  readonly onPacket: PacketHandler;
 }
 
 export class PacketListener {
@@ -55,12 +55,12 @@ export class PacketListener {
    */
   async listen(
     { pid, queue: number }: { readonly pid: number; readonly queue: number },
-    hear: PacketHandler,
+    onPacket: PacketHandler,
   ): Promise<() => void> {
     const fd = await this.#worker.openQueue({ pid, queue: number });
     // Without a handler, SIGIO would terminate the process.
     if (this.#queues.size === 0) process.on("SIGIO", this.#onSignal);
-    const queue = { fd, number, hear };
+    const queue = { fd, number, onPacket };
     this.#queues.add(queue);
     check(fcntl(fd, F_SETOWN, process.pid), "cannot enable SIGIO on a packet queue");
     check(fcntl(fd, F_SETFL, ASYNC_NONBLOCK), "cannot enable SIGIO on a packet queue");
@@ -110,7 +110,7 @@ export class PacketListener {
   }
 
   async #answer(queue: Queue, packet: QueuedPacket): Promise<void> {
-    await queue.hear(packet);
+    await queue.onPacket(packet);
     if (!this.#queues.has(queue)) return;
     const message = encodeMessage(acceptMessage(queue.number, packet.id), 0);
     send(queue.fd, message, message.length, 0);

@@ -39,9 +39,9 @@ interface Leaf {
 }
 
 /** Returns the encoded program for an architecture. Throws InvalidArgument. */
-export function assemble(profile: SpecSeccomp, machine: string): Uint8Array {
-  const tables = syscallTables(machine);
-  if (tables.length === 0) throw new SwarmError("InvalidArgument", `seccomp is not supported on ${machine}`);
+export function assemble(profile: SpecSeccomp, arch: string): Uint8Array {
+  const tables = syscallTables(arch);
+  if (tables.length === 0) throw new SwarmError("InvalidArgument", `seccomp is not supported on ${arch}`);
   const wanted = tables.filter((table) => profile.architectures?.includes(table.architecture) ?? true);
   const program = wanted.reduceRight<Block>((rest, table) => {
     const own = [load(NUMBER_OFFSET), ...x32Guard(table), ...search(leaves(profile, table))];

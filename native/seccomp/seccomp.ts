@@ -25,7 +25,7 @@ const profiles = new Map<string, SpecSeccomp>();
 
 export interface SeccompOptions {
   /** A `process.arch` value. Defaults to the host's. */
-  readonly machine?: string;
+  readonly arch?: string;
 }
 
 /**
@@ -33,18 +33,18 @@ export interface SeccompOptions {
  * same object, so that it is compiled only once.
  */
 export function defaultSeccomp(options: SeccompOptions & { readonly capabilities: readonly string[] }): SpecSeccomp {
-  const machine = options.machine ?? process.arch;
+  const arch = options.arch ?? process.arch;
   const held = Object.keys(ALLOWED_WITH).filter((name) => options.capabilities.includes(name));
-  const key = `${machine} ${held.join(" ")}`;
+  const key = `${arch} ${held.join(" ")}`;
   const known = profiles.get(key);
   if (known !== undefined) return known;
-  const profile = buildDefault(machine, held);
+  const profile = buildDefault(arch, held);
   if (profiles.size >= PROFILES_MAX) profiles.clear();
   profiles.set(key, profile);
   return profile;
 }
 
-function buildDefault(machine: string, held: readonly string[]): SpecSeccomp {
+function buildDefault(arch: string, held: readonly string[]): SpecSeccomp {
   const allow = (names: readonly string[], args: readonly SeccompArg[] = []): Rule => ({
     names,
     action: "SCMP_ACT_ALLOW",
@@ -54,9 +54,9 @@ function buildDefault(machine: string, held: readonly string[]): SpecSeccomp {
   return {
     defaultAction: "SCMP_ACT_ERRNO",
     defaultErrnoRet: constants.errno.EPERM,
-    architectures: syscallTables(machine).map((table) => table.architecture),
+    architectures: syscallTables(arch).map((table) => table.architecture),
     syscalls: [
-      allow([...ALLOWED, ...(ALLOWED_ON[machine] ?? [])]),
+      allow([...ALLOWED, ...(ALLOWED_ON[arch] ?? [])]),
       allow(["socket"], [{ index: 0, value: SOCKETS_BELOW, op: "SCMP_CMP_LT" }]),
       ...SOCKETS.map((value) => allow(["socket"], [{ index: 0, value, op: "SCMP_CMP_EQ" }])),
       ...PERSONALITIES.map((value) => allow(["personality"], [{ index: 0, value, op: "SCMP_CMP_EQ" }])),
@@ -84,10 +84,10 @@ const programs = new WeakMap<SpecSeccomp, Map<string, Uint8Array>>();
  * expressed as a filter or is too long.
  */
 export function compileSeccomp(profile: SpecSeccomp, options: SeccompOptions = {}): Uint8Array {
-  const machine = options.machine ?? process.arch;
+  const arch = options.arch ?? process.arch;
   const known = programs.get(profile) ?? new Map<string, Uint8Array>();
-  const program = known.get(machine) ?? assemble(profile, machine);
-  known.set(machine, program);
+  const program = known.get(arch) ?? assemble(profile, arch);
+  known.set(arch, program);
   programs.set(profile, known);
   return program;
 }

@@ -44,8 +44,8 @@ function read(...texts: readonly string[]): ReadonlyMap<string, number> {
 }
 
 /** Returns the native table and then the 32-bit table for a `process.arch`, or nothing if it is unsupported. */
-export function syscallTables(machine: string): readonly SyscallTable[] {
-  return TABLES[machine] ?? [];
+export function syscallTables(arch: string): readonly SyscallTable[] {
+  return TABLES[arch] ?? [];
 }
 
 const TABLES: Readonly<Record<string, readonly SyscallTable[]>> = {

@@ -53,9 +53,9 @@ export class LayerApplier implements TarSink {
     this.#defaults = new CreationDefaults(root);
   }
 
-  /** `folder` must exist and be empty. `below` lists the lower layers, topmost first. Always call close(). */
-  static into(folder: string, below: readonly string[]): LayerApplier {
-    return new LayerApplier(openRoot(folder), below);
+  /** `dir` must exist and be empty. `below` lists the lower layers, topmost first. Always call close(). */
+  static into(dir: string, below: readonly string[]): LayerApplier {
+    return new LayerApplier(openRoot(dir), below);
   }
 
   /** The total size of the files unpacked so far. */

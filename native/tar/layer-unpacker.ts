@@ -12,7 +12,7 @@ export interface LayerRequest {
   readonly offset: number;
   readonly length: number;
   /** An existing empty directory to unpack into. */
-  readonly folder: string;
+  readonly dir: string;
   /** The directories of the lower layers, topmost first. */
   readonly below: readonly string[];
   /** The expected "sha256:<hex>" of the uncompressed tar. Undefined skips the check. */
@@ -32,9 +32,9 @@ export interface LayerResult {
 export type LayerTask =
   | { readonly kind: "unpack"; readonly request: LayerRequest }
   /** Writes the tar of an unpacked layer to a new file. */
-  | { readonly kind: "pack"; readonly folder: string; readonly file: string }
+  | { readonly kind: "pack"; readonly dir: string; readonly file: string }
   /** Flushes the directory's whole file system, which can take minutes if it is busy. */
-  | { readonly kind: "sync"; readonly folder: string };
+  | { readonly kind: "sync"; readonly dir: string };
 
 export type LayerMessage =
   | { readonly kind: "do"; readonly id: number; readonly task: LayerTask }
@@ -88,13 +88,13 @@ export class LayerUnpacker {
   }
 
   /** Packs an unpacked layer into a new file, deterministically. Settles and rejects like unpack(). */
-  async pack(layer: { readonly folder: string; readonly file: string }, signal: AbortSignal): Promise<LayerResult> {
+  async pack(layer: { readonly dir: string; readonly file: string }, signal: AbortSignal): Promise<LayerResult> {
     return defined(await this.#do({ kind: "pack", ...layer }, signal), "the result of packing a layer");
   }
 
-  /** Flushes the whole file system that contains `folder`. */
-  async sync(folder: string, signal: AbortSignal): Promise<void> {
-    await this.#do({ kind: "sync", folder }, signal);
+  /** Flushes the whole file system that contains `dir`. */
+  async sync(dir: string, signal: AbortSignal): Promise<void> {
+    await this.#do({ kind: "sync", dir }, signal);
   }
 
   async #do(task: LayerTask, signal: AbortSignal): Promise<LayerResult | undefined> {

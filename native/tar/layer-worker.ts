@@ -50,14 +50,14 @@ async function run(id: number, task: LayerTask): Promise<LayerResult | undefined
     case "pack":
       return pack(task);
     case "sync":
-      syncFileSystem(task.folder);
+      syncFileSystem(task.dir);
       return undefined;
   }
 }
 
 async function unpack(id: number, request: LayerRequest): Promise<LayerResult> {
   const hash = createHash("sha256");
-  const applier = LayerApplier.into(request.folder, request.below);
+  const applier = LayerApplier.into(request.dir, request.below);
   try {
     const reader = new TarReader(applier);
     let plainBytes = 0;
@@ -89,11 +89,11 @@ async function unpack(id: number, request: LayerRequest): Promise<LayerResult> {
   }
 }
 
-function pack({ folder, file }: { readonly folder: string; readonly file: string }): LayerResult {
+function pack({ dir, file }: { readonly dir: string; readonly file: string }): LayerResult {
   const hash = createHash("sha256");
   const fd = openSync(file, "wx", 0o600);
   try {
-    const { entries, fileBytes } = packLayer(folder, (bytes) => {
+    const { entries, fileBytes } = packLayer(dir, (bytes) => {
       hash.update(bytes);
       for (let done = 0; done < bytes.length;) done += writeSync(fd, bytes, done);
     });

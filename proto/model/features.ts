@@ -219,7 +219,7 @@ interface FeaturePath {
 
 export class FeatureFinder {
   /** By kind of object. */
-  readonly #places: ReadonlyMap<string, readonly FeaturePath[]>;
+  readonly #paths: ReadonlyMap<string, readonly FeaturePath[]>;
 
   constructor(features: readonly Feature[]) {
     const places = features.flatMap((feature) =>
@@ -227,20 +227,20 @@ export class FeatureFinder {
         .flatMap(pathsOf)
         .map(([kind = "", ...steps]) => ({ kind, feature, steps })),
     );
-    this.#places = Map.groupBy(places, ({ kind }) => kind);
+    this.#paths = Map.groupBy(places, ({ kind }) => kind);
   }
 
   /** The distinct features that the object uses. Costs nothing for kinds that have no new features. */
   in(kind: string, object: object): readonly Feature[] {
     const found =
-      this.#places.get(kind)?.filter(({ feature, steps }) => isSet(object, steps, feature.word?.pattern)) ?? [];
+      this.#paths.get(kind)?.filter(({ feature, steps }) => isSet(object, steps, feature.word?.pattern)) ?? [];
     return found.length === 0 ? [] : [...new Set(found.map(({ feature }) => feature))];
   }
 
   /** Returns the object without the feature's fields. */
   without<T extends object>(kind: string, object: T, feature: Feature): T {
-    const places = this.#places.get(kind)?.filter((place) => place.feature === feature) ?? [];
-    return places.reduce((rest, { steps }) => omit(rest, steps) as T, object);
+    const paths = this.#paths.get(kind)?.filter((place) => place.feature === feature) ?? [];
+    return paths.reduce((rest, { steps }) => omit(rest, steps) as T, object);
   }
 }
 

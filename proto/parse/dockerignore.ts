@@ -15,7 +15,7 @@ export interface IgnoreMatcher {
   /** The last pattern that matches the path or a parent directory decides. */
   readonly ignores: (path: string) => boolean;
   /** The directory is ignored and no exception can match anything in it. */
-  readonly skipsFolder: (path: string) => boolean;
+  readonly skipsDir: (path: string) => boolean;
 }
 
 interface Rule {
@@ -54,7 +54,7 @@ export function compileIgnore(patterns: readonly string[]): IgnoreMatcher {
   const deciding = (path: string): number => rules.findLastIndex((rule) => matches(rule, path));
   return {
     ignores: (path) => rules[deciding(path)]?.isException === false,
-    skipsFolder: (path) => {
+    skipsDir: (path) => {
       const at = deciding(path);
       return (
         rules[at]?.isException === false &&

@@ -13,7 +13,8 @@ export const bench: Bench = (signal) =>
   withBusyWeek(async ({ cluster, diskMib, heldMib }) => {
     const events = async (): Promise<void> => {
       const from = { sinceMs: cluster.clock.now() - DAY_MS };
-      for await (const commit of cluster.keeper.history.commits({ from, until: "now" }, signal)) commitEvents(commit);
+      for await (const commit of cluster.historyStore.history.commits({ from, until: "now" }, signal))
+        commitEvents(commit);
     };
     const rows: BenchRow[] = [
       { what: "disk for a day", unit: "MiB", ours: Math.round(diskMib / DAYS), runs: 1 },

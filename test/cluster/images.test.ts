@@ -120,7 +120,7 @@ test("a slow pull reports progress, does not time out, and continues after a dae
 });
 
 test("a rejected password is reported on the task, and the corrected one is picked up", async () => {
-  registry.mock.door.password = "second";
+  registry.mock.auth.password = "second";
   registry.mock.content.add("team/late", "1", two);
   await lab.create("late", "--restart-condition", "none", ...QUICK, `${registry.host}/team/late:1`);
   const refused = await lab.until((view) =>

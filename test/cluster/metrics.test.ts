@@ -117,10 +117,10 @@ test("Prometheus finds and scrapes nodes and tasks, and counts the cluster once"
   for (const example of examples) {
     assert.notEqual(await query(example), undefined, example);
     // The cluster is healthy, so an alert query returns data only without its condition.
-    const figure = example.replace(/^absent| > [\d.]+$/, "");
+    const expression = example.replace(/^absent| > [\d.]+$/, "");
     await eventually(
-      async () => (await query(figure))?.[0],
-      () => figure,
+      async () => (await query(expression))?.[0],
+      () => expression,
       { stepMs: 250 },
     );
   }

@@ -35,27 +35,27 @@ const settingOf = (url: string): RedisSetting =>
 function open(t: TestContext, url: string, path = `${folderOf(t)}/redis.json`): RedisSink & { warnings: string[] } {
   const warnings: string[] = [];
   const logger = { ...silentLogger, warn: (message: string) => void warnings.push(message) };
-  const archive = RedisSink.open({ path, clock: systemClock, random: systemRandom, logger });
-  archive.use(settingOf(url));
-  t.after(() => archive.use(undefined));
-  return Object.assign(archive, { warnings });
+  const redis = RedisSink.open({ path, clock: systemClock, random: systemRandom, logger });
+  redis.use(settingOf(url));
+  t.after(() => redis.use(undefined));
+  return Object.assign(redis, { warnings });
 }
 
-async function texts(archive: RedisSink, series: Series, range: RedisRange = ALWAYS): Promise<string[]> {
-  const pages = await Array.fromAsync(archive.read(series, range, bound()));
+async function texts(redis: RedisSink, series: Series, range: RedisRange = ALWAYS): Promise<string[]> {
+  const pages = await Array.fromAsync(redis.read(series, range, bound()));
   return pages.flat().map(({ fields }) => String(fields["text"]));
 }
 
-function drained(archive: RedisSink): Promise<true> {
-  const isEmpty = (): boolean => archive.status()?.topics.every(({ waiting }) => waiting === 0) === true;
+function drained(redis: RedisSink): Promise<true> {
+  const isEmpty = (): boolean => redis.status()?.topics.every(({ waiting }) => waiting === 0) === true;
   return eventually(
-    () => (archive.status()?.state === "ready" && isEmpty()) || undefined,
-    () => JSON.stringify(archive.status()),
+    () => (redis.status()?.state === "ready" && isEmpty()) || undefined,
+    () => JSON.stringify(redis.status()),
   );
 }
 
-function failing(archive: RedisSink): Promise<string> {
-  return eventually(() => (archive.status()?.state === "failing" ? archive.status()?.error : undefined));
+function failing(redis: RedisSink): Promise<string> {
+  return eventually(() => (redis.status()?.state === "failing" ? redis.status()?.error : undefined));
 }
 
 function startTlsRedis(more: readonly string[] = [], isSentinel = false): Promise<TestRedis> {
@@ -204,19 +204,19 @@ describe("with a real Redis", { concurrency: true }, () => {
     const watches = [`sentinel monitor main ${HOST} ${master.port} 1`, `sentinel auth-pass main ${REDIS_PASSWORD}`];
     const sentinel = await startTlsRedis(watches, true);
     const url = `rediss+sentinel://:${REDIS_PASSWORD}@${HOST}:1,${sentinel.addr}/main?sentinelPassword=${REDIS_PASSWORD}`;
-    const archive = open(t, url);
-    await assert.rejects(archive.check(settingOf(`${url}x`), bound()), /check sentinelPassword/);
-    await assert.rejects(archive.check(settingOf(url.replace("main", "other")), bound()), /the master name/);
+    const redis = open(t, url);
+    await assert.rejects(redis.check(settingOf(`${url}x`), bound()), /check sentinelPassword/);
+    await assert.rejects(redis.check(settingOf(url.replace("main", "other")), bound()), /the master name/);
     await assert.rejects(
-      archive.check(settingOf(replica.url.replace("redis", "rediss")), bound()),
+      redis.check(settingOf(replica.url.replace("redis", "rediss")), bound()),
       /is a read-only replica/,
     );
-    archive.offer(EVENTS, record("before"));
+    redis.offer(EVENTS, record("before"));
     await eventually(async () => (await replica.cli("keys", "*events*")) !== "" || undefined);
     await master.kill();
-    archive.offer(EVENTS, record("after"));
+    redis.offer(EVENTS, record("after"));
     await sentinel.cli("sentinel", "set", "main", "down-after-milliseconds", "2000", "failover-timeout", "5000");
-    await drained(archive);
-    assert.deepEqual(await texts(archive, EVENTS), ["before", "after"]);
+    await drained(redis);
+    assert.deepEqual(await texts(redis, EVENTS), ["before", "after"]);
   });
 });

@@ -40,7 +40,7 @@ test("every node pulls with the credentials that one user provided", async () =>
 });
 
 test("existing services use a new password on the next attempt", async () => {
-  registry.mock.door.password = SECOND;
+  registry.mock.auth.password = SECOND;
   await lab.create("late", ...QUICK, image("late"));
   const failed = await lab.until((view) => view.tasks("late").find(({ status }) => status.error !== ""));
   assert.doesNotMatch(failed.status.error, /hush/);
@@ -75,9 +75,9 @@ test("a stack also carries the credentials, and the digest of its tag", async ()
 });
 
 test("a job's token does not replace the cluster's credentials, which take over when the token expires", async () => {
-  registry.mock.door.password = "hush-job";
+  registry.mock.auth.password = "hush-job";
   assert.equal((await person("job", ["login", "-u", "anna", "--password-stdin", registry.host], "hush-job")).code, 0);
-  registry.mock.door.password = SECOND;
+  registry.mock.auth.password = SECOND;
   assert.equal((await logIn(SECOND)).code, 0);
   const words = ["service", "create", "-d", "--name", "job", "--with-registry-auth", ...QUICK, image("job")];
   assert.equal((await person("job", words)).code, 0);

@@ -27,7 +27,7 @@ after(async () => {
 
 function actionsOf({ id }: { readonly id: string }): string {
   return engine.events
-    .past()
+    .recent()
     .filter((event) => event.id === id)
     .map(({ action }) => action)
     .join(" ");

@@ -30,7 +30,7 @@ async function node(): Promise<{ store: ImageStore; cluster: Cluster; registry: 
     needed: clusterNeeds({
       isMember: () => cluster.isMember,
       tasks: () => cluster.tasks,
-      askLeader: async (held) => {
+      queryLeader: async (held) => {
         if (cluster.failure !== undefined) throw cluster.failure;
         const answer = matchNeeds(cluster.needs, held);
         await cluster.afterAnswer?.();

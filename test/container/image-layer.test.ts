@@ -50,7 +50,7 @@ async function unpack(archive: Uint8Array, below: readonly string[] = []): Promi
   mkdirSync(root);
   writeFileSync(join(folder, "layer"), archive);
   await unpacker.unpack(
-    { file: join(folder, "layer"), offset: 0, length: archive.length, folder: root, below, ...ANY },
+    { file: join(folder, "layer"), offset: 0, length: archive.length, dir: root, below, ...ANY },
     signal,
   );
   return root;
@@ -94,14 +94,14 @@ test("packing an unpacked layer round-trips", async () => {
   setXattrOf(join(source, "plain"), { name: "user.note", value: Buffer.of(0, 255, 10) });
   setXattrOf(join(source, "d/e"), { name: "trusted.overlay.opaque", value: Buffer.from("y") });
   const packed = join(scratch(), "layer.tar");
-  const result = await unpacker.pack({ folder: source, file: packed }, signal);
+  const result = await unpacker.pack({ dir: source, file: packed }, signal);
   const root = await unpack(readFileSync(packed));
   // A whiteout has no owner, mode or time.
   const facts = (folder: string): string[] => listing(folder).filter((line) => !line.startsWith("./d/gone|"));
   assert.deepEqual(facts(root), facts(source));
   assert.deepEqual([result.fileBytes, result.entries], [8, 13]);
   const again = join(scratch(), "layer.tar");
-  assert.deepEqual(await unpacker.pack({ folder: root, file: again }, signal), result);
+  assert.deepEqual(await unpacker.pack({ dir: root, file: again }, signal), result);
   assert.match(execFileSync("tar", ["-tf", packed], { encoding: "utf8" }), /^d\/\.wh\.gone$/m);
 });
 
@@ -195,7 +195,7 @@ test("gzip and zstd give the same layer, and a wrong diff ID is rejected", async
       file: join(folder, "archive"),
       offset: 777,
       length: bytes.length,
-      folder: root,
+      dir: root,
       below: [],
       ...ANY,
     };
@@ -362,7 +362,7 @@ test("an aborted layer stops in the middle and leaves no descriptor open", async
       file: join(folder, "layer"),
       offset: 0,
       length: archive.length,
-      folder: join(folder, "root"),
+      dir: join(folder, "root"),
       below: [],
       ...ANY,
     },
@@ -387,7 +387,7 @@ test("the Worker exits when idle and restarts for the next layer", async () => {
       file: join(folder, "layer"),
       offset: 0,
       length: 2048,
-      folder: join(folder, name),
+      dir: join(folder, name),
       below: [],
       ...ANY,
     };

@@ -203,35 +203,37 @@ test("the handlers accept uploads from the Local service", async () => {
     loginsFor: () => Promise.resolve([]),
   };
   const lookup = new ImageLookup({ ...alone, images: store, registries, clock: systemClock });
-  const door = createImageHandlers({ images: store, lookup, transfers, registries }, withChanges);
+  const handlers = createImageHandlers({ images: store, lookup, transfers, registries }, withChanges);
   const context = { signal, caller: { kind: "local" } } as const;
   const changes = ['CMD ["hello"]', 'ENTRYPOINT ["echo"]', "ENV A=/opt", "ENV B=$A/bin"];
-  const header = { reference: "door:1", changes, message: "" };
+  const header = { reference: "imported:1", changes, message: "" };
   async function* upload(bytes: Uint8Array, first = true): AsyncGenerator<ImageUpload> {
     if (first) yield { part: { $case: "header", value: header } };
     for await (const value of pieces(bytes)) yield { part: { $case: "chunk", value } };
   }
-  assert.deepEqual(await statuses(door.loadImage(upload(dockerArchive([webOne])), context)), ["Loaded image: web:1"]);
-  assert.equal((await statuses(door.importImage(upload(base), context))).length, 1);
+  assert.deepEqual(await statuses(handlers.loadImage(upload(dockerArchive([webOne])), context)), [
+    "Loaded image: web:1",
+  ]);
+  assert.equal((await statuses(handlers.importImage(upload(base), context))).length, 1);
   assert.deepEqual(
-    (JSON.parse(Buffer.from((await store.inspect("door:1")).configJson).toString()) as { config: object }).config,
+    (JSON.parse(Buffer.from((await store.inspect("imported:1")).configJson).toString()) as { config: object }).config,
     { Cmd: ["hello"], Entrypoint: ["echo"], Env: ["A=/opt", "B=/opt/bin"] },
   );
   changes.push("RUN x");
-  await refused(statuses(door.importImage(upload(base), context)), /RUN is not a valid/);
-  assert.equal((await door.listImages({}, context)).images.length, 2);
-  assert.deepEqual((await door.inspectImage({ ref: "door:1" }, context)).image?.tags, ["door:1"]);
-  await door.tagImage({ ref: "door:1", target: "other:1" }, context);
-  assert.deepEqual(await door.removeImage({ ref: "other:1", force: false }, context), {
+  await refused(statuses(handlers.importImage(upload(base), context)), /RUN is not a valid/);
+  assert.equal((await handlers.listImages({}, context)).images.length, 2);
+  assert.deepEqual((await handlers.inspectImage({ ref: "imported:1" }, context)).image?.tags, ["imported:1"]);
+  await handlers.tagImage({ ref: "imported:1", target: "other:1" }, context);
+  assert.deepEqual(await handlers.removeImage({ ref: "other:1", force: false }, context), {
     untagged: ["other:1"],
     deleted: [],
   });
-  await refused(statuses(door.loadImage(upload(base, false), context)), /must begin with a header/);
+  await refused(statuses(handlers.loadImage(upload(base, false), context)), /must begin with a header/);
   async function* oversized(): AsyncGenerator<ImageUpload> {
     yield { part: { $case: "header", value: header } };
     yield await Promise.resolve({ part: { $case: "chunk" as const, value: Buffer.alloc(300_000) } });
   }
-  await refused(statuses(door.loadImage(oversized(), context)), /larger than 262144 bytes/);
+  await refused(statuses(handlers.loadImage(oversized(), context)), /larger than 262144 bytes/);
 });
 
 test("the demo image builds reproducibly, loads, and has what its programs need", async () => {

@@ -49,7 +49,7 @@ const names = new ClusterDns({
   clock: systemClock,
   random: systemRandom,
   logger: silentLogger,
-  machineServers: () => Promise.resolve(servers),
+  hostServers: () => Promise.resolve(servers),
 });
 
 /** Returns the answer that a program in the container gets, or the error code. */

@@ -68,8 +68,8 @@ class Daemon {
       return Promise.try(() => hook?.(this));
     };
     const connect = (call: string): ContainerNetwork["attach"] => {
-      return (wires) => {
-        this.connected.push(`${call} ${wires.network.ports.length}`);
+      return (request) => {
+        this.connected.push(`${call} ${request.network.ports.length}`);
         return reach(call);
       };
     };

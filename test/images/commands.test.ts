@@ -31,12 +31,12 @@ async function person(): Promise<{
     loginsFor: () => Promise.resolve([]),
   };
   const lookup = new ImageLookup({ ...alone, images: store, registries: client, clock: systemClock });
-  const door: ImageHandlers = createImageHandlers(
+  const handlers: ImageHandlers = createImageHandlers(
     { images: store, lookup, registries: client, transfers },
     withChanges,
   );
   const context = { signal, caller: { kind: "local" } };
-  const calls = Object.entries(door).map(([name, handler]) => [
+  const calls = Object.entries(handlers).map(([name, handler]) => [
     name,
     (request: never) => (handler as (input: never, context: object) => unknown)(request, context),
   ]);

@@ -25,8 +25,8 @@ test("the README shows the example that is tested", () => {
 });
 
 test("the README names everything that the package exports", () => {
-  const door = readFileSync(join(import.meta.dirname, "../../manager/raft/index.ts"), "utf8");
-  const names = [...door.matchAll(/export (?:type )?\{([^}]*)\}/g)].flatMap(([, list = ""]) =>
+  const entryPoint = readFileSync(join(import.meta.dirname, "../../manager/raft/index.ts"), "utf8");
+  const names = [...entryPoint.matchAll(/export (?:type )?\{([^}]*)\}/g)].flatMap(([, list = ""]) =>
     list.split(",").map((name) => name.replace("type ", "").trim()),
   );
   const missing = names.filter((name) => name !== "" && !readme.includes(`\`${name}`));

@@ -53,7 +53,7 @@ export interface Running extends Watched {
   readonly log: ReplicatedLog;
   readonly store: Store;
   readonly storage: RaftStorage;
-  readonly keeper: HistoryStore;
+  readonly historyStore: HistoryStore;
   readonly history: History;
   /** Its leader services, or undefined while it is not the leader. */
   leading: LeaderServices | undefined;
@@ -157,7 +157,7 @@ export class Machine {
     const { raftId } = storage.meta;
     this.raftId = raftId;
     const store = new Store({ now: () => process.clock.now() });
-    const keeper = await HistoryStore.open({
+    const historyStore = await HistoryStore.open({
       disk,
       dir: DIR,
       clock: process.clock,
@@ -178,7 +178,7 @@ export class Machine {
         snapshotEvery,
         trace: (event) => checks.traced(this.name, event),
         transport: (receiver) =>
-          network.attach({ name: this.name, addr: this.addr, raftId, process, receiver, keeper }),
+          network.attach({ name: this.name, addr: this.addr, raftId, process, receiver, historyStore }),
       },
       signal,
     );
@@ -189,8 +189,8 @@ export class Machine {
       process,
       storage,
       store,
-      keeper,
-      history: keeper.history,
+      historyStore,
+      history: historyStore.history,
       log: replicated,
       leading: undefined,
       get appliedIndex(): number {
@@ -211,7 +211,7 @@ export class Machine {
       replicated.members().flatMap((member) => (member.isSelf ? [] : [network.historyOf(member, this.addr)]));
     const group = new Group(signal);
     group.spawn((stop) => replicated.run(stop));
-    group.spawn((stop) => keeper.run(sources, stop));
+    group.spawn((stop) => historyStore.run(sources, stop));
     group.spawn((stop) => this.#lead(running, { random, logger: log, stop }));
     await group.join();
   }

@@ -34,7 +34,7 @@ export interface Endpoint {
   readonly raftId: RaftId;
   readonly process: SimProcess;
   readonly receiver: TransportReceiver;
-  readonly keeper: HistoryStore;
+  readonly historyStore: HistoryStore;
   /** When each peer was last heard from. */
   readonly heard: Map<RaftId, number>;
 }
@@ -95,7 +95,7 @@ export class Network {
           member !== undefined && (await this.#sendSnapshot({ from: endpoint, member, snapshot }, signal));
         return new Promise((resolve) => self.process.run(() => resolve(isStored)));
       },
-      lastHeardMs: (id) => {
+      lastContactMs: (id) => {
         const member = peers.get(id);
         return member === undefined || !this.#isJoined(endpoint, member) ? undefined : endpoint.heard.get(id);
       },
@@ -112,7 +112,7 @@ export class Network {
       const to = this.#endpoints.get(member.addr);
       const lost = new SwarmError("Unavailable", `no connection to ${member.addr}`);
       if (to?.process.isAlive !== true || !this.#isJoined(from, member)) throw lost;
-      for await (const block of untilDeath(to.keeper.serve(range), to.process)) {
+      for await (const block of untilDeath(to.historyStore.serve(range), to.process)) {
         await this.#wait(from.process, this.#options.state.delayMs);
         if (!this.#isJoined(from, member)) throw lost;
         yield block;

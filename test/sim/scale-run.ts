@@ -175,9 +175,9 @@ function shown({ name, count, cpuMs, wallMs, holdMaxMs, collectedMaxMs }: PartSt
 /** Prints the measurements. Returns true if all limits are met. */
 export async function runScale(): Promise<boolean> {
   console.log(`${NODES} nodes, ${NODES * TASKS_PER_NODE} tasks; rates by CPU time, best of ${REPEATS} runs`);
-  const show = (figures: readonly PartStats[]): PartStats => {
-    for (const each of figures) console.log(shown(each));
-    return figures.reduce((worst, each) => (each.holdMaxMs > worst.holdMaxMs ? each : worst));
+  const show = (stats: readonly PartStats[]): PartStats => {
+    for (const each of stats) console.log(shown(each));
+    return stats.reduce((worst, each) => (each.holdMaxMs > worst.holdMaxMs ? each : worst));
   };
   await backlog(NODES_FEW);
   const few = await repeated(async () => [
@@ -191,8 +191,8 @@ export async function runScale(): Promise<boolean> {
   if (small === undefined || large === undefined) return false;
   const worst = [show([small]), show(many)];
   for (const { name, change } of WIDER) {
-    const figures = await repeated(async () => [await backlog(NODES, change)]);
-    worst.push(show(figures.map((each) => ({ ...each, name: `${each.name}, ${name}` }))));
+    const stats = await repeated(async () => [await backlog(NODES, change)]);
+    worst.push(show(stats.map((each) => ({ ...each, name: `${each.name}, ${name}` }))));
   }
   worst.push(show(await repeated(life)));
   const rate = (large.count / large.cpuMs) * 1_000;

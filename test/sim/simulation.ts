@@ -257,23 +257,23 @@ class Simulation {
         `updates have not ended ${UPDATES_MS} ms after the faults: ${(underWay() ?? []).map(({ spec, updateStatus }) => `${spec.name}: ${updateStatus?.message ?? ""}`).join("; ")}`,
     );
     for (const agent of this.#agents) agent.comeBack();
-    const mending = { isOver: false, refusals: 0 };
-    while (!mending.isOver && this.#checks.violation === undefined) {
+    const repair = { isOver: false, refusals: 0 };
+    while (!repair.isOver && this.#checks.violation === undefined) {
       const leader = this.#admin.leader();
       const attempt = { isOver: false };
       leader?.process.run(() => {
         this.#workload.repair(leader.store).then(
           () => {
-            mending.isOver = true;
+            repair.isOver = true;
           },
           (error: unknown) => {
-            mending.refusals += 1;
-            if (!(error instanceof SwarmError) || mending.refusals > REFUSALS_MAX) this.#checks.fail(errorText(error));
+            repair.refusals += 1;
+            if (!(error instanceof SwarmError) || repair.refusals > REFUSALS_MAX) this.#checks.fail(errorText(error));
             attempt.isOver = true;
           },
         );
       });
-      await this.#until(CLIENT_TIMEOUT_MS, () => mending.isOver || attempt.isOver);
+      await this.#until(CLIENT_TIMEOUT_MS, () => repair.isOver || attempt.isOver);
     }
   }
 

@@ -117,7 +117,7 @@ export class Users {
       }
     });
     for (const service of store.view().services.all()) {
-      if (service.pendingDelete || isJob(service.spec) || !needsMending(store, service)) continue;
+      if (service.pendingDelete || isJob(service.spec) || !needsRepair(store, service)) continue;
       const { task } = service.spec;
       const container = { ...task.container, image: GOOD_IMAGE, env: [`MENDED=${service.specVersion}`] };
       // A rolled-back spec may have a port that another service has since taken.
@@ -246,7 +246,7 @@ function networksOf(store: Store): readonly string[] {
 }
 
 /** Also true if an update skipped a slot because there will never be capacity alongside its old task. */
-function needsMending(store: Store, { id, spec, specVersion, updateStatus }: NormalizedService): boolean {
+function needsRepair(store: Store, { id, spec, specVersion, updateStatus }: NormalizedService): boolean {
   const wanted = store
     .view()
     .tasks.byService(id)

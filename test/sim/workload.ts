@@ -50,8 +50,8 @@ export interface WorkloadDeps {
   readonly fail: (violation: string) => void;
 }
 
-export function createWorkload(name: WorkloadName | undefined, parts: WorkloadDeps): Workload {
-  const { people } = parts;
+export function createWorkload(name: WorkloadName | undefined, deps: WorkloadDeps): Workload {
+  const { people } = deps;
   switch (name) {
     case undefined:
       return {
@@ -60,11 +60,11 @@ export function createWorkload(name: WorkloadName | undefined, parts: WorkloadDe
         repair: (store) => people.repair(store),
       };
     case "stacks":
-      return stacksWorkload(parts);
+      return stacksWorkload(deps);
     case "volumes":
-      return volumesWorkload(parts);
+      return volumesWorkload(deps);
     case "updates":
-      return updatesWorkload(parts);
+      return updatesWorkload(deps);
   }
 }
 

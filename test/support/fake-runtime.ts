@@ -71,7 +71,7 @@ export class FakeTaskHost {
     this.#clock = clock;
   }
 
-  parts(dir: string): TaskDeps {
+  deps(dir: string): TaskDeps {
     return {
       dir,
       runDir: "/run/fake",

@@ -187,15 +187,15 @@ export class ImageNode {
       "127.0.0.1:0",
       serverCredentials(() => this.identity),
     );
-    this.peers.news.gate = { port: this.port, problem: "" };
-    void this.peers.news.run(leader, this.#over.signal).catch(() => undefined);
+    this.peers.tracker.gate = { port: this.port, problem: "" };
+    void this.peers.tracker.run(leader, this.#over.signal).catch(() => undefined);
   }
 
   load(image: TestImage): void {
     for (const { bytes, descriptor } of image.layers) this.shelf.put(descriptor.digest, bytes);
     this.shelf.put(image.digest, image.manifest);
     this.#images.add(image.digest);
-    this.peers.news.changed();
+    this.peers.tracker.changed();
   }
 
   /** Pulls the image as a task would. `clock` times the choice between peers and the registry. */

@@ -21,12 +21,12 @@ export function containerSample(name: string, cpuSeconds: number): ContainerSamp
 export function nodeSample(atMs: number, containers: readonly ContainerSample[]): NodeSample {
   const cpuUs = containers.reduce((sum, each) => sum + each.cpuUs, 0);
   const machine = { cpus: 4, cpuUs, memoryBytes: 8_192, memoryUsedBytes: 2_048, diskBytes: 100, diskUsedBytes: 10 };
-  return { atMs, monotonicMs: atMs, machine, containers, ports: [] };
+  return { atMs, monotonicMs: atMs, host: machine, containers, ports: [] };
 }
 
 /** Runs a task of "web" that keeps one of four CPUs busy. */
 export class MeasuredNode {
-  readonly figures: NodeStats;
+  readonly stats: NodeStats;
   readonly written: Figures[] = [];
   readonly warnings: string[] = [];
   isDiskFull = false;
@@ -34,15 +34,15 @@ export class MeasuredNode {
 
   constructor(
     t: TestContext,
-    { archive, clock, id }: { readonly id: string; readonly clock: Clock; readonly archive: RecordSink },
+    { redis, clock, id }: { readonly id: string; readonly clock: Clock; readonly redis: RecordSink },
   ) {
     const { written } = this;
     const sample = (): Promise<NodeSample> => {
       const web = containerSample("web", (clock.monotonicMs() - START_MS) / 1_000);
       return Promise.resolve({ ...nodeSample(clock.monotonicMs(), [web]), atMs: clock.now() });
     };
-    this.figures = new NodeStats({
-      ...{ archive, clock, node: { id, name: `host-${id}` }, sampler: { sample }, hasAdopted: () => true },
+    this.stats = new NodeStats({
+      ...{ redis, clock, node: { id, name: `host-${id}` }, sampler: { sample }, hasAdopted: () => true },
       endedRuns: { within: () => [] },
       logger: { ...silentLogger, warn: (text) => this.warnings.push(text) },
       file: {
@@ -57,7 +57,7 @@ export class MeasuredNode {
       },
     });
     // `run` stops by throwing the signal's abort reason.
-    void this.figures.run(this.#life.signal).catch(() => undefined);
+    void this.stats.run(this.#life.signal).catch(() => undefined);
     t.after(() => this.stop());
   }
 

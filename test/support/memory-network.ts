@@ -62,7 +62,7 @@ export class MemoryNetwork {
   /** Creates the member's endpoint, replacing any earlier one. */
   join(self: Member, receiver: TransportReceiver, program: ReleaseInfo = THIS_RELEASE): Transport {
     const end = { self, receiver, program };
-    const said = new Map<RaftId, ReleaseInfo>();
+    const reported = new Map<RaftId, ReleaseInfo>();
     this.#ends.set(self.raftId, end);
     let peers: ReadonlySet<RaftId> = new Set();
     const isHere = (): boolean => this.#ends.get(self.raftId) === end;
@@ -79,14 +79,14 @@ export class MemoryNetwork {
       },
       sendSnapshot: (snapshot, signal) => this.#carrySnapshot(self, snapshot, signal),
       // Real endpoints send a message every second while they are connected.
-      lastHeardMs: (id) => {
+      lastContactMs: (id) => {
         const isConnected = this.#ends.has(id) && !this.#cut.has(`${id} ${self.raftId}`);
         return isConnected ? this.#options.clock.monotonicMs() : undefined;
       },
       programOf: (id) => {
         const peer = this.#ends.get(id);
-        if (peer !== undefined && !this.#cut.has(`${id} ${self.raftId}`)) said.set(id, peer.program);
-        return said.get(id);
+        if (peer !== undefined && !this.#cut.has(`${id} ${self.raftId}`)) reported.set(id, peer.program);
+        return reported.get(id);
       },
     };
   }
@@ -100,7 +100,7 @@ export class MemoryNetwork {
         if (!this.#cut.has(`${message.to} ${from.raftId}`)) back?.receiver.removed();
         return;
       }
-      if (to.receiver.refusal(program) !== undefined) return;
+      if (to.receiver.rejection(program) !== undefined) return;
       to.receiver.introduced(from);
       to.receiver.receive([message]);
     });

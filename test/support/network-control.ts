@@ -96,10 +96,10 @@ export interface ServiceNetworking {
 
 export function web(
   name: string,
-  { mode = EndpointSpec_Mode.VIP, places = [], ports = [], sysctls = {} }: ServiceNetworking,
+  { mode = EndpointSpec_Mode.VIP, places: attachments = [], ports = [], sysctls = {} }: ServiceNetworking,
 ): NormalizedServiceSpec {
   const whole = webSpec();
-  const networks = places.map((place) => ({ ...NetworkAttachmentConfig.create(), ...place }));
+  const networks = attachments.map((attachment) => ({ ...NetworkAttachmentConfig.create(), ...attachment }));
   const endpoint = {
     ...EndpointSpec.create({ mode }),
     ports: ports.map((port) => ({ ...PortConfig.create(), ...port })),

@@ -67,8 +67,8 @@ export class RaftEndpoint implements TransportReceiver {
         admit: (hello) => this.transport?.admit(hello),
         prove: (member) => this.transport?.prove(member),
         opened: (id) => this.transport?.opened(id) ?? (() => undefined),
-        heard: (id) => this.transport?.heard(id),
-      } satisfies Pick<GrpcTransport, "admit" | "prove" | "opened" | "heard">,
+        recordContact: (id) => this.transport?.recordContact(id),
+      } satisfies Pick<GrpcTransport, "admit" | "prove" | "opened" | "recordContact">,
     };
     const checkPeer = (caller: Caller): void => this.checkPeer(caller);
     const handlers = raftHandlers({ ...late, receiver: this, checkPeer, clock: systemClock, logger: silentLogger });
@@ -131,8 +131,8 @@ export class RaftEndpoint implements TransportReceiver {
   isRemoved(id: number): boolean {
     return this.removedIds.has(id);
   }
-  refusal(said: ReleaseInfo | undefined): string | undefined {
-    return releaseInfoOrFirst(said).level < this.needsLevel ? "the cluster needs more" : undefined;
+  rejection(reported: ReleaseInfo | undefined): string | undefined {
+    return releaseInfoOrFirst(reported).level < this.needsLevel ? "the cluster needs more" : undefined;
   }
   introduced(member: Member): void {
     this.introductions.push(member);

@@ -17,7 +17,7 @@ const never = new AbortController().signal;
 export interface Replica {
   readonly store: Store;
   readonly disk: SimDisk;
-  readonly keeper: HistoryStore;
+  readonly historyStore: HistoryStore;
   readonly history: History;
 }
 
@@ -37,8 +37,8 @@ export class RecordedStore {
   /** Opens a replica, with an empty store unless one is given. */
   async open(options: Partial<HistoryStoreOptions> & { readonly disk?: SimDisk } = {}): Promise<Replica> {
     const { disk = new SimDisk(), store = new Store({ now: () => this.clock.now() }) } = options;
-    const keeper = await openTestHistory({ clock: this.clock, ...options, disk, store });
-    return { store, disk, keeper, history: keeper.history };
+    const historyStore = await openTestHistory({ clock: this.clock, ...options, disk, store });
+    return { store, disk, historyStore, history: historyStore.history };
   }
 
   /** Creates, updates and removes services, with one change every `minutes`. */

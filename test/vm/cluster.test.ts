@@ -171,8 +171,8 @@ async function untilUsed(): Promise<void> {
         first.tsswarm("service", "stats", "--no-stream", "--format", format, "web").catch(String),
         net.run(["curl", "-s", "--max-time", "5", "--rate", "2/s", "-H", "Connection: close", ...urls]),
       ]);
-      const figures = /^web cpu .*/m.exec(last)?.[0].match(/[\d.]+/g) ?? [];
-      return figures.filter((figure) => Number(figure) > 0).length === 7 || undefined;
+      const values = /^web cpu .*/m.exec(last)?.[0].match(/[\d.]+/g) ?? [];
+      return values.filter((value) => Number(value) > 0).length === 7 || undefined;
     },
     () => last,
     { boundMs: PATIENCE_MS / 4, stepMs: 1000 },

@@ -78,7 +78,7 @@ export class BuildCache {
   }
 
   /** Returns a cache mount's directory, after waiting for any prune that is still removing it. */
-  async folder(id: string): Promise<string> {
+  async dirOf(id: string): Promise<string> {
     await this.#removals.get(id);
     return join(this.#options.dir, "mounts", id);
   }
@@ -124,7 +124,7 @@ export class BuildCache {
     this.#unmeasured.add(id);
     const measure = async (): Promise<void> => {
       this.#unmeasured.delete(id);
-      const sizeBytes = await directoryBytes(await this.folder(id), new AbortController().signal);
+      const sizeBytes = await directoryBytes(await this.dirOf(id), new AbortController().signal);
       const record = this.records.get(id);
       if (record === undefined || record.sizeBytes === sizeBytes) return;
       this.records.put({ ...record, sizeBytes });
@@ -154,7 +154,7 @@ export class BuildCache {
     const dirs = removed
       .filter(({ type }) => type === "exec.cachemount")
       .map(({ id }) => {
-        const removal = Promise.all([this.folder(id), saved])
+        const removal = Promise.all([this.dirOf(id), saved])
           .then(([path]) => removeTree(path))
           .finally(() => this.#removals.delete(id));
         this.#removals.set(id, removal);

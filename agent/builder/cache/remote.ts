@@ -56,7 +56,7 @@ export async function importCaches(job: Job): Promise<ReadonlyMap<string, CacheC
 }
 
 async function offersOf(job: Job, ref: string): Promise<readonly CacheCandidate[]> {
-  const { lease, machine, signal } = job;
+  const { lease, hostPlatform, signal } = job;
   const here = lease.image(ref);
   if (here !== undefined)
     return readOffers(
@@ -67,7 +67,7 @@ async function offersOf(job: Job, ref: string): Promise<readonly CacheCandidate[
   const origin = await registryOf(job, parseImageReference(ref));
   const chosen = await chooseImage(
     await origin.resolve(signal),
-    { ...machine, isExact: false },
+    { ...hostPlatform, isExact: false },
     { get: ({ digest }) => origin.manifest(digest, signal) },
   );
   if (chosen === undefined) throw invalid("it was created by another builder or for another platform");
@@ -119,7 +119,7 @@ export async function exportCache(
 ): Promise<void> {
   await job.progress.internal("exporting cache to registry", async (shown) => {
     try {
-      shown.tell({ text: `writing cache manifest ${(await push(job, to.ref, content)).digest}`, isDone: true });
+      shown.report({ text: `writing cache manifest ${(await push(job, to.ref, content)).digest}`, isDone: true });
     } catch (error) {
       if (to.ignoresErrors !== true || job.signal.aborted || !isSwarmError(error)) throw error;
       shown.warn(`failed to export cache to ${to.ref}: ${error.message}`);
@@ -132,13 +132,13 @@ async function push(
   ref: string,
   { layers, outcomes }: Parameters<typeof exportCache>[2],
 ): Promise<Descriptor> {
-  const { lease, machine, registries, signal } = job;
+  const { lease, hostPlatform, registries, signal } = job;
   const blobs = new Map<string, OutgoingBlob>();
   for (const layer of layers)
     if (!blobs.has(layer.diffId)) blobs.set(layer.diffId, await lease.compressed(layer, signal));
   const rootfs = { type: "layers", diff_ids: [...blobs.keys()] };
   const bytes = Buffer.from(
-    JSON.stringify({ architecture: machine.architecture, os: machine.os, rootfs, [CACHE_FIELD]: outcomes }),
+    JSON.stringify({ architecture: hostPlatform.architecture, os: hostPlatform.os, rootfs, [CACHE_FIELD]: outcomes }),
   );
   const { config, documents } = synthesizeManifest(
     { digest: sha256(bytes), sizeBytes: bytes.length },

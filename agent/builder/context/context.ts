@@ -8,17 +8,17 @@ import { download } from "./download.ts";
 import { checkOut } from "./git.ts";
 import { type FetchDeps, TRANSFERRING, transfer, transferDirectory } from "./transfer.ts";
 
-type ContextDeps = Omit<FetchDeps, "tell" | "signal">;
+type ContextDeps = Omit<FetchDeps, "report" | "signal">;
 
 export class Context implements BuildContext {
   readonly #source: ContextSource;
-  readonly #parts: ContextDeps;
-  #whole: Promise<number> | undefined;
+  readonly #deps: ContextDeps;
+  #fullLoad: Promise<number> | undefined;
   #loaded: number | undefined;
 
-  constructor(source: ContextSource, parts: ContextDeps) {
+  constructor(source: ContextSource, deps: ContextDeps) {
     this.#source = source;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   get tree(): number {
@@ -27,23 +27,23 @@ export class Context implements BuildContext {
 
   async read(
     paths: readonly string[],
-    tell: ReportStatus,
+    report: ReportStatus,
     signal: AbortSignal,
   ): Promise<ReadonlyMap<string, Uint8Array>> {
-    return this.#parts.thread.call("read", [await this.#fetch({ paths, excludes: [] }, tell, signal), paths], signal);
+    return this.#deps.thread.call("read", [await this.#fetch({ paths, excludes: [] }, report, signal), paths], signal);
   }
 
-  async load(selection: Selection, tell: ReportStatus, signal: AbortSignal): Promise<void> {
-    const tree = await this.#fetch(selection, tell, signal);
-    if (selection.excludes.length > 0) await this.#parts.thread.call("exclude", [tree, selection.excludes], signal);
+  async load(selection: Selection, report: ReportStatus, signal: AbortSignal): Promise<void> {
+    const tree = await this.#fetch(selection, report, signal);
+    if (selection.excludes.length > 0) await this.#deps.thread.call("exclude", [tree, selection.excludes], signal);
     this.#loaded = tree;
   }
 
-  async #fetch(selection: Selection, tell: ReportStatus, signal: AbortSignal): Promise<number> {
+  async #fetch(selection: Selection, report: ReportStatus, signal: AbortSignal): Promise<number> {
     const source = this.#source;
-    const fetching = { ...this.#parts, tell, signal };
-    if (source.kind === "tar") return (this.#whole ??= fromTar(source.stream, fetching));
-    if (source.kind === "url") return (this.#whole ??= fromUrl(source.url, fetching));
+    const fetching = { ...this.#deps, report, signal };
+    if (source.kind === "tar") return (this.#fullLoad ??= fromTar(source.stream, fetching));
+    if (source.kind === "url") return (this.#fullLoad ??= fromUrl(source.url, fetching));
     await using dir = await source.open(selection, signal);
     return await transferDirectory(dir, fetching);
   }

@@ -20,13 +20,13 @@ export async function checkOut(
   request: CheckoutRequest,
   fetching: FetchDeps,
 ): Promise<{ readonly tree: number; readonly commit: string }> {
-  const { clock, signal: parent, tell, thread } = fetching;
+  const { clock, signal: parent, report, thread } = fetching;
   if (!/^[\da-f]*$/i.test(request.checksum))
     throw invalid(`invalid --checksum=${request.checksum}: for a git repository, it must be a commit ID`);
   const tree = thread.newId();
   const dir = join(thread.dir, `git-${tree}`);
   const text = `fetching ${redactUrlCredentials(request.remote)}`;
-  tell({ text, isDone: false });
+  report({ text, isDone: false });
   await mkdir(thread.dir, { recursive: true, mode: 0o700 });
   await using held = new AsyncDisposableStack();
   const env = await gitAuthEnv(request.remote, held, fetching);
@@ -40,7 +40,7 @@ export async function checkOut(
   });
   await thread.call("openCheckout", [tree, { dir, subdir: request.subdir }], parent);
   if (!request.keepGitDir) await thread.call("exclude", [tree, ["**/.git"]], parent);
-  tell({ text, isDone: true });
+  report({ text, isDone: true });
   return { tree, commit };
 }
 

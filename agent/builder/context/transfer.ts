@@ -18,7 +18,7 @@ export interface FetchDeps extends Pick<BuildRequest, "secret" | "ssh"> {
   readonly thread: CopyThread;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly tell: ReportStatus;
+  readonly report: ReportStatus;
   readonly signal: AbortSignal;
 }
 
@@ -27,7 +27,7 @@ type IncomingData = AsyncIterable<Uint8Array | { readonly index: number; readonl
 /** `text` labels the transfer's progress line. */
 export async function transfer(
   { id, stream, text }: { readonly id: number; readonly stream: IncomingData; readonly text: string },
-  { clock, signal, tell, thread }: FetchDeps,
+  { clock, signal, report, thread }: FetchDeps,
 ): Promise<void> {
   let [doneBytes, reportedMs] = [0, clock.monotonicMs()];
   const pass = async (): Promise<void> => {
@@ -37,12 +37,12 @@ export async function transfer(
       collectChunks(bytes.length);
       if (clock.monotonicMs() - reportedMs < REPORT_INTERVAL_MS) continue;
       reportedMs = clock.monotonicMs();
-      tell({ text, doneBytes, isDone: false });
+      report({ text, doneBytes, isDone: false });
     }
   };
   signal.throwIfAborted();
   await abortable(pass(), signal);
-  tell({ text, doneBytes, isDone: true });
+  report({ text, doneBytes, isDone: true });
 }
 
 async function* batches(

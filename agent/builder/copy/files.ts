@@ -21,18 +21,18 @@ export interface FilesOptions extends Pick<FetchDeps, "clock" | "logger" | "secr
 
 export function openBuildFiles(options: FilesOptions): BuildFiles {
   const thread = new CopyThread(options.workers, options.dir);
-  const parts = { ...options, thread };
+  const deps = { ...options, thread };
   const base = ({ epochS, layers }: LayerBase): LayerBase & { readonly nowS: number } => ({
     epochS,
     layers,
     nowS: epochS ?? Math.floor(options.clock.now() / 1000),
   });
   return {
-    context: (source) => new Context(source, parts),
+    context: (source) => new Context(source, deps),
 
-    async prepare(copy, tell, signal) {
+    async prepare(copy, report, signal) {
       const { chmod, chown, destination, excludes, parents } = copy;
-      const sources = await sourcesOf(copy, { ...parts, tell, signal });
+      const sources = await sourcesOf(copy, { ...deps, report, signal });
       return {
         key: await thread.call("sourcesKey", [sources], signal),
         async *layer(onto, stop) {

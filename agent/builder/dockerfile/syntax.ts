@@ -50,7 +50,7 @@ class Reader {
       const text = this.#joined(line);
       if (text === "") continue;
       if (statements.length === STATEMENTS_MAX)
-        throw this.#refusal(`too many instructions: the limit is ${STATEMENTS_MAX}`);
+        throw this.#error(`too many instructions: the limit is ${STATEMENTS_MAX}`);
       statements.push(atLines({ first, last: this.#line }, () => this.#statement(text, first)));
     }
     if (statements.length === 0) throw syntaxError("file with no instructions");
@@ -65,11 +65,11 @@ class Reader {
       if (written === undefined) return;
       const name = written.toLowerCase();
       this.#line++;
-      if (seen.has(name)) throw this.#refusal(`only one ${name} parser directive can be used`);
+      if (seen.has(name)) throw this.#error(`only one ${name} parser directive can be used`);
       seen.add(name);
       if (name === "escape") {
         if (value !== "`" && value !== "\\")
-          throw this.#refusal(`invalid escape token '${shortened(value)}' does not match \` or \\`);
+          throw this.#error(`invalid escape token '${shortened(value)}' does not match \` or \\`);
         this.#escape = value;
       } else if (name === "syntax" && !/(?:^|\/)docker\/dockerfile(?:-upstream)?(?:[:@\s]|$)/.test(value)) {
         this.#warn(`Ignoring the frontend ${quoted(value)}: the file is parsed as a standard Dockerfile`);
@@ -107,9 +107,9 @@ class Reader {
     if (line === undefined) return undefined;
     this.#line++;
     const flaw = this.#text.flawOf(line);
-    if (flaw !== undefined) throw this.#refusal(`the line ${flaw}`);
+    if (flaw !== undefined) throw this.#error(`the line ${flaw}`);
     if (Buffer.byteLength(line) > LINE_BYTES_MAX)
-      throw this.#refusal(`dockerfile line greater than max allowed size of ${LINE_BYTES_MAX}`);
+      throw this.#error(`dockerfile line greater than max allowed size of ${LINE_BYTES_MAX}`);
     return line;
   }
 
@@ -118,7 +118,7 @@ class Reader {
       this.#warnings.push({ text, lines: { first: this.#line, last: this.#line } });
   }
 
-  #refusal(message: string): LinesError {
+  #error(message: string): LinesError {
     return new LinesError(message, { first: this.#line, last: this.#line });
   }
 }

@@ -41,12 +41,12 @@ export function platformArgs(prefix: "BUILD" | "TARGET", platform: Platform): re
 }
 
 /** Parses a platform. Throws unless it matches this node's. */
-export function requireNativePlatform(text: string, machine: Platform): Platform {
-  if (["", "local", machine.os].includes(text)) return machine;
+export function requireNativePlatform(text: string, hostPlatform: Platform): Platform {
+  if (["", "local", hostPlatform.os].includes(text)) return hostPlatform;
   const wanted = text.includes(",") ? undefined : parsePlatform(text);
-  if (wanted?.os === machine.os && wanted.architecture === machine.architecture) return wanted;
+  if (wanted?.os === hostPlatform.os && wanted.architecture === hostPlatform.architecture) return wanted;
   throw invalid(
-    `this node builds for ${platformText(machine)} only, not for ${text}; build on a node of that platform`,
+    `this node builds for ${platformText(hostPlatform)} only, not for ${text}; build on a node of that platform`,
   );
 }
 

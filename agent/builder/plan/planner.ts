@@ -23,7 +23,7 @@ const CHARACTERS_AT_ONCE = 500_000;
 export interface PlannerOptions {
   readonly dockerfile: Dockerfile;
   readonly request: Pick<BuildRequest, "args" | "namedContexts" | "noCache" | "platform" | "target">;
-  readonly machine: Platform;
+  readonly hostPlatform: Platform;
   readonly image: (ref: string) => Promise<BaseImage>;
   readonly blame: Blame;
   readonly work: WorkGroup;
@@ -53,13 +53,13 @@ export class Planner {
   }
 
   async plan(): Promise<Plan> {
-    const { blame, dockerfile, machine, request } = this.#options;
+    const { blame, dockerfile, hostPlatform, request } = this.#options;
     const { platform = "", target: wanted = "" } = request;
     const last = dockerfile.stages.findLast(({ name }) => wanted === "" || name === wanted.toLowerCase());
     if (last === undefined) throw invalid(`target stage "${wanted}" could not be found`);
     const known = [
-      ...platformArgs("BUILD", machine),
-      ...platformArgs("TARGET", requireNativePlatform(platform, machine)),
+      ...platformArgs("BUILD", hostPlatform),
+      ...platformArgs("TARGET", requireNativePlatform(platform, hostPlatform)),
       ["TARGETSTAGE", last.name || "default"] as const,
     ];
     for (const [name, value] of known) this.#globals.set(name, this.#args.given.get(name) ?? value);
@@ -130,11 +130,11 @@ export class Planner {
   }
 
   #base(stage: Stage): Promise<Source> {
-    const { dockerfile, machine } = this.#options;
+    const { dockerfile, hostPlatform } = this.#options;
     const words = createExpander({ escape: dockerfile.escape, variables: this.#globals }, this.#args.budget);
     const name = words.one(stage.base);
     if (name === "") throw invalid(`base name (${stage.base}) should not be blank`);
-    requireNativePlatform(words.one(stage.platform), machine);
+    requireNativePlatform(words.one(stage.platform), hostPlatform);
     const earlier = this.#before(stage, name);
     return earlier === undefined ? this.#outside(name, stage) : this.#stage(earlier);
   }

@@ -22,7 +22,7 @@ export async function openCacheMount(
     records.get(id) ??
     ({ id, quickKey: id, type: "exec.cachemount", description, sizeBytes: 0, createdAtMs: clock.now() } as const);
   used.note(record);
-  const path = await cache.folder(id);
+  const path = await cache.dirOf(id);
   const make = async (): Promise<void> => {
     if (existsSync(path)) return;
     const made = await (seed?.place({ isWritable: true }, signal) ?? job.newDirectory());

@@ -22,7 +22,7 @@ export function isLinked(action: Action): boolean {
 export async function prepare(
   job: Job,
   { action, inputs }: { readonly action: Action; readonly inputs: readonly Input<Tree>[] },
-  tell: ReportStatus,
+  report: ReportStatus,
 ): Promise<Prepared> {
   const { files, signal } = job;
   switch (action.kind) {
@@ -31,7 +31,7 @@ export async function prepare(
     case "copy": {
       const copy = await files.prepare(
         { ...action, from: inputs[0]?.from ?? { kind: "layers", layers: [] } },
-        tell,
+        report,
         signal,
       );
       return {

@@ -15,10 +15,10 @@ export async function baseImage(job: Job, ref: string): Promise<BaseImage> {
   const { lease, progress, request, signal, slots } = job;
   const reference = isSha256(ref) ? undefined : parseImageReference(ref);
   const name = reference === undefined ? ref : fullReference(reference);
-  return progress.internal(`[internal] load metadata for ${name}`, async ({ tell }) => {
+  return progress.internal(`[internal] load metadata for ${name}`, async ({ report }) => {
     try {
       if (reference !== undefined && (request.pull === true || lease.image(ref) === undefined))
-        await slots.run(() => pull(job, reference, tell), signal);
+        await slots.run(() => pull(job, reference, report), signal);
     } catch (cause) {
       if (signal.aborted || !isSwarmError(cause)) throw cause;
       throw new SwarmError(cause.code, `failed to resolve source metadata for ${name}: ${cause.message}`, { cause });
@@ -29,7 +29,7 @@ export async function baseImage(job: Job, ref: string): Promise<BaseImage> {
   });
 }
 
-async function pull(job: Job, reference: ImageReference, tell: ReportStatus): Promise<void> {
+async function pull(job: Job, reference: ImageReference, report: ReportStatus): Promise<void> {
   const registry = await registryOf(job, reference);
   const root = await registry.resolve(job.signal);
   const text = `pulling ${root.digest}`;
@@ -38,9 +38,9 @@ async function pull(job: Job, reference: ImageReference, tell: ReportStatus): Pr
   for await (const line of job.images.pull({ reference, root, origins: [registry] }, job.signal)) {
     const { done, total } = progress.add(line);
     bytes = { doneBytes: done, totalBytes: total };
-    tell({ text, ...bytes, isDone: false });
+    report({ text, ...bytes, isDone: false });
   }
-  tell({ text, ...bytes, isDone: true });
+  report({ text, ...bytes, isDone: true });
 }
 
 export async function registryOf(job: Job, reference: ImageReference): Promise<RegistryAccess> {

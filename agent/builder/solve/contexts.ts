@@ -28,9 +28,9 @@ export function loadDefinition({ files, progress, request, signal }: Job): Promi
   return progress.internal(`[internal] load build definition from ${name}`, async (shown) => {
     const lower = name.replace(/(^|\/)Dockerfile$/, "$1dockerfile");
     const paths = [...new Set([name, name + IGNORE_FILE, lower])];
-    const tell: ReportStatus = (status) =>
-      shown.tell({ ...status, text: status.text.replace("context", "dockerfile") });
-    const found = await (from === undefined ? context : files.context(from)).read(paths, tell, signal);
+    const report: ReportStatus = (status) =>
+      shown.report({ ...status, text: status.text.replace("context", "dockerfile") });
+    const found = await (from === undefined ? context : files.context(from)).read(paths, report, signal);
     const bytes = found.get(name) ?? found.get(lower);
     if (bytes === undefined) throw invalid(`failed to read dockerfile: open ${name}: no such file or directory`);
     const dockerfile = parseDockerfile(bytes, name);
@@ -51,13 +51,13 @@ export async function loadContext(
   assert(source !== undefined && source.kind !== "image", "a plan references only existing contexts");
   const context = isOwn ? definition.context : files.context(source);
   const prefix = isOwn ? "[internal]" : `[context ${name}]`;
-  const excludes = await progress.internal(`${prefix} load ${IGNORE_FILE}`, async ({ tell }) => {
+  const excludes = await progress.internal(`${prefix} load ${IGNORE_FILE}`, async ({ report }) => {
     const beside = isOwn ? definition.ignoreFile : undefined;
-    const bytes = beside ?? (await context.read([IGNORE_FILE], tell, signal)).get(IGNORE_FILE);
+    const bytes = beside ?? (await context.read([IGNORE_FILE], report, signal)).get(IGNORE_FILE);
     return bytes === undefined ? [] : readIgnoreFile(bytes);
   });
-  await progress.internal(`${prefix} load build context`, ({ tell }) =>
-    context.load({ paths: pathsIn(plan, name), excludes }, tell, signal),
+  await progress.internal(`${prefix} load build context`, ({ report }) =>
+    context.load({ paths: pathsIn(plan, name), excludes }, report, signal),
   );
   return { kind: "context", context };
 }

@@ -53,19 +53,19 @@ async function exportImage(job: Job, built: Built, shown: StepReporter): Promise
     shown.warn(
       "other nodes cannot fetch this image from this node, which has some base layers only in unpacked form: load the base image again, or push this image",
     );
-  shown.tell({ text: "exporting layers", isDone: true });
+  shown.report({ text: "exporting layers", isDone: true });
   const id = await lease.list({ config: documentOf(job, built), layers, tags }, signal);
-  shown.tell({ text: `exporting manifest ${(await job.images.inspect(id)).digest}`, isDone: true });
-  shown.tell({ text: `writing image ${id}`, isDone: true });
+  shown.report({ text: `exporting manifest ${(await job.images.inspect(id)).digest}`, isDone: true });
+  shown.report({ text: `writing image ${id}`, isDone: true });
   for (const name of tags) {
     engine.events.publish({ type: "image", action: "tag", id, attributes: { name } });
-    shown.tell({ text: `naming to ${fullReference(parseImageReference(name))}`, isDone: true });
+    shown.report({ text: `naming to ${fullReference(parseImageReference(name))}`, isDone: true });
   }
   return id;
 }
 
 /** Creates the image config. It uses the timestamps of the step results, so a cached build yields the same image ID. */
-function documentOf({ machine, request }: Job, built: Built): Buffer {
+function documentOf({ hostPlatform, request }: Job, built: Built): Buffer {
   const {
     plan: { epochS, target },
     state,
@@ -92,9 +92,9 @@ function documentOf({ machine, request }: Job, built: Built): Buffer {
     request.cacheTo?.some(({ kind }) => kind === "inline") === true ||
     /^(?:1|true)$/i.test(request.args?.get("BUILDKIT_INLINE_CACHE") ?? "");
   const document = {
-    architecture: (image?.document.architecture ?? "") || machine.architecture,
+    architecture: (image?.document.architecture ?? "") || hostPlatform.architecture,
     variant: base["variant"],
-    os: machine.os,
+    os: hostPlatform.os,
     created,
     author: settings.author || base["author"],
     config: { ...settings.config, Labels: labels.length > 0 ? Object.fromEntries(labels) : undefined },
@@ -117,7 +117,7 @@ async function exportFiles(
   { state }: Built,
   { take }: BuildOutput & { readonly kind: "files" },
 ): Promise<void> {
-  const layers = [...job.lease.folders(state.layers), await job.newDirectory()];
+  const layers = [...job.lease.dirs(state.layers), await job.newDirectory()];
   const view = await viewStopped(
     { dir: await job.newDirectory(), layers, mounts: [], workingDir: "/", isReadOnly: true },
     job.clock,

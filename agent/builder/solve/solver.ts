@@ -103,7 +103,7 @@ export class Solver {
       );
       if (quick !== undefined) return results.keep(quick, step.text);
     }
-    const { keys, make } = await this.#prepare(step, shown.tell);
+    const { keys, make } = await this.#prepare(step, shown.report);
     const id = this.#key(before, step, keys);
     const states = await Promise.all(stages.map(this.#built));
     const quickKey =
@@ -115,7 +115,7 @@ export class Solver {
             states.map((state) => state.id),
           );
     const run = async (): Promise<StepResult> => {
-      const tar = await make({ layers: lease.folders(layers), epochS: plan.epochS }, shown);
+      const tar = await make({ layers: lease.dirs(layers), epochS: plan.epochS }, shown);
       const layer = tar === undefined ? undefined : await storeLayer(this.#job, layers, tar);
       return {
         layer,
@@ -153,7 +153,7 @@ export class Solver {
   }
 
   #key(before: string, { action, inputs }: ActionStep, keys: readonly (string | undefined)[]): string {
-    const { machine, request } = this.#job;
+    const { hostPlatform, request } = this.#job;
     return keyOf(
       isLinked(action) ? "" : before,
       action,
@@ -161,17 +161,17 @@ export class Solver {
       inputs.map(({ paths }) => paths),
       keys,
       this.#options.plan.epochS,
-      machine.architecture,
+      hostPlatform.architecture,
     );
   }
 
-  #prepare(step: ActionStep, tell: ReportStatus): Promise<Prepared> {
+  #prepare(step: ActionStep, report: ReportStatus): Promise<Prepared> {
     const { signal, slots } = this.#job;
     const begin = async (): Promise<Prepared> => {
       const inputs = await Promise.all(
         step.inputs.map(async ({ from, paths }) => ({ from: await this.#tree(from), paths })),
       );
-      return slots.run(() => prepare(this.#job, { action: step.action, inputs }, tell), signal);
+      return slots.run(() => prepare(this.#job, { action: step.action, inputs }, report), signal);
     };
     const prepared = this.#prepared.get(step) ?? begin();
     this.#prepared.set(step, prepared);
@@ -180,7 +180,7 @@ export class Solver {
 
   async #tree(source: Source): Promise<Tree> {
     if (typeof source === "string") return this.#context(source);
-    return { kind: "layers", layers: this.#job.lease.folders((await this.#built(source)).layers) };
+    return { kind: "layers", layers: this.#job.lease.dirs((await this.#built(source)).layers) };
   }
 
   #ready(source: Source): Promise<unknown> {

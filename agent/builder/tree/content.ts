@@ -82,10 +82,10 @@ export class ContentReader implements Disposable {
 
   digest(content: Content): string {
     if (content.digest !== undefined) return content.digest;
-    const isWhole = storedBytes(content) === content.size;
-    const map = isWhole ? [] : content.extents.map(({ length, position }) => `${position}+${length}`);
+    const isDense = storedBytes(content) === content.size;
+    const map = isDense ? [] : content.extents.map(({ length, position }) => `${position}+${length}`);
     const hash = createHash("sha256").update(`${content.size} ${map.join()}\n`);
-    for (const piece of this.read(content, isWhole)) hash.update(piece);
+    for (const piece of this.read(content, isDense)) hash.update(piece);
     content.digest = hash.digest("base64");
     return content.digest;
   }

@@ -17,7 +17,7 @@ export function filtered(root: Directory, filters: readonly IgnoreMatcher[], dra
       const isWanted = !filters.some(({ ignores }) => ignores(path));
       if (node.kind !== "directory") {
         if (isWanted) draft.put(kept, name, node);
-      } else if (isWanted || !filters.some(({ skipsFolder }) => skipsFolder(path))) {
+      } else if (isWanted || !filters.some(({ skipsDir }) => skipsDir(path))) {
         const inner = walk(node, `${path}/`, depth + 1);
         if (isWanted || inner.children.size > 0) draft.put(kept, name, { ...inner, isOnlyParent: !isWanted });
       }

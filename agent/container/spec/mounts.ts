@@ -90,11 +90,11 @@ function bind(mount: Mount, destination: string): SpecMount {
       "InvalidArgument",
       `bind mount on ${destination}: propagation ${JSON.stringify(propagation)} must be one of ${PROPAGATION.join(", ")}`,
     );
-  const whole = !mount.bindNonRecursive;
+  const isRecursive = !mount.bindNonRecursive;
   // "rro" also makes submounts read-only.
-  const readOnly = mount.readOnly ? [whole ? "rro" : "ro"] : [];
+  const readOnly = mount.readOnly ? [isRecursive ? "rro" : "ro"] : [];
   const below = mount.volumeSubpath === "" ? [] : [`subpath=${mount.volumeSubpath}`];
-  const options = [whole ? "rbind" : "bind", propagation, ...readOnly, ...below];
+  const options = [isRecursive ? "rbind" : "bind", propagation, ...readOnly, ...below];
   return { destination, type: "bind", source: posix.resolve(mount.source), options };
 }
 

@@ -15,15 +15,15 @@ const MARKER_FILE = "paused-by-daemon";
 
 export class Freezer {
   readonly #container: Container;
-  readonly #parts: Pick<EngineDeps, "logger" | "signal">;
+  readonly #deps: Pick<EngineDeps, "logger" | "signal">;
   readonly #marker: string;
   readonly #turn = new Semaphore(1);
   #pausedBy: "user" | "daemon" | undefined;
   #isKilled = false;
 
-  constructor(container: Container, parts: Pick<EngineDeps, "logger" | "signal">, dir: string) {
+  constructor(container: Container, deps: Pick<EngineDeps, "logger" | "signal">, dir: string) {
     this.#container = container;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#marker = join(dir, MARKER_FILE);
   }
 
@@ -40,7 +40,7 @@ export class Freezer {
 
   pause(by: "user" | "daemon"): Promise<void> {
     const container = this.#container;
-    const { signal } = this.#parts;
+    const { signal } = this.#deps;
     return this.#turn.run(async () => {
       if (this.isPaused) throw conflict(`container ${container.id} is already paused`);
       this.#mark(by);
@@ -58,7 +58,7 @@ export class Freezer {
     return this.#turn.run(async () => {
       await this.#thaw();
       this.#isKilled ||= forKill;
-    }, this.#parts.signal);
+    }, this.#deps.signal);
   }
 
   /**
@@ -70,12 +70,12 @@ export class Freezer {
       if (this.#pausedBy !== "daemon") return false;
       await this.#thaw();
       return true;
-    }, this.#parts.signal);
+    }, this.#deps.signal);
   }
 
   async #thaw(): Promise<void> {
     if (!this.isPaused) return;
-    this.#parts.signal.removeEventListener("abort", this.#thawNow);
+    this.#deps.signal.removeEventListener("abort", this.#thawNow);
     await unlessExited(this.#container, () => this.#container.unpause(new AbortController().signal));
     this.#pausedBy = undefined;
     rmSync(this.#marker, { force: true });
@@ -83,7 +83,7 @@ export class Freezer {
 
   /** Skips the lock, because the daemon is starting or stopping and accepts no other change. */
   readonly #thawNow = (): void => {
-    this.#thaw().catch(logFailure(this.#parts, { id: this.#container.id, what: "unpause a container after a commit" }));
+    this.#thaw().catch(logFailure(this.#deps, { id: this.#container.id, what: "unpause a container after a commit" }));
   };
 
   /**

@@ -10,15 +10,15 @@ import { type EngineDeps, longId } from "../deps.ts";
 import type { ContainerView, HeldContainer } from "../types.ts";
 
 export async function holdFiles(
-  parts: EngineDeps,
+  deps: EngineDeps,
   { config, dir, id: title, imageId }: ContainerView,
   signal: AbortSignal,
 ): Promise<Omit<HeldContainer, "running">> {
-  const { random, volumes } = parts;
-  const image = await parts.image(imageId);
+  const { random, volumes } = deps;
+  const image = await deps.image(imageId);
   for (const part of WRITABLE_LAYER_DIRS) await mkdir(join(dir, part), { recursive: true, mode: 0o755 });
   const id = longId(random);
-  const release = (): Promise<void> => volumes.forget(id, parts.signal);
+  const release = (): Promise<void> => volumes.forget(id, deps.signal);
   volumes.keep({ containerId: id, task: title, volumes: [], hasEnded: true });
   // Accessing a volume that the user has emptied must not populate it again.
   const mounts = config.container.mounts

@@ -39,7 +39,7 @@ const READER_TIMEOUT_MS = { early: 3_600_000, late: 30_000 } as const;
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
 export class LiveContainer {
-  readonly #parts: EngineDeps;
+  readonly #deps: EngineDeps;
   readonly #view: () => ContainerView;
   readonly #ends = new Waiters();
   readonly #removal = new Waiters();
@@ -50,8 +50,8 @@ export class LiveContainer {
   #freezer: Freezer | undefined;
   #isRemoved = false;
 
-  constructor(parts: EngineDeps, view: () => ContainerView) {
-    this.#parts = parts;
+  constructor(deps: EngineDeps, view: () => ContainerView) {
+    this.#deps = deps;
     this.#view = view;
   }
 
@@ -75,10 +75,10 @@ export class LiveContainer {
 
   /** Connects waiting attachments to a container that is running or about to start. */
   async connect(container: Container): Promise<void> {
-    const patienceMs = this.#running === undefined ? READER_TIMEOUT_MS.early : READER_TIMEOUT_MS.late;
+    const timeoutMs = this.#running === undefined ? READER_TIMEOUT_MS.early : READER_TIMEOUT_MS.late;
     for (const attached of this.#early) {
       this.#early.delete(attached);
-      await container.attach({ stdin: true, patienceMs }, this.#parts.signal).then(
+      await container.attach({ stdin: true, timeoutMs }, this.#deps.signal).then(
         (session) => attached.connect(session),
         () => attached.close(),
       );
@@ -93,13 +93,13 @@ export class LiveContainer {
   /** Like `started`, for a container that an earlier daemon started. */
   adopted(container: Container): void {
     this.#running = container;
-    this.#freezer = new Freezer(container, this.#parts, this.#view().dir);
+    this.#freezer = new Freezer(container, this.#deps, this.#view().dir);
     this.#freezer.adopt();
   }
 
   started(container: Container): void {
     this.#running = container;
-    this.#freezer = new Freezer(container, this.#parts, this.#view().dir);
+    this.#freezer = new Freezer(container, this.#deps, this.#view().dir);
     // Connect the clients that attached during the start.
     void this.connect(container);
     this.#publishUses({ network: "connect", volume: "mount" });
@@ -112,7 +112,7 @@ export class LiveContainer {
     this.#running = undefined;
     this.#freezer = undefined;
     const { state } = this.#view();
-    this.#ends.tell(state);
+    this.#ends.notify(state);
     if (!hasRun) return;
     if (state.oomKilled) this.publish("oom");
     this.#publishUses({ network: "disconnect", volume: "unmount" });
@@ -123,16 +123,16 @@ export class LiveContainer {
   removed(): void {
     const view = this.#view();
     this.#isRemoved = true;
-    this.#parts.directory.delete(view);
-    this.#parts.execs.forget(view.id);
+    this.#deps.directory.delete(view);
+    this.#deps.execs.forget(view.id);
     this.dismiss();
-    this.#ends.tell(view.state);
-    this.#removal.tell(view.state);
+    this.#ends.notify(view.state);
+    this.#removal.notify(view.state);
   }
 
   /** Tells the callers that are waiting for removal that it failed. */
   notRemoved(): void {
-    this.#removal.tell(this.#view().state);
+    this.#removal.notify(this.#view().state);
   }
 
   healthChanged(): void {
@@ -142,12 +142,12 @@ export class LiveContainer {
   publish(action: string, more: Readonly<Record<string, string>> = {}): void {
     const { config, id, name } = this.#view();
     const attributes = { ...config.container.labels, image: config.container.image, name, ...more };
-    this.#parts.events.publish({ type: "container", action, id, attributes });
+    this.#deps.events.publish({ type: "container", action, id, attributes });
   }
 
   publishNetwork(action: string, { name, networkId }: { readonly name: string; readonly networkId: string }): void {
-    const attributes = { container: this.#view().id, name, type: this.#parts.network.driverOf(networkId) ?? "" };
-    this.#parts.events.publish({ type: "network", action, id: networkId, attributes });
+    const attributes = { container: this.#view().id, name, type: this.#deps.network.driverOf(networkId) ?? "" };
+    this.#deps.events.publish({ type: "network", action, id: networkId, attributes });
   }
 
   wait(condition: WaitCondition, signal: AbortSignal): Promise<WaitResult> {
@@ -232,7 +232,7 @@ export class LiveContainer {
     if (path === "") throw conflict("configured logging driver does not support reading");
     const run = this.#running;
     const follow = options.follow && run !== undefined;
-    return readLogs({ ...options, path, follow, clock: this.#parts.clock, ended: () => this.#running !== run }, signal);
+    return readLogs({ ...options, path, follow, clock: this.#deps.clock, ended: () => this.#running !== run }, signal);
   }
 
   createExec(config: ExecConfig): EngineExec {
@@ -242,9 +242,9 @@ export class LiveContainer {
     };
     const containerId = container().id;
     if (config.args.length === 0) throw invalid("No exec command specified");
-    const id = longId(this.#parts.random);
+    const id = longId(this.#deps.random);
     const exec = new Exec({ id, containerId, config, container, publish: this.publish.bind(this) });
-    this.#parts.execs.add(exec);
+    this.#deps.execs.add(exec);
     this.publish(`exec_create: ${config.args.join(" ")}`, { execID: id });
     return exec;
   }
@@ -264,11 +264,11 @@ export class LiveContainer {
 
   #send(container: Container, number: number): Promise<void> {
     this.publish("kill", { signal: String(number) });
-    return container.kill(number, this.#parts.signal);
+    return container.kill(number, this.#deps.signal);
   }
 
   async #untilEnded(container: Container, ms: number): Promise<void> {
-    const { clock, signal: parent } = this.#parts;
+    const { clock, signal: parent } = this.#deps;
     if (this.#running !== container) return;
     const what = `waiting for container ${container.id} to exit`;
     if (ms < 0 || ms > TIMER_MS_MAX) await this.#ends.wait(parent);
@@ -281,7 +281,7 @@ export class LiveContainer {
     for (const { readOnly, source, target, type } of config.container.mounts) {
       if (type !== Mount_Type.VOLUME) continue;
       const attributes = { container: id, driver: "local", destination: target, "read/write": String(!readOnly) };
-      this.#parts.events.publish({ type: "volume", action: actions.volume, id: source, attributes });
+      this.#deps.events.publish({ type: "volume", action: actions.volume, id: source, attributes });
     }
   }
 }

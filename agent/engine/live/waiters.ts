@@ -6,14 +6,14 @@ import type { WaitResult } from "../types.ts";
 export class Waiters {
   readonly #waiting = new Set<(result: WaitResult) => void>();
 
-  /** Resolves at the next `tell`. */
+  /** Resolves at the next `notify`. */
   wait(signal: AbortSignal): Promise<WaitResult> {
     const { promise, resolve } = Promise.withResolvers<WaitResult>();
     this.#waiting.add(resolve);
     return abortable(promise, signal).finally(() => this.#waiting.delete(resolve));
   }
 
-  tell({ error, exitCode }: WaitResult): void {
+  notify({ error, exitCode }: WaitResult): void {
     for (const resolve of this.#waiting) resolve({ error, exitCode });
   }
 }

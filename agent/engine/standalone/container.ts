@@ -21,7 +21,7 @@ type Phase = "restarting" | "removing" | "dead" | undefined;
 export class StandaloneContainer {
   readonly id: string;
   readonly dir: string;
-  readonly parts: EngineDeps;
+  readonly deps: EngineDeps;
   readonly imageConfig: ImageConfig;
   readonly live: LiveContainer;
   /** The monitor of the latest run under this daemon. */
@@ -36,12 +36,12 @@ export class StandaloneContainer {
   /** The cached view, used while the container is stopped and unchanged. */
   #still: ContainerView | undefined;
 
-  constructor(parts: EngineDeps, { state, stored }: Records, imageConfig: ImageConfig) {
+  constructor(deps: EngineDeps, { state, stored }: Records, imageConfig: ImageConfig) {
     this.id = stored.id;
-    this.dir = join(parts.dir, stored.id);
-    this.parts = parts;
+    this.dir = join(deps.dir, stored.id);
+    this.deps = deps;
     this.imageConfig = imageConfig;
-    this.live = new LiveContainer(parts, () => this.view());
+    this.live = new LiveContainer(deps, () => this.view());
     this.#stored = stored;
     this.#state = state;
   }
@@ -67,7 +67,7 @@ export class StandaloneContainer {
   inTurn<T>(change: () => Promise<T>): Promise<T> {
     return this.#turn.run(
       () => (this.live.isRemoved ? Promise.reject(noSuchContainer(this.id)) : change()),
-      this.parts.signal,
+      this.deps.signal,
     );
   }
 
@@ -103,16 +103,16 @@ export class StandaloneContainer {
   saveAhead(change: Partial<StoredState>): Promise<void> {
     const write = (): Promise<void> =>
       writeState(this.dir, { stored: this.#stored, state: { ...this.#state, ...change } });
-    return this.#saving.run(write, this.parts.signal);
+    return this.#saving.run(write, this.deps.signal);
   }
 
   logged(what: string): (error: unknown) => undefined {
-    return (error) => (this.live.isRemoved ? undefined : logFailure(this.parts, { id: this.id, what })(error));
+    return (error) => (this.live.isRemoved ? undefined : logFailure(this.deps, { id: this.id, what })(error));
   }
 
   hold(signal: AbortSignal): Promise<HeldContainer> {
     return this.inTurn(async () => {
-      const held = await holdFiles(this.parts, this.view(), signal);
+      const held = await holdFiles(this.deps, this.view(), signal);
       this.#holders.add(held);
       const release = (): Promise<void> =>
         held.release().finally(() => {
@@ -125,7 +125,7 @@ export class StandaloneContainer {
 
   /** Requires the container's lock, so that no new hold starts while waiting. */
   async untilReleased(): Promise<void> {
-    while (this.#holders.size > 0) await this.#released.wait(this.parts.signal);
+    while (this.#holders.size > 0) await this.#released.wait(this.deps.signal);
   }
 
   view(): ContainerView {
@@ -138,7 +138,7 @@ export class StandaloneContainer {
     const { isOfBuild, networkNames, ...facts } = this.#stored;
     const { dir, imageConfig } = this;
     const owner = isOfBuild ? "build" : "person";
-    return viewOf(this.parts, { ...facts, dir, imageConfig, owner, state: this.#stateNow() }, networkNames);
+    return viewOf(this.deps, { ...facts, dir, imageConfig, owner, state: this.#stateNow() }, networkNames);
   }
 
   #stateNow(): ContainerState {

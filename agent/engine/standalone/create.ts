@@ -25,24 +25,24 @@ import { releaseVolumes, retainVolumes, withMountsFrom } from "./volumes.ts";
 const CONTAINERS_MAX = 100_000;
 
 export async function createStandalone(
-  parts: EngineDeps,
+  deps: EngineDeps,
   request: CreateRequest,
   signal: AbortSignal,
 ): Promise<EngineContainer> {
-  const { clock, directory, random } = parts;
+  const { clock, directory, random } = deps;
   if (directory.size >= CONTAINERS_MAX)
     throw new SwarmError(
       "ResourceExhausted",
       `this node has reached the limit of ${CONTAINERS_MAX} containers; remove some with "tsswarm container prune"`,
     );
-  const image = await parts.image(request.config.container?.image ?? "");
+  const image = await deps.image(request.config.container?.image ?? "");
   const id = longId(random);
   const requested: Stored = {
     id,
     name: request.name === "" ? directory.freeName(random) : checkName(request.name),
     createdAtMs: clock.now(),
     imageId: image.id,
-    config: configOf(parts, { id, image, request }),
+    config: configOf(deps, { id, image, request }),
     isOfBuild: request.owner === "build",
     networkNames: {},
   };
@@ -50,24 +50,24 @@ export async function createStandalone(
   directory.claimName(requested);
   directory.countImage(image.id, 1);
   try {
-    const stored = await withInitialNetworks(parts, requested);
-    await prepareMounts(parts, { stored, image }, signal);
-    await createDirectory(parts, stored);
-    registerContainer(parts, { stored, state: StoredState.create() }, image.config.config ?? {}).kept.live.publish(
+    const stored = await withInitialNetworks(deps, requested);
+    await prepareMounts(deps, { stored, image }, signal);
+    await createDirectory(deps, stored);
+    registerContainer(deps, { stored, state: StoredState.create() }, image.config.config ?? {}).kept.live.publish(
       "create",
     );
     return directory.find(id);
   } catch (error) {
     directory.releaseName(requested);
     directory.countImage(image.id, -1);
-    await removeTree(join(parts.dir, id));
-    await releaseVolumes(parts, requested, { remove: true });
-    throw wrapDiskFullError(error, parts.dir);
+    await removeTree(join(deps.dir, id));
+    await releaseVolumes(deps, requested, { remove: true });
+    throw wrapDiskFullError(error, deps.dir);
   }
 }
 
 function configOf(
-  parts: EngineDeps,
+  deps: EngineDeps,
   { id, image, request }: { readonly id: string; readonly image: ContainerImage; readonly request: CreateRequest },
 ): NormalizedConfig {
   const config = normalizeConfig(request.config);
@@ -75,14 +75,10 @@ function configOf(
   const imageConfig = request.owner === "build" ? {} : (image.config.config ?? {});
   const byId = (mode: string): string => {
     const ref = peerOf(mode);
-    return ref === undefined ? mode : `container:${parts.directory.find(ref).id}`;
+    return ref === undefined ? mode : `container:${deps.directory.find(ref).id}`;
   };
-  const mounts = namedMounts(
-    id,
-    withMountsFrom(parts, config.container.mounts, request.volumesFrom ?? []),
-    imageConfig,
-  );
-  const hostname = config.container.hostname || (sharedHostname(parts, config) ?? id.slice(0, 12));
+  const mounts = namedMounts(id, withMountsFrom(deps, config.container.mounts, request.volumesFrom ?? []), imageConfig);
+  const hostname = config.container.hostname || (sharedHostname(deps, config) ?? id.slice(0, 12));
   return {
     ...config,
     container: { ...withImage(config.container, imageConfig), mounts, hostname },
@@ -102,13 +98,13 @@ function sharedHostname(
 
 /** Populates volumes now, because another container may use them even if this one never runs. */
 async function prepareMounts(
-  parts: EngineDeps,
+  deps: EngineDeps,
   { image, stored }: { readonly stored: Stored; readonly image: ContainerImage },
   signal: AbortSignal,
 ): Promise<void> {
-  const { volumes } = parts;
+  const { volumes } = deps;
   const { id, config } = stored;
-  retainVolumes(parts, stored, { hasEnded: true });
+  retainVolumes(deps, stored, { hasEnded: true });
   const { spec } = await withVolumes({ id, title: id, spec: config.container }, { image, volumes }, signal);
   await volumes.release(id, signal);
   // Called only to validate the mounts.
@@ -116,9 +112,9 @@ async function prepareMounts(
   for (const mount of spec.mounts) if (!mount.bindCreateSrc && !bindsDockerSocket(mount)) await checkBindSource(mount);
 }
 
-async function createDirectory(parts: EngineDeps, stored: Stored): Promise<void> {
-  const dir = join(parts.dir, stored.id);
+async function createDirectory(deps: EngineDeps, stored: Stored): Promise<void> {
+  const dir = join(deps.dir, stored.id);
   await mkdir(dir, { mode: 0o700 });
   await writeStored(dir, stored);
-  if (isPersistent(stored)) await syncDirectory(parts.dir);
+  if (isPersistent(stored)) await syncDirectory(deps.dir);
 }

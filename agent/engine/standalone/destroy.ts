@@ -17,32 +17,32 @@ export async function destroy(
   container: StandaloneContainer,
   { volumes }: { readonly volumes: boolean },
 ): Promise<void> {
-  const { dir, id, live, parts, stored } = container;
+  const { dir, id, live, deps, stored } = container;
   container.phase = "removing";
   try {
     await container.untilReleased();
     // Detaching may have failed when the container exited.
-    await parts.network.detach(id, parts.signal);
+    await deps.network.detach(id, deps.signal);
     await rename(dir, `${dir}${REMOVED_SUFFIX}`).catch(async (error: unknown) => {
       if (diskErrorCode(error) === "ENOSPC") await removeTree(dir);
       else if (diskErrorCode(error) !== "ENOENT") throw error;
     });
-    if (hasRestartPolicy(stored)) await syncDirectory(parts.dir);
-    await releaseVolumes(parts, stored, { remove: volumes });
+    if (hasRestartPolicy(stored)) await syncDirectory(deps.dir);
+    await releaseVolumes(deps, stored, { remove: volumes });
   } catch (error) {
     container.phase = "dead";
     container.note({ error: errorText(error) });
     live.notRemoved();
     throw error;
   }
-  parts.directory.countImage(stored.imageId, -1);
+  deps.directory.countImage(stored.imageId, -1);
   live.removed();
   live.publish("destroy");
-  removeInBackground(parts, `${dir}${REMOVED_SUFFIX}`);
+  removeInBackground(deps, `${dir}${REMOVED_SUFFIX}`);
 }
 
-export function removeInBackground(parts: EngineDeps, dir: string): void {
-  parts.clearing
-    .run(() => removeTree(dir), parts.signal)
-    .catch(logFailure(parts, { id: dir, what: "delete the files of a removed container" }));
+export function removeInBackground(deps: EngineDeps, dir: string): void {
+  deps.clearing
+    .run(() => removeTree(dir), deps.signal)
+    .catch(logFailure(deps, { id: dir, what: "delete the files of a removed container" }));
 }

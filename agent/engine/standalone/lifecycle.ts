@@ -54,7 +54,7 @@ export class Lifecycle {
       try {
         await this.#run(size);
       } catch (error) {
-        if (kept.stored.config.autoRemove && !kept.parts.signal.aborted) await destroy(kept, { volumes: true });
+        if (kept.stored.config.autoRemove && !kept.deps.signal.aborted) await destroy(kept, { volumes: true });
         throw error;
       }
       return true;
@@ -172,8 +172,8 @@ export class Lifecycle {
     const unlessCalledOff = async (): Promise<void> => {
       if (this.#cancelRestart === cancel) await this.#runAgain();
     };
-    const cancel = kept.parts.clock.after(this.#delayMs, () => {
-      kept.parts.ready.then(() => kept.inTurn(unlessCalledOff)).catch(kept.logged("restart a container"));
+    const cancel = kept.deps.clock.after(this.#delayMs, () => {
+      kept.deps.ready.then(() => kept.inTurn(unlessCalledOff)).catch(kept.logged("restart a container"));
     });
     this.#cancelRestart = cancel;
   }

@@ -17,14 +17,14 @@ import { type Stored, hasRestartPolicy } from "./records.ts";
 import { networkRequestOf, requestOf } from "./request.ts";
 
 export async function rename(container: StandaloneContainer, name: string): Promise<void> {
-  const { live, parts, stored: before } = container;
+  const { live, deps, stored: before } = container;
   const after = { ...before, name: checkName(name) };
   if (after.name === before.name) throw invalid("Renaming a container with the same name as its current name");
-  parts.directory.claimName(after);
+  deps.directory.claimName(after);
   try {
     await applyNetworkChange(container, after);
   } finally {
-    parts.directory.releaseName(container.stored === after ? before : after);
+    deps.directory.releaseName(container.stored === after ? before : after);
   }
   live.publish("rename", { oldName: `/${before.name}` });
 }
@@ -46,34 +46,34 @@ export async function update(
   container.live.publish("update");
 }
 
-export async function connect(container: StandaloneContainer, place: NetworkPlace): Promise<void> {
-  const { live, parts, stored } = container;
-  const { networkMode, places } = stored.config;
+export async function connect(container: StandaloneContainer, attachment: NetworkPlace): Promise<void> {
+  const { live, deps, stored } = container;
+  const { networkMode, places: attachments } = stored.config;
   if (peerOf(networkMode) !== undefined)
     throw invalid(
       "container sharing network namespace with another container or host cannot be connected to any other network",
     );
-  const { id, name } = await parts.network.resolve(place.network, parts.signal);
-  const others = places.filter(({ network }) => stored.networkNames[network] !== name);
-  if (others.length < places.length && live.running !== undefined)
+  const { id, name } = await deps.network.resolve(attachment.network, deps.signal);
+  const others = attachments.filter(({ network }) => stored.networkNames[network] !== name);
+  if (others.length < attachments.length && live.running !== undefined)
     throw new SwarmError("PermissionDenied", `endpoint with name ${stored.name} already exists in network ${name}`);
   await rewriteFiles(
     container,
-    await applyNetworkChange(container, await withNetworks(parts, stored, [...others, place])),
+    await applyNetworkChange(container, await withNetworks(deps, stored, [...others, attachment])),
   );
   if (live.running !== undefined) live.publishNetwork("connect", { networkId: id, name });
 }
 
 /** Also accepts the name of a network that no longer exists. */
 export async function disconnect(container: StandaloneContainer, ref: string): Promise<void> {
-  const { live, parts, stored } = container;
-  const name = parts.network.nameOf(ref) ?? ref;
+  const { live, deps, stored } = container;
+  const name = deps.network.nameOf(ref) ?? ref;
   const left = container.view().networks.find((each) => each.networkId === ref || each.name === name);
   if (left === undefined) throw conflict(`container ${stored.id} is not connected to network ${name}`);
-  const places = stored.config.places.filter(({ network }) => network !== left.networkId);
+  const attachments = stored.config.places.filter(({ network }) => network !== left.networkId);
   await rewriteFiles(
     container,
-    await applyNetworkChange(container, { ...stored, config: { ...stored.config, places } }),
+    await applyNetworkChange(container, { ...stored, config: { ...stored.config, places: attachments } }),
   );
   if (live.running !== undefined) live.publishNetwork("disconnect", left);
 }
@@ -83,19 +83,19 @@ export async function disconnect(container: StandaloneContainer, ref: string): P
  * another's network.
  */
 async function applyNetworkChange(container: StandaloneContainer, after: Stored): Promise<Reservation | undefined> {
-  const { id, live, parts } = container;
-  const wire = async (stored: Stored): Promise<Reservation | undefined> => {
+  const { id, live, deps } = container;
+  const attach = async (stored: Stored): Promise<Reservation | undefined> => {
     if (live.running === undefined || peerOf(stored.config.networkMode) !== undefined) return undefined;
-    return parts.network.change(
+    return deps.network.change(
       { containerId: id, pid: live.running.pid, network: networkRequestOf(stored) },
-      parts.signal,
+      deps.signal,
     );
   };
-  const reservation = await wire(after);
+  const reservation = await attach(after);
   try {
     await container.store(after);
   } catch (error) {
-    await wire(container.stored);
+    await attach(container.stored);
     throw error;
   }
   return reservation;
@@ -103,11 +103,11 @@ async function applyNetworkChange(container: StandaloneContainer, after: Stored)
 
 /** Updates hosts and resolv.conf to match the container's networks. */
 async function rewriteFiles(
-  { dir, parts, stored }: StandaloneContainer,
+  { dir, deps, stored }: StandaloneContainer,
   reservation: Reservation | undefined,
 ): Promise<void> {
   if (reservation === undefined) return;
-  const whole = requestOf(parts, stored);
+  const whole = requestOf(deps, stored);
   const request = { ...whole, spec: { ...whole.spec, mounts: [] } };
-  await prepareContainer({ parts, request, dir, image: await parts.image(stored.imageId) }, reservation);
+  await prepareContainer({ deps, request, dir, image: await deps.image(stored.imageId) }, reservation);
 }

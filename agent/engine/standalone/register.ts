@@ -9,8 +9,8 @@ import { StandaloneContainer } from "./container.ts";
 import { Lifecycle } from "./lifecycle.ts";
 import { type Records, hasRestartPolicy } from "./records.ts";
 
-export function registerContainer(parts: EngineDeps, records: Records, imageConfig: ImageConfig): Lifecycle {
-  const container = new StandaloneContainer(parts, records, imageConfig);
+export function registerContainer(deps: EngineDeps, records: Records, imageConfig: ImageConfig): Lifecycle {
+  const container = new StandaloneContainer(deps, records, imageConfig);
   const life = new Lifecycle(container);
   const handle = handleOf(container.live, {
     id: container.id,
@@ -22,7 +22,7 @@ export function registerContainer(parts: EngineDeps, records: Records, imageConf
     remove: (options) => life.remove(options),
     hold: (signal) => container.hold(signal),
     rename: (name) => container.inTurn(() => rename(container, name)),
-    connect: (place) => container.inTurn(() => connect(container, place)),
+    connect: (attachment) => container.inTurn(() => connect(container, attachment)),
     disconnect: (network) => container.inTurn(() => disconnect(container, network)),
     update: (change) =>
       container.inTurn(async () => {
@@ -30,6 +30,6 @@ export function registerContainer(parts: EngineDeps, records: Records, imageConf
         if (!hasRestartPolicy(container.stored)) life.callOffRestart();
       }),
   });
-  parts.directory.add(handle, records.stored.createdAtMs);
+  deps.directory.add(handle, records.stored.createdAtMs);
   return life;
 }

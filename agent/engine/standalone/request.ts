@@ -8,7 +8,7 @@ import { conflict } from "../errors.ts";
 import type { EngineDeps } from "../deps.ts";
 import { type Stored, isPersistent } from "./records.ts";
 
-export function requestOf(parts: EngineDeps, stored: Stored): ContainerRequest {
+export function requestOf(deps: EngineDeps, stored: Stored): ContainerRequest {
   const { id } = stored;
   const { container, limits, networkMode, options } = stored.config;
   // The config is already merged, so an empty entrypoint means none, not the image's.
@@ -23,14 +23,14 @@ export function requestOf(parts: EngineDeps, stored: Stored): ContainerRequest {
     annotations: {},
     network: networkRequestOf(stored),
     isLasting: isPersistent(stored),
-    joins: { network: peer(parts, networkMode), pid: peer(parts, options.pid), ipc: peer(parts, options.ipc) },
+    joins: { network: peer(deps, networkMode), pid: peer(deps, options.pid), ipc: peer(deps, options.ipc) },
   };
 }
 
 export function networkRequestOf({ config, name }: Stored): NetworkRequest {
-  const { container, networkMode: mode, places, ports } = config;
-  const machine = { mode, places, ports, name, hostname: container.hostname };
-  return { taskId: "", networks: [], ports: [], dnsServers: container.dnsServers, machine };
+  const { container, networkMode: mode, places: attachments, ports } = config;
+  const machine = { mode, places: attachments, ports, name, hostname: container.hostname };
+  return { taskId: "", networks: [], ports: [], dnsServers: container.dnsServers, standalone: machine };
 }
 
 function peer({ directory }: EngineDeps, mode: string): JoinedContainer | undefined {

@@ -13,53 +13,53 @@ import type { Lifecycle } from "./lifecycle.ts";
 import { REMOVED_SUFFIX, type Records, isWorthKeeping, readRecords } from "./records.ts";
 import { retainVolumes } from "./volumes.ts";
 
-export async function restoreContainers(parts: EngineDeps): Promise<void> {
-  const { making, network, signal } = parts;
+export async function restoreContainers(deps: EngineDeps): Promise<void> {
+  const { making, network, signal } = deps;
   const lives: Lifecycle[] = [];
-  for (const records of await readAll(parts)) lives.push(await restoreOne(parts, records));
+  for (const records of await readAll(deps)) lives.push(await restoreOne(deps, records));
   const open = lives.filter(({ kept }) => kept.state.isRunning || hasRecord(kept.dir));
   await Promise.all(open.map((life) => making.run(() => adopt(life), signal)));
-  const wired = open.filter(({ kept }) => kept.live.running !== undefined || kept.phase === "dead");
+  const attached = open.filter(({ kept }) => kept.live.running !== undefined || kept.phase === "dead");
   await network
-    .reconcile(new Set(wired.map(({ kept }) => kept.id)), signal)
-    .catch(logFailure(parts, { id: "", what: "release the addresses of exited containers" }));
+    .reconcile(new Set(attached.map(({ kept }) => kept.id)), signal)
+    .catch(logFailure(deps, { id: "", what: "release the addresses of exited containers" }));
   // Oldest first, because a container is newer than those whose namespaces it joins.
   for (const life of lives.reverse()) await life.resume().catch(life.kept.logged("remove a container"));
 }
 
 /** Newest first. */
-async function readAll(parts: EngineDeps): Promise<readonly Records[]> {
-  await mkdir(parts.dir, { recursive: true, mode: 0o700 });
+async function readAll(deps: EngineDeps): Promise<readonly Records[]> {
+  await mkdir(deps.dir, { recursive: true, mode: 0o700 });
   const all: Records[] = [];
-  for (const id of await readdir(parts.dir)) {
-    const dir = join(parts.dir, id);
-    if (id.includes(REMOVED_SUFFIX)) removeInBackground(parts, dir);
+  for (const id of await readdir(deps.dir)) {
+    const dir = join(deps.dir, id);
+    if (id.includes(REMOVED_SUFFIX)) removeInBackground(deps, dir);
     if (!/^[0-9a-f]{64}$/.test(id)) continue;
     try {
       const records = readRecords(dir);
       if (records?.stored.id === id) all.push(records);
       else if (isWorthKeeping(dir))
         throw conflict(`its record is corrupt; its files remain in ${dir} until you delete that directory`);
-      else removeInBackground(parts, dir);
+      else removeInBackground(deps, dir);
     } catch (error) {
-      logFailure(parts, { id, what: "restore a container" })(error);
+      logFailure(deps, { id, what: "restore a container" })(error);
     }
   }
   return all.sort((a, b) => b.stored.createdAtMs - a.stored.createdAtMs);
 }
 
-async function restoreOne(parts: EngineDeps, { state, stored: read }: Records): Promise<Lifecycle> {
-  const { directory } = parts;
+async function restoreOne(deps: EngineDeps, { state, stored: read }: Records): Promise<Lifecycle> {
+  const { directory } = deps;
   // A power failure can bring back a removed container whose name a newer one has taken.
   const stored = directory.isFree(read.name) ? read : { ...read, name: `${read.id}_${read.name}` };
   directory.claimName(stored);
   directory.countImage(stored.imageId, 1);
-  retainVolumes(parts, stored, { hasEnded: !state.isRunning });
-  if (stored.isOfBuild) return registerContainer(parts, { stored, state }, {});
-  const image = await parts
+  retainVolumes(deps, stored, { hasEnded: !state.isRunning });
+  if (stored.isOfBuild) return registerContainer(deps, { stored, state }, {});
+  const image = await deps
     .image(stored.imageId)
-    .catch(logFailure(parts, { id: stored.id, what: "find a container's image" }));
-  return registerContainer(parts, { stored, state }, image?.config.config ?? {});
+    .catch(logFailure(deps, { id: stored.id, what: "find a container's image" }));
+  return registerContainer(deps, { stored, state }, image?.config.config ?? {});
 }
 
 /** A container whose shim does not respond may still be running, so it is marked dead and not started again. */

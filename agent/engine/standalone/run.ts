@@ -31,7 +31,7 @@ export async function beginRun(container: StandaloneContainer, size: TerminalSiz
     await launch(container, unit, size);
     return unit;
   } catch (error) {
-    container.parts.signal.throwIfAborted();
+    container.deps.signal.throwIfAborted();
     if (unit.existing.kind === "created") await unit.release({ kind: "lost" });
     const fault = execFailureCode(error);
     const reported = fault === undefined ? error : invalid(`unable to start container process: ${errorText(error)}`);
@@ -47,13 +47,13 @@ async function launch(
   unit: ContainerUnit,
   size: TerminalSize | undefined,
 ): Promise<void> {
-  const { live, parts } = standalone;
-  const { clock, network, signal } = parts;
-  const { places } = standalone.stored.config;
-  if (places.some((place) => network.nameOf(place.network) === undefined))
-    await standalone.store(await withNetworks(parts, standalone.stored, places));
-  const image = await parts.image(standalone.stored.imageId);
-  const check = await unit.make({ ...requestOf(parts, standalone.stored), size }, image, signal);
+  const { live, deps } = standalone;
+  const { clock, network, signal } = deps;
+  const { places: attachments } = standalone.stored.config;
+  if (attachments.some((attachment) => network.nameOf(attachment.network) === undefined))
+    await standalone.store(await withNetworks(deps, standalone.stored, attachments));
+  const image = await deps.image(standalone.stored.imageId);
+  const check = await unit.make({ ...requestOf(deps, standalone.stored), size }, image, signal);
   assert(unit.existing.kind === "created", "a created container waits at the start barrier");
   const { container } = unit.existing;
   const health = check === undefined ? Health.NONE : Health.STARTING;
@@ -67,20 +67,20 @@ async function launch(
 
 /** Adopts an earlier daemon's run. Returns undefined, after storing the exit, if the run has ended. */
 export async function adoptRun(container: StandaloneContainer): Promise<ContainerUnit | undefined> {
-  const { network, signal } = container.parts;
-  const cgroupParent = cgroupParentOf(container.stored.config.options, container.parts.cgroupParent);
-  const found = await findContainer({ ...container.parts, cgroupParent }, container.id, signal);
+  const { network, signal } = container.deps;
+  const cgroupParent = cgroupParentOf(container.stored.config.options, container.deps.cgroupParent);
+  const found = await findContainer({ ...container.deps, cgroupParent }, container.id, signal);
   const { existing } = found;
   const unit = unitOf(container, found);
   if (existing.kind === "running") {
     container.live.adopted(existing.container);
-    const wires = {
+    const attachRequest = {
       containerId: container.id,
       pid: existing.container.pid,
       network: networkRequestOf(container.stored),
     };
     // Not awaited, because cluster networks are known only after the node has reconnected.
-    network.resume(wires, signal).catch(container.logged("resume the networks of a running container"));
+    network.resume(attachRequest, signal).catch(container.logged("resume the networks of a running container"));
     return unit;
   }
   await unit.release(existing.kind === "ended" ? existing : { kind: "lost" });
@@ -91,7 +91,7 @@ export async function adoptRun(container: StandaloneContainer): Promise<Containe
 
 /** Runs health checks until the container has exited and released its resources. Returns the exit state. */
 export async function followRun(container: StandaloneContainer, unit: ContainerUnit): Promise<Partial<StoredState>> {
-  const { signal } = container.parts;
+  const { signal } = container.deps;
   const checking = childSignal(signal);
   const check = healthCheckOf(container.imageConfig, container.stored.config.container.healthcheck);
   if (check !== undefined) watchHealth(container, check, checking.signal);
@@ -116,34 +116,34 @@ export async function closeRun(container: StandaloneContainer): Promise<void> {
   if (await container.save()) await removeRecord(container.dir);
 }
 
-function endOf({ parts, state }: StandaloneContainer, { existing }: ContainerUnit): Partial<StoredState> {
+function endOf({ deps, state }: StandaloneContainer, { existing }: ContainerUnit): Partial<StoredState> {
   const exit = existing.kind === "ended" ? existing.exit : undefined;
   return {
     isRunning: false,
     exitCode: exit?.code ?? LOST_EXIT_CODE,
     oomKilled: exit?.oomKilled ?? false,
     error: exit?.failure ?? "",
-    finishedAtMs: exit?.exitedAtMs ?? parts.clock.now(),
+    finishedAtMs: exit?.exitedAtMs ?? deps.clock.now(),
     health: state.health === Health.NONE ? Health.NONE : Health.UNHEALTHY,
   };
 }
 
 function watchHealth(container: StandaloneContainer, check: HealthCheck, signal: AbortSignal): void {
-  const { id, live, parts, state } = container;
+  const { id, live, deps, state } = container;
   const onChange = (health: Health): void => {
     void container.save({ health });
     live.healthChanged();
   };
   container.health = new HealthMonitor({
     check,
-    clock: parts.clock,
+    clock: deps.clock,
     startedAtMs: state.startedAtMs,
     initial: state.health,
     onChange,
   });
   container.health
     .run(live.need(), signal)
-    .catch(logFailure({ logger: parts.logger, signal }, { id, what: "check a container's health" }));
+    .catch(logFailure({ logger: deps.logger, signal }, { id, what: "check a container's health" }));
 }
 
 function unitOf(container: StandaloneContainer, found: Pick<FoundContainer, "existing" | "record">): ContainerUnit {
@@ -152,8 +152,8 @@ function unitOf(container: StandaloneContainer, found: Pick<FoundContainer, "exi
     ...found,
     id,
     title: name,
-    parts: container.parts,
-    making: container.parts.making,
+    deps: container.deps,
+    making: container.deps.making,
     keepsFiles: true,
   });
 }

@@ -13,18 +13,18 @@ export interface ClusterNeedsOptions {
    * Queries this node's own manager if it is the only one, because on a full disk it may be unable to maintain a
    * session.
    */
-  readonly askSoleManager?: (images: readonly HeldImage[]) => readonly NeededImage[] | undefined;
+  readonly querySoleManager?: (images: readonly HeldImage[]) => readonly NeededImage[] | undefined;
   /** Rejects with FailedPrecondition if the leader is too old to support the query. */
-  readonly askLeader: (images: readonly HeldImage[], signal: AbortSignal) => Promise<readonly NeededImage[]>;
+  readonly queryLeader: (images: readonly HeldImage[], signal: AbortSignal) => Promise<readonly NeededImage[]>;
   /** The images of this node's tasks, including finished ones. This is the fallback under an older leader. */
   readonly tasks: () => Iterable<ImageNeed>;
 }
 
-export function clusterNeeds({ askLeader, askSoleManager, isMember, tasks }: ClusterNeedsOptions): ClusterNeeds {
+export function clusterNeeds({ queryLeader, querySoleManager, isMember, tasks }: ClusterNeedsOptions): ClusterNeeds {
   return async (images, signal) => {
     if (!isMember()) return [];
     try {
-      return askSoleManager?.(images) ?? (await askLeader(images, signal));
+      return querySoleManager?.(images) ?? (await queryLeader(images, signal));
     } catch (error) {
       signal.throwIfAborted();
       if (!isSwarmError(error)) throw error;

@@ -59,7 +59,7 @@ export class ImageLookup {
       if (!isPublished) return { ...answerWith(elsewhere), warning: say.localElsewhere(elsewhere) };
     }
     try {
-      const found = await this.#registry.ask(request, { heldDigest: held?.digest }, signal);
+      const found = await this.#registry.query(request, { heldDigest: held?.digest }, signal);
       if (found === undefined) return UNPINNED;
       return { ...found, warning: localImageWarning(elsewhere ?? current, { image: name, digest: found.digest }) };
     } catch (error) {

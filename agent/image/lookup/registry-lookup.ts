@@ -49,7 +49,7 @@ export class RegistryLookup {
   /**
    * Rejects with the registry's message. An offline request repeats a recent failure, and otherwise returns undefined.
    */
-  async ask(
+  async query(
     request: LookupRequest,
     { heldDigest }: { readonly heldDigest: string | undefined },
     parent: AbortSignal,

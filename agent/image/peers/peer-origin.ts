@@ -15,9 +15,9 @@ export interface PeerOriginOptions extends BlobReaderOptions {
   /** Queries the leader again, excluding these nodes. */
   readonly find: (failed: readonly string[], signal: AbortSignal) => Promise<readonly ImageSource[]>;
   /** Whether host:port responds. */
-  readonly knock: (addr: string) => Promise<boolean>;
+  readonly probe: (addr: string) => Promise<boolean>;
   /** Called when none of several nodes responded, which suggests a firewall. */
-  readonly onSilence: () => void;
+  readonly onUnreachable: () => void;
 }
 
 /** The same limit as the registry client's. */
@@ -131,10 +131,10 @@ export class PeerOrigin implements Origin {
   /** After a timeout, probes all nodes concurrently to tell busy ones from unreachable ones. */
   async #sift(): Promise<void> {
     const left = this.#sources.filter(({ nodeId }) => !this.#failed.has(nodeId));
-    const answers = await Promise.all(left.map(({ addr }) => this.#options.knock(addr)));
+    const answers = await Promise.all(left.map(({ addr }) => this.#options.probe(addr)));
     left.forEach(({ nodeId }, at) => (answers[at] === true ? this.#there : this.#failed).add(nodeId));
     this.#isAlone = left.length > 1 && !answers.includes(true);
-    if (this.#isAlone) this.#options.onSilence();
+    if (this.#isAlone) this.#options.onUnreachable();
   }
 
   /** Returns the nodes that may still have the content. If none is left, queries the leader for more. */

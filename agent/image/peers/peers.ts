@@ -28,7 +28,7 @@ export class ImagePeers {
   /** The RPC handlers for other nodes. */
   readonly handlers: Handlers<BlobsService>;
   /** Exchanges image information with the leader. */
-  readonly news: TrackerClient;
+  readonly tracker: TrackerClient;
   readonly #options: ImagePeersOptions;
   #dial: BlobReaderOptions["dial"] | undefined;
   /** Peers are skipped until this monotonic time. */
@@ -36,11 +36,14 @@ export class ImagePeers {
 
   constructor(options: ImagePeersOptions) {
     const { clock, held } = options;
-    const news = new TrackerClient(options);
+    const tracker = new TrackerClient(options);
     this.#options = options;
-    this.news = news;
-    const rights = new ReadAuthorizer({ ask: (nodeId, image, signal) => news.mayRead(nodeId, image, signal), clock });
-    this.handlers = new BlobServer({ held, rights, fetchOf: (image) => news.fetchOf(image), clock }).handlers;
+    this.tracker = tracker;
+    const rights = new ReadAuthorizer({
+      authorize: (nodeId, image, signal) => tracker.mayRead(nodeId, image, signal),
+      clock,
+    });
+    this.handlers = new BlobServer({ held, rights, fetchOf: (image) => tracker.fetchOf(image), clock }).handlers;
   }
 
   /** Enables fetching from cluster nodes through `dial`, until the returned function is called. */
@@ -55,12 +58,12 @@ export class ImagePeers {
    * Lets other nodes read the image while it is being fetched. Call the returned function when the fetch ends or fails.
    */
   begin(image: string): () => void {
-    return this.news.begin(image);
+    return this.tracker.begin(image);
   }
 
   /** Returns why no other node can send an image that is being fetched, or "" if that is unknown. */
   whyNoSource(image: string): string {
-    return this.news.whyNoSource(image);
+    return this.tracker.whyNoSource(image);
   }
 
   /**
@@ -69,11 +72,11 @@ export class ImagePeers {
    */
   async origins(image: string, signal: AbortSignal): Promise<readonly Origin[]> {
     const find = (failed: readonly string[], until: AbortSignal): ReturnType<TrackerClient["find"]> =>
-      this.news.find(image, failed, until);
+      this.tracker.find(image, failed, until);
     const dial = this.#dial;
     const { clock, logger } = this.#options;
     if (dial === undefined || clock.monotonicMs() < this.#aloneUntilMs) return [];
-    const onSilence = (): void => {
+    const onUnreachable = (): void => {
       this.#aloneUntilMs = clock.monotonicMs() + SKIP_PEERS_MS;
       logger.warn("other nodes do not respond on their image port: check whether a firewall blocks it");
     };
@@ -88,8 +91,8 @@ export class ImagePeers {
               image,
               sources,
               find,
-              onSilence,
-              knock: (addr) => probePort(addr, { clock, ms: FIRST_MESSAGE_TIMEOUT_MS }),
+              onUnreachable,
+              probe: (addr) => probePort(addr, { clock, ms: FIRST_MESSAGE_TIMEOUT_MS }),
             }),
           ];
     } catch (error) {

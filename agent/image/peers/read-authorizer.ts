@@ -5,7 +5,7 @@ import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 
 export interface ReadAuthorizerOptions {
   /** Rejects if the leader is unavailable. */
-  readonly ask: (nodeId: string, image: string, signal: AbortSignal) => Promise<boolean>;
+  readonly authorize: (nodeId: string, image: string, signal: AbortSignal) => Promise<boolean>;
   readonly clock: Clock;
 }
 
@@ -26,13 +26,13 @@ export class ReadAuthorizer {
 
   /** Throws PermissionDenied if the node may not read the image, or Unavailable if that cannot be determined. */
   async check(nodeId: string, image: string, signal: AbortSignal): Promise<void> {
-    const { ask, clock } = this.#options;
+    const { authorize, clock } = this.#options;
     const key = `${nodeId} ${image}`;
     const ageMs = clock.monotonicMs() - (this.#given.get(key) ?? -Infinity);
     if (ageMs < FRESH_MS) return;
     let isAllowed: boolean;
     try {
-      isAllowed = await ask(nodeId, image, signal);
+      isAllowed = await authorize(nodeId, image, signal);
     } catch (error) {
       signal.throwIfAborted();
       if (ageMs < STALE_MS && isSwarmError(error)) return;

@@ -108,7 +108,7 @@ export class TrackerClient {
     try {
       for (;;) {
         try {
-          await this.#tell(client, signal);
+          await this.#report(client, signal);
           await this.#changed.wait(signal);
         } catch (error) {
           signal.throwIfAborted();
@@ -191,7 +191,7 @@ export class TrackerClient {
     return this.#client;
   }
 
-  async #tell(client: Client<typeof ImageSourcesService>, signal: AbortSignal): Promise<void> {
+  async #report(client: Client<typeof ImageSourcesService>, signal: AbortSignal): Promise<void> {
     const before = this.#reported;
     const now = this.#present();
     const fresh = [...now].filter(([digest, kind]) => before?.get(digest) !== kind);

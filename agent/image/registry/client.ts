@@ -113,7 +113,7 @@ export class RegistryClient implements Registries {
       }
       // Not every registry accepts a token without a scope for /v2/, so being issued a token is proof enough.
       const request = { challenge, login, scopes: [], registry: base, tls: endpoint.tls };
-      return { identityToken: (await this.#tokens.ask(request, true, signal)).refreshToken };
+      return { identityToken: (await this.#tokens.request(request, true, signal)).refreshToken };
     } catch (error) {
       if (!(error instanceof RegistryError)) throw error;
       const isRefused = error.status === 401 || error.status === 403;

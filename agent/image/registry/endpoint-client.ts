@@ -64,12 +64,12 @@ export class PingCache {
 export class EndpointClient {
   readonly endpoint: Endpoint;
   readonly #login: RegistryLogin | undefined;
-  readonly #parts: EndpointClientDeps;
+  readonly #deps: EndpointClientDeps;
 
-  constructor(endpoint: Endpoint, login: RegistryLogin | undefined, parts: EndpointClientDeps) {
+  constructor(endpoint: Endpoint, login: RegistryLogin | undefined, deps: EndpointClientDeps) {
     this.endpoint = endpoint;
     this.#login = login;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   /** Returns a successful response with its body unread. Throws RegistryError for any other. */
@@ -79,7 +79,7 @@ export class EndpointClient {
     } catch (error) {
       // The endpoint may have enabled or disabled TLS since the last ping.
       const isLost = error instanceof RegistryError && error.status === 0;
-      if (isLost) this.#parts.pings.set(this.endpoint, undefined, this.#parts.clock.monotonicMs());
+      if (isLost) this.#deps.pings.set(this.endpoint, undefined, this.#deps.clock.monotonicMs());
       throw error;
     }
   }
@@ -90,7 +90,7 @@ export class EndpointClient {
     const { scopes } = call;
     const first = { ping, challenge: ping.challenge, scopes, afterMs: -Infinity };
     const authorization = await this.#authorization(first, signal);
-    const sentMs = this.#parts.clock.monotonicMs();
+    const sentMs = this.#deps.clock.monotonicMs();
     const answer = await this.#follow({ call, url, ping, authorization }, signal);
     if (answer.status < 400) return answer;
     const fault = await this.#fault(answer, ping);
@@ -128,7 +128,7 @@ export class EndpointClient {
 
   /** Pings the endpoint to determine its scheme and auth challenge. */
   async open(signal: AbortSignal): Promise<PingResult> {
-    const { pings, clock } = this.#parts;
+    const { pings, clock } = this.#deps;
     const known = pings.get(this.endpoint, clock.monotonicMs());
     if (known !== undefined) return known;
     const [first, second] = this.endpoint.bases;
@@ -145,7 +145,7 @@ export class EndpointClient {
 
   async #ping(base: URL, signal: AbortSignal): Promise<PingResult> {
     const { tls } = this.endpoint;
-    const answer = await this.#parts.transport.send({ method: "GET", url: new URL("v2/", base), tls }, signal);
+    const answer = await this.#deps.transport.send({ method: "GET", url: new URL("v2/", base), tls }, signal);
     const isForTls = answer.status === 400 && base.protocol === "http:";
     if (answer.status >= 500 || answer.status === 429 || isForTls)
       throw await this.#fault(answer, { base, challenge: undefined });
@@ -164,7 +164,7 @@ export class EndpointClient {
     const { ping, challenge, scopes, afterMs } = options;
     if (challenge === undefined) return undefined;
     const request = { challenge, login: this.#login, scopes, registry: ping.base, tls: this.endpoint.tls };
-    return this.#parts.tokens.authorization(request, afterMs, signal);
+    return this.#deps.tokens.authorization(request, afterMs, signal);
   }
 
   async #follow(
@@ -182,7 +182,7 @@ export class EndpointClient {
     for (let redirects = 0; ; redirects += 1) {
       const own = authorization !== undefined && url.origin === ping.base.origin ? { authorization } : {};
       const sent = { method, url, headers: { ...headers, ...own }, tls: this.endpoint.tls };
-      const answer = await this.#parts.transport.send(body === undefined ? sent : { ...sent, body }, signal);
+      const answer = await this.#deps.transport.send(body === undefined ? sent : { ...sent, body }, signal);
       this.#warn(answer);
       const isRead = method === "GET" || method === "HEAD";
       const isRedirect = [307, 308, ...(isRead ? [301, 302, 303] : [])].includes(answer.status);
@@ -198,7 +198,7 @@ export class EndpointClient {
 
   #warn({ headers }: HttpResponse): void {
     const text = /^299 +\S+ +"((?:[^"\\]|\\.)*)"/.exec(headers["warning"] ?? "")?.[1];
-    if (text !== undefined) this.#parts.onWarning(`${this.endpoint.name}: ${text.replace(/\\(.)/g, "$1")}`);
+    if (text !== undefined) this.#deps.onWarning(`${this.endpoint.name}: ${text.replace(/\\(.)/g, "$1")}`);
   }
 
   async #fault(answer: HttpResponse, ping: PingResult): Promise<RegistryError> {
@@ -208,7 +208,7 @@ export class EndpointClient {
       if (error instanceof RegistryError) return Buffer.alloc(0);
       throw error;
     });
-    const fault = errorOfResponse({ status, headers, body }, this.#parts.clock.now());
+    const fault = errorOfResponse({ status, headers, body }, this.#deps.clock.now());
     if (url.origin === ping.base.origin) return fault;
     // An error from the storage backend says nothing about the registry's permissions. The URL may have expired.
     const message = `${url.host} (redirected from ${ping.base.host}): ${fault.message}`;

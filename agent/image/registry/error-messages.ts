@@ -48,7 +48,7 @@ function messageOf(
     const fix = username === undefined ? `. Authenticated users get a higher limit: run '${logIn}'` : "";
     return { code: "Unavailable", text: `rate limit reached at ${domain} for ${name}: ${message}${fix}` };
   }
-  const isRefusal =
+  const isRejection =
     (status >= 400 && status < 500) || ["TYPE", "DIGEST_INVALID", "SIZE_INVALID", "REALM"].includes(code);
-  return { code: isRefusal ? "FailedPrecondition" : "Unavailable", text: `cannot ${what} ${name}: ${message}` };
+  return { code: isRejection ? "FailedPrecondition" : "Unavailable", text: `cannot ${what} ${name}: ${message}` };
 }

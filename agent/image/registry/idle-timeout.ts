@@ -14,7 +14,7 @@ export class IdleTimeout {
   #fault: RegistryError | undefined;
   #sinceMs = 0;
   #waitedMs = 0;
-  #heardBytes = 0;
+  #receivedBytes = 0;
 
   constructor(clock: Clock, onSilent: (fault: RegistryError) => void) {
     this.#clock = clock;
@@ -39,17 +39,17 @@ export class IdleTimeout {
   }
 
   /** Records received data and stops the timer. Throws RegistryError if the data rate is too low. */
-  heard(bytes: number): void {
+  received(bytes: number): void {
     this.end();
     this.#waitedMs += this.#clock.monotonicMs() - this.#sinceMs;
-    this.#heardBytes += bytes;
+    this.#receivedBytes += bytes;
     if (this.#waitedMs < TRICKLE_MS) return;
-    if (this.#heardBytes < TRICKLE_BYTES) {
-      const message = `received only ${this.#heardBytes} bytes in ${TRICKLE_MS / 1000} s`;
+    if (this.#receivedBytes < TRICKLE_BYTES) {
+      const message = `received only ${this.#receivedBytes} bytes in ${TRICKLE_MS / 1000} s`;
       throw new RegistryError(message, { status: 0, code: "ETIMEDOUT", isTransient: true });
     }
     this.#waitedMs = 0;
-    this.#heardBytes = 0;
+    this.#receivedBytes = 0;
   }
 
   end(): void {

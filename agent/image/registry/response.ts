@@ -14,24 +14,24 @@ export interface HttpResponseOptions {
   readonly request: ClientRequest;
   readonly response: IncomingMessage;
   readonly url: URL;
-  readonly silence: IdleTimeout;
+  readonly idleTimeout: IdleTimeout;
   readonly signal: AbortSignal;
   /** Releases the abort listener and the timer. */
   readonly release: () => void;
 }
 
 export class HttpResponse {
-  readonly #parts: HttpResponseOptions;
+  readonly #deps: HttpResponseOptions;
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   readonly url: URL;
 
-  constructor(parts: HttpResponseOptions) {
-    this.#parts = parts;
-    this.status = parts.response.statusCode ?? 0;
-    this.headers = parts.response.headers;
-    this.url = parts.url;
-    parts.silence.end();
+  constructor(deps: HttpResponseOptions) {
+    this.#deps = deps;
+    this.status = deps.response.statusCode ?? 0;
+    this.headers = deps.response.headers;
+    this.url = deps.url;
+    deps.idleTimeout.end();
   }
 
   /**
@@ -39,26 +39,26 @@ export class HttpResponse {
    * connection.
    */
   async *body(): AsyncGenerator<Uint8Array, void, undefined> {
-    const { request, response, url, silence, signal, release } = this.#parts;
-    let isWhole = false;
+    const { request, response, url, idleTimeout, signal, release } = this.#deps;
+    let isComplete = false;
     try {
       const pieces = response[Symbol.asyncIterator]() as AsyncIterator<Uint8Array>;
       for (;;) {
-        silence.expect(READ_MS, `the response from ${url.host} stalled: no data received`);
+        idleTimeout.expect(READ_MS, `the response from ${url.host} stalled: no data received`);
         const next: IteratorResult<Uint8Array, unknown> = await pieces.next();
         // Time spent by the consumer does not count against the registry.
-        silence.end();
+        idleTimeout.end();
         if (next.done === true) break;
-        silence.heard(next.value.length);
+        idleTimeout.received(next.value.length);
         yield next.value;
       }
-      isWhole = request.writableFinished;
+      isComplete = request.writableFinished;
     } catch (error) {
       signal.throwIfAborted();
-      throw silence.fault ?? broken(error, url);
+      throw idleTimeout.fault ?? broken(error, url);
     } finally {
       release();
-      if (!isWhole) request.destroy();
+      if (!isComplete) request.destroy();
     }
   }
 

@@ -87,7 +87,7 @@ export class Tokens {
 
   async #fetchAndCache(key: string, request: TokenRequest, signal: AbortSignal): Promise<string> {
     const startMs = this.#clock.monotonicMs();
-    const { token, lifeS } = await this.ask(request, false, signal);
+    const { token, lifeS } = await this.request(request, false, signal);
     const value = `Bearer ${token}`;
     this.#cached.delete(key);
     this.#cached.set(key, { value, fromMs: startMs, untilMs: startMs + lifeS * 1000 * (1 - REST) });
@@ -97,7 +97,7 @@ export class Tokens {
   }
 
   /** Requests a token. With `isLogin`, also requests a refresh token to replace the password. Throws RegistryError. */
-  async ask(request: TokenRequest, isLogin: boolean, signal: AbortSignal): Promise<IssuedToken> {
+  async request(request: TokenRequest, isLogin: boolean, signal: AbortSignal): Promise<IssuedToken> {
     const { login } = request;
     const realm = checkRealm(request.challenge.parameters["realm"] ?? "", request.registry);
     if (login !== undefined && login.identityToken !== "") {
@@ -177,8 +177,8 @@ function basic(username: string, secret: string): string | undefined {
 
 function keyOf({ challenge, login, scopes, registry }: TokenRequest): string {
   const { realm, service } = challenge.parameters;
-  const who = login && [login.username, login.password, login.identityToken];
+  const identity = login && [login.username, login.password, login.identityToken];
   return createHash("sha256")
-    .update(JSON.stringify([registry.origin, realm, service, [...scopes].sort(), who]))
+    .update(JSON.stringify([registry.origin, realm, service, [...scopes].sort(), identity]))
     .digest("hex");
 }

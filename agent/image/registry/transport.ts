@@ -81,16 +81,16 @@ export class Transport {
       agent: this.#agent(call),
       headers: { "user-agent": "tsswarm", "accept-encoding": "identity", ...length, ...call.headers },
     });
-    const silence = new IdleTimeout(this.#clock, (fault) => request.destroy(fault));
+    const idleTimeout = new IdleTimeout(this.#clock, (fault) => request.destroy(fault));
     const abort = (): void => void request.destroy();
     signal.addEventListener("abort", abort, { once: true });
     const release = (): void => {
-      silence.end();
+      idleTimeout.end();
       signal.removeEventListener("abort", abort);
     };
     try {
-      const response = await this.#exchange(request, call, silence);
-      return new HttpResponse({ request, response, url, silence, signal, release });
+      const response = await this.#exchange(request, call, idleTimeout);
+      return new HttpResponse({ request, response, url, idleTimeout, signal, release });
     } catch (error) {
       release();
       request.destroy();
@@ -111,9 +111,9 @@ export class Transport {
   async #exchange(
     request: ClientRequest,
     { method, url, body }: HttpRequest,
-    silence: IdleTimeout,
+    idleTimeout: IdleTimeout,
   ): Promise<IncomingMessage> {
-    silence.expect(CONNECT_MS, `could not connect to ${url.host}`, false);
+    idleTimeout.expect(CONNECT_MS, `could not connect to ${url.host}`, false);
     const answered = new Promise<IncomingMessage>((resolve, reject) => {
       request.once("response", resolve);
       // Stays attached for the life of the request. An error after the headers is reported by the body.
@@ -129,8 +129,8 @@ export class Transport {
     if (body === undefined) request.end();
     else request.flushHeaders();
     await Promise.race([isConnected, answered]);
-    if (body !== undefined) await sendBody({ request, body, silence, answered, host: url.host });
-    silence.expect(body === undefined ? RESPONSE_MS : UPLOAD_RESPONSE_MS, `no response from ${url.host}`);
+    if (body !== undefined) await sendBody({ request, body, idleTimeout, answered, host: url.host });
+    idleTimeout.expect(body === undefined ? RESPONSE_MS : UPLOAD_RESPONSE_MS, `no response from ${url.host}`);
     return answered;
   }
 
@@ -164,11 +164,11 @@ export class Transport {
 async function sendBody(options: {
   readonly request: ClientRequest;
   readonly body: HttpRequestBody;
-  readonly silence: IdleTimeout;
+  readonly idleTimeout: IdleTimeout;
   readonly answered: Promise<unknown>;
   readonly host: string;
 }): Promise<void> {
-  const { request, body, silence, answered, host } = options;
+  const { request, body, idleTimeout, answered, host } = options;
   const state = { isOver: false, goOn: (): void => undefined };
   const end = (): void => {
     state.isOver = true;
@@ -180,9 +180,9 @@ async function sendBody(options: {
   for await (const piece of body.read()) {
     if (state.isOver) return;
     sentBytes += piece.length;
-    silence.expect(SEND_MS, `the upload to ${host} stalled: no data accepted`);
+    idleTimeout.expect(SEND_MS, `the upload to ${host} stalled: no data accepted`);
     if (!request.write(piece)) await new Promise<void>((resolve) => (state.goOn = resolve));
-    silence.end();
+    idleTimeout.end();
   }
   if (state.isOver) return;
   // Otherwise the server would wait for the rest, or read it from the next request.

@@ -58,18 +58,18 @@ export interface IngestResult {
 }
 
 export class ImageIngester {
-  readonly #parts: ImageStorage;
-  readonly #machine: TargetPlatform;
+  readonly #deps: ImageStorage;
+  readonly #hostPlatform: TargetPlatform;
   readonly #makeRoom: MakeRoom;
   #loads = 0;
 
   constructor(options: {
-    readonly parts: ImageStorage;
-    readonly machine: TargetPlatform;
+    readonly deps: ImageStorage;
+    readonly hostPlatform: TargetPlatform;
     readonly makeRoom: MakeRoom;
   }) {
-    this.#parts = options.parts;
-    this.#machine = options.machine;
+    this.#deps = options.deps;
+    this.#hostPlatform = options.hostPlatform;
     this.#makeRoom = options.makeRoom;
   }
 
@@ -87,7 +87,7 @@ export class ImageIngester {
 
   /** Fetches an image and adds it to the index. */
   async arrive(arrival: IngestRequest, signal: AbortSignal): Promise<IngestResult> {
-    const parts = this.#parts;
+    const deps = this.#deps;
     const { chosen, tags } = arrival;
     const documents = chosen.documents.map(({ descriptor }) => descriptor);
     const isLocal = arrival.from === "here";
@@ -102,7 +102,7 @@ export class ImageIngester {
     };
     const all = [...documents, chosen.config, ...chosen.layers, ...arrival.beside].map(({ digest }) => digest);
     try {
-      const arrived = await parts.pinned(async (pins) => {
+      const arrived = await deps.pinned(async (pins) => {
         pins.content(all);
         const origins = arrival.origins.map((origin) => withUseTracking(origin, () => used.add(origin)));
         const taking = {
@@ -112,18 +112,18 @@ export class ImageIngester {
           feed: arrival.feed,
           makeRoom: this.#makeRoom,
         };
-        const { configBytes } = await fetchImage(parts, taking, pins.layers, signal);
-        await fetchRelated(parts, { blobs: arrival.beside, origins }, signal);
+        const { configBytes } = await fetchImage(deps, taking, pins.layers, signal);
+        await fetchRelated(deps, { blobs: arrival.beside, origins }, signal);
         // The user may not have another copy, so it must survive a power failure. A registry's image can be pulled
         // again.
-        if ((isLocal && arrival.isRepeatable !== true) || arrival.isReplica === true) await parts.settle(signal);
+        if ((isLocal && arrival.isRepeatable !== true) || arrival.isReplica === true) await deps.settle(signal);
         signal.throwIfAborted();
-        const now = parts.clock.now();
+        const now = deps.clock.now();
         const isInRegistry = [...used].some(({ repository }) => repository !== undefined);
         const metadata = { roots: [{ ...root, isInRegistry }], pulledTags: [], cameAtMs: now, lastUsedAtMs: now };
         const image = storedImage(configBytes, [], metadata);
         let renamed: IngestResult["renamed"] = [];
-        await parts.change((images) => {
+        await deps.change((images) => {
           renamed = [...images.values()]
             .filter((other) => other.id !== image.id)
             .flatMap((other) => other.tags.filter((tag) => tags.includes(tag)).map((tag) => ({ tag, id: other.id })));
@@ -131,14 +131,14 @@ export class ImageIngester {
         });
         return { id: image.id, renamed };
       });
-      parts.settleSoon();
+      deps.settleSoon();
       return arrived;
     } catch (error) {
       // Remove invalid data. An interrupted download is left in place to be resumed.
       if (isLocal || isSwarmError(error, "InvalidArgument")) {
-        await parts.content.remove(all, (digest) => parts.isContent(digest));
+        await deps.content.remove(all, (digest) => deps.isContent(digest));
       }
-      throw wrapDiskFullError(error, parts.dir);
+      throw wrapDiskFullError(error, deps.dir);
     }
   }
 
@@ -151,12 +151,12 @@ export class ImageIngester {
       throw new SwarmError("ResourceExhausted", `${LOADS_MAX} image loads are already in progress: try again later`);
     }
     this.#loads++;
-    const file = this.#parts.temporary();
+    const file = this.#deps.temporary();
     try {
       signal.throwIfAborted();
       yield* take(file);
     } catch (error) {
-      throw wrapDiskFullError(error, this.#parts.dir);
+      throw wrapDiskFullError(error, this.#deps.dir);
     } finally {
       this.#loads--;
       await removeTree(file);
@@ -165,7 +165,7 @@ export class ImageIngester {
 
   async *#load(stream: AsyncIterable<Uint8Array>, file: string, signal: AbortSignal): AsyncGenerator<ImageProgress> {
     const content = new ArchiveContent(await Archive.receive(stream, file, signal));
-    const images = await archiveImages(content, this.#machine);
+    const images = await archiveImages(content, this.#hostPlatform);
     if (images.length === 0) throw new SwarmError("InvalidArgument", "the image archive contains no images");
     for (const image of images) {
       const { id, renamed } = await this.#keep(image, content, signal);
@@ -190,7 +190,7 @@ export class ImageIngester {
     input: { readonly stream: AsyncIterable<Uint8Array>; readonly file: string },
     signal: AbortSignal,
   ): AsyncGenerator<ImageProgress> {
-    const { clock, layers } = this.#parts;
+    const { clock, layers } = this.#deps;
     const tags = options.reference === "" ? [] : [parseNewTag(options.reference)];
     if (options.message.length > MESSAGE_LENGTH_MAX) {
       throw new SwarmError("InvalidArgument", `the message is longer than ${MESSAGE_LENGTH_MAX} characters`);
@@ -200,7 +200,7 @@ export class ImageIngester {
     const length = await spool(input.stream, { path: file, onBytes: (bytes) => void hash.update(bytes) }, signal);
     if (length === 0) throw new SwarmError("InvalidArgument", "the root file system archive is empty");
     const digest = `sha256:${hash.digest("hex")}`;
-    const id = await this.#parts.pinned(async (pins) => {
+    const id = await this.#deps.pinned(async (pins) => {
       let diffId = "";
       const whenKnown = (found: string): void => {
         diffId = found;
@@ -209,7 +209,7 @@ export class ImageIngester {
       await layers.add({ file, offset: 0, length }, whenKnown, signal);
       const created = new Date(clock.now()).toISOString();
       const document = {
-        architecture: this.#machine.architecture,
+        architecture: this.#hostPlatform.architecture,
         os: "linux",
         created,
         config: options.config,

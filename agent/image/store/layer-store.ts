@@ -80,7 +80,7 @@ export class LayerStore {
   }
 
   /** Returns the directory to mount. */
-  folder(chainId: string): string {
+  dir(chainId: string): string {
     return join(this.#dir, digestHex(chainId), "fs");
   }
 
@@ -130,7 +130,7 @@ export class LayerStore {
     return this.#lock.run(layer.chainId, async () => {
       signal.throwIfAborted();
       if (this.#layers.has(layer.chainId)) return;
-      const below = layer.below.map((chainId) => this.folder(chainId)).reverse();
+      const below = layer.below.map((chainId) => this.dir(chainId)).reverse();
       const target = { name: digestHex(layer.chainId), diffId: layer.diffId, below };
       const made = await this.#unpack(layer.source, target, signal);
       await this.#keep(layer.chainId, made);
@@ -146,14 +146,14 @@ export class LayerStore {
     const chainId = made.metadata.diffId;
     whenKnown(chainId);
     await this.#lock.run(chainId, async () => {
-      if (this.#layers.has(chainId)) await removeTree(made.folder);
+      if (this.#layers.has(chainId)) await removeTree(made.dir);
       else await this.#keep(chainId, made);
     });
   }
 
   /** Packs a stored layer into a tar, which may differ from the original. Returns its diff ID. */
   async pack(chainId: string, file: string, signal: AbortSignal): Promise<string> {
-    return (await this.#unpacker.pack({ folder: this.folder(chainId), file }, signal)).diffId;
+    return (await this.#unpacker.pack({ dir: this.dir(chainId), file }, signal)).diffId;
   }
 
   /** Removes the layers that are neither pinned nor referenced. Returns their chain IDs. */
@@ -185,40 +185,40 @@ export class LayerStore {
     source: LayerSource,
     target: { readonly name: string; readonly diffId: string | undefined; readonly below: readonly string[] },
     signal: AbortSignal,
-  ): Promise<{ readonly folder: string; readonly metadata: LayerMetadata }> {
-    const folder = this.#temporary(target.name);
+  ): Promise<{ readonly dir: string; readonly metadata: LayerMetadata }> {
+    const dir = this.#temporary(target.name);
     try {
-      await mkdir(folder, { mode: 0o700 });
-      const root = join(folder, "fs");
+      await mkdir(dir, { mode: 0o700 });
+      const root = join(dir, "fs");
       await mkdir(root);
       // Independent of the umask: this is the mode of a container's root unless the image sets one.
       await chmod(root, 0o755);
       const { below, diffId } = target;
       const plainBytesMax = Math.max(UNPACK_LIMIT.always, source.length * UNPACK_LIMIT.ratio);
-      const result = await this.#unpacker.unpack({ ...source, folder: root, below, diffId, plainBytesMax }, signal);
+      const result = await this.#unpacker.unpack({ ...source, dir: root, below, diffId, plainBytesMax }, signal);
       const metadata = { diffId: result.diffId, sizeBytes: result.fileBytes, boot: this.#boot };
-      await writeFile(join(folder, "layer.json"), JSON.stringify(metadata), { mode: 0o600 });
-      return { folder, metadata };
+      await writeFile(join(dir, "layer.json"), JSON.stringify(metadata), { mode: 0o600 });
+      return { dir, metadata };
     } catch (error) {
-      await this.#discard(folder);
+      await this.#discard(dir);
       throw error;
     }
   }
 
-  async #keep(chainId: string, made: { readonly folder: string; readonly metadata: LayerMetadata }): Promise<void> {
+  async #keep(chainId: string, made: { readonly dir: string; readonly metadata: LayerMetadata }): Promise<void> {
     try {
-      await rename(made.folder, join(this.#dir, digestHex(chainId)));
+      await rename(made.dir, join(this.#dir, digestHex(chainId)));
     } catch (error) {
-      await this.#discard(made.folder);
+      await this.#discard(made.dir);
       throw error;
     }
     this.#layers.set(chainId, made.metadata);
   }
 
   /** Cleans up after an error. If that fails too, the next start does it. */
-  async #discard(folder: string): Promise<void> {
-    await removeTree(folder).catch((error: unknown) =>
-      this.#logger.warn("failed to remove an incomplete layer", { folder, error: errorText(error) }),
+  async #discard(dir: string): Promise<void> {
+    await removeTree(dir).catch((error: unknown) =>
+      this.#logger.warn("failed to remove an incomplete layer", { folder: dir, error: errorText(error) }),
     );
   }
 

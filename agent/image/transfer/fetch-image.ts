@@ -85,7 +85,7 @@ export async function fetchImage(
   await taking.makeRoom(ROOM_FACTOR * neededBytes, signal);
   await checkSpace(options.dir, neededBytes);
   for (const [index, { digest }] of chosen.layers.entries()) {
-    feed.say({ layer: digest, status: isUnpacked(index) ? "Already exists" : "Pulling fs layer" });
+    feed.report({ layer: digest, status: isUnpacked(index) ? "Already exists" : "Pulling fs layer" });
   }
   const here = new Map([...missing.keys()].map((digest) => [digest, Promise.withResolvers<undefined>()]));
   const group = new Group(signal);
@@ -105,10 +105,10 @@ export async function fetchImage(
       const [chainId, diffId] = [chain[index], document.diffIds[index]];
       assert(chainId !== undefined && diffId !== undefined, "an image has one diff ID per layer");
       if (layers.has(chainId)) continue;
-      feed.say({ layer: layer.digest, status: "Extracting", totalBytes: layer.sizeBytes });
+      feed.report({ layer: layer.digest, status: "Extracting", totalBytes: layer.sizeBytes });
       const source = { file: content.path(layer.digest), offset: 0, length: layer.sizeBytes };
       await layers.ensure({ chainId, diffId, source, below: chain.slice(0, index) }, until);
-      feed.say({ layer: layer.digest, status: "Pull complete" });
+      feed.report({ layer: layer.digest, status: "Pull complete" });
     }
   });
   await group.join();
@@ -151,10 +151,10 @@ async function fetchLayer(
   const onBytes = (doneBytes: number): void => {
     if (doneBytes - reportedBytes < step) return;
     reportedBytes = doneBytes;
-    to.feed.say({ layer: layer.digest, status: "Downloading", doneBytes, totalBytes: layer.sizeBytes });
+    to.feed.report({ layer: layer.digest, status: "Downloading", doneBytes, totalBytes: layer.sizeBytes });
   };
   await to.content.ensure(layer, { ...to.fetching, onBytes }, signal);
-  to.feed.say({ layer: layer.digest, status: "Download complete" });
+  to.feed.report({ layer: layer.digest, status: "Download complete" });
 }
 
 /** Fails before downloading if the declared sizes cannot fit, whether or not they are truthful. */

@@ -10,7 +10,7 @@ export class ProgressFeed {
   readonly #notice = new Notifier();
 
   /** `layer` is a digest, or "" for a line about the image. */
-  say(line: {
+  report(line: {
     readonly layer?: string;
     readonly status: string;
     readonly doneBytes?: number;

@@ -16,9 +16,9 @@ import type { PullRequest } from "../store/api.ts";
 import { bytesOf } from "./fetch-image.ts";
 
 export interface Puller {
-  readonly parts: ImageStorage;
+  readonly deps: ImageStorage;
   readonly intake: ImageIngester;
-  readonly machine: TargetPlatform;
+  readonly hostPlatform: TargetPlatform;
 }
 
 export async function* pullImage(
@@ -38,14 +38,14 @@ export async function* pullImage(
 }
 
 async function pull(
-  { parts, intake, machine }: Puller,
+  { deps, intake, hostPlatform }: Puller,
   request: PullRequest & { readonly feed: ProgressFeed },
   signal: AbortSignal,
 ): Promise<void> {
   const { feed, origins, reference, root } = request;
-  const wanted = request.platform === undefined ? machine : parsePlatform(request.platform);
+  const wanted = request.platform === undefined ? hostPlatform : parsePlatform(request.platform);
   const get = (descriptor: Descriptor): Promise<ManifestBytes | undefined> =>
-    manifestOf(parts, { descriptor, origins }, signal);
+    manifestOf(deps, { descriptor, origins }, signal);
   const chosen = await chooseImage(root, wanted, { get });
   if (chosen === undefined) {
     const found = await get(root);
@@ -59,7 +59,7 @@ async function pull(
     repositories: [`${reference.domain}/${reference.path}`],
   };
   await intake.arrive(arrival, signal);
-  feed.say({ status: `Digest: ${root.digest}` });
+  feed.report({ status: `Digest: ${root.digest}` });
 }
 
 function nameOf(reference: ImageReference): string {
@@ -68,12 +68,12 @@ function nameOf(reference: ImageReference): string {
 
 /** Reads a manifest from the store, or else from the first origin that has it. Returns undefined if none does. */
 async function manifestOf(
-  parts: ImageStorage,
+  deps: ImageStorage,
   of: { readonly descriptor: Descriptor; readonly origins: readonly Origin[] },
   signal: AbortSignal,
 ): Promise<ManifestBytes | undefined> {
   const { digest, mediaType } = of.descriptor;
-  if (parts.content.has(digest)) return { mediaType, bytes: await bytesOf(parts.content, digest, signal) };
+  if (deps.content.has(digest)) return { mediaType, bytes: await bytesOf(deps.content, digest, signal) };
   let failure: SwarmError | undefined;
   for (const origin of of.origins) {
     try {

@@ -4,30 +4,30 @@
 import { abortable } from "../../../proto/base/abort.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 
-export type Work<News> = (tell: (news: News) => void, signal: AbortSignal) => Promise<void>;
+export type Work<Progress> = (notify: (progress: Progress) => void, signal: AbortSignal) => Promise<void>;
 
-interface Running<News> {
+interface Running<Progress> {
   readonly done: Promise<void>;
   readonly abort: AbortController;
-  readonly listeners: Set<(news: News) => void>;
-  news: News | undefined;
+  readonly listeners: Set<(progress: Progress) => void>;
+  progress: Progress | undefined;
 }
 
-export class SharedWork<News> {
-  readonly #running = new Map<string, Running<News>>();
+export class SharedWork<Progress> {
+  readonly #running = new Map<string, Running<Progress>>();
 
   /** Waits for the work with this key, starting it if needed. Rejects if it fails or `signal` aborts. */
   async join(
     key: string,
-    options: { readonly work: Work<News>; readonly onNews: (news: News) => void },
+    options: { readonly work: Work<Progress>; readonly onProgress: (progress: Progress) => void },
     signal: AbortSignal,
   ): Promise<void> {
     signal.throwIfAborted();
     const running = this.#running.get(key) ?? this.#begin(key, options.work);
     // Wrap the callback, because several callers may pass the same function.
-    const listener = (news: News): void => options.onNews(news);
+    const listener = (progress: Progress): void => options.onProgress(progress);
     running.listeners.add(listener);
-    if (running.news !== undefined) listener(running.news);
+    if (running.progress !== undefined) listener(running.progress);
     try {
       await abortable(running.done, signal);
     } finally {
@@ -39,22 +39,22 @@ export class SharedWork<News> {
     }
   }
 
-  #begin(key: string, work: Work<News>): Running<News> {
+  #begin(key: string, work: Work<Progress>): Running<Progress> {
     const abort = new AbortController();
-    const listeners = new Set<(news: News) => void>();
-    const tell = (news: News): void => {
-      running.news = news;
-      for (const listener of listeners) listener(news);
+    const listeners = new Set<(progress: Progress) => void>();
+    const notify = (progress: Progress): void => {
+      running.progress = progress;
+      for (const listener of listeners) listener(progress);
     };
-    const done = Promise.try(() => work(tell, abort.signal)).finally(() => this.#end(key, running));
-    const running: Running<News> = { done, abort, listeners, news: undefined };
+    const done = Promise.try(() => work(notify, abort.signal)).finally(() => this.#end(key, running));
+    const running: Running<Progress> = { done, abort, listeners, progress: undefined };
     // Each waiting caller receives the failure. If none is left, it is ignored.
     void done.catch(() => undefined);
     this.#running.set(key, running);
     return running;
   }
 
-  #end(key: string, running: Running<News>): void {
+  #end(key: string, running: Running<Progress>): void {
     if (this.#running.get(key) === running) this.#running.delete(key);
   }
 }

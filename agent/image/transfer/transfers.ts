@@ -81,7 +81,7 @@ export class Transfers {
       const report = ({ digest, doneBytes, status, totalBytes }: BlobProgress): void => {
         // Lines without byte counts are also printed when the output is not a terminal.
         const counts = status === "Pushing" ? { doneBytes, totalBytes } : {};
-        if (layers.has(digest)) feed.say({ layer: digest, status, ...counts });
+        if (layers.has(digest)) feed.report({ layer: digest, status, ...counts });
       };
       const until = childSignal(signal);
       try {

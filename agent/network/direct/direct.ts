@@ -110,10 +110,10 @@ export class DirectNetworks implements NetworkComponent {
   async #follow(table: NetworkTable): Promise<readonly string[]> {
     this.#table = table;
     const { nodeId } = this.#options;
-    const wired = [...this.#attached.values()].flatMap(({ attachments }) =>
+    const attached = [...this.#attached.values()].flatMap(({ attachments }) =>
       attachments.map(({ network }) => network.id),
     );
-    const used = new Set([...wired, ...directsOf(table, nodeId)]);
+    const used = new Set([...attached, ...directsOf(table, nodeId)]);
     if (used.size === 0) {
       if (this.#isUsed) await this.#kernel.remove();
       this.#isUsed = false;

@@ -62,7 +62,7 @@ export class Forwarder {
   readonly #options: ForwarderOptions;
   /** Least recently used first. */
   readonly #cache = new Map<string, Cached>();
-  readonly #underWay = new Map<string, Promise<Buffer>>();
+  readonly #inFlight = new Map<string, Promise<Buffer>>();
 
   constructor(options: ForwarderOptions) {
     this.#options = options;
@@ -73,16 +73,16 @@ export class Forwarder {
    * last such response. Rejects with Unavailable if none responds, and with ResourceExhausted if too many queries are
    * in flight.
    */
-  async ask(query: Buffer, to: Upstreams): Promise<Buffer> {
+  async query(query: Buffer, to: Upstreams): Promise<Buffer> {
     const key = `${to.from?.key ?? ""} ${to.udp ? "udp" : "tcp"} ${to.servers.join()} ${query.subarray(2).toString("latin1").toLowerCase()}`;
     const cached = this.#recall(key);
     if (cached !== undefined) return withId(cached, query);
-    let running = this.#underWay.get(key);
+    let running = this.#inFlight.get(key);
     if (running === undefined) {
-      if (this.#underWay.size >= IN_FLIGHT_MAX)
+      if (this.#inFlight.size >= IN_FLIGHT_MAX)
         throw new SwarmError("ResourceExhausted", `too many concurrent DNS queries (limit ${IN_FLIGHT_MAX})`);
-      running = this.#askAll(query, to).finally(() => this.#underWay.delete(key));
-      this.#underWay.set(key, running);
+      running = this.#queryAll(query, to).finally(() => this.#inFlight.delete(key));
+      this.#inFlight.set(key, running);
       running.then(
         (bytes) => this.#remember(key, bytes),
         () => undefined,
@@ -91,10 +91,10 @@ export class Forwarder {
     return withId(await running, query);
   }
 
-  async #askAll(query: Buffer, to: Upstreams): Promise<Buffer> {
+  async #queryAll(query: Buffer, to: Upstreams): Promise<Buffer> {
     const { clock, random } = this.#options;
     let failure: unknown;
-    let refusal: Buffer | undefined;
+    let rejection: Buffer | undefined;
     for (const server of to.servers.slice(0, SERVERS_MAX)) {
       const own = withId(query, Buffer.from(random.bytes(2)));
       const what = `the DNS server ${server}`;
@@ -105,12 +105,12 @@ export class Forwarder {
             : this.#overTcp(own, { server, from: to.from }, signal),
         );
         if (isFinal(bytes)) return bytes;
-        refusal = bytes;
+        rejection = bytes;
       } catch (error) {
         failure = error;
       }
     }
-    if (refusal !== undefined) return refusal;
+    if (rejection !== undefined) return rejection;
     throw new SwarmError("Unavailable", `none of the DNS servers ${to.servers.join(", ")} answered`, {
       cause: failure,
     });

@@ -21,7 +21,7 @@ export interface ResolversOptions {
   readonly random: Random;
   readonly logger: Logger;
   /** Returns the host's current DNS servers. */
-  readonly machineServers: () => Promise<readonly string[]>;
+  readonly hostServers: () => Promise<readonly string[]>;
 }
 
 /** The context of one query. */
@@ -132,11 +132,11 @@ export class Resolvers {
     const own = dnsServers.filter((server) => server !== DNS_ADDRESS);
     if (own.length > 0) {
       const open: QueryOrigin["open"] = (socket) => this.#options.worker.openCall({ pid, ...socket });
-      return this.#forwarder.ask(bytes, { servers: own, udp, from: { key: containerId, open } });
+      return this.#forwarder.query(bytes, { servers: own, udp, from: { key: containerId, open } });
     }
-    const servers = await this.#options.machineServers();
+    const servers = await this.#options.hostServers();
     if (servers.length === 0 || isEnclosed) return encode(response(query, RCODE.NO_NAME));
-    return this.#forwarder.ask(bytes, { servers, udp });
+    return this.#forwarder.query(bytes, { servers, udp });
   }
 
   /** Returns whether anything was repaired. */

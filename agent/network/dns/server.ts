@@ -32,7 +32,7 @@ export class DnsServer {
   readonly #tcp: Server = createServer();
   readonly #connections = new Set<Socket>();
   /** UDP queries in flight. Those over the limit are dropped, and the client retries. */
-  #underWay = 0;
+  #inFlight = 0;
 
   constructor(options: DnsServerOptions) {
     this.#options = options;
@@ -55,10 +55,10 @@ export class DnsServer {
   }
 
   async #onMessage(query: Buffer, from: { readonly port: number; readonly address: string }): Promise<void> {
-    if (this.#underWay >= IN_FLIGHT_MAX) return;
-    this.#underWay += 1;
+    if (this.#inFlight >= IN_FLIGHT_MAX) return;
+    this.#inFlight += 1;
     const bytes = await this.#options.answer(query, { udp: true });
-    this.#underWay -= 1;
+    this.#inFlight -= 1;
     // The container may be gone by now.
     if (bytes !== undefined) this.#udp.send(bytes, from.port, from.address, () => undefined);
   }

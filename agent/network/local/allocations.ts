@@ -19,9 +19,9 @@ import { type NetworkAllocation, type Sandboxes, isClusterScoped } from "./sandb
 export interface NetworkAllocationsOptions {
   readonly dir: string;
   readonly node: ClusterNetworks;
-  readonly places: LocalAttachments;
+  readonly attachments: LocalAttachments;
   readonly ports: HostPorts;
-  readonly wires: Sandboxes;
+  readonly sandboxes: Sandboxes;
   readonly logger: Logger;
 }
 
@@ -64,12 +64,12 @@ export class NetworkAllocations {
     return this.#lock.run(id, async () => {
       const holding = { ...this.#of(id), pid };
       this.#note(holding);
-      await this.#options.wires.change(holding, [], signal);
+      await this.#options.sandboxes.change(holding, [], signal);
     });
   }
 
   resume(id: string, signal: AbortSignal): Promise<void> {
-    return this.#lock.run(id, () => this.#options.wires.resume(this.#of(id), signal));
+    return this.#lock.run(id, () => this.#options.sandboxes.resume(this.#of(id), signal));
   }
 
   change({ containerId, network }: NetworkAttachRequest, signal: AbortSignal): Promise<Reservation> {
@@ -82,7 +82,7 @@ export class NetworkAllocations {
         );
       await this.#move(
         before,
-        await this.#options.places.take({ containerId, request, had: before.members }, signal),
+        await this.#options.attachments.take({ containerId, request, had: before.members }, signal),
         signal,
       );
       return reservationOf(this.#of(containerId));
@@ -101,34 +101,34 @@ export class NetworkAllocations {
         if (holding?.members.some(isClusterScoped) !== true) return;
         const members = holding.members.filter((each) => !isClusterScoped(each));
         this.#note({ ...holding, members });
-        await this.#options.places.settle({ from: holding.members, to: members }, signal);
+        await this.#options.attachments.settle({ from: holding.members, to: members }, signal);
       });
   }
 
   async #move(before: NetworkAllocation, members: readonly Member[], signal: AbortSignal): Promise<void> {
-    const { places, wires } = this.#options;
+    const { attachments, sandboxes } = this.#options;
     const after = { ...before, members };
     // The host's namespace must never be reconfigured.
     const isAllowed = isOn(before.members, HOST) === isOn(members, HOST);
     try {
       if (!isAllowed) throw hostNetworkChangeError();
-      await wires.change(after, before.members, signal);
+      await sandboxes.change(after, before.members, signal);
       this.#note(after);
     } catch (error) {
-      await places.settle({ from: members, to: before.members }, signal);
-      if (isAllowed) await wires.change(before, members, signal);
+      await attachments.settle({ from: members, to: before.members }, signal);
+      if (isAllowed) await sandboxes.change(before, members, signal);
       throw error;
     }
-    await places.settle({ from: before.members, to: members }, signal);
+    await attachments.settle({ from: before.members, to: members }, signal);
   }
 
   async #take(id: string, network: NetworkRequest, signal: AbortSignal): Promise<NetworkAllocation> {
-    const { places, ports } = this.#options;
+    const { attachments, ports } = this.#options;
     const request = requestOf(network);
     const empty = { id, pid: 0, members: [], ports: [], dnsServers: network.dnsServers };
     if (request.mode.startsWith(SHARES))
       return { ...empty, shared: this.#shareWith(request.mode.slice(SHARES.length)) };
-    const members = await places.take({ containerId: id, request, had: [] }, signal);
+    const members = await attachments.take({ containerId: id, request, had: [] }, signal);
     if (isOn(members, HOST) || isOn(members, NONE)) return { ...empty, members };
     const [usual = ""] = members
       .flatMap((each) => each.network.options[OPTION.hostIp] ?? [])
@@ -138,7 +138,7 @@ export class NetworkAllocations {
       return { ...empty, members, ports: await ports.take(id, requested) };
     } catch (error) {
       await ports.release(id);
-      await places.settle({ from: members, to: [] }, signal);
+      await attachments.settle({ from: members, to: [] }, signal);
       throw error;
     }
   }
@@ -146,7 +146,7 @@ export class NetworkAllocations {
   #shareWith(id: string): Reservation {
     const holding = this.#all.get(id);
     const other =
-      holding === undefined ? this.#options.node.taskWires(id) : { ...reservationOf(holding), pid: holding.pid };
+      holding === undefined ? this.#options.node.taskNetworkState(id) : { ...reservationOf(holding), pid: holding.pid };
     if (other === undefined || hasProcessExited(other.pid))
       throw new SwarmError(
         "FailedPrecondition",
@@ -157,14 +157,14 @@ export class NetworkAllocations {
   }
 
   async #release(id: string, signal: AbortSignal): Promise<void> {
-    const { places, ports, wires } = this.#options;
+    const { attachments, ports, sandboxes } = this.#options;
     const holding = this.#all.get(id);
     if (holding === undefined) return;
-    await wires.end(holding, signal);
+    await sandboxes.end(holding, signal);
     await ports.release(id);
     this.#records.remove(id);
     this.#all.delete(id);
-    await places.settle({ from: holding.members, to: [] }, signal);
+    await attachments.settle({ from: holding.members, to: [] }, signal);
   }
 
   #note(holding: NetworkAllocation): void {
@@ -180,8 +180,8 @@ export class NetworkAllocations {
   }
 }
 
-function requestOf({ machine }: NetworkRequest): StandaloneNetworkRequest {
-  return defined(machine, "the network request of a standalone container");
+function requestOf({ standalone }: NetworkRequest): StandaloneNetworkRequest {
+  return defined(standalone, "the network request of a standalone container");
 }
 
 function isOn(members: readonly Member[], { id }: { readonly id: string }): boolean {

@@ -40,20 +40,20 @@ export class LocalAttachments {
     this.#options = options;
   }
 
-  async find(place: NetworkPlace, signal: AbortSignal): Promise<ResolvedAttachment> {
+  async find(attachment: NetworkPlace, signal: AbortSignal): Promise<ResolvedAttachment> {
     const { catalog, cluster, members } = this.#options;
-    const ref = place.network === "default" ? BRIDGE.id : place.network;
+    const ref = attachment.network === "default" ? BRIDGE.id : attachment.network;
     const own = catalog.get(ref);
-    if (own !== undefined) return { place, network: entryOf(own), scope: "local" };
+    if (own !== undefined) return { place: attachment, network: entryOf(own), scope: "local" };
     const shared = members.on(ref)[0]?.network ?? (await cluster.find(ref, signal));
-    if (shared !== undefined) return { place, network: shared, scope: "swarm" };
-    return { place, network: entryOf(catalog.byPrefix(ref)), scope: "local" };
+    if (shared !== undefined) return { place: attachment, network: shared, scope: "swarm" };
+    return { place: attachment, network: entryOf(catalog.byPrefix(ref)), scope: "local" };
   }
 
-  async check(places: readonly NetworkPlace[], signal: AbortSignal): Promise<readonly ResolvedAttachment[]> {
-    if (places.length > ATTACHMENTS_MAX)
+  async check(attachments: readonly NetworkPlace[], signal: AbortSignal): Promise<readonly ResolvedAttachment[]> {
+    if (attachments.length > ATTACHMENTS_MAX)
       throw new SwarmError("InvalidArgument", `a container can be attached to at most ${ATTACHMENTS_MAX} networks`);
-    const found = await Promise.all(places.map((place) => this.find(place, signal)));
+    const found = await Promise.all(attachments.map((attachment) => this.find(attachment, signal)));
     checkAttachments(found);
     checkNoOverlap(found);
     return found;
@@ -89,37 +89,38 @@ export class LocalAttachments {
     requested: AttachmentsRequest,
     signal: AbortSignal,
   ): Promise<Member> {
-    const { isHidden, network, place, scope } = found;
+    const { isHidden, network, place: attachment, scope } = found;
     const { containerId, had, request } = requested;
     const id = idOf(containerId, network.id);
     const old = had.find((each) => each.id === id);
-    const names = [...new Set([request.name, ...place.aliases, containerId.slice(0, 12), request.hostname])].filter(
-      isValidAlias,
-    );
-    const device = place.driverOptions[INTERFACE_OPTION] ?? "";
+    const names = [
+      ...new Set([request.name, ...attachment.aliases, containerId.slice(0, 12), request.hostname]),
+    ].filter(isValidAlias);
+    const device = attachment.driverOptions[INTERFACE_OPTION] ?? "";
     const fields = {
       id,
       containerId,
       network,
       scope,
       names,
-      links: place.links,
+      links: attachment.links,
       device,
-      priority: place.gatewayPriority,
+      priority: attachment.gatewayPriority,
       isHidden,
     };
-    let addresses = old?.addresses ?? [place.address, place.addressV6].filter((each) => each !== "");
+    let addresses = old?.addresses ?? [attachment.address, attachment.addressV6].filter((each) => each !== "");
     if (scope === "swarm" && old?.names.join() !== names.join())
       addresses = await this.#options.cluster.take({ ...fields, addresses, mac: "" }, signal);
     // Chosen and recorded in the same tick, so that no two containers get the same address.
     else if (old === undefined) addresses = this.#choose(found);
-    const mac = addresses[0] === undefined ? "" : place.mac.toLowerCase() || macOf(stripPrefixLength(addresses[0]));
+    const mac =
+      addresses[0] === undefined ? "" : attachment.mac.toLowerCase() || macOf(stripPrefixLength(addresses[0]));
     const member = { ...fields, addresses, mac: old?.mac ?? mac };
     this.#options.members.put(member);
     return member;
   }
 
-  #choose({ network, place }: ResolvedAttachment): readonly string[] {
+  #choose({ network, place: attachment }: ResolvedAttachment): readonly string[] {
     const { bridge, catalog, members } = this.#options;
     if (network.id === BRIDGE.id) return [bridge.lend()];
     const { auxiliary, ipam } = catalog.byPrefix(network.id);
@@ -127,7 +128,11 @@ export class LocalAttachments {
     for (const { addresses, names } of members.on(network.id))
       for (const address of addresses) taken.set(stripPrefixLength(address), `container ${names[0] ?? ""}`);
     return ipam.map((config, at) =>
-      chooseAddress(config, { network: network.name, taken, asked: at === 0 ? place.address : place.addressV6 }),
+      chooseAddress(config, {
+        network: network.name,
+        taken,
+        asked: at === 0 ? attachment.address : attachment.addressV6,
+      }),
     );
   }
 }
@@ -142,15 +147,15 @@ export function leaving({ from, to }: Change): readonly Member[] {
 }
 
 /** As for tasks, an overlay has no gateway, and host ports do not forward into cluster networks. */
-function needsDefaultBridge(places: readonly ResolvedAttachment[], { ports }: StandaloneNetworkRequest): boolean {
-  const open = places.filter(({ network }) => !network.internal);
+function needsDefaultBridge(attachments: readonly ResolvedAttachment[], { ports }: StandaloneNetworkRequest): boolean {
+  const open = attachments.filter(({ network }) => !network.internal);
   if (open.length === 0 || open.some(({ scope }) => scope === "local")) return false;
   return ports.length > 0 || !open.some(({ network }) => isMacvlan(network));
 }
 
 /** Overlaps are possible because a node does not know every cluster subnet when it creates a local network. */
-function checkNoOverlap(places: readonly ResolvedAttachment[]): void {
-  const all = places.flatMap(({ network: { name, subnets } }) =>
+function checkNoOverlap(attachments: readonly ResolvedAttachment[]): void {
+  const all = attachments.flatMap(({ network: { name, subnets } }) =>
     subnets.map((subnet) => ({ title: `${name} (${subnet})`, range: toIpRange(subnet) })),
   );
   for (const one of all) {

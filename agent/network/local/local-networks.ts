@@ -51,7 +51,7 @@ export class LocalNetworks implements EngineNetworks {
   readonly #firewall: Firewall;
   readonly #catalog: Catalog;
   readonly #cluster: ClusterAttachments;
-  readonly #places: LocalAttachments;
+  readonly #attachments: LocalAttachments;
   readonly #ports: HostPorts;
   readonly #resolvers: Resolvers;
   readonly #holdings: NetworkAllocations;
@@ -64,21 +64,21 @@ export class LocalNetworks implements EngineNetworks {
     const { claims, counters, worker } = options.bridge;
     const space = new NamespaceClient({ worker, path: "" });
     this.#firewall = new Firewall(space, counters, (ports) => options.bridge.redirectFlows(ports));
-    const parts = { ...options, members: this.#members, firewall: this.#firewall, veths: new Veths(space) };
-    this.#catalog = new Catalog({ ...parts, others: () => options.node.networks.values() });
+    const deps = { ...options, members: this.#members, firewall: this.#firewall, veths: new Veths(space) };
+    this.#catalog = new Catalog({ ...deps, others: () => options.node.networks.values() });
     this.#cluster = new ClusterAttachments(options);
-    this.#places = new LocalAttachments({ ...parts, catalog: this.#catalog, cluster: this.#cluster });
+    this.#attachments = new LocalAttachments({ ...deps, catalog: this.#catalog, cluster: this.#cluster });
     const addressOf = (id: string): string | undefined =>
       defaultRoutesOf(this.#holdings.all.get(id)?.members ?? [])[0]?.address;
     this.#ports = new HostPorts({ ...options, claims, addressOf });
     this.#resolvers = new Resolvers({ ...options, worker });
-    const wires = new Sandboxes({ ...parts, resolvers: this.#resolvers });
+    const sandboxes = new Sandboxes({ ...deps, resolvers: this.#resolvers });
     this.#holdings = new NetworkAllocations({
       ...options,
       dir: options.runDir,
-      places: this.#places,
+      attachments: this.#attachments,
       ports: this.#ports,
-      wires,
+      sandboxes,
     });
   }
 
@@ -112,12 +112,15 @@ export class LocalNetworks implements EngineNetworks {
 
   async resolve(ref: string, signal: AbortSignal): Promise<NamedNetwork> {
     await this.#start();
-    return (await this.#places.find(NetworkPlace.create({ network: ref }), signal)).network;
+    return (await this.#attachments.find(NetworkPlace.create({ network: ref }), signal)).network;
   }
 
-  async check(places: readonly NetworkPlace[], signal: AbortSignal): Promise<readonly NetworkPlace[]> {
+  async check(attachments: readonly NetworkPlace[], signal: AbortSignal): Promise<readonly NetworkPlace[]> {
     await this.#start();
-    return (await this.#places.check(places, signal)).map(({ network, place }) => ({ ...place, network: network.id }));
+    return (await this.#attachments.check(attachments, signal)).map(({ network, place: attachment }) => ({
+      ...attachment,
+      network: network.id,
+    }));
   }
 
   nameOf(networkId: string): string | undefined {
@@ -141,16 +144,16 @@ export class LocalNetworks implements EngineNetworks {
     return this.#holdings.reserve(containerId, network, signal);
   }
 
-  attach(wires: NetworkAttachRequest, signal: AbortSignal): Promise<void> {
-    return this.#holdings.attach(wires, signal);
+  attach(request: NetworkAttachRequest, signal: AbortSignal): Promise<void> {
+    return this.#holdings.attach(request, signal);
   }
 
   resume({ containerId }: NetworkAttachRequest, signal: AbortSignal): Promise<void> {
     return this.#holdings.resume(containerId, signal);
   }
 
-  change(wires: NetworkAttachRequest, signal: AbortSignal): Promise<Reservation> {
-    return this.#holdings.change(wires, signal);
+  change(request: NetworkAttachRequest, signal: AbortSignal): Promise<Reservation> {
+    return this.#holdings.change(request, signal);
   }
 
   /** Does nothing. No other container could take over the clients, so they are served until it exits. */
@@ -169,7 +172,7 @@ export class LocalNetworks implements EngineNetworks {
   connectionsOf(containerId: string): Connections {
     const holding = this.#holdings.all.get(containerId);
     if (holding !== undefined) return standaloneConnections(holding);
-    const task = this.#options.node.taskWires(containerId);
+    const task = this.#options.node.taskNetworkState(containerId);
     return task === undefined ? UNCONNECTED : taskConnections(containerId, task);
   }
 

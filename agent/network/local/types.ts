@@ -48,7 +48,7 @@ export interface EngineNetworks {
   /**
    * Returns the attachments with their network IDs. Throws like `resolve`, and InvalidArgument for invalid settings.
    */
-  check(places: readonly NetworkPlace[], signal: AbortSignal): Promise<readonly NetworkPlace[]>;
+  check(attachments: readonly NetworkPlace[], signal: AbortSignal): Promise<readonly NetworkPlace[]>;
   /** Returns undefined if this host does not currently know the network. */
   nameOf(networkId: string): string | undefined;
   driverOf(networkId: string): string | undefined;
@@ -56,11 +56,11 @@ export interface EngineNetworks {
     request: { readonly containerId: string; readonly network: NetworkRequest },
     signal: AbortSignal,
   ): Promise<Reservation>;
-  attach(wires: NetworkAttachRequest, signal: AbortSignal): Promise<void>;
+  attach(request: NetworkAttachRequest, signal: AbortSignal): Promise<void>;
   /** Adopts a container that a previous daemon attached. */
-  resume(wires: NetworkAttachRequest, signal: AbortSignal): Promise<void>;
+  resume(request: NetworkAttachRequest, signal: AbortSignal): Promise<void>;
   /** Changes a running container's attachments or name. Rolls back on failure. */
-  change(wires: NetworkAttachRequest, signal: AbortSignal): Promise<Reservation>;
+  change(request: NetworkAttachRequest, signal: AbortSignal): Promise<Reservation>;
   withdraw(containerId: string, signal: AbortSignal): Promise<void>;
   detach(containerId: string, signal: AbortSignal): Promise<void>;
   /** Releases the resources of all other standalone containers. Tasks are not affected. */

@@ -70,16 +70,16 @@ export interface ResolvedAttachment {
   readonly scope: "local" | "swarm";
 }
 
-export function checkAttachments(places: readonly ResolvedAttachment[]): void {
+export function checkAttachments(attachments: readonly ResolvedAttachment[]): void {
   const seen = new Set<string>();
-  for (const found of places) {
+  for (const found of attachments) {
     const { id, name } = found.network;
     if (seen.has(id)) throw new SwarmError("PermissionDenied", `the container is already attached to network ${name}`);
     seen.add(id);
     checkAttachment(found);
   }
-  if (places.length > 1 && seen.has(HOST.id)) throw hostNetworkChangeError();
-  if (places.length > 1 && seen.has(NONE.id))
+  if (attachments.length > 1 && seen.has(HOST.id)) throw hostNetworkChangeError();
+  if (attachments.length > 1 && seen.has(NONE.id))
     throw invalidArgument(
       "container cannot be connected to multiple networks with one of the networks in private (none) mode",
     );
@@ -89,8 +89,8 @@ export function hostNetworkChangeError(): SwarmError {
   return invalidArgument("container cannot be disconnected from host network or connected to host network");
 }
 
-function checkAttachment({ network, place, scope }: ResolvedAttachment): void {
-  const { aliases, mac } = place;
+function checkAttachment({ network, place: attachment, scope }: ResolvedAttachment): void {
+  const { aliases, mac } = attachment;
   if (aliases.length > 0 && network.id === BRIDGE.id)
     throw invalidArgument("network-scoped alias is supported only for containers in user defined networks");
   if (aliases.length > ALIASES_MAX)
@@ -100,12 +100,12 @@ function checkAttachment({ network, place, scope }: ResolvedAttachment): void {
     throw invalid("MAC address", mac, "must be a unicast address such as 02:42:ac:11:00:02");
   if (mac !== "" && scope === "swarm")
     throw invalid("MAC address", mac, "on a cluster network it is derived from the IP address");
-  const device = place.driverOptions[INTERFACE_OPTION];
+  const device = attachment.driverOptions[INTERFACE_OPTION];
   if (device !== undefined && !DEVICE.test(device))
     throw invalid("interface name", device, "must be 1 to 15 letters, digits, _ . or -");
   for (const [address, bits] of [
-    [place.address, 32],
-    [place.addressV6, 128],
+    [attachment.address, 32],
+    [attachment.addressV6, 128],
   ] as const) {
     if (address === "") continue;
     if (parseAddress(address)?.bits !== bits)

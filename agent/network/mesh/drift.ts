@@ -85,7 +85,7 @@ async function deviceDrift(space: NamespaceClient, { devices, mtu, vxlan }: Desi
 
 async function constantDrift(
   space: NamespaceClient,
-  place: MeshNamespace,
+  namespace: MeshNamespace,
   wanted: SpaceConstants,
 ): Promise<readonly string[]> {
   const addresses = new Set<string>();
@@ -93,17 +93,17 @@ async function constantDrift(
   const rules = new Set<string>();
   for (const family of FAMILIES) {
     for (const { index, address, prefix } of rtnetlink.addressesOf(
-      await space.list(place, rtnetlink.dumpAddresses(family)),
+      await space.list(namespace, rtnetlink.dumpAddresses(family)),
     ))
       addresses.add(`${index} ${address}/${prefix}`);
-    for (const route of rtnetlinkRouting.routesOf(await space.list(place, rtnetlinkRouting.dumpRoutes(family))))
+    for (const route of rtnetlinkRouting.routesOf(await space.list(namespace, rtnetlinkRouting.dumpRoutes(family))))
       routes.add(routeText(route));
-    for (const rule of rtnetlinkRouting.rulesOf(await space.list(place, rtnetlinkRouting.dumpRules(family))))
+    for (const rule of rtnetlinkRouting.rulesOf(await space.list(namespace, rtnetlinkRouting.dumpRules(family))))
       rules.add(`${family} ${rule.priority} ${rule.table} ${rule.mark}`);
   }
   const neighbours = new Set(
     rtnetlinkNeighbours
-      .neighboursOf(await space.list(place, rtnetlinkNeighbours.dumpNeighbours(0)))
+      .neighboursOf(await space.list(namespace, rtnetlinkNeighbours.dumpNeighbours(0)))
       .map(({ index, address, mac }) => `${index} ${address} ${mac}`),
   );
   return [
@@ -115,7 +115,7 @@ async function constantDrift(
         (route) =>
           !routes.has(routeText({ ...route, via: route.via, type: route.type === "unreachable" ? UNREACHABLE : 1 })),
       )
-      .map(({ to }) => `the route to ${to} ${NAMES[place]}`),
+      .map(({ to }) => `the route to ${to} ${NAMES[namespace]}`),
     ...wanted.rules
       .filter(({ family, priority, table, mark }) => !rules.has(`${family} ${priority} ${table} ${mark}`))
       .map(() => "the policy routing rule for replies"),
@@ -170,8 +170,8 @@ async function ruleDrift(space: NamespaceClient, { plan, host, devices }: Desire
     ["ingress", EGRESS_TABLE, egressRules(plan).map(ruleText), "the egress rule for other nodes"],
   ];
   const found: string[] = [];
-  for (const [place, table, texts, words] of wanted) {
-    const known = nftables.rulesOf(await space.nftList(place, nftables.dumpRules(table)));
+  for (const [namespace, table, texts, words] of wanted) {
+    const known = nftables.rulesOf(await space.nftList(namespace, nftables.dumpRules(table)));
     if (!sameTexts(known.map(ruleText), texts)) found.push(words);
   }
   return found;
@@ -179,8 +179,8 @@ async function ruleDrift(space: NamespaceClient, { plan, host, devices }: Desire
 
 async function setDrift(space: NamespaceClient, { plan, local }: DesiredMesh): Promise<readonly string[]> {
   const found: string[] = [];
-  const elements = (place: MeshNamespace, name: SetName): Promise<Received> =>
-    space.nftList(place, nftables.dumpElements({ family: name.family, table: name.table, map: name.set }));
+  const elements = (namespace: MeshNamespace, name: SetName): Promise<Received> =>
+    space.nftList(namespace, nftables.dumpElements({ family: name.family, table: name.table, map: name.set }));
   const known = nftablesSets.verdictsOf(await elements("host", PORTS));
   if (!sameTexts(known.map(elementText), portElements(plan.ports).map(elementText))) found.push("the published ports");
   for (const [set, keys] of hostSets(plan)) {

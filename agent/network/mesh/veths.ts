@@ -160,8 +160,8 @@ export class MeshVeths {
       const other = routes.find((route) => route.to === everywhere && route.table === MAIN && route.index !== inside);
       if (other?.via === undefined || other.index === undefined) continue;
       const { via, index } = other;
-      const way = rtnetlinkRouting.putRoute({ to: everywhere, via, index, table: OTHER_TABLE });
-      await this.#space.route({ pid }, [way]);
+      const route = rtnetlinkRouting.putRoute({ to: everywhere, via, index, table: OTHER_TABLE });
+      await this.#space.route({ pid }, [route]);
       const addresses = rtnetlink.addressesOf(await this.#space.list({ pid }, rtnetlink.dumpAddresses(family)));
       const rules = addresses
         .filter((each) => each.index === index && !each.address.startsWith("fe80:"))

@@ -41,7 +41,7 @@ export class NetworkDiagnostics {
   constructor(options: NetworkDiagnosticsOptions) {
     this.#options = options;
     this.#paths = new DataPaths(options);
-    this.prober = new Prober({ ...options, facts: () => this.#probeFacts() });
+    this.prober = new Prober({ ...options, info: () => this.#probeInfo() });
   }
 
   async dataPath(): Promise<DataPath | undefined> {
@@ -72,7 +72,7 @@ export class NetworkDiagnostics {
     });
   }
 
-  async #probeFacts(): Promise<ProbeNodeInfo> {
+  async #probeInfo(): Promise<ProbeNodeInfo> {
     const { parts, self, table } = this.#options.node();
     const path = await this.dataPath();
     if (self === undefined || path === undefined)

@@ -9,7 +9,7 @@ import { bytesMin, sizesBetween } from "./probe-packet.ts";
 import type { ProbeReply, ProbeRequest } from "./probe-socket.ts";
 
 export interface ProbeSender {
-  ask(question: ProbeRequest): Promise<ProbeReply>;
+  send(question: ProbeRequest): Promise<ProbeReply>;
 }
 
 /** The timeout for each attempt with a small packet. */
@@ -61,7 +61,7 @@ async function probeDirect(
   asking: ProbeSender,
 ): Promise<{ readonly rttMs?: number; readonly mtu: number; readonly refused?: string }> {
   const where = { address: addr, port };
-  const small = await askSmall(asking, where);
+  const small = await sendSmall(asking, where);
   if (small.kind === "refused") return { mtu: 0, refused: small.code };
   if (small.kind === "silent") return { mtu: 0 };
   return { rttMs: small.ms, mtu: await largestPacketSize(asking, where, { rttMs: small.ms, bytes }) };
@@ -72,23 +72,23 @@ async function probeTunnel(
   { asking, mtu }: { readonly asking: ProbeSender; readonly mtu: number },
 ): Promise<{ readonly rttMs: number | undefined; readonly full: boolean }> {
   const where = { address: tunnelAddr, port: tunnelPort };
-  const small = await askSmall(asking, where);
+  const small = await sendSmall(asking, where);
   if (small.kind !== "answered") return { rttMs: undefined, full: false };
   return { rttMs: small.ms, full: await passes(asking, where, { rttMs: small.ms, bytes: mtu }) };
 }
 
-async function askSmall(asking: ProbeSender, where: Where): Promise<ProbeReply> {
+async function sendSmall(asking: ProbeSender, where: Where): Promise<ProbeReply> {
   const bytes = bytesMin(where.address);
   let answer: ProbeReply = { kind: "silent" };
   for (const timeoutMs of TRIES_MS) {
-    answer = await asking.ask({ ...where, bytes, timeoutMs });
+    answer = await asking.send({ ...where, bytes, timeoutMs });
     if (answer.kind === "answered") break;
   }
   if (answer.kind !== "answered") return answer;
   // The first probe is slow because both ends are cold.
   let { ms } = answer;
   for (let again = 0; again < LATENCY_TRIES; again += 1) {
-    const other = await asking.ask({ ...where, bytes, timeoutMs: probeTimeoutMs(ms) });
+    const other = await asking.send({ ...where, bytes, timeoutMs: probeTimeoutMs(ms) });
     if (other.kind === "answered") ms = Math.min(ms, other.ms);
   }
   return { kind: "answered", ms };
@@ -122,7 +122,7 @@ async function passes(
 ): Promise<boolean> {
   const timeoutMs = probeTimeoutMs(rttMs);
   for (let tries = 0; tries < LARGE_TRIES; tries += 1) {
-    const answer = await asking.ask({ ...where, bytes, timeoutMs });
+    const answer = await asking.send({ ...where, bytes, timeoutMs });
     if (answer.kind === "answered") return true;
     if (answer.kind === "refused") return false;
   }

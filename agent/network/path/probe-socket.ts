@@ -33,7 +33,7 @@ export interface ProbeRequest {
 export class ProbeSocket {
   readonly #options: ProbeSocketOptions;
   readonly #socket: Socket;
-  readonly #heard = new Set<number>();
+  readonly #received = new Set<number>();
   /** Keyed by sequence number. */
   readonly #waiting = new Map<number, (answer: ProbeReply) => void>();
   #sequence = 0;
@@ -48,11 +48,11 @@ export class ProbeSocket {
   }
 
   /** The numbers of the nodes whose probes arrived. */
-  get heard(): ReadonlySet<number> {
-    return this.#heard;
+  get received(): ReadonlySet<number> {
+    return this.#received;
   }
 
-  async ask(question: ProbeRequest): Promise<ProbeReply> {
+  async send(question: ProbeRequest): Promise<ProbeReply> {
     const { address, bytes, port, timeoutMs } = question;
     const { clock, number, token } = this.#options;
     const sequence = (this.#sequence += 1);
@@ -86,7 +86,7 @@ export class ProbeSocket {
       this.#waiting.get(packet.sequence)?.({ kind: "answered", ms: 0 });
       return;
     }
-    this.#heard.add(packet.number);
+    this.#received.add(packet.number);
     const { address, port } = from;
     const answer = encodeProbe(
       { kind: "answer", number, sequence: packet.sequence },

@@ -15,7 +15,7 @@ export interface ProberOptions {
   readonly worker: NetworkWorker;
   readonly clock: Clock;
   /** Returns this node's current network state. `tunnel` is undefined while there is none. */
-  readonly facts: () => Promise<ProbeNodeInfo>;
+  readonly info: () => Promise<ProbeNodeInfo>;
 }
 
 export interface ProbeNodeInfo {
@@ -39,7 +39,7 @@ interface Ends {
 }
 
 interface Run {
-  readonly facts: ProbeNodeInfo;
+  readonly info: ProbeNodeInfo;
   readonly direct: Ends;
   readonly tunnel: Ends | undefined;
 }
@@ -68,11 +68,11 @@ export class Prober {
     this.#runs += 1;
     const opened: ProbeSocket[] = [];
     try {
-      const facts = await this.#options.facts();
-      const { tunnel } = facts;
+      const info = await this.#options.info();
+      const { tunnel } = info;
       const run: Run = {
-        facts,
-        direct: await this.#ends(open, { address: facts.ready.addr }, opened),
+        info,
+        direct: await this.#ends(open, { address: info.ready.addr }, opened),
         tunnel: tunnel === undefined ? undefined : await this.#ends(open, tunnel, opened),
       };
       yield* this.#serve(run, input, signal);
@@ -87,8 +87,8 @@ export class Prober {
     input: AsyncIterable<StreamFrame>,
     signal: AbortSignal,
   ): AsyncGenerator<StreamFrame, void, undefined> {
-    const { facts, direct, tunnel } = run;
-    const value = { ...facts.ready, port: direct.port, tunnelPort: tunnel?.port ?? 0 };
+    const { info, direct, tunnel } = run;
+    const value = { ...info.ready, port: direct.port, tunnelPort: tunnel?.port ?? 0 };
     yield { frame: { $case: "probeReady", value } };
     for await (const { frame } of input) {
       if (frame?.$case === "probeClock")
@@ -100,7 +100,7 @@ export class Prober {
       }
       if (frame?.$case === "probeFinish") break;
     }
-    const heard = [direct.answering.heard, tunnel?.answering.heard ?? new Set<number>()] as const;
+    const heard = [direct.answering.received, tunnel?.answering.received ?? new Set<number>()] as const;
     const numbers = new Set([...heard[0], ...heard[1]]);
     const nodes = [...numbers].map((number) => ({
       number,
@@ -116,7 +116,7 @@ export class Prober {
     const over = {
       direct: run.direct.asking,
       tunnel: run.tunnel?.asking,
-      tunnelMtu: run.facts.ready.tunnelMtu,
+      tunnelMtu: run.info.ready.tunnelMtu,
     };
     const jobs = [
       ...requested.hosts.slice(0, TARGETS_MAX).map((addr) => async (): Promise<ProbeResult> => {

@@ -55,7 +55,7 @@ export class NetworkTableCopy implements NetworkTable {
     if (message.complete) this.#pending = [];
     this.#sequence = message.resultsIn;
     const changes = [...this.#pending, ...message.changes];
-    const isWhole = message.complete || this.#pending.length > 0;
+    const isComplete = message.complete || this.#pending.length > 0;
     if (message.more) {
       if (changes.length > PENDING_MAX)
         throw new SwarmError("ResourceExhausted", `the network table has more than ${PENDING_MAX} rows`);
@@ -64,7 +64,7 @@ export class NetworkTableCopy implements NetworkTable {
     }
     this.#pending = [];
     const changed: ChangedIds = { networks: new Set(), nodes: new Set(), services: new Set(), endpoints: new Set() };
-    if (isWhole) {
+    if (isComplete) {
       for (const table of Object.values(TABLES)) for (const id of this[table].keys()) changed[table].add(id);
       this.#rows = emptyRows();
     }

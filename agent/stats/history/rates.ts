@@ -27,9 +27,9 @@ export function statsBetween({ before, after }: Span, ended: readonly Run[], tas
   };
   const containers = after.containers.map((now) => {
     const was = baseOf(now);
-    const traffic = (way: "receivedBytes" | "sentBytes"): number =>
+    const traffic = (direction: "receivedBytes" | "sentBytes"): number =>
       now.devices.reduce(
-        (sum, each) => sum + rate(each[way], was?.devices.find(({ name }) => name === each.name)?.[way]),
+        (sum, each) => sum + rate(each[direction], was?.devices.find(({ name }) => name === each.name)?.[direction]),
         0,
       );
     const usage = {
@@ -49,18 +49,18 @@ export function statsBetween({ before, after }: Span, ended: readonly Run[], tas
     )
     .filter(({ connections }) => connections > 0);
   const all = [...containers.map(({ usage }) => usage), ...ended.map(usedBy), ...ports];
-  const { machine } = after;
+  const { host } = after;
   return {
     atMs: before.atMs,
     count: 1,
     node: {
       ...totalUsage(all),
-      cpus: Math.min(machine.cpus, Math.max(0, machine.cpuUs - before.machine.cpuUs) / seconds / US_A_SECOND),
-      cpusTotal: machine.cpus,
-      memoryBytes: machine.memoryUsedBytes,
-      memoryLimitBytes: machine.memoryBytes,
-      diskUsedBytes: machine.diskUsedBytes,
-      diskBytes: machine.diskBytes,
+      cpus: Math.min(host.cpus, Math.max(0, host.cpuUs - before.host.cpuUs) / seconds / US_A_SECOND),
+      cpusTotal: host.cpus,
+      memoryBytes: host.memoryUsedBytes,
+      memoryLimitBytes: host.memoryBytes,
+      diskUsedBytes: host.diskUsedBytes,
+      diskBytes: host.diskBytes,
     },
     services: sumsByName(all).filter(({ name }) => name !== ""),
     tasks: containers

@@ -33,7 +33,7 @@ export interface RecorderOptions {
   readonly endedRuns: { within(span: Span): readonly Run[] };
   /** Whether the sampler already sees the containers of an earlier daemon. */
   readonly hasAdopted: () => boolean;
-  readonly archive: Pick<RecordSink, "isSet" | "offer">;
+  readonly redis: Pick<RecordSink, "isSet" | "offer">;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -95,22 +95,22 @@ export class Recorder {
   }
 
   async #offerHour(untilMs: number, signal: AbortSignal): Promise<void> {
-    const { archive, node } = this.#options;
-    if (!archive.isSet || untilMs % HOUR_MS !== 0) return;
+    const { redis, node } = this.#options;
+    if (!redis.isSet || untilMs % HOUR_MS !== 0) return;
     const range = { sinceMs: untilMs - HOUR_MS, untilMs, stepMs: HOUR_MS };
     for await (const hour of averageBySteps(this.minutes(range, signal), { range, withServices: true, services: [] }))
-      if (hour.count * MINUTE_MS === HOUR_MS) archive.offer(hourSeries(node.id), statsRecord(hour));
+      if (hour.count * MINUTE_MS === HOUR_MS) redis.offer(hourSeries(node.id), statsRecord(hour));
   }
 
   #offer(minute: Figures): void {
-    const { archive, node } = this.#options;
-    if (!archive.isSet) return;
-    archive.offer(
+    const { redis, node } = this.#options;
+    if (!redis.isSet) return;
+    redis.offer(
       minuteSeries(node.id),
       statsRecord({ ...minute, services: busiestServices(minute.services, SERVICES_MAX) }),
     );
     if (Math.abs(minute.atMs - this.#listedAtMs) < LISTING_INTERVAL_MS) return;
     this.#listedAtMs = minute.atMs;
-    archive.offer(NODE_LIST, { atMs: minute.atMs, fields: node });
+    redis.offer(NODE_LIST, { atMs: minute.atMs, fields: node });
   }
 }

@@ -32,7 +32,7 @@ export function filesOf(
     return version;
   };
   const sources: TemplateSources = {
-    facts: templateContextOf(task, node),
+    context: templateContextOf(task, node),
     env: container.env,
     byTarget: (noun, target) => {
       const reference = container[`${noun}s`].find((each) => each.target === target);

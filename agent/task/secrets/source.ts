@@ -24,7 +24,7 @@ export class FileSource {
    * Throws FailedPrecondition if the content is missing. Other errors are retried: a task that is denied access is
    * about to be stopped, which aborts this call.
    */
-  async fetch(taskId: string, say: (message: string) => void, signal: AbortSignal): Promise<readonly FileVersion[]> {
+  async fetch(taskId: string, report: (message: string) => void, signal: AbortSignal): Promise<readonly FileVersion[]> {
     for (;;) {
       let why = "no manager is reachable";
       try {
@@ -34,7 +34,7 @@ export class FileSource {
         if (error instanceof AssertionError || isSwarmError(error, "FailedPrecondition")) throw error;
         why = errorText(error);
       }
-      say(`waiting for its secrets and configs: ${why}`);
+      report(`waiting for its secrets and configs: ${why}`);
       await this.#clock.sleep(RETRY_MS, signal);
     }
   }

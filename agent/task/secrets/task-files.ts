@@ -22,27 +22,27 @@ const TASKS_MAX = 16;
 
 interface Making<T> {
   readonly make: (request: ContainerRequest) => Promise<T>;
-  readonly say: (message: string) => void;
+  readonly report: (message: string) => void;
 }
 
 export class TaskFiles {
   readonly source: FileSource;
-  readonly #parts: TaskDeps;
+  readonly #deps: TaskDeps;
   readonly #slots = new Semaphore(TASKS_MAX);
 
-  constructor(parts: TaskDeps) {
-    this.#parts = parts;
-    this.source = new FileSource(parts.clock);
+  constructor(deps: TaskDeps) {
+    this.#deps = deps;
+    this.source = new FileSource(deps.clock);
   }
 
   /** Calls `make` with a request that includes the files as bind mounts. Their sources exist until `make` settles. */
-  async provide<T>(task: NormalizedTask, { make, say }: Making<T>, signal: AbortSignal): Promise<T> {
-    const { node, runDir } = this.#parts;
+  async provide<T>(task: NormalizedTask, { make, report }: Making<T>, signal: AbortSignal): Promise<T> {
+    const { node, runDir } = this.#deps;
     const request = requestOf(task, node);
     const { id, spec } = request;
     if (fileReferences(spec).length === 0) return make(request);
     return this.#slots.run(async () => {
-      const files = filesOf(task, await this.source.fetch(task.id, say, signal), node);
+      const files = filesOf(task, await this.source.fetch(task.id, report, signal), node);
       const dir = join(runDir, `${PREFIX}${id}`);
       await mkdir(dir, { recursive: true, mode: 0o700 });
       try {
@@ -58,7 +58,7 @@ export class TaskFiles {
 
   /** Removes the mounts left by a daemon that was killed while creating a container. Call it before any task runs. */
   async sweep(): Promise<void> {
-    const { runDir } = this.#parts;
+    const { runDir } = this.#deps;
     if (!existsSync(runDir)) return;
     for (const name of await readdir(runDir)) if (name.startsWith(PREFIX)) await removeTmpfs(join(runDir, name));
   }

@@ -33,7 +33,7 @@ const BYTES_PER_MS = 4_096;
 const GATHER_MS = 200;
 
 export class Shipment {
-  readonly #parts: ShipmentDeps;
+  readonly #deps: ShipmentDeps;
   #dir: string;
   #cursor: Cursor;
   #isEnded = false;
@@ -43,8 +43,8 @@ export class Shipment {
   /** Held while the directory is in use, so that `moveTo` cannot change it. */
   readonly #dirLock = new Semaphore(1);
 
-  constructor(parts: ShipmentDeps, dir: string, cursor: Cursor) {
-    this.#parts = parts;
+  constructor(deps: ShipmentDeps, dir: string, cursor: Cursor) {
+    this.#deps = deps;
     this.#dir = dir;
     this.#cursor = cursor;
   }
@@ -69,7 +69,7 @@ export class Shipment {
     const { line, task } = this.#cursor;
     const sinceMs = Math.min(this.#cursor.atMs, atMs);
     const records = number - line - 1;
-    if (records > 0) this.#parts.archive.lost(listingSeries(task.serviceName), { records, sinceMs, untilMs: atMs });
+    if (records > 0) this.#deps.redis.lost(listingSeries(task.serviceName), { records, sinceMs, untilMs: atMs });
     this.#cursor = { ...this.#cursor, line: number - 1 };
   }
 
@@ -78,25 +78,25 @@ export class Shipment {
     this.#cursor = (await this.#dirLock.run(() => readCursor(this.#dir), signal)) ?? this.#cursor;
     if (this.#cursor.isDone) return;
     await this.#save(signal);
-    await retryWithRedis(this.#parts, () => this.#catchUp(signal), signal);
+    await retryWithRedis(this.#deps, () => this.#catchUp(signal), signal);
     const path = (): string => join(this.#dir, LOG_FILE);
     const reader = new LogReader({ follow: true, tail: undefined, sinceMs: 0, stdout: true, stderr: true }, path);
     try {
       await this.#dirLock.run(() => reader.beginNear(this.#cursor.line + 1), signal);
-      while (await this.#round(reader, signal)) await this.#parts.clock.sleep(GATHER_MS, signal);
+      while (await this.#round(reader, signal)) await this.#deps.clock.sleep(GATHER_MS, signal);
     } finally {
       await reader.close();
     }
     const { atMs, line } = this.#cursor;
     // List the task again, in case Redis was emptied within the hour.
-    if (line > 0) await retryWithRedis(this.#parts, () => this.#list(atMs, signal), signal);
+    if (line > 0) await retryWithRedis(this.#deps, () => this.#list(atMs, signal), signal);
     this.#cursor = { ...this.#cursor, isDone: true };
     await this.#save(signal);
   }
 
   /** An earlier daemon may have sent more lines than its cursor recorded. */
   async #catchUp(signal: AbortSignal): Promise<void> {
-    const last = await newestRecord(this.#parts.archive, lineSeries(this.#cursor.task.id), signal);
+    const last = await newestRecord(this.#deps.redis, lineSeries(this.#cursor.task.id), signal);
     if (last === undefined) return;
     const line = lineFromRecord(last).number;
     if (line > this.#cursor.line) this.#cursor = { ...this.#cursor, line, atMs: last.atMs };
@@ -127,7 +127,7 @@ export class Shipment {
   }
 
   async #send(lines: readonly NumberedLine[], signal: AbortSignal): Promise<void> {
-    const { archive, clock, turns } = this.#parts;
+    const { redis, clock, turns } = this.#deps;
     // Records are ordered by time, so their timestamps must not decrease even if the clock does.
     let atMs = this.#cursor.line === 0 ? 0 : this.#cursor.atMs;
     const records = lines.map((line) => lineRecord(line, (atMs = Math.max(atMs, Math.floor(line.atUs / 1_000)))));
@@ -136,7 +136,7 @@ export class Shipment {
     this.loseUntil({ number: lines[0]?.number ?? 0, atMs });
     const turn = async (): Promise<void> => {
       for (const record of records) if (hourOf(record.atMs) !== this.#listedHour) await this.#list(record.atMs, signal);
-      await archive.write(lineSeries(this.#cursor.task.id), records, signal).catch((error: unknown) => {
+      await redis.write(lineSeries(this.#cursor.task.id), records, signal).catch((error: unknown) => {
         // Redis may come back empty.
         this.#listedHour = undefined;
         throw error;
@@ -144,12 +144,12 @@ export class Shipment {
       this.#cursor = { ...this.#cursor, line: lines.at(-1)?.number ?? 0, atMs };
       if (restMs > 0) await clock.sleep(restMs, signal);
     };
-    await retryWithRedis(this.#parts, () => turns.run(turn, signal), signal);
+    await retryWithRedis(this.#deps, () => turns.run(turn, signal), signal);
   }
 
   async #list(atMs: number, signal: AbortSignal): Promise<void> {
     const { task } = this.#cursor;
-    await this.#parts.archive.write(listingSeries(task.serviceName), [listingRecord(task, atMs)], signal);
+    await this.#deps.redis.write(listingSeries(task.serviceName), [listingRecord(task, atMs)], signal);
     this.#listedHour = hourOf(atMs);
   }
 
@@ -159,7 +159,7 @@ export class Shipment {
       await this.#dirLock.run(() => writeCursor(this.#dir, this.#cursor), signal);
     } catch (error) {
       signal.throwIfAborted();
-      this.#parts.logger.debug("failed to save the log shipping cursor", { error: errorText(error) });
+      this.#deps.logger.debug("failed to save the log shipping cursor", { error: errorText(error) });
     }
   }
 }

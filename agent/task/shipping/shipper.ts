@@ -32,26 +32,26 @@ const SPOOL_LOGS_MAX = 1_000;
 const SPOOL_BYTES_MAX = 268_435_456;
 
 export class LogShipper {
-  readonly #parts: LogShipperOptions & ShipmentDeps;
+  readonly #deps: LogShipperOptions & ShipmentDeps;
   /** Keyed by the container's directory. */
   readonly #followed = new Map<string, Running>();
   /** Keyed by spool directory, oldest first. */
   readonly #spooled = new Map<string, Running & { readonly bytes: number }>();
 
   constructor(options: LogShipperOptions) {
-    this.#parts = { ...options, turns: new Semaphore(WRITES_MAX) };
+    this.#deps = { ...options, turns: new Semaphore(WRITES_MAX) };
   }
 
   /** Resumes the logs that an earlier daemon left in the spool. */
   async open(): Promise<void> {
-    const { archive, spoolDir } = this.#parts;
-    archive.onChange(() => {
-      if (!archive.isSet) for (const { stop } of this.#spooled.values()) stop();
+    const { redis, spoolDir } = this.#deps;
+    redis.onChange(() => {
+      if (!redis.isSet) for (const { stop } of this.#spooled.values()) stop();
     });
     for (const name of existsSync(spoolDir) ? await readdir(spoolDir) : []) {
       const dir = join(spoolDir, name);
       const cursor = await readCursor(dir);
-      if (cursor === undefined || !archive.isSet) await rm(dir, { recursive: true, force: true });
+      if (cursor === undefined || !redis.isSet) await rm(dir, { recursive: true, force: true });
       else await this.#spool(dir, this.#start(dir, cursor));
     }
   }
@@ -60,7 +60,7 @@ export class LogShipper {
   follow(dir: string, { isEnded, task }: { readonly task: LoggedTask; readonly isEnded: boolean }): void {
     if (this.#spooled.has(this.#spoolPathOf(dir))) return;
     const running =
-      this.#followed.get(dir) ?? this.#start(dir, { task, line: 0, atMs: this.#parts.clock.now(), isDone: false });
+      this.#followed.get(dir) ?? this.#start(dir, { task, line: 0, atMs: this.#deps.clock.now(), isDone: false });
     this.#followed.set(dir, running);
     if (isEnded) running.shipment.end();
   }
@@ -72,12 +72,12 @@ export class LogShipper {
 
   /** Call this before removing any task container's directory. Failures are logged. */
   async rescue(dir: string): Promise<void> {
-    const { archive, signal } = this.#parts;
+    const { redis, signal } = this.#deps;
     const place = this.#spoolPathOf(dir);
     let running = this.#followed.get(dir);
     this.#followed.delete(dir);
     const cursor = running?.shipment.cursor ?? (await readCursor(dir));
-    const isUnsent = cursor?.isDone === false && archive.isSet && !this.#spooled.has(place);
+    const isUnsent = cursor?.isDone === false && redis.isSet && !this.#spooled.has(place);
     try {
       if (isUnsent) {
         await mkdir(place, { recursive: true, mode: 0o700 });
@@ -93,17 +93,17 @@ export class LogShipper {
     running?.stop();
     await running?.over;
     if (!isUnsent || signal.aborted) return;
-    const shipment = running?.shipment ?? new Shipment(this.#parts, dir, cursor);
+    const shipment = running?.shipment ?? new Shipment(this.#deps, dir, cursor);
     await this.#drop(dir, shipment).catch((error: unknown) => this.#failed(dir, error));
   }
 
   #spoolPathOf(dir: string): string {
-    return join(this.#parts.spoolDir, basename(dir));
+    return join(this.#deps.spoolDir, basename(dir));
   }
 
   #start(dir: string, cursor: Cursor): Running {
-    const shipment = new Shipment(this.#parts, dir, cursor);
-    const child = childSignal(this.#parts.signal);
+    const shipment = new Shipment(this.#deps, dir, cursor);
+    const child = childSignal(this.#deps.signal);
     const over = shipment
       .run(child.signal)
       .catch((error: unknown) => (child.signal.aborted ? undefined : this.#failed(dir, error)))
@@ -126,14 +126,14 @@ export class LogShipper {
 
   async #clear(dir: string, { over, shipment }: Running): Promise<void> {
     await over;
-    if (this.#parts.signal.aborted) return;
+    if (this.#deps.signal.aborted) return;
     this.#spooled.delete(dir);
     await this.#drop(dir, shipment);
   }
 
   /** Counts the unsent lines of the log in `dir` as lost, and removes it from the spool. */
   async #drop(dir: string, shipment: Shipment): Promise<void> {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     try {
       if (!shipment.cursor.isDone)
         shipment.loseUntil({ number: await resumeLog(join(dir, LOG_FILE)), atMs: clock.now() });
@@ -144,7 +144,7 @@ export class LogShipper {
 
   #failed(dir: string, error: unknown): void {
     if (error instanceof AssertionError) throw error;
-    this.#parts.logger.warn("failed to send a log to Redis", { container: basename(dir), error: errorText(error) });
+    this.#deps.logger.warn("failed to send a log to Redis", { container: basename(dir), error: errorText(error) });
   }
 }
 

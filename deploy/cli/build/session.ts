@@ -22,7 +22,7 @@ export function sessionHandlers(
   return [
     streaming(SESSION.readFolder, async (call) => {
       const [name = ""] = call.metadata("dir-name");
-      const list = requireProvided(sources.folders.get(name), `context ${name}`);
+      const list = requireProvided(sources.dirs.get(name), `context ${name}`);
       await sendDirectory(
         call,
         list({ paths: call.metadata("followpaths"), excludes: call.metadata("exclude-patterns") }),

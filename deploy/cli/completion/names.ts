@@ -64,11 +64,11 @@ const KINDS: Readonly<Record<string, NameQuery>> = {
 
 /** Returns no names if the kind is unknown or the daemon does not respond. */
 export async function namesOf(context: Context, kind: string): Promise<readonly string[]> {
-  const ask = Object.hasOwn(KINDS, kind) ? KINDS[kind] : undefined;
-  if (ask === undefined) return [];
+  const list = Object.hasOwn(KINDS, kind) ? KINDS[kind] : undefined;
+  if (list === undefined) return [];
   const signal = AbortSignal.any([context.signal, AbortSignal.timeout(TIMEOUT_MS)]);
   // An error message would only disturb the user's typing.
-  const names = await ask(context, signal).catch(() => []);
+  const names = await list(context, signal).catch(() => []);
   const known = names.filter((name) => name !== undefined && name !== "") as readonly string[];
   return [...new Set(known)].sort().slice(0, NAMES_MAX);
 }

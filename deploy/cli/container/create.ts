@@ -41,16 +41,16 @@ async function create(context: Context, wanted: CreateArguments): Promise<string
   const body = createRequest(context, wanted);
   const containers = (await context.containers()).patient();
   context.signal.throwIfAborted();
-  const ask = (): ReturnType<typeof containers.create> =>
+  const request = (): ReturnType<typeof containers.create> =>
     containers.create(body, { name: flags.name, platform: flags.platform });
   if (flags.pull === "always") await pull(context, wanted);
-  const { Id, Warnings } = await ask().catch(async (error: unknown) => {
+  const { Id, Warnings } = await request().catch(async (error: unknown) => {
     if (flags.pull !== "missing" || !isSwarmError(error, "NotFound") || !/no such image/i.test(error.message))
       throw error;
     const name = /[:@][^/]*$/.test(image) ? image : `${image}:latest`;
     if (flags.quiet !== true) warn(context, `Unable to find image '${name}' locally`);
     await pull(context, wanted);
-    return ask();
+    return request();
   });
   for (const warning of Warnings ?? []) warn(context, `WARNING: ${warning}`);
   return Id;

@@ -78,8 +78,8 @@ function rowOf({ sample, before }: Readonly<Record<"sample" | "before", Containe
   const cpuMs = (sample.cpu_stats.cpu_usage.total_usage - before.cpu_stats.cpu_usage.total_usage) / 1_000_000;
   const devices = Object.values(sample.networks ?? {});
   const disks = sample.blkio_stats.io_service_bytes_recursive ?? [];
-  const moved = (way: string): string =>
-    total(disks.filter(({ op }) => op.toLowerCase() === way).map(({ value }) => value));
+  const moved = (direction: string): string =>
+    total(disks.filter(({ op }) => op.toLowerCase() === direction).map(({ value }) => value));
   return {
     BlockIO: `${moved("read")} / ${moved("write")}`,
     CPUPerc: percent(cpuMs / (Date.parse(sample.read) - Date.parse(before.read))),

@@ -167,13 +167,13 @@ async function execOn(
   context: Context,
   request: { readonly lab: Lab; readonly node: string; readonly words: readonly string[] },
 ): Promise<void> {
-  const places = labNodePaths(request.lab.name, request.node);
+  const paths = labNodePaths(request.lab.name, request.node);
   const env = {
     ...context.env,
-    TSSWARM_HOST: `unix://${places.socket}`,
+    TSSWARM_HOST: `unix://${paths.socket}`,
     PATH: `${BIN_DIR}:${context.env["PATH"] ?? "/usr/bin:/bin"}`,
   };
-  const child = spawn("nsenter", [`--net=/run/netns/${places.netns}`, "--", ...request.words], {
+  const child = spawn("nsenter", [`--net=/run/netns/${paths.netns}`, "--", ...request.words], {
     stdio: "inherit",
     env,
   });

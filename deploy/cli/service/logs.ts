@@ -104,7 +104,7 @@ async function labeller(
   const hostnames = new Map<string, string>();
   const { serviceRef, taskRefs } = target;
   const filters = [serviceRef === "" ? { key: "id", values: [...taskRefs] } : { key: "service", values: [serviceRef] }];
-  const look = async (): Promise<void> => {
+  const check = async (): Promise<void> => {
     const { tasks } = await collectPages(control.listTasks({ filters }, { signal }));
     const { nodes } = await collectPages(control.listNodes({ filters: [] }, { signal }));
     for (const task of tasks) taskNames.set(task.id, taskName(task));
@@ -117,7 +117,7 @@ async function labeller(
       hostnames.set(nodeId, sanitizeLine(origin.nodeName));
     }
     if (flags.resolve && !taskNames.has(taskId)) {
-      await look();
+      await check();
       // A task that was already removed is shown by its ID.
       if (!taskNames.has(taskId)) taskNames.set(taskId, taskId);
     }

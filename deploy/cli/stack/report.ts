@@ -33,8 +33,8 @@ export function stepLines(
     lines.push(`${action === Action.CREATE ? "Removing" : "Rolling back"} ${stepTitle(step)}`);
   if (state === StepState.DEFERRED && was !== state)
     lines.push(`${message}: it will be removed when it is no longer in use`);
-  const isNews = message !== "" && (message !== before?.message || state !== was) && state !== StepState.FAILED;
-  if (isNews && !quiet && step.kind === StepKind.SERVICE) lines.push(`  ${step.name}: ${message}`);
+  const hasChanged = message !== "" && (message !== before?.message || state !== was) && state !== StepState.FAILED;
+  if (hasChanged && !quiet && step.kind === StepKind.SERVICE) lines.push(`  ${step.name}: ${message}`);
   return lines;
 }
 

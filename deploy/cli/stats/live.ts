@@ -12,11 +12,11 @@ export async function* pollStats(
   context: Context,
   request: Partial<StatsRequest>,
 ): AsyncGenerator<ClusterStats, never, undefined> {
-  let askedMs = systemClock.monotonicMs();
+  let requestedMs = systemClock.monotonicMs();
   yield await fetchStats(context, request);
   for (;;) {
-    await systemClock.sleep(Math.max(0, askedMs + EVERY_MS - systemClock.monotonicMs()), context.signal);
-    askedMs = systemClock.monotonicMs();
+    await systemClock.sleep(Math.max(0, requestedMs + EVERY_MS - systemClock.monotonicMs()), context.signal);
+    requestedMs = systemClock.monotonicMs();
     yield await fetchStats(context, request).catch((error: unknown) => {
       if (!isSwarmError(error, "Unavailable") && !isSwarmError(error, "DeadlineExceeded")) throw error;
       return { nodes: [], services: [], tasks: [], unknown: [], warnings: [error.message], oldestMs: Infinity };

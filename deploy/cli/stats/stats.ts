@@ -30,7 +30,7 @@ export async function showStats(context: Context, query: StatsQuery): Promise<vo
     kind === "service"
       ? { range, withServices: true, serviceRefs: refs }
       : { range, nodeRefs: await Promise.all(refs.map((ref) => nodeRef(context, ref))) };
-  if (range !== undefined) return showPast(context, await fetchStats(context, request), query);
+  if (range !== undefined) return showHistory(context, await fetchStats(context, request), query);
   const clear = flags.stream && context.stdout.isTTY === true ? CLEAR_SCREEN : "";
   let reported: readonly string[] = [];
   for await (const found of pollStats(context, request)) {
@@ -42,7 +42,7 @@ export async function showStats(context: Context, query: StatsQuery): Promise<vo
   }
 }
 
-async function showPast(context: Context, found: ClusterStats, query: StatsQuery): Promise<void> {
+async function showHistory(context: Context, found: ClusterStats, query: StatsQuery): Promise<void> {
   for (const warning of found.warnings) warn(context, `warning: ${warning}`);
   const reach = Number.isFinite(found.oldestMs)
     ? `Stats are available from ${printTimestamp(found.oldestMs)}.`

@@ -61,9 +61,9 @@ export function localHandlers(node: SwarmNode): Handlers<typeof LocalService> {
       await node.leave({ force }, signal);
       return {};
     },
-    openPast: (request, context) => node.manager().past.openPast(request, context),
-    readPast: (request, context) => node.manager().past.readPast(request, context),
-    diffPast: (request, context) => node.manager().past.diffPast(request, context),
+    openPast: (request, context) => node.manager().queries.openPast(request, context),
+    readPast: (request, context) => node.manager().queries.readPast(request, context),
+    diffPast: (request, context) => node.manager().queries.diffPast(request, context),
     async *backup({ passphrase }, { signal }) {
       for await (const chunk of node.manager().backup(signal, passphrase)) yield { chunk };
     },

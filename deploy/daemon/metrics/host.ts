@@ -6,14 +6,14 @@ import { type MetricFamily, type MetricPoint, counter, gauge } from "../../../pr
 import { VERSION } from "../../version.ts";
 import type { Machine } from "../machine.ts";
 
-export function hostFamilies(machine: HostSample): MetricFamily[] {
+export function hostFamilies(host: HostSample): MetricFamily[] {
   return [
-    gauge("machine_cpu_cores", "Logical CPUs.", machine.cpus),
-    gauge("machine_memory_bytes", "Memory installed.", machine.memoryBytes),
-    counter("tsswarm_machine_cpu_seconds_total", "Busy time of all CPUs.", machine.cpuUs / 1e6),
-    gauge("tsswarm_machine_memory_used_bytes", "Memory in use (total minus available).", machine.memoryUsedBytes),
-    gauge("tsswarm_disk_size_bytes", "Size of the state directory's file system.", machine.diskBytes),
-    gauge("tsswarm_disk_used_bytes", "Used space on the state directory's file system.", machine.diskUsedBytes),
+    gauge("machine_cpu_cores", "Logical CPUs.", host.cpus),
+    gauge("machine_memory_bytes", "Memory installed.", host.memoryBytes),
+    counter("tsswarm_machine_cpu_seconds_total", "Busy time of all CPUs.", host.cpuUs / 1e6),
+    gauge("tsswarm_machine_memory_used_bytes", "Memory in use (total minus available).", host.memoryUsedBytes),
+    gauge("tsswarm_disk_size_bytes", "Size of the state directory's file system.", host.diskBytes),
+    gauge("tsswarm_disk_used_bytes", "Used space on the state directory's file system.", host.diskUsedBytes),
   ];
 }
 

@@ -23,20 +23,20 @@ export async function openMetrics(
   { clock, logger: parent }: DaemonContext,
   addr: MetricsAddr,
   signal: AbortSignal,
-): Promise<{ readonly ready: (parts: MetricsDeps) => void }> {
+): Promise<{ readonly ready: (deps: MetricsDeps) => void }> {
   const logger = parent.child("metrics");
-  const parts = Promise.withResolvers<MetricsDeps>();
+  const deps = Promise.withResolvers<MetricsDeps>();
   const labels = new ContainerLabels();
   const collect = async (): Promise<MetricFamily[]> => {
-    const { machine, node } = await parts.promise;
+    const { machine, node } = await deps.promise;
     const sample = await machine.sampler.sample(signal);
     return [
       ...(node.membership === undefined ? [] : await memberFamilies(node.membership, signal)),
-      ...hostFamilies(sample.machine),
+      ...hostFamilies(sample.host),
       ...portFamilies(sample.ports),
       ...(await imageFamilies(machine.images)),
       ...(await processFamilies()),
-      ...machine.archive.metrics(),
+      ...machine.redis.metrics(),
       ...containerFamilies(labels.of(sample.containers), sample.atMs),
     ];
   };
@@ -44,11 +44,11 @@ export async function openMetrics(
   await server.listen(addr);
   signal.addEventListener("abort", () => server.close(), { once: true });
   logger.info("listening for scrapes", { addr: joinHostPort(addr) });
-  return { ready: parts.resolve };
+  return { ready: deps.resolve };
 }
 
 async function memberFamilies({ agent, identity, manager }: Membership, signal: AbortSignal): Promise<MetricFamily[]> {
-  const { clusterId, expiresAtMs, nodeId, role } = identity.facts;
+  const { clusterId, expiresAtMs, nodeId, role } = identity.info;
   const labels = { cluster_id: clusterId, node_id: nodeId, role };
   return [
     gauge("tsswarm_node_info", "This node's cluster, ID and role.", [{ labels, value: 1 }]),

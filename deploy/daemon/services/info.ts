@@ -61,8 +61,8 @@ export async function nodeInfo(node: {
       connection.kind === "connected" || isManager
         ? InfoResponse_LocalNodeState.ACTIVE
         : InfoResponse_LocalNodeState.PENDING,
-    nodeId: identity.facts.nodeId,
-    clusterId: identity.facts.clusterId,
+    nodeId: identity.info.nodeId,
+    clusterId: identity.info.clusterId,
     nodeAddr: splitHostPort(addresses.advertiseAddr, { flag: "--advertise-addr" }).host,
     advertiseAddr: addresses.advertiseAddr,
     isManager,
@@ -71,7 +71,7 @@ export async function nodeInfo(node: {
     nodeCount: typeof count === "string" ? 0 : count,
     managerList,
     history: manager?.history.reach(),
-    redis: machine.archive.status(),
+    redis: machine.redis.status(),
     error: [...new Set(errors)].filter((text) => text !== "").join("; "),
   };
 }

@@ -6,17 +6,17 @@ import { type SourceLocation, withLocation } from "./location.ts";
 const LOCATIONS_MAX = 8;
 
 export class Notes {
-  readonly #places = new Map<string, Map<string, SourceLocation>>();
+  readonly #locations = new Map<string, Map<string, SourceLocation>>();
 
   add(at: SourceLocation | undefined, message: string): void {
-    const places = this.#places.get(message) ?? new Map<string, SourceLocation>();
-    if (at !== undefined) places.set(`${at.file}:${at.line}`, at);
-    this.#places.set(message, places);
+    const locations = this.#locations.get(message) ?? new Map<string, SourceLocation>();
+    if (at !== undefined) locations.set(`${at.file}:${at.line}`, at);
+    this.#locations.set(message, locations);
   }
 
   lines(): readonly string[] {
-    return [...this.#places].map(([message, places]) => {
-      const [first, ...others] = [...places.values()].sort((a, b) => (a.file === b.file ? a.line - b.line : 0));
+    return [...this.#locations].map(([message, locations]) => {
+      const [first, ...others] = [...locations.values()].sort((a, b) => (a.file === b.file ? a.line - b.line : 0));
       const shown = others
         .slice(0, LOCATIONS_MAX)
         .map(({ file, line }) => (file === first?.file ? `line ${line}` : `${file}:${line}`));

@@ -160,15 +160,15 @@ function parseEntry(
 
 function parseHelperResponse(answer: string | undefined, registry: string): RegistryLogin | undefined {
   if (answer === undefined) return undefined;
-  let said: Json;
+  let reply: Json;
   try {
-    said = asObject(parseConfig(answer), "the response");
+    reply = asObject(parseConfig(answer), "the response");
   } catch (error) {
     throw new SwarmError("FailedPrecondition", `the credential helper for ${registry} did not return a JSON object`, {
       cause: error,
     });
   }
-  const [username, secret] = [said["Username"], said["Secret"]];
+  const [username, secret] = [reply["Username"], reply["Secret"]];
   if (typeof username !== "string" || typeof secret !== "string" || secret === "") return undefined;
   return RegistryLogin.create(
     username === TOKEN_USER ? { registry, identityToken: secret } : { registry, username, password: secret },

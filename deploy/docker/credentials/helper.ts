@@ -28,11 +28,11 @@ export async function callHelper(call: HelperCall, signal: AbortSignal): Promise
     new SwarmError("FailedPrecondition", `error ${DOING[call.action]} credentials - err: ${why}, out: \`${out}\``);
   if (!NAME.test(call.name)) throw fail(`invalid credential helper name ${JSON.stringify(call.name)}`);
   const { output, why } = await run(program, call, signal);
-  const said = output.trim();
+  const reply = output.trim();
   if (why === "") return output;
-  if (call.action !== "store" && said === "credentials not found in native keychain") return undefined;
+  if (call.action !== "store" && reply === "credentials not found in native keychain") return undefined;
   // A helper can print the password and then fail, so such output is left out of the error.
-  throw fail(why, /"Secret"/i.test(said) ? "" : said);
+  throw fail(why, /"Secret"/i.test(reply) ? "" : reply);
 }
 
 /** `why` is empty on success. */

@@ -14,7 +14,7 @@ export const LICENSES_FILE_NAME = "THIRD-PARTY-LICENSES";
 /** Returns the licenses of everything in the bundle at `dist`. */
 export function licensesOfBundle(dist: string): string {
   const all = [
-    ...bundledPackages(dist).map(({ folder, files }) => readLicense(folder, files)),
+    ...bundledPackages(dist).map(({ dir, files }) => readLicense(dir, files)),
     ...unbundledPackages(join(dist, "node_modules")).map((dir) => readLicense(dir, [])),
     ...debianLicenses(),
   ];
@@ -28,7 +28,7 @@ export function licensesOfPackage(dir: string): string {
 }
 
 interface BundledPackage {
-  readonly folder: string;
+  readonly dir: string;
   /** The package's files that are in the bundle. */
   readonly files: readonly string[];
 }
@@ -47,7 +47,7 @@ function bundledPackages(dist: string): readonly BundledPackage[] {
   files.delete(undefined);
   if (files.size === 0)
     throw new SwarmError("FailedPrecondition", `cannot list the bundled packages: ${dist} has no source maps`);
-  return [...files].map(([folder = "", own]) => ({ folder, files: own }));
+  return [...files].map(([dir = "", own]) => ({ dir, files: own }));
 }
 
 /** Lists the packages that ship unbundled, such as "koffi" and "@koromix/koffi-linux-x64". */

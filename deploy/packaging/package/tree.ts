@@ -25,8 +25,8 @@ export interface InstallPaths {
 }
 
 /** Writes the files under `root`, which represents the target's "/". */
-export function writeInstallTree(root: string, places: InstallPaths): void {
-  const programs = join(root, places.programs);
+export function writeInstallTree(root: string, paths: InstallPaths): void {
+  const programs = join(root, paths.programs);
   const { files } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as {
     readonly files: readonly string[];
   };
@@ -44,14 +44,14 @@ export function writeInstallTree(root: string, places: InstallPaths): void {
   ];
   writeFile(join(programs, LICENSES_FILE_NAME), terms.join("\n"));
   for (const name of ["tsswarm", "tsswarmd"]) {
-    mkdirSync(join(root, places.commands), { recursive: true });
-    const program = relative(places.commands, join(places.programs, "deploy/bin", name));
-    symlinkSync(program, join(root, places.commands, name));
+    mkdirSync(join(root, paths.commands), { recursive: true });
+    const program = relative(paths.commands, join(paths.programs, "deploy/bin", name));
+    symlinkSync(program, join(root, paths.commands, name));
   }
-  const unit = readFileSync(join(ROOT, "deploy/tsswarmd.service"), "utf8").replaceAll(UNIT_PROGRAMS, places.programs);
-  writeFile(join(root, places.units, "tsswarmd.service"), unit);
-  cpSync(join(ROOT, "deploy/tsswarmd.socket"), join(root, places.units, "tsswarmd.socket"));
-  for (const [shell, path] of Object.entries(places.completions))
+  const unit = readFileSync(join(ROOT, "deploy/tsswarmd.service"), "utf8").replaceAll(UNIT_PROGRAMS, paths.programs);
+  writeFile(join(root, paths.units, "tsswarmd.service"), unit);
+  cpSync(join(ROOT, "deploy/tsswarmd.socket"), join(root, paths.units, "tsswarmd.socket"));
+  for (const [shell, path] of Object.entries(paths.completions))
     writeFile(join(root, path), SHELLS[shell]?.script ?? "");
 }
 

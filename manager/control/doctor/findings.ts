@@ -78,27 +78,27 @@ function brokenPaths(paths: readonly MeasuredPath[]): readonly DoctorFinding[] {
   const onlyTunnel = tried.filter(({ direct, tunnel }) => !direct && tunnel === true);
   const withoutTunnel = paths.filter(({ tunnel }) => tunnel === undefined);
   return [
-    ...groupPaths(nothing, paths).map((way) => {
-      const refusal = way.paths.find(({ error }) => error !== "")?.error;
-      const reported = refusal === undefined ? "" : ` (${refusal})`;
+    ...groupPaths(nothing, paths).map((group) => {
+      const rejection = group.paths.find(({ error }) => error !== "")?.error;
+      const reported = rejection === undefined ? "" : ` (${rejection})`;
       return finding(
         "data-path",
-        way.nodes,
-        `nothing gets through ${way.text}: neither VXLAN (UDP port ${port}) nor any other UDP packet${reported}. Check the cables, routes and firewalls on that path.`,
+        group.nodes,
+        `nothing gets through ${group.text}: neither VXLAN (UDP port ${port}) nor any other UDP packet${reported}. Check the cables, routes and firewalls on that path.`,
       );
     }),
-    ...groupPaths(noTunnel, paths).map((way) =>
+    ...groupPaths(noTunnel, paths).map((group) =>
       finding(
         "tunnel",
-        way.nodes,
-        `VXLAN (UDP port ${port}) does not get through ${way.text}, though other UDP packets do. Allow UDP port ${port} on these nodes and on any firewall between them.`,
+        group.nodes,
+        `VXLAN (UDP port ${port}) does not get through ${group.text}, though other UDP packets do. Allow UDP port ${port} on these nodes and on any firewall between them.`,
       ),
     ),
-    ...groupPaths(onlyTunnel, paths).map((way) =>
+    ...groupPaths(onlyTunnel, paths).map((group) =>
       finding(
         "probe-port",
-        way.nodes,
-        `VXLAN (port ${port}) is the only UDP traffic that gets through ${way.text}. That is sufficient, but the path MTU cannot be measured.`,
+        group.nodes,
+        `VXLAN (port ${port}) is the only UDP traffic that gets through ${group.text}. That is sufficient, but the path MTU cannot be measured.`,
         NOTE,
       ),
     ),
@@ -124,22 +124,22 @@ function lowMtuPaths(nodes: readonly MeasuredNode[], paths: readonly MeasuredPat
     return `overlay packets on that path are up to ${mtu + more} bytes (the network MTU is ${mtu}, and VXLAN adds ${more})`;
   };
   return [
-    ...groupPaths(lost, paths).map((way) => {
-      const known = way.paths.filter(isSmall).map((path) => path.mtu);
+    ...groupPaths(lost, paths).map((group) => {
+      const known = group.paths.filter(isSmall).map((path) => path.mtu);
       const least = Math.min(...known);
       const size = known.length === 0 ? "large packets" : `packets of more than ${least} bytes`;
       const or = known.length === 0 ? "a smaller value" : `${least}`;
       return finding(
         "mtu",
-        way.nodes,
-        `${size} are dropped ${way.text}, and ${why(way.paths)}: connections hang on large transfers. Raise the MTU of that path, or set the MTU of the nodes' uplinks to ${or} and the networks will adapt.`,
+        group.nodes,
+        `${size} are dropped ${group.text}, and ${why(group.paths)}: connections hang on large transfers. Raise the MTU of that path, or set the MTU of the nodes' uplinks to ${or} and the networks will adapt.`,
       );
     }),
-    ...groupPaths(brokenUp, paths).map((way) =>
+    ...groupPaths(brokenUp, paths).map((group) =>
       finding(
         "mtu",
-        way.nodes,
-        `packets of more than ${Math.min(...way.paths.map((path) => path.mtu))} bytes are fragmented ${way.text}, and ${why(way.paths)}: fragmentation is slow. Raise the MTU of that path.`,
+        group.nodes,
+        `packets of more than ${Math.min(...group.paths.map((path) => path.mtu))} bytes are fragmented ${group.text}, and ${why(group.paths)}: fragmentation is slow. Raise the MTU of that path.`,
         NOTE,
       ),
     ),

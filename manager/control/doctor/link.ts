@@ -53,11 +53,11 @@ export class DoctorLink {
     return this.#within(CLOCK_MS_MAX, async (soon) => {
       let best = { tookMs: Infinity, aheadMs: 0 };
       for (let round = 0; round < CLOCK_ROUNDS; round += 1) {
-        const askedMs = clock.monotonicMs();
+        const sentMs = clock.monotonicMs();
         const now = clock.now();
-        await this.#say({ $case: "probeClock", value: { nowMs: 0 } }, soon);
+        await this.#send({ $case: "probeClock", value: { nowMs: 0 } }, soon);
         const { nowMs } = await this.#next("probeClock", soon);
-        const tookMs = clock.monotonicMs() - askedMs;
+        const tookMs = clock.monotonicMs() - sentMs;
         if (tookMs < best.tookMs) best = { tookMs, aheadMs: Math.round(nowMs - (now + tookMs / 2)) };
       }
       return best.aheadMs;
@@ -67,7 +67,7 @@ export class DoctorLink {
   /** Calls `take` with each result as it arrives. Resolves when the node has probed all targets. */
   probe(targets: ProbeTargets, take: (result: ProbeResult) => void, timeoutMs: number): Promise<void> {
     return this.#within(timeoutMs, async (soon) => {
-      await this.#say({ $case: "probeTargets", value: targets }, soon);
+      await this.#send({ $case: "probeTargets", value: targets }, soon);
       for (;;) {
         const frame = await this.#pull(soon);
         if (frame.$case === "probeDone") return;
@@ -78,7 +78,7 @@ export class DoctorLink {
 
   heard(): Promise<readonly HeardNode[]> {
     return this.#within(HEARD_MS_MAX, async (soon) => {
-      await this.#say({ $case: "probeFinish", value: {} }, soon);
+      await this.#send({ $case: "probeFinish", value: {} }, soon);
       return (await this.#next("probeHeard", soon)).nodes;
     });
   }
@@ -93,7 +93,7 @@ export class DoctorLink {
     return withDeadline({ clock, ms, what: "the response", parent: signal }, action);
   }
 
-  async #say(frame: Frame, soon: AbortSignal): Promise<void> {
+  async #send(frame: Frame, soon: AbortSignal): Promise<void> {
     await this.#input.put({ frame }, soon);
   }
 

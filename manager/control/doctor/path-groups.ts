@@ -16,13 +16,13 @@ const ALL_MIN = 2;
 /** `chosen` is a subset of `tried`, which holds all tested paths. */
 export function groupPaths(chosen: readonly MeasuredPath[], tried: readonly MeasuredPath[]): readonly PathGroup[] {
   const left = new Set(chosen);
-  const ways: PathGroup[] = [];
+  const groups: PathGroup[] = [];
   const nodes = [...new Set(chosen.flatMap(({ from, to }) => [from, to]))];
   const whole = (paths: readonly MeasuredPath[]): boolean =>
     paths.length >= ALL_MIN && paths.every((path) => left.has(path));
   const take = (text: string, named: readonly MeasuredNode[], paths: readonly MeasuredPath[]): void => {
     for (const path of paths) left.delete(path);
-    ways.push({ text, nodes: named, paths });
+    groups.push({ text, nodes: named, paths });
   };
   const rules = [
     { ends: ["from", "to"], words: (node: string, others: string) => `between ${node} and any of ${others}` },
@@ -43,7 +43,7 @@ export function groupPaths(chosen: readonly MeasuredPath[], tried: readonly Meas
     else
       take(`between ${nameWithAddress(from)} and ${nameWithAddress(to)}, in both directions`, [from, to], [path, back]);
   }
-  return ways;
+  return groups;
 }
 
 /** "w1 (10.0.0.3)" */

@@ -83,7 +83,7 @@ export async function updateNode(deps: NodeDeps, request: UpdateNodeRequest): Pr
   const { id } = findNode(store.view(), request.id);
   await store.update((tx) => {
     const node = findNode(tx, id);
-    checkVersion({ found: node.meta.version, asked: request.version });
+    checkVersion({ found: node.meta.version, requested: request.version });
     if (spec.role !== node.spec.role && spec.role === NodeRole.WORKER) {
       const problem = demotionProblem(node, { nodes: tx.nodes.all(), members: members() });
       if (problem !== undefined) throw new SwarmError("FailedPrecondition", problem);

@@ -29,12 +29,12 @@ const CONCURRENCY_MAX = 64;
 /** Yields the responses as they arrive. */
 export function queryEach<Node, Answer>(
   nodes: readonly Node[],
-  ask: (node: Node) => Promise<Answer>,
+  query: (node: Node) => Promise<Answer>,
 ): AsyncIterable<Answer> {
   const merge = new MergedStream<Answer>();
   const rest = nodes.values();
   const lane = async function* (): AsyncGenerator<Answer, void, undefined> {
-    for (const node of rest) yield await ask(node);
+    for (const node of rest) yield await query(node);
   };
   for (let count = Math.min(CONCURRENCY_MAX, nodes.length); count > 0; count -= 1) merge.add(lane());
   merge.seal();

@@ -22,25 +22,25 @@ interface CapsuleQuery {
 const ALL = { sinceMs: 0, untilMs: Infinity, newestFirst: true } as const;
 
 export async function redisCapsules(
-  archive: RecordSink,
+  redis: RecordSink,
   requested: CapsuleQuery,
   signal: AbortSignal,
 ): Promise<CapsulesMessage> {
   const { max, request } = requested;
   const capsules: NormalizedCapsule[] = [];
   try {
-    for await (const found of listed(archive, requested, signal)) {
+    for await (const found of listed(redis, requested, signal)) {
       if (capsules.length === max)
         return {
           capsules,
           warning: request.withLog ? "" : "Redis has older capsules than these: use a filter to see them",
         };
       const whole = request.withLog
-        ? await newestRecord(archive, capsuleSeries(found.capsule.taskId), signal)
+        ? await newestRecord(redis, capsuleSeries(found.capsule.taskId), signal)
         : undefined;
       capsules.push((whole && capsuleFromRecord(whole)) ?? found);
     }
-    const lost = await archive.lostIn(CAPSULE_LIST, ALL, signal);
+    const lost = await redis.lostIn(CAPSULE_LIST, ALL, signal);
     return { capsules, warning: lost === 0 ? "" : `${lost} capsules never reached Redis` };
   } catch (error) {
     signal.throwIfAborted();
@@ -50,11 +50,11 @@ export async function redisCapsules(
 }
 
 async function* listed(
-  archive: RecordSink,
+  redis: RecordSink,
   { request, shown }: CapsuleQuery,
   signal: AbortSignal,
 ): AsyncGenerator<NormalizedCapsule> {
-  for await (const page of archive.read(CAPSULE_LIST, ALL, signal)) {
+  for await (const page of redis.read(CAPSULE_LIST, ALL, signal)) {
     for (const found of page.flatMap((record) => capsuleFromRecord(record) ?? [])) {
       const { capsule, nodeId, nodeName } = found;
       const isOfNode = nodeId.startsWith(request.nodeRef) || nodeName === request.nodeRef;

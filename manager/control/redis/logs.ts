@@ -43,19 +43,19 @@ const TASKS_MAX = 20_000;
 export class RedisLogs {
   /** Warnings, which the caller drains. */
   readonly notes: LogsMessage[] = [];
-  readonly #archive: RecordSink;
+  readonly #redis: RecordSink;
   readonly #request: LogsRequest;
   readonly #signal: AbortSignal;
   #isAway = false;
 
-  constructor(archive: RecordSink, request: LogsRequest, signal: AbortSignal) {
-    this.#archive = archive;
+  constructor(redis: RecordSink, request: LogsRequest, signal: AbortSignal) {
+    this.#redis = redis;
     this.#request = request;
     this.#signal = signal;
   }
 
   get answers(): boolean {
-    return this.#archive.isSet && !this.#isAway;
+    return this.#redis.isSet && !this.#isAway;
   }
 
   /** Lists the tasks of every service that has had this name. */
@@ -86,11 +86,11 @@ export class RedisLogs {
     return [];
   }
 
-  async tellLosses(serviceName: string): Promise<void> {
+  async reportLosses(serviceName: string): Promise<void> {
     if (!this.answers) return;
     const range = { sinceMs: this.#request.sinceMs, untilMs: Infinity };
     try {
-      const lost = await this.#archive.lostIn(listingSeries(serviceName), range, this.#signal);
+      const lost = await this.#redis.lostIn(listingSeries(serviceName), range, this.#signal);
       if (lost > 0) this.#warn(`${lost} lines of service ${serviceName} were dropped before they reached Redis`);
     } catch (error) {
       this.#failed(error);
@@ -151,7 +151,7 @@ export class RedisLogs {
 
   async *#read(series: Series, range: RedisRange): AsyncGenerator<readonly StoredRedisRecord[], void, undefined> {
     try {
-      if (this.answers) yield* this.#archive.read(series, range, this.#signal);
+      if (this.answers) yield* this.#redis.read(series, range, this.#signal);
     } catch (error) {
       this.#failed(error);
     }

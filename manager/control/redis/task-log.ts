@@ -47,10 +47,10 @@ export class JoinedLog {
   }
 
   /** Yields the complete log. `askNode` reads the part that the node has. */
-  async *whole(askNode: () => Lines): Lines {
+  async *whole(queryNode: () => Lines): Lines {
     // Read before the node is queried, so that lines written after its response are not appended.
     const end = await this.#archived.endOf(this.#task.id);
-    const answer = askNode();
+    const answer = queryNode();
     for await (const lines of answer) {
       const before = lines[0]?.line?.number ?? 0;
       const held = [lines];
@@ -58,7 +58,7 @@ export class JoinedLog {
         const { tail } = this.#from;
         const isWhole = tail !== undefined && (await readAhead(answer, { held, tail }));
         // A long tail is read a second time to count it. Lines written in between shorten the result.
-        yield* this.rest({ before, tail: tail && (await tailLeft(tail, isWhole ? held : askNode())) });
+        yield* this.rest({ before, tail: tail && (await tailLeft(tail, isWhole ? held : queryNode())) });
       }
       for (const each of held) yield this.fresh(each);
     }

@@ -46,13 +46,13 @@ export function validateReferences({ path, value: container }: Field<ContainerSp
     checkList({ path: `${path}.${noun}s`, value: container[`${noun}s`] }, REFERENCES_MAX, (field) => {
       checkReference(field);
       const target = targetPath(noun, field.value);
-      const who = `${noun} '${field.value.name}'`;
+      const subject = `${noun} '${field.value.name}'`;
       if (target === "/")
         throw invalidField({ path: `${field.path}.target`, value: field.value.target }, "it must name a file");
       const other = taken.get(target);
       if (other !== undefined)
-        throw fieldError(field.path, `${other} and ${who} have a conflicting target: '${target}'`);
-      taken.set(target, who);
+        throw fieldError(field.path, `${other} and ${subject} have a conflicting target: '${target}'`);
+      taken.set(target, subject);
     });
 }
 

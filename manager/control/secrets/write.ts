@@ -43,7 +43,7 @@ export async function updateFile(
     const { name } = file.spec;
     if (spec.name !== name || (data.length > 0 && !hasSameContent(tx, file, { spec: file.spec, data })))
       throw fieldError("spec", `only updates to Labels are allowed; 'tsswarm ${noun} set ${name}' changes the content`);
-    checkVersion({ found: file.meta.version, asked: version });
+    checkVersion({ found: file.meta.version, requested: version });
     tx[`${noun}s`].update({ ...file, spec: { ...file.spec, labels: spec.labels } });
     return file.id;
   });

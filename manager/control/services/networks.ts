@@ -24,18 +24,18 @@ import { invalidField, fieldError } from "../validate/fields.ts";
 export function withNetworkIds(view: ReadTx, spec: NormalizedServiceSpec): NormalizedServiceSpec {
   if (spec.task.networks.length === 0) return spec;
   const seen = new Set<string>();
-  const networks = spec.task.networks.map((place, index) => {
+  const networks = spec.task.networks.map((attachment, index) => {
     const path = `task.networks[${index}]`;
-    const network = networkNamed(view, place.target, path);
+    const network = networkNamed(view, attachment.target, path);
     const { id } = network;
     const { name } = network.spec;
     if (seen.has(id)) throw fieldError(`${path}.target`, `network ${name} is specified more than once`);
     seen.add(id);
     checkAttachment(network, spec, path);
-    place.addresses.forEach((address, at) => {
+    attachment.addresses.forEach((address, at) => {
       checkAddress(network, { path: `${path}.addresses[${at}]`, value: address });
     });
-    return { ...place, target: id };
+    return { ...attachment, target: id };
   });
   checkHostPortsReachable(view, spec, [...seen]);
   return { ...spec, task: { ...spec.task, networks } };
@@ -44,9 +44,9 @@ export function withNetworkIds(view: ReadTx, spec: NormalizedServiceSpec): Norma
 /** Replaces the IDs of existing networks with their names, for display. */
 export function withNetworkNames<T extends ServiceSpec | undefined>(view: ReadTx, spec: T): T {
   if (spec?.task === undefined) return spec;
-  const networks = spec.task.networks.map((place) => ({
-    ...place,
-    target: view.networks.get(place.target)?.spec.name ?? place.target,
+  const networks = spec.task.networks.map((attachment) => ({
+    ...attachment,
+    target: view.networks.get(attachment.target)?.spec.name ?? attachment.target,
   }));
   return { ...spec, task: { ...spec.task, networks } };
 }
@@ -58,15 +58,15 @@ export function withNetworkNames<T extends ServiceSpec | undefined>(view: ReadTx
 export function checkConflicts(view: ReadTx, id: string, spec: NormalizedServiceSpec): void {
   checkReservedPorts(view, spec, view.services.get(id)?.spec);
   checkDnsNames(view, id, spec);
-  const places = spec.task.networks.filter(({ addresses }) => addresses.length > 0);
+  const attachments = spec.task.networks.filter(({ addresses }) => addresses.length > 0);
   const ports = spec.endpoint.ports.filter(({ publishedPort }) => publishedPort !== 0);
-  if (places.length + ports.length === 0) return;
+  if (attachments.length + ports.length === 0) return;
   for (const other of view.services.all()) {
     if (other.id === id || other.pendingDelete) continue;
     const named = `service '${other.spec.name}' (${other.id})`;
     const theirs = [...other.spec.endpoint.ports, ...(other.endpoint?.ports ?? [])];
     for (const port of ports) checkPort(port, theirs, named);
-    for (const place of places) checkSlots(place, other.spec, named);
+    for (const attachment of attachments) checkSlots(attachment, other.spec, named);
   }
 }
 
@@ -98,8 +98,8 @@ function checkAttachment(network: NormalizedNetwork, { endpoint, task }: Normali
   if (task.networks.length > 1)
     throw fieldError(`${path}.target`, `network ${name} cannot be combined with other networks`);
   checkNoPorts(endpoint, name);
-  const [place] = task.networks;
-  if ((place?.aliases.length ?? 0) + (place?.addresses.length ?? 0) > 0)
+  const [attachment] = task.networks;
+  if ((attachment?.aliases.length ?? 0) + (attachment?.addresses.length ?? 0) > 0)
     throw fieldError(path, `network ${name} does not support aliases or static addresses: remove alias and ip`);
 }
 
@@ -173,9 +173,9 @@ function checkPort(port: PortConfig, theirs: readonly PortConfig[], named: strin
   throw fieldError("endpoint.ports", `port '${port.publishedPort}' is already in use by ${named} as ${as}`);
 }
 
-function checkSlots(place: NetworkAttachmentConfig, other: NormalizedServiceSpec, named: string): void {
-  const theirs = other.task.networks.find(({ target }) => target === place.target)?.addresses ?? [];
-  const taken = place.addresses.find((address) => theirs.includes(address));
+function checkSlots(attachment: NetworkAttachmentConfig, other: NormalizedServiceSpec, named: string): void {
+  const theirs = other.task.networks.find(({ target }) => target === attachment.target)?.addresses ?? [];
+  const taken = attachment.addresses.find((address) => theirs.includes(address));
   if (taken !== undefined)
     throw fieldError("task.networks", `address ${taken} is already in use by a slot of ${named}: choose another`);
 }

@@ -8,10 +8,10 @@ import { compareText } from "../text.ts";
 
 const NODES_MAX = 20;
 
-/** `told` holds the reported ports, keyed by node ID. */
-export function portConflicts(view: ReadTx, told: ReadonlyMap<string, readonly string[]>): readonly ProgramPort[] {
+/** `reported` holds the reported ports, keyed by node ID. */
+export function portConflicts(view: ReadTx, reported: ReadonlyMap<string, readonly string[]>): readonly ProgramPort[] {
   const nodesOf = new Map<string, string[]>();
-  for (const [nodeId, ports] of told) {
+  for (const [nodeId, ports] of reported) {
     const node = view.nodes.get(nodeId);
     if (node === undefined) continue;
     for (const port of ports) nodesOf.set(port, [...(nodesOf.get(port) ?? []), nodeName(node)]);

@@ -56,7 +56,7 @@ export async function updateService(
   const revisionId = newId(deps.random);
   await deps.store.update((tx) => {
     const service = findService(tx, id);
-    checkVersion({ found: service.meta.version, asked: request.version });
+    checkVersion({ found: service.meta.version, requested: request.version });
     const change =
       requested === undefined
         ? rollbackChange(tx, service, request)

@@ -46,8 +46,8 @@ export async function planServices(
     const after = change.after.flatMap((name) => positions.get(name) ?? []);
     const had = claimsOf(change.before?.spec);
     const wanted = [...claimsOf(change.spec)].filter((claim) => !had.has(claim));
-    const inTheWay = claims.filter(({ claimed }) => wanted.some((claim) => claimed.has(claim)));
-    const removals = inTheWay.map(({ service }) => remove(service, Action.REMOVE_FIRST, after));
+    const conflicting = claims.filter(({ claimed }) => wanted.some((claim) => claimed.has(claim)));
+    const removals = conflicting.map(({ service }) => remove(service, Action.REMOVE_FIRST, after));
     positions.set(change.spec.name, addChange(draft, change, [...after, ...removals]));
   });
   planOtherUsers(draft, staying);

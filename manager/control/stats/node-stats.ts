@@ -14,7 +14,7 @@ import { type NodeQueryDeps, queryNode } from "../nodes/query-nodes.ts";
 import { type RedisReadLimiter, redisMinutes } from "./redis.ts";
 
 export interface NodeStatsDeps extends NodeQueryDeps {
-  readonly archive?: RecordSink | undefined;
+  readonly redis?: RecordSink | undefined;
 }
 
 export interface Source {
@@ -41,14 +41,14 @@ const RESPONSE_TIMEOUT_MS = { short: 2_500, long: 15_000 } as const;
 const ROWS_MAX = 20_000;
 
 class Gathered {
-  readonly figures: Figures[] = [];
+  readonly stats: Figures[] = [];
   oldestMs = Infinity;
   rows = 0;
 
   /** Returns false if the row limit is exceeded. */
   add(stats: Figures): boolean {
     this.rows += 1 + stats.services.length + stats.tasks.length;
-    if (this.rows <= ROWS_MAX) this.figures.push(stats);
+    if (this.rows <= ROWS_MAX) this.stats.push(stats);
     return this.rows <= ROWS_MAX;
   }
 }
@@ -70,7 +70,7 @@ export async function statsOf(deps: NodeStatsDeps, requested: StatsQuery, signal
   if (found.rows > ROWS_MAX)
     warning = `stats of node ${name} are truncated at ${ROWS_MAX} rows: specify services, or choose a longer step`;
   const oldestMs = Number.isFinite(found.oldestMs) ? found.oldestMs : 0;
-  return { ...StatsMessage.create({ nodeId: id, nodeName: name, oldestMs, warning }), figures: found.figures };
+  return { ...StatsMessage.create({ nodeId: id, nodeName: name, oldestMs, warning }), figures: found.stats };
 }
 
 /** On failure, returns the reason as text that follows the node's name. */
@@ -97,18 +97,17 @@ async function fromNode(
 
 /** Returns the number of minutes missing from Redis. */
 async function addFromRedis(
-  { archive }: NodeStatsDeps,
+  { redis }: NodeStatsDeps,
   { found, source, turns, wanted }: StatsQuery & { readonly found: Gathered },
   signal: AbortSignal,
 ): Promise<number> {
   const { range } = wanted;
-  if (range === undefined || archive?.isSet !== true || turns === undefined || found.oldestMs <= range.sinceMs)
-    return 0;
+  if (range === undefined || redis?.isSet !== true || turns === undefined || found.oldestMs <= range.sinceMs) return 0;
   const untilMs = Math.min(range.untilMs, found.oldestMs);
   const older = { ...wanted, range: { ...range, untilMs } };
   return turns.run(async () => {
-    for await (const step of averageBySteps(redisMinutes(archive, { nodeId: source.id, wanted: older }, signal), older))
+    for await (const step of averageBySteps(redisMinutes(redis, { nodeId: source.id, wanted: older }, signal), older))
       if (!found.add(step)) break;
-    return archive.lostIn(minuteSeries(source.id), { sinceMs: range.sinceMs, untilMs: untilMs - 1 }, signal);
+    return redis.lostIn(minuteSeries(source.id), { sinceMs: range.sinceMs, untilMs: untilMs - 1 }, signal);
   }, signal);
 }

@@ -22,20 +22,20 @@ const READERS_MAX = 3;
 
 /** Lists the nodes that recorded stats in or shortly before the range. Sets `warning` if Redis is unavailable. */
 export async function redisStatsNodes(
-  { archive }: { readonly archive?: RecordSink | undefined },
+  { redis }: { readonly redis?: RecordSink | undefined },
   range: FiguresRange | undefined,
   signal: AbortSignal,
 ): Promise<{ readonly nodes: readonly Listed[]; readonly oldestMs: number; readonly warning: string }> {
-  if (range === undefined || archive?.isSet !== true) return { nodes: [], oldestMs: 0, warning: "" };
+  if (range === undefined || redis?.isSet !== true) return { nodes: [], oldestMs: 0, warning: "" };
   const nodes = new Map<string, Listed>();
   // Look back two intervals, in case one of a node's entries was lost.
   const around = { sinceMs: Math.max(0, range.sinceMs - 2 * LISTING_INTERVAL_MS), untilMs: range.untilMs };
   try {
-    for await (const page of archive.read(NODE_LIST, around, signal)) {
+    for await (const page of redis.read(NODE_LIST, around, signal)) {
       for (const node of page.map(nodeFromListing)) nodes.set(node.id, node);
       if (nodes.size >= NODES_MAX) break;
     }
-    return { nodes: [...nodes.values()], oldestMs: await oldestIn(archive, signal), warning: "" };
+    return { nodes: [...nodes.values()], oldestMs: await oldestIn(redis, signal), warning: "" };
   } catch (error) {
     if (!isSwarmError(error, "Unavailable")) throw error;
     return { nodes: [], oldestMs: 0, warning: `stats stored only in Redis are missing: ${error.message}` };
@@ -43,15 +43,15 @@ export async function redisStatsNodes(
 }
 
 /** Returns 0 if Redis has no stats. */
-async function oldestIn(archive: RecordSink, signal: AbortSignal): Promise<number> {
-  for await (const [first] of archive.read(NODE_LIST, { sinceMs: 0, untilMs: Infinity }, signal))
+async function oldestIn(redis: RecordSink, signal: AbortSignal): Promise<number> {
+  for await (const [first] of redis.read(NODE_LIST, { sinceMs: 0, untilMs: Infinity }, signal))
     if (first !== undefined) return first.atMs;
   return 0;
 }
 
 /** If the step is a multiple of an hour, hourly averages replace their minutes. Throws Unavailable. */
 export async function* redisMinutes(
-  archive: RecordSink,
+  redis: RecordSink,
   { nodeId, wanted }: { readonly nodeId: string; readonly wanted: StatsRangeQuery },
   signal: AbortSignal,
 ): AsyncGenerator<Figures, void, undefined> {
@@ -59,7 +59,7 @@ export async function* redisMinutes(
   let nextMs = sinceMs;
   async function* upTo(series: Series, lastMs: number): AsyncGenerator<Figures, void, undefined> {
     if (lastMs < nextMs) return;
-    for await (const page of archive.read(series, { sinceMs: nextMs, untilMs: lastMs }, signal))
+    for await (const page of redis.read(series, { sinceMs: nextMs, untilMs: lastMs }, signal))
       for (const record of page) yield statsFromRecord(record, wanted);
   }
   if (sinceMs % HOUR_MS === 0 && stepMs % HOUR_MS === 0) {

@@ -33,12 +33,12 @@ export async function selectLogTasks(store: Store, request: LogsRequest, archive
     if (!isSwarmError(error, "NotFound") || request.serviceRef === "") throw error;
     const listed = await archived.tasksCalled(request.serviceRef);
     if (listed[0] === undefined) throw error;
-    await archived.tellLosses(listed[0].serviceName);
+    await archived.reportLosses(listed[0].serviceName);
     return { now: () => [], includes: () => false, isOver: () => true, listed };
   }
   // The tail applies per task, so the tails of a week's old tasks would bury the recent lines.
   if (wanted.archivedAs === undefined || (request.tail !== undefined && request.sinceMs === 0)) return wanted;
-  await archived.tellLosses(wanted.archivedAs);
+  await archived.reportLosses(wanted.archivedAs);
   return { ...wanted, listed: await archived.tasksOf(wanted.archivedAs) };
 }
 

@@ -36,7 +36,7 @@ interface LogsDeps {
   readonly store: Store;
   readonly streams: TaskStreams;
   readonly clock: Clock;
-  readonly archive?: RecordSink | undefined;
+  readonly redis?: RecordSink | undefined;
 }
 
 type Reading = LogsFrom & { readonly follow: boolean };
@@ -48,7 +48,7 @@ export async function* logs(
   { signal }: CallContext,
 ): AsyncGenerator<LogsMessage, void, undefined> {
   const stop = childSignal(signal);
-  const archived = new RedisLogs(deps.archive ?? NO_REDIS, request, stop.signal);
+  const archived = new RedisLogs(deps.redis ?? NO_REDIS, request, stop.signal);
   const reader = new TaskLogs({ ...deps, request, signal: stop.signal }, archived);
   try {
     const wanted = await selectLogTasks(deps.store, request, archived);
@@ -135,11 +135,11 @@ class TaskLogs {
     const oldest = [...tasks].sort((a, b) => a.meta.createdAtMs - b.meta.createdAtMs);
     const { notes } = this.#archived;
     const ids = new Set(tasks.map(({ id }) => id));
-    const forgotten = listed.filter(({ id }) => !ids.has(id)).map((task) => this.#fromArchive(task));
+    const forgotten = listed.filter(({ id }) => !ids.has(id)).map((task) => this.#fromRedis(task));
     while (oldest.length + forgotten.length + notes.length > 0) {
       const sources = oldest.splice(0, STREAMS_MAX).map((task) => {
-        const askNode = (): Lines => this.#linesOf(task, notes);
-        return logsToRedis(task) ? this.#join(task, this.#request.tail, listed).whole(askNode) : askNode();
+        const queryNode = (): Lines => this.#linesOf(task, notes);
+        return logsToRedis(task) ? this.#join(task, this.#request.tail, listed).whole(queryNode) : queryNode();
       });
       for await (const lines of mergeByTime(sources, ({ line }) => line?.atUs ?? 0, forgotten.splice(0))) {
         yield* notes.splice(0);
@@ -151,7 +151,7 @@ class TaskLogs {
       yield warning(`nodes that did not respond: ${[...this.#silent].sort().join(", ")}`);
   }
 
-  #fromArchive(task: ListedTask): DeferredStream<TaskLogLine> {
+  #fromRedis(task: ListedTask): DeferredStream<TaskLogLine> {
     const { sinceMs, tail } = this.#request;
     const log = new JoinedLog(this.#archived, task, { tail, sinceMs: Math.max(sinceMs, hourOf(task.firstAtMs)) });
     this.#joined.set(task.id, log);
@@ -215,14 +215,14 @@ class TaskLogs {
   async *#readOn(task: NormalizedTask, tail: number | undefined): AsyncGenerator<LogsMessage, void, undefined> {
     const seen = logsToRedis(task) ? this.#join(task, tail) : new LogCursor({ tail, sinceMs: this.#request.sinceMs });
     // An interruption is reported once, until lines arrive again.
-    for (let isTold = this.#down.has(task.nodeId); ;) {
+    for (let isReported = this.#down.has(task.nodeId); ;) {
       let isBroken = isOnDownNode(this.#deps.store.view(), task);
       for await (const message of this.#read(task, { ...seen.from(), follow: true })) {
         const lines = seen.fresh(message.lines);
         if (message.warning === "" && lines.length === 0) continue;
-        if (lines.length > 0 || !isTold) yield { ...message, lines };
-        isTold = message.warning !== "";
-        isBroken ||= isTold;
+        if (lines.length > 0 || !isReported) yield { ...message, lines };
+        isReported = message.warning !== "";
+        isBroken ||= isReported;
       }
       if (isBroken && seen instanceof JoinedLog) {
         for await (const lines of seen.rest()) yield { lines, warning: "" };

@@ -14,21 +14,24 @@ const REF_LENGTH_MAX = 256;
 /** A DNS name: labels of letters, digits, '-' and '_', separated by dots. */
 const ALIAS = /^(?=.{1,253}$)[a-z0-9_](?:[a-z0-9_-]{0,61}[a-z0-9_])?(?:\.[a-z0-9_](?:[a-z0-9_-]{0,61}[a-z0-9_])?)*$/i;
 
-export function checkAttachments(places: Field<readonly NetworkAttachmentConfig[]>, spec: NormalizedServiceSpec): void {
-  checkList(places, NETWORKS_MAX, ({ path, value: place }) => {
-    if (place.target === "") throw fieldError(`${path}.target`, "a network name, ID or ID prefix is required");
-    if (place.target.length > REF_LENGTH_MAX)
+export function checkAttachments(
+  attachments: Field<readonly NetworkAttachmentConfig[]>,
+  spec: NormalizedServiceSpec,
+): void {
+  checkList(attachments, NETWORKS_MAX, ({ path, value: attachment }) => {
+    if (attachment.target === "") throw fieldError(`${path}.target`, "a network name, ID or ID prefix is required");
+    if (attachment.target.length > REF_LENGTH_MAX)
       throw invalidField(
-        { path: `${path}.target`, value: place.target },
+        { path: `${path}.target`, value: attachment.target },
         `it must be at most ${REF_LENGTH_MAX} characters`,
       );
-    checkList({ path: `${path}.aliases`, value: place.aliases }, ALIASES_MAX, (alias) => {
+    checkList({ path: `${path}.aliases`, value: attachment.aliases }, ALIASES_MAX, (alias) => {
       if (!ALIAS.test(alias.value))
         throw invalidField(alias, "an alias must be dot-separated labels of up to 63 letters, digits, '-' and '_'");
     });
-    if (Object.keys(place.driverOptions).length > 0)
+    if (Object.keys(attachment.driverOptions).length > 0)
       throw fieldError(`${path}.driver_options`, "driver options are not supported on a service's network attachment");
-    checkAddresses({ path: `${path}.addresses`, value: place.addresses }, spec);
+    checkAddresses({ path: `${path}.addresses`, value: attachment.addresses }, spec);
   });
 }
 

@@ -44,7 +44,7 @@ function checkMount({ path, value: mount }: Field<Mount>): void {
 
 /** Rejects options that belong to another mount type. */
 function checkOwnOptions({ path, value: mount }: Field<Mount>): void {
-  const isSaid = (texts: Readonly<Record<string, string>>): boolean => Object.keys(texts).length > 0;
+  const isSet = (texts: Readonly<Record<string, string>>): boolean => Object.keys(texts).length > 0;
   const given: readonly (readonly [Mount_Type, string, boolean])[] = [
     [Mount_Type.BIND, "bind", mount.bindPropagation !== "" || mount.bindNonRecursive || mount.bindCreateSrc],
     [Mount_Type.TMPFS, "tmpfs", mount.tmpfsSizeBytes !== 0 || mount.tmpfsMode !== undefined],
@@ -52,8 +52,8 @@ function checkOwnOptions({ path, value: mount }: Field<Mount>): void {
       Mount_Type.VOLUME,
       "volume",
       mount.volumeNoCopy ||
-        isSaid(mount.volumeLabels) ||
-        isSaid(mount.volumeOptions) ||
+        isSet(mount.volumeLabels) ||
+        isSet(mount.volumeOptions) ||
         `${mount.volumeDriver}${mount.volumeSubpath}` !== "",
     ],
   ];

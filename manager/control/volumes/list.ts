@@ -42,7 +42,7 @@ export async function* listClusterVolumes(
   select([], filters);
   const open = { sizes, labels: filterValues(filters, "label") };
   const view = deps.store.view();
-  const answers = await Array.fromAsync(queryEach(view.nodes.all(), (node) => ask(deps, { node, open }, signal)));
+  const answers = await Array.fromAsync(queryEach(view.nodes.all(), (node) => query(deps, { node, open }, signal)));
   const rows = select(rowsOf(view, answers, { onlyAnswered: open.labels.length > 0 }), filters);
   rows.sort((a, b) => compareText(a.name, b.name) || compareText(a.hostname, b.hostname));
   const warnings = answers.flatMap(({ warning }) => warning ?? []).sort();
@@ -65,7 +65,7 @@ function select(volumes: readonly ClusterVolume[], filters: readonly Filter[]): 
   );
 }
 
-async function ask(
+async function query(
   deps: NodeQueryDeps,
   { node, open }: { readonly node: NormalizedNode; readonly open: VolumesOpen },
   signal: AbortSignal,

@@ -41,7 +41,7 @@ export function startFirstAdvice(
   if (service === undefined || predecessor === undefined || load === undefined) return undefined;
   if (task.cause !== UPDATE_CAUSE || stopsBefore(view, service, task) !== undefined) return undefined;
   const filters = filtersFor(placementRequestOf(view, task));
-  const refusals = filters.flatMap((filter) => filter.refusals(load)).map(({ sentence }) => sentence);
+  const refusals = filters.flatMap((filter) => filter.refusals(load)).map(({ message }) => message);
   if (refusals.length === 0 || !book.without(predecessor, () => acceptsAll(filters, load))) return undefined;
   const flag = isRollback(service.updateStatus) ? "--rollback-order" : "--update-order";
   return {

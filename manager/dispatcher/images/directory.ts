@@ -58,7 +58,7 @@ export class ImageDirectory {
   #last = 0;
   #first = 0;
 
-  tell(nodeId: string, { complete, fetching, gone, has }: ImageReport): void {
+  report(nodeId: string, { complete, fetching, gone, has }: ImageReport): void {
     const before = new Map(
       [...(this.#ofNode.get(nodeId) ?? [])].map((digest) => [digest, this.#images.get(digest)?.holders.get(nodeId)]),
     );

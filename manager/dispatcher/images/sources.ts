@@ -39,7 +39,7 @@ export class ImageSources {
   readonly handlers: Handlers<ImageSourcesService>;
   readonly locations: ImageLocations;
   readonly #store: Store;
-  readonly #onNews: (() => void) | undefined;
+  readonly #onChange: (() => void) | undefined;
   readonly #inventories = new ImageInventories();
   readonly #directory = new ImageDirectory();
   /** By node id. */
@@ -47,13 +47,13 @@ export class ImageSources {
   /** Reference counts, keyed by "node digest", of images being sent to nodes that have no task for them. */
   readonly #sent = new Map<string, number>();
 
-  /** `onNews` is called after a node reports its images. */
-  constructor({ onNews, store }: { readonly store: Store; readonly onNews?: () => void }) {
+  /** `onChange` is called after a node reports its images. */
+  constructor({ onChange, store }: { readonly store: Store; readonly onChange?: () => void }) {
     this.#store = store;
-    this.#onNews = onNews;
+    this.#onChange = onChange;
     this.locations = new ImageLocations({ store, directory: this.#directory, inventories: this.#inventories });
     this.handlers = {
-      tell: (request, { caller }) => Promise.try(() => this.#tell(this.#node(caller), request)),
+      tell: (request, { caller }) => Promise.try(() => this.#report(this.#node(caller), request)),
       find: (request, { caller }) => Promise.try(() => this.#find(this.#node(caller), request)),
       mayRead: ({ digest, nodeId }, { caller }) =>
         Promise.try(() => {
@@ -103,7 +103,7 @@ export class ImageSources {
     return isIPv6(status.addr) ? `[${status.addr}]:${port}` : `${status.addr}:${port}`;
   }
 
-  #tell({ id }: NormalizedNode, request: TellImagesRequest): Record<string, never> {
+  #report({ id }: NormalizedNode, request: TellImagesRequest): Record<string, never> {
     const { complete, fetching, gone, has, inventory, port, problem } = request;
     const lists = [fetching, gone, has];
     if (lists.some((list) => list.length > IMAGES_PER_NODE_MAX))
@@ -114,10 +114,10 @@ export class ImageSources {
     if (port > PORT_MAX) throw new SwarmError("InvalidArgument", `port ${port} is greater than ${PORT_MAX}`);
     if (complete) this.#forgetRemoved();
     this.#endpoints.set(id, { port, problem: sanitizeLine(problem.slice(0, PROBLEM_LENGTH_MAX)) });
-    this.#directory.tell(id, { complete, fetching, gone, has });
+    this.#directory.report(id, { complete, fetching, gone, has });
     if (inventory !== undefined) this.#inventories.replace(id, inventory);
     else if (complete) this.#inventories.forget(id);
-    this.#onNews?.();
+    this.#onChange?.();
     return {};
   }
 

@@ -16,7 +16,7 @@ export interface DownHostsOptions {
   /** Returns the node's IP address if it is stored as down with a responding host, and undefined otherwise. */
   readonly addressOf: (nodeId: string) => string | undefined;
   /** Called after every further failed probe, until `addressOf` returns undefined. */
-  readonly onSilence: (nodeId: string) => void;
+  readonly onUnresponsive: (nodeId: string) => void;
 }
 
 export class DownHosts {
@@ -44,12 +44,12 @@ export class DownHosts {
   }
 
   async #probe(nodeId: string, signal: AbortSignal): Promise<void> {
-    const { addressOf, onSilence, probe } = this.#options;
+    const { addressOf, onUnresponsive, probe } = this.#options;
     const addr = addressOf(nodeId);
     const answer = addr === undefined ? undefined : await probe(addr, { timeoutMs: PROBE_MS, signal });
     const failures = answer === "silent" ? (this.#failures.get(nodeId) ?? 0) + 1 : 0;
     this.#failures.delete(nodeId);
     if (answer !== undefined) this.#failures.set(nodeId, failures);
-    if (failures >= SILENT_PROBES) onSilence(nodeId);
+    if (failures >= SILENT_PROBES) onUnresponsive(nodeId);
   }
 }

@@ -10,7 +10,7 @@ export interface HeartbeatsOptions {
   /** Returns the cluster's current heartbeat period, without jitter. */
   readonly periodMs: () => number;
   /** Called when the node's deadline expires. */
-  readonly onSilence: (nodeId: string) => void;
+  readonly onUnresponsive: (nodeId: string) => void;
 }
 
 /** Jitter, as a fraction of the period. */
@@ -43,12 +43,12 @@ export class Heartbeats {
    * Sets the deadline. If the timer fires late, no heartbeat could have been received meanwhile, so the wait restarts.
    */
   #expect(nodeId: string, ms: number): void {
-    const { clock, onSilence } = this.#options;
+    const { clock, onUnresponsive } = this.#options;
     const dueMs = clock.monotonicMs() + ms;
     const cancel = clock.after(ms, () => {
       this.#deadlines.delete(nodeId);
       if (clock.monotonicMs() - dueMs > LATE_MS) this.#expect(nodeId, ms);
-      else onSilence(nodeId);
+      else onUnresponsive(nodeId);
     });
     this.#deadlines.set(nodeId, cancel);
   }

@@ -50,7 +50,7 @@ interface Host {
   answers: boolean;
   isProbing: boolean;
   /** Both are monotonic times. */
-  heardMs: number;
+  lastSeenMs: number;
   dueMs: number;
 }
 
@@ -76,7 +76,7 @@ export class HostWatch {
     this.forget(nodeId);
     const nowMs = this.#options.clock.monotonicMs();
     const over = new AbortController();
-    const host = { nodeId, addr, over, answers: false, isProbing: false, heardMs: nowMs, dueMs: Infinity };
+    const host = { nodeId, addr, over, answers: false, isProbing: false, lastSeenMs: nowMs, dueMs: Infinity };
     this.#hosts.set(nodeId, host);
     this.#added.raise();
     if (nowMs < this.#nextArrivalMs) return;
@@ -85,11 +85,11 @@ export class HostWatch {
   }
 
   /** Records a heartbeat. The next one is due after `periodMs`. */
-  heard(nodeId: string, periodMs: number): void {
+  markSeen(nodeId: string, periodMs: number): void {
     const host = this.#hosts.get(nodeId);
     if (host === undefined) return;
-    host.heardMs = this.#options.clock.monotonicMs();
-    host.dueMs = host.heardMs + periodMs * OVERDUE_PERIODS;
+    host.lastSeenMs = this.#options.clock.monotonicMs();
+    host.dueMs = host.lastSeenMs + periodMs * OVERDUE_PERIODS;
   }
 
   /** Probes the host immediately, because one of the node's connections closed. */
@@ -151,7 +151,7 @@ export class HostWatch {
     const { signal } = host.over;
     this.#group.spawn(async () => {
       try {
-        await this.#untilHeard(host, signal);
+        await this.#untilSeen(host, signal);
       } catch (error) {
         if (!signal.aborted) throw error;
       } finally {
@@ -162,7 +162,7 @@ export class HostWatch {
   }
 
   /** Probes the host until it responds, sends a heartbeat or is declared dead. */
-  async #untilHeard(host: Host, signal: AbortSignal): Promise<void> {
+  async #untilSeen(host: Host, signal: AbortSignal): Promise<void> {
     const { clock, probe, onDead } = this.#options;
     let silentSinceMs = clock.monotonicMs();
     for (;;) {
@@ -177,7 +177,7 @@ export class HostWatch {
       const restMs = probedMs + PROBE_MS - clock.monotonicMs();
       if (restMs > 0) await clock.sleep(restMs, signal);
       const nowMs = clock.monotonicMs();
-      if (host.heardMs >= silentSinceMs) return;
+      if (host.lastSeenMs >= silentSinceMs) return;
       // Do not count time during which this process was stalled, or during which no host responded, since this host may
       // be the one that is cut off.
       if (nowMs - probedMs > PROBE_MS + LATE_MS) silentSinceMs += nowMs - probedMs;

@@ -36,7 +36,7 @@ export interface NodeLivenessOptions {
   /** Whether the node currently has a session. */
   readonly isHere: (nodeId: string) => boolean;
   /** Called before the node is marked down. */
-  readonly onSilence: (nodeId: string) => void;
+  readonly onUnresponsive: (nodeId: string) => void;
   /** Reports whether the host of a node in the unknown state appears to be gone. */
   readonly onVerdict: (nodeId: string, isGone: boolean) => void;
   /** If unset, only heartbeats are used. */
@@ -66,7 +66,7 @@ export class NodeLiveness {
       clock,
       random,
       periodMs: () => heartbeatPeriod(store),
-      onSilence: (nodeId) => this.#missedHeartbeats(nodeId),
+      onUnresponsive: (nodeId) => this.#missedHeartbeats(nodeId),
     });
     const probe = options.hosts?.probe;
     if (probe === undefined) return;
@@ -78,7 +78,7 @@ export class NodeLiveness {
         const status = store.view().nodes.get(nodeId)?.status;
         return status?.hostAnswers === true ? status.addr : undefined;
       },
-      onSilence: (nodeId) => this.#write([hostSilent(nodeId)], "failed to record an unresponsive host"),
+      onUnresponsive: (nodeId) => this.#write([hostSilent(nodeId)], "failed to record an unresponsive host"),
     });
   }
 
@@ -99,7 +99,7 @@ export class NodeLiveness {
     this.#orphanTimers.get(nodeId)?.();
     this.#orphanTimers.delete(nodeId);
     const periodMs = this.#heartbeats.beat(nodeId);
-    this.#hosts?.heard(nodeId, periodMs);
+    this.#hosts?.markSeen(nodeId, periodMs);
     return periodMs;
   }
 
@@ -198,9 +198,9 @@ export class NodeLiveness {
   }
 
   #down(nodeId: string, message: string, hostAnswers?: true): void {
-    const { logger, onSilence, isHere } = this.#options;
+    const { logger, onUnresponsive, isHere } = this.#options;
     this.#hosts?.forget(nodeId);
-    onSilence(nodeId);
+    onUnresponsive(nodeId);
     logger.warn("node is down", { node: nodeId, reason: message });
     this.#scheduleOrphaning(nodeId);
     const down = { state: NodeStatus_State.DOWN, message, hostAnswers, stale: () => isHere(nodeId) };

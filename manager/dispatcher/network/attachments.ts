@@ -73,8 +73,10 @@ function write(tx: WriteTx, { asked, id, names, networkId, nodeId }: AttachReque
       `a node can attach at most ${ATTACHMENTS_MAX} containers to cluster networks`,
     );
   const has = old?.networkId === networkId ? old.addresses : [];
-  const wishes = asked.flatMap((address) => parseAddress(address) ?? []).map(printAddress);
-  const addresses = wishes.every((request) => has.some((each) => each.startsWith(`${request}/`))) ? has : [];
+  const requestedAddresses = asked.flatMap((address) => parseAddress(address) ?? []).map(printAddress);
+  const addresses = requestedAddresses.every((request) => has.some((each) => each.startsWith(`${request}/`)))
+    ? has
+    : [];
   const attachment = normalizeAttachment({
     ...(old ?? Attachment.create({ id, nodeId })),
     networkId,

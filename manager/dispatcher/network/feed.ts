@@ -37,7 +37,7 @@ export interface NetworkFeedOptions {
 interface Subscriber {
   readonly subscription: NetworkSubscription;
   /** Notified when there is something to send. */
-  readonly news: Notifier;
+  readonly changed: Notifier;
   /** Set when a wait for this node timed out. It is not waited for again until it acknowledges something. */
   isLate: boolean;
   /** Set when the node missed a full handover. Stops wait only briefly for it until it acknowledges something. */
@@ -75,7 +75,7 @@ export class NetworkFeed {
     const subscription = new NetworkSubscription(nodeId, this.#kept);
     const subscriber: Subscriber = {
       subscription,
-      news: new Notifier(),
+      changed: new Notifier(),
       isLate: false,
       isStuck: false,
       programPorts: [],
@@ -85,8 +85,8 @@ export class NetworkFeed {
     try {
       for (;;) {
         signal.throwIfAborted();
-        if (!subscriber.subscription.hasNews) {
-          await subscriber.news.wait(signal);
+        if (!subscriber.subscription.hasChanges) {
+          await subscriber.changed.wait(signal);
           continue;
         }
         await window.turn(signal);
@@ -210,7 +210,7 @@ export class NetworkFeed {
       for (const nodeId of ids) {
         const subscriber = this.#subscribers.get(nodeId);
         subscriber?.subscription.mark(keys);
-        subscriber?.news.raise();
+        subscriber?.changed.raise();
       }
     }
   }

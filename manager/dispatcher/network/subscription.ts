@@ -39,7 +39,7 @@ export class NetworkSubscription {
     this.#dirty = new Set(catalog.keysFor(nodeId));
   }
 
-  get hasNews(): boolean {
+  get hasChanges(): boolean {
     return this.#first || this.#dirty.size > 0;
   }
 

@@ -78,7 +78,7 @@ export function changedLines(
   const nameOf = (id: string): string => views.flatMap((view) => view.networks.get(id) ?? [])[0]?.spec.name ?? id;
   const named = ({ fields }: DiffSubject): NormalizedServiceSpec => {
     const spec = fields as NormalizedServiceSpec;
-    const networks = spec.task.networks.map((place) => ({ ...place, target: nameOf(place.target) }));
+    const networks = spec.task.networks.map((attachment) => ({ ...attachment, target: nameOf(attachment.target) }));
     return { ...spec, task: { ...spec.task, networks } };
   };
   return specDifferences(before && named(before), named(after));

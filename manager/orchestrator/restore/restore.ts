@@ -48,7 +48,7 @@ function resolve(
   if (service !== undefined && fitsService(tx, task, service)) {
     const others = tx.tasks.bySlot(task).filter((other) => other.kept === undefined && wantsToRun(other.desiredState));
     // Without such a task, the slot does not exist or the other passes have not reached it yet.
-    if (others.length > 0 && others.every((other) => givesWay(other, task)))
+    if (others.length > 0 && others.every((other) => yieldsTo(other, task)))
       return adopt(tx, { task, service, others }, run.limit);
   }
   if (!run.hold.applying && service?.pendingDelete !== true) return true;
@@ -69,7 +69,7 @@ function fitsService(tx: ReadTx, task: NormalizedTask, service: NormalizedServic
 }
 
 /** The lost manager had already replaced an older task, though its node may not know that. */
-function givesWay(other: NormalizedTask, kept: NormalizedTask): boolean {
+function yieldsTo(other: NormalizedTask, kept: NormalizedTask): boolean {
   return !wasAssigned(other) || isTerminal(other.status.state) || other.generation < kept.generation;
 }
 

@@ -127,8 +127,8 @@ function rolledBack(service: NormalizedService, reason: string, { now, whyNoRoll
   const spec = workingSpecOf(service);
   const stop = (why: string): Verdict => ({ kind: "stop", service: paused(service, `${reason}; ${why}`) });
   if (spec === undefined) return stop("there is no previous spec to roll back to");
-  const refusal = whyNoRollback(spec);
-  if (refusal !== undefined) return stop(`it cannot be rolled back: ${refusal}`);
+  const rejection = whyNoRollback(spec);
+  if (rejection !== undefined) return stop(`it cannot be rolled back: ${rejection}`);
   const message = `update rolled back ${reason}`;
   const state = UpdateStatus_State.ROLLBACK_STARTED;
   return {

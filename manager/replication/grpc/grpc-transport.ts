@@ -27,7 +27,7 @@ export class GrpcTransport implements Transport {
   readonly #options: GrpcTransportOptions;
   readonly #peers = new Map<RaftId, PeerStream>();
   /** Open incoming streams, and when each peer last sent a frame. */
-  readonly #heard = new Map<RaftId, { streams: number; atMs: number }>();
+  readonly #contacts = new Map<RaftId, { streams: number; atMs: number }>();
   readonly #lost = new Set<RaftId>();
   /** The version that each peer last reported, kept after it disconnects. */
   readonly #programs = new Map<RaftId, ReleaseInfo>();
@@ -72,8 +72,8 @@ export class GrpcTransport implements Transport {
     }
   }
 
-  lastHeardMs(id: RaftId): number | undefined {
-    return this.#heard.get(id)?.atMs;
+  lastContactMs(id: RaftId): number | undefined {
+    return this.#contacts.get(id)?.atMs;
   }
 
   programOf(id: RaftId): ReleaseInfo | undefined {
@@ -91,8 +91,8 @@ export class GrpcTransport implements Transport {
         `this manager belongs to cluster ${self.clusterId}, not ${hello.clusterId}`,
       );
     this.prove(hello);
-    const refusal = receiver.refusal(hello.program);
-    if (refusal !== undefined) throw new SwarmError("FailedPrecondition", refusal);
+    const rejection = receiver.rejection(hello.program);
+    if (rejection !== undefined) throw new SwarmError("FailedPrecondition", rejection);
     receiver.introduced({ raftId: hello.raftId, nodeId: hello.nodeId, addr: hello.addr });
     this.#programs.set(hello.raftId, releaseInfoOrFirst(hello.program));
   }
@@ -112,19 +112,19 @@ export class GrpcTransport implements Transport {
 
   /** Records an open stream from the peer. Call the returned function when it closes. */
   opened(id: RaftId): () => void {
-    const heard = this.#heard.get(id) ?? { streams: 0, atMs: 0 };
-    heard.streams += 1;
-    this.#heard.set(id, heard);
-    this.heard(id);
+    const contact = this.#contacts.get(id) ?? { streams: 0, atMs: 0 };
+    contact.streams += 1;
+    this.#contacts.set(id, contact);
+    this.recordContact(id);
     return () => {
-      heard.streams -= 1;
-      if (heard.streams === 0) this.#heard.delete(id);
+      contact.streams -= 1;
+      if (contact.streams === 0) this.#contacts.delete(id);
     };
   }
 
-  heard(id: RaftId): void {
-    const heard = this.#heard.get(id);
-    if (heard !== undefined) heard.atMs = this.#options.clock.monotonicMs();
+  recordContact(id: RaftId): void {
+    const contact = this.#contacts.get(id);
+    if (contact !== undefined) contact.atMs = this.#options.clock.monotonicMs();
   }
 
   /** Reopens the streams with the current certificate. */
@@ -145,7 +145,7 @@ export class GrpcTransport implements Transport {
       peer,
       onLost: () => this.#reportLost(peer.raftId),
       onRemoved: () => receiver.removed(),
-      onProgram: (said) => this.#programs.set(peer.raftId, releaseInfoOrFirst(said)),
+      onProgram: (reported) => this.#programs.set(peer.raftId, releaseInfoOrFirst(reported)),
     });
   }
 

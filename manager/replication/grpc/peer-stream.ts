@@ -41,7 +41,7 @@ export interface PeerStreamOptions {
   /** Called when the peer reports that this member was removed. */
   readonly onRemoved: () => void;
   /** Called with the version in the peer's first response, before anything else is sent to it. */
-  readonly onProgram: (said: ReleaseInfo | undefined) => void;
+  readonly onProgram: (reported: ReleaseInfo | undefined) => void;
 }
 
 export class PeerStream {

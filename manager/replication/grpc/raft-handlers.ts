@@ -24,7 +24,7 @@ import { messageFromWire } from "./raft-wire.ts";
 import { readSnapshot } from "./snapshot-stream.ts";
 
 export interface RaftHandlersOptions {
-  readonly transport: Pick<GrpcTransport, "admit" | "prove" | "opened" | "heard">;
+  readonly transport: Pick<GrpcTransport, "admit" | "prove" | "opened" | "recordContact">;
   readonly receiver: TransportReceiver;
   /** Throws if the caller is no longer a manager, regardless of its certificate. */
   readonly checkPeer: (caller: Caller) => void;
@@ -60,7 +60,7 @@ async function* takeMessages(
       } else {
         if (receiver.isRemoved(raftId)) throw new SwarmError("PermissionDenied", REMOVED);
         checkPeer(context.caller);
-        transport.heard(raftId);
+        transport.recordContact(raftId);
         if (part?.$case === "messages") receive({ receiver, logger }, { raftId, messages: part.value });
       }
       const nowMs = clock.monotonicMs();

@@ -35,7 +35,7 @@ const HARD_BYTES = 3 * 8;
 /** A flag, the hard state, the first index and the count. */
 const BATCH_FIXED_BYTES = 1 + HARD_BYTES + 8 + 4;
 const ENTRY_FIXED_BYTES = 8 + 1 + 4;
-const PLACE_BYTES = 2 * 8;
+const POSITION_BYTES = 2 * 8;
 
 export function encodeHead({ meta, hard, base }: SegmentHead): Uint8Array {
   const names = [Buffer.from(meta.nodeId), Buffer.from(meta.clusterId)];
@@ -96,23 +96,29 @@ export function decodeBatch(payload: Uint8Array): Batch | undefined {
   return entries === undefined ? undefined : { hard: flag === 0 ? null : { term, vote, commit }, entries };
 }
 
-export function encodeInstalled({ place, batch }: { readonly place: LogPosition; readonly batch: Batch }): Uint8Array {
-  const bytes = Buffer.alloc(PLACE_BYTES);
-  writeNumber(bytes, { number: place.index, at: 0 });
-  writeNumber(bytes, { number: place.term, at: 8 });
+export function encodeInstalled({
+  position,
+  batch,
+}: {
+  readonly position: LogPosition;
+  readonly batch: Batch;
+}): Uint8Array {
+  const bytes = Buffer.alloc(POSITION_BYTES);
+  writeNumber(bytes, { number: position.index, at: 0 });
+  writeNumber(bytes, { number: position.term, at: 8 });
   return Buffer.concat([bytes, encodeBatch(batch)]);
 }
 
 /** Returns undefined if the payload is invalid. */
 export function decodeInstalled(
   payload: Uint8Array,
-): { readonly place: LogPosition; readonly batch: Batch } | undefined {
+): { readonly position: LogPosition; readonly batch: Batch } | undefined {
   const bytes = view(payload);
-  if (bytes.length < PLACE_BYTES) return undefined;
+  if (bytes.length < POSITION_BYTES) return undefined;
   const [index, term] = readNumbers(bytes, { count: 2, at: 0 }) ?? [];
-  const batch = decodeBatch(bytes.subarray(PLACE_BYTES));
+  const batch = decodeBatch(bytes.subarray(POSITION_BYTES));
   if (index === undefined || term === undefined || batch === undefined) return undefined;
-  return { place: { index, term }, batch };
+  return { position: { index, term }, batch };
 }
 
 function decodeEntries(

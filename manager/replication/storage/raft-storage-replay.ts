@@ -48,16 +48,16 @@ export class LogReplay {
       case RecordType.SNAPSHOT_INSTALLED: {
         const installed = decodeInstalled(payload);
         if (installed === undefined) return { kind: "refused", detail: "is not a valid snapshot marker" };
-        const { place, batch } = installed;
-        if (place.index < this.memory.firstIndex())
+        const { position, batch } = installed;
+        if (position.index < this.memory.firstIndex())
           return {
             kind: "refused",
-            detail: `installs a snapshot of entry ${place.index}, which is before the start of the log`,
+            detail: `installs a snapshot of entry ${position.index}, which is before the start of the log`,
           };
         this.#isBaseOfHead = false;
-        this.#restart(place);
+        this.#restart(position);
         const taken = this.#take(batch);
-        return taken.kind === "taken" ? { kind: "taken", top: Math.max(taken.top, place.index) } : taken;
+        return taken.kind === "taken" ? { kind: "taken", top: Math.max(taken.top, position.index) } : taken;
       }
       default:
         return { kind: "refused", detail: `has type ${type}, which this version does not know` };

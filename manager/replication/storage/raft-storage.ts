@@ -66,7 +66,7 @@ export interface FirstState {
 }
 
 interface Parts {
-  readonly folder: SnapshotDirectory;
+  readonly snapshotDir: SnapshotDirectory;
   readonly replay: LogReplay;
 }
 
@@ -74,7 +74,7 @@ export class RaftStorage implements LogReader {
   readonly meta: StorageMeta;
   readonly #options: RaftStorageOptions;
   readonly #memory: MemoryStorage;
-  readonly #folder: SnapshotDirectory;
+  readonly #snapshotDir: SnapshotDirectory;
   #wal: Wal | undefined;
   #hard: HardState;
   #newest: SnapshotMeta | undefined;
@@ -83,9 +83,9 @@ export class RaftStorage implements LogReader {
   /** Serializes local snapshots and the compaction that follows them. Never rejects. */
   #saving: Promise<unknown> = Promise.resolve();
 
-  private constructor(options: RaftStorageOptions, { folder, replay }: Parts) {
+  private constructor(options: RaftStorageOptions, { snapshotDir, replay }: Parts) {
     this.#options = options;
-    this.#folder = folder;
+    this.#snapshotDir = snapshotDir;
     this.#memory = replay.memory;
     this.#hard = replay.hard;
     this.meta = defined(replay.meta, "the log's first record");
@@ -102,10 +102,10 @@ export class RaftStorage implements LogReader {
   static async #open(options: RaftStorageOptions, signal: AbortSignal): Promise<RaftStorage | undefined> {
     signal.throwIfAborted();
     const keys = await KeyRing.open(options);
-    const folder = snapshotFolder(options, keys);
+    const snapshotDir = openSnapshotDir(options, keys);
     const walOptions = walOptionsOf(options, keys);
     if (!(await Wal.exists(walOptions))) {
-      await refuseOrphans(folder, walOptions.dir);
+      await refuseOrphans(snapshotDir, walOptions.dir);
       return undefined;
     }
     const replay = new LogReplay();
@@ -114,7 +114,7 @@ export class RaftStorage implements LogReader {
     const onEnd = async (): Promise<void> => {
       const detail = replay.problem();
       if (detail !== undefined) throw damagedLogError({ path: walOptions.dir, detail });
-      storage = new RaftStorage(options, { folder, replay });
+      storage = new RaftStorage(options, { snapshotDir, replay });
       await storage.#loadNewest(walOptions.dir);
     };
     const wal = await Wal.open(
@@ -124,7 +124,7 @@ export class RaftStorage implements LogReader {
     );
     const opened = defined<RaftStorage>(storage, "the storage");
     opened.#wal = wal;
-    await folder.settle();
+    await snapshotDir.settle();
     return opened;
   }
 
@@ -136,17 +136,17 @@ export class RaftStorage implements LogReader {
   static async #create(options: RaftStorageOptions, first: FirstState, signal: AbortSignal): Promise<RaftStorage> {
     signal.throwIfAborted();
     const keys = await KeyRing.open(options);
-    const folder = snapshotFolder(options, keys);
+    const snapshotDir = openSnapshotDir(options, keys);
     const walOptions = walOptionsOf(options, keys);
     if (await Wal.exists(walOptions))
       throw new SwarmError("AlreadyExists", `a manager's log already exists in ${walOptions.dir}`);
-    await refuseOrphans(folder, walOptions.dir);
-    await folder.settle();
-    await folder.tidy();
+    await refuseOrphans(snapshotDir, walOptions.dir);
+    await snapshotDir.settle();
+    await snapshotDir.tidy();
     const { snapshot, meta } = first;
     // A received snapshot counts only once a log refers to it, so a crash before that leaves no state behind.
     if (snapshot !== undefined)
-      await folder.write(snapshot.meta, { pieces: snapshot.pieces, isReceived: true, signal });
+      await snapshotDir.write(snapshot.meta, { pieces: snapshot.pieces, isReceived: true, signal });
     const base = { index: snapshot?.meta.index ?? 0, term: snapshot?.meta.term ?? 0 };
     const hard = { ...first.hard, commit: Math.max(first.hard.commit, base.index) };
     const head = encodeHead({ meta, hard: { ...hard, commit: base.index }, base });
@@ -198,8 +198,8 @@ export class RaftStorage implements LogReader {
     const loaded = this.#loaded;
     this.#loaded = undefined;
     if (loaded !== undefined && loaded.meta.index === this.#newest?.index) return loaded;
-    const file = this.#newest === undefined ? undefined : this.#folder.findUsable(this.#newest.index);
-    return file === undefined ? undefined : this.#folder.load(file);
+    const file = this.#newest === undefined ? undefined : this.#snapshotDir.findUsable(this.#newest.index);
+    return file === undefined ? undefined : this.#snapshotDir.load(file);
   }
 
   /**
@@ -229,9 +229,9 @@ export class RaftStorage implements LogReader {
 
   /** Yields a stored snapshot in chunks of at most 256 KiB. Throws NotFound if it has been removed. */
   async *readSnapshot(index: Index): AsyncGenerator<Uint8Array, void, undefined> {
-    const file = this.#folder.findUsable(index);
+    const file = this.#snapshotDir.findUsable(index);
     if (file === undefined) throw snapshotNotFound(index);
-    yield* this.#folder.stream(file);
+    yield* this.#snapshotDir.stream(file);
   }
 
   /**
@@ -240,7 +240,7 @@ export class RaftStorage implements LogReader {
    */
   async receiveSnapshot(meta: SnapshotMeta, chunks: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
-    await this.#folder.write(meta, { pieces: chunks, isReceived: true, signal });
+    await this.#snapshotDir.write(meta, { pieces: chunks, isReceived: true, signal });
   }
 
   /**
@@ -250,9 +250,9 @@ export class RaftStorage implements LogReader {
    */
   async installSnapshot(work: StorageWork & { readonly meta: SnapshotMeta }): Promise<{ readonly bytes: Uint8Array }> {
     const place = { index: work.meta.index, term: work.meta.term };
-    const file = this.#folder.findWaiting(place);
+    const file = this.#snapshotDir.findWaiting(place);
     if (file === undefined) throw snapshotNotFound(place.index);
-    const { meta, bytes } = await this.#folder.load(file);
+    const { meta, bytes } = await this.#snapshotDir.load(file);
     assert(place.index >= this.#memory.firstIndex(), "an installed snapshot is newer than the ones before");
     const hard = { ...(work.hard ?? this.#hard), commit: Math.max((work.hard ?? this.#hard).commit, place.index) };
     const problem = hardProblem(this.#hard, hard);
@@ -261,10 +261,10 @@ export class RaftStorage implements LogReader {
     const [head, ...rest] = splitWork({ hard, entries: work.entries }, limits);
     const batch = defined(head, "the hard state");
     const top = Math.max(place.index, batch.entries.at(-1)?.index ?? 0);
-    const payload = encodeInstalled({ place, batch });
+    const payload = encodeInstalled({ position: place, batch });
     const result = await this.#log.append({ type: RecordType.SNAPSHOT_INSTALLED, payload, top });
     if (result.kind === "full") throw new SwarmError("ResourceExhausted", result.reason);
-    this.#folder.install(file);
+    this.#snapshotDir.install(file);
     this.#newest = meta;
     this.#loaded = undefined;
     this.#memory.applySnapshot(snapshotRef(meta));
@@ -274,7 +274,7 @@ export class RaftStorage implements LogReader {
       const appended = await this.append(part);
       if (appended.kind === "full") throw new SwarmError("ResourceExhausted", appended.reason);
     }
-    await this.#folder.tidy();
+    await this.#snapshotDir.tidy();
     return { bytes };
   }
 
@@ -310,20 +310,20 @@ export class RaftStorage implements LogReader {
   async #save(meta: SnapshotMeta, pieces: Iterable<Uint8Array>): Promise<void> {
     if (meta.index <= this.snapshotIndex || meta.index < this.#memory.firstIndex()) return;
     assert(this.#memory.term(meta.index) === meta.term, "a snapshot is of an entry that is in the log");
-    const file = await this.#folder.write(meta, { pieces, isReceived: false, signal: undefined });
+    const file = await this.#snapshotDir.write(meta, { pieces, isReceived: false, signal: undefined });
     if (this.#memory.term(meta.index) === meta.term && meta.index > this.snapshotIndex) {
-      this.#folder.use(file);
+      this.#snapshotDir.use(file);
       this.#newest = meta;
       this.#loaded = undefined;
       this.#memory.setSnapshot(snapshotRef(meta));
       await this.#compact();
     }
-    await this.#folder.tidy();
+    await this.#snapshotDir.tidy();
   }
 
   /** Drops the entries that the older of the two snapshots covers, except for the trailing ones. */
   async #compact(): Promise<void> {
-    const [older, newest] = this.#folder.usable;
+    const [older, newest] = this.#snapshotDir.usable;
     if (older === undefined || newest === undefined) return;
     const through = Math.min(older.index, this.#memory.lastIndex() - (this.#options.keptEntries ?? KEPT_ENTRIES));
     if (through >= this.#memory.firstIndex()) this.#memory.compact(through);
@@ -337,17 +337,17 @@ export class RaftStorage implements LogReader {
   async #loadNewest(walDir: string): Promise<void> {
     const base = this.#memory.firstIndex() - 1;
     const last = this.#memory.lastIndex();
-    const files = await this.#folder.list();
+    const files = await this.#snapshotDir.list();
     for (const file of files) if (!file.isReceived) checkOwn(file, { memory: this.#memory, walDir });
     const fitting = files.filter((file) => this.#memory.term(file.index) === file.term);
-    const newest = await this.#folder.loadNewest(fitting);
+    const newest = await this.#snapshotDir.loadNewest(fitting);
     if (newest === undefined && base > 0) {
       const detail = `the log holds entries ${base + 1} to ${last}, but there is no intact snapshot of entry ${base} or later`;
-      throw damagedLogError({ path: this.#folder.path, detail });
+      throw damagedLogError({ path: this.#snapshotDir.path, detail });
     }
     if (newest === undefined) return;
     const { file, loaded } = newest;
-    this.#folder.keep(fitting.filter((each) => each.index <= file.index));
+    this.#snapshotDir.keep(fitting.filter((each) => each.index <= file.index));
     this.#newest = loaded.meta;
     this.#loaded = loaded;
     this.#memory.setSnapshot(snapshotRef(loaded.meta));
@@ -367,7 +367,7 @@ async function withDiskErrorContext<T>({ dir }: RaftStorageOptions, action: () =
   }
 }
 
-function snapshotFolder({ disk, dir, logger, random }: RaftStorageOptions, keys: KeyRing): SnapshotDirectory {
+function openSnapshotDir({ disk, dir, logger, random }: RaftStorageOptions, keys: KeyRing): SnapshotDirectory {
   return new SnapshotDirectory({ disk, dir: `${dir}/snap`, logger, random, keys });
 }
 
@@ -376,8 +376,8 @@ function walOptionsOf({ disk, dir, logger, segmentBytes }: RaftStorageOptions, k
 }
 
 /** A local snapshot without a log means that the log was lost. */
-async function refuseOrphans(folder: SnapshotDirectory, walDir: string): Promise<void> {
-  const own = (await folder.list()).find((file) => !file.isReceived);
+async function refuseOrphans(snapshotDir: SnapshotDirectory, walDir: string): Promise<void> {
+  const own = (await snapshotDir.list()).find((file) => !file.isReceived);
   if (own === undefined) return;
   throw damagedLogError({
     path: walDir,

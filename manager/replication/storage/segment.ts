@@ -15,7 +15,7 @@ export interface SegmentPosition {
 /** "TSWL", followed by the log's format version. */
 const MAGIC = 0x5453574c;
 const VERSION = 2;
-const PLACE_BYTES = 24;
+const POSITION_BYTES = 24;
 
 export interface SegmentFile extends SegmentPosition {
   readonly path: string;
@@ -32,33 +32,33 @@ const ZEROS_BYTES = 1_048_576;
 
 /** Encodes a segment's first record: its position, followed by an opaque head. */
 export function encodeSegment({
-  place,
+  position,
   head,
 }: {
-  readonly place: SegmentPosition;
+  readonly position: SegmentPosition;
   readonly head: Uint8Array;
 }): Uint8Array {
-  const bytes = Buffer.alloc(PLACE_BYTES);
+  const bytes = Buffer.alloc(POSITION_BYTES);
   bytes.writeUInt32BE(MAGIC, 0);
   bytes.writeUInt32BE(VERSION, 4);
-  bytes.writeBigUInt64BE(BigInt(place.segment), 8);
-  bytes.writeBigUInt64BE(BigInt(place.firstIndex), 16);
+  bytes.writeBigUInt64BE(BigInt(position.segment), 8);
+  bytes.writeBigUInt64BE(BigInt(position.firstIndex), 16);
   return Buffer.concat([bytes, head]);
 }
 
 /** Returns undefined if the payload is invalid or has another version. */
 export function decodeSegment(
   payload: Uint8Array,
-): { readonly place: SegmentPosition; readonly head: Uint8Array } | undefined {
+): { readonly position: SegmentPosition; readonly head: Uint8Array } | undefined {
   const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.length);
-  if (bytes.length < PLACE_BYTES || bytes.readUInt32BE(0) !== MAGIC || bytes.readUInt32BE(4) !== VERSION)
+  if (bytes.length < POSITION_BYTES || bytes.readUInt32BE(0) !== MAGIC || bytes.readUInt32BE(4) !== VERSION)
     return undefined;
   const place = { segment: Number(bytes.readBigUInt64BE(8)), firstIndex: Number(bytes.readBigUInt64BE(16)) };
-  return { place, head: bytes.subarray(PLACE_BYTES) };
+  return { position: place, head: bytes.subarray(POSITION_BYTES) };
 }
 
-export function segmentPath(dir: string, place: SegmentPosition): string {
-  return `${dir}/wal-${hex(place.segment)}-${hex(place.firstIndex)}.log`;
+export function segmentPath(dir: string, position: SegmentPosition): string {
+  return `${dir}/wal-${hex(position.segment)}-${hex(position.firstIndex)}.log`;
 }
 
 /** Sorts file names into segments, in order, and spares. */

@@ -145,8 +145,8 @@ export class SnapshotDirectory {
   }
 
   /** Finds a snapshot that was received but not installed. */
-  findWaiting(place: LogPosition): SnapshotFile | undefined {
-    return this.#waiting.find((each) => each.index === place.index && each.term === place.term);
+  findWaiting(position: LogPosition): SnapshotFile | undefined {
+    return this.#waiting.find((each) => each.index === position.index && each.term === position.term);
   }
 
   findUsable(index: Index): SnapshotFile | undefined {

@@ -136,7 +136,7 @@ class SegmentReplay {
   #head(record: FoundRecord, payload: Uint8Array): Uint8Array {
     const { file } = this.#task.segment;
     const found = record.type === RecordType.SEGMENT ? decodeSegment(payload) : undefined;
-    if (found?.place.segment === file.segment && found.place.firstIndex === file.firstIndex) return found.head;
+    if (found?.position.segment === file.segment && found.position.firstIndex === file.firstIndex) return found.head;
     throw this.#damaged("its first record belongs to a different file");
   }
 

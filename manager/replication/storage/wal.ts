@@ -149,7 +149,7 @@ export class Wal {
     const place = { segment: 1, firstIndex: first.head.firstIndex };
     const chain = new Chain({ sequence: 0, crc: 0, key: await keys.current() });
     const records = [
-      chain.encode(RecordType.SEGMENT, encodeSegment({ place, head: first.head.payload })),
+      chain.encode(RecordType.SEGMENT, encodeSegment({ position: place, head: first.head.payload })),
       ...first.writes.map((write) => chain.encode(write.type, write.payload)),
     ];
     const bytes = Buffer.concat(records);
@@ -278,9 +278,9 @@ export class Wal {
     this.#spare = undefined;
     let spare = "file" in ready ? ready : undefined;
     const head = this.#head();
-    const place: SegmentPosition = { segment: this.#current().file.segment + 1, firstIndex: head.firstIndex };
+    const position: SegmentPosition = { segment: this.#current().file.segment + 1, firstIndex: head.firstIndex };
     const chain = this.#chain(key);
-    const header = chain.encode(RecordType.SEGMENT, encodeSegment({ place, head: head.payload }));
+    const header = chain.encode(RecordType.SEGMENT, encodeSegment({ position, head: head.payload }));
     try {
       spare ??= await this.#prepare();
       this.#mustRoll = true;
@@ -290,7 +290,7 @@ export class Wal {
       if (spare !== undefined) await discardSpare(disk, spare);
       return this.#full("cannot begin a new segment of the log", error);
     }
-    const path = segmentPath(dir, place);
+    const path = segmentPath(dir, position);
     try {
       await disk.rename({ from: spare.path, to: path });
       await disk.syncDir(dir);
@@ -303,7 +303,7 @@ export class Wal {
     this.#file = spare.file;
     this.#offset = header.length;
     this.#advance(chain);
-    this.#segments.push({ file: { ...place, path }, top: 0 });
+    this.#segments.push({ file: { ...position, path }, top: 0 });
     await Promise.allSettled([old.close()]);
     this.#beginSpare();
     return { kind: "durable" };

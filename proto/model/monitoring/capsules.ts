@@ -20,11 +20,11 @@ export function matchesCapsuleQuery(capsule: Capsule, { service, task }: Capsule
   return isTask && (service === "" || capsule.serviceName === service || capsule.serviceId.startsWith(service));
 }
 
-export function offerCapsule(archive: RecordSink, { capsule, nodeId, nodeName }: NormalizedCapsule): void {
+export function offerCapsule(redis: RecordSink, { capsule, nodeId, nodeName }: NormalizedCapsule): void {
   const { endedAtMs: atMs, exitCode, taskId, taskName } = capsule;
   const fields = { task: taskId, name: taskName, node: nodeId, hostname: nodeName, exit: String(exitCode) };
   const offer = (series: Series, kept: Capsule): void =>
-    archive.offer(series, { atMs, fields: { ...fields, capsule: Capsule.encode(kept).finish() } });
+    redis.offer(series, { atMs, fields: { ...fields, capsule: Capsule.encode(kept).finish() } });
   const error = redactReason(capsule.error);
   const checks = capsule.checks.map((check) => ({ ...check, output: redactReason(check.output) }));
   offer(CAPSULE_LIST, { ...capsule, error, checks: [], log: [] });

@@ -8,7 +8,7 @@ import type { Random } from "../../base/random.ts";
 import type { RecordSink, StoredRedisRecord, Series } from "./sink.ts";
 
 export interface RedisWriter {
-  readonly archive: RecordSink;
+  readonly redis: RecordSink;
   readonly clock: Clock;
   readonly random: Random;
 }
@@ -28,11 +28,11 @@ export function recordNumber(record: StoredRedisRecord, name: string): number {
 }
 
 export async function newestRecord(
-  archive: RecordSink,
+  redis: RecordSink,
   series: Series,
   signal: AbortSignal,
 ): Promise<StoredRedisRecord | undefined> {
-  for await (const [record] of archive.read(series, { sinceMs: 0, untilMs: Infinity, newestFirst: true }, signal))
+  for await (const [record] of redis.read(series, { sinceMs: 0, untilMs: Infinity, newestFirst: true }, signal))
     if (record !== undefined) return record;
   return undefined;
 }
@@ -45,7 +45,7 @@ export async function retryWithRedis<T>(
 ): Promise<T> {
   const backoff = new Backoff({ ...RETRY, random: writer.random });
   for (;;) {
-    await waitForRedis(writer.archive, signal);
+    await waitForRedis(writer.redis, signal);
     try {
       return await action();
     } catch (error) {
@@ -55,11 +55,11 @@ export async function retryWithRedis<T>(
   }
 }
 
-async function waitForRedis(archive: RecordSink, signal: AbortSignal): Promise<void> {
+async function waitForRedis(redis: RecordSink, signal: AbortSignal): Promise<void> {
   const changed = new Notifier();
-  const stop = archive.onChange(() => changed.raise());
+  const stop = redis.onChange(() => changed.raise());
   try {
-    while (!archive.isSet) await changed.wait(signal);
+    while (!redis.isSet) await changed.wait(signal);
   } finally {
     stop();
   }

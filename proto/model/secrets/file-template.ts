@@ -14,7 +14,7 @@ export interface FileTemplate {
 }
 
 export interface TemplateSources {
-  readonly facts: TemplateContext;
+  readonly context: TemplateContext;
   /** Each is KEY=VALUE. */
   readonly env: readonly string[];
   /** Returns the unrendered content of one of the task's secrets or configs. */
@@ -42,7 +42,7 @@ export function checkFileTemplate(file: FileTemplate): void {
 }
 
 /** Throws InvalidArgument. */
-export function renderFileTemplate(file: FileTemplate, { byTarget, env, facts }: TemplateSources): Uint8Array {
+export function renderFileTemplate(file: FileTemplate, { byTarget, env, context }: TemplateSources): Uint8Array {
   const read = (from: FileKindName | "env", key: string): string => {
     if (from === "env") return env.findLast((entry) => entry.startsWith(`${key}=`))?.slice(key.length + 1) ?? "";
     const data = byTarget(from, key);
@@ -51,7 +51,7 @@ export function renderFileTemplate(file: FileTemplate, { byTarget, env, facts }:
     throw new SafeError(`${from} target ${isLiteral ? `${key} ` : ""}not found: add it to the service with --${from}`);
   };
   try {
-    const filled = Buffer.from(compiled(file, read)(facts, STEPS_MAX));
+    const filled = Buffer.from(compiled(file, read)(context, STEPS_MAX));
     if (filled.length > RENDERED_BYTES_MAX)
       throw new SafeError(`the result is larger than ${RENDERED_BYTES_MAX} bytes`);
     return filled;

@@ -103,56 +103,56 @@ function withoutDefaults(fields: Readonly<Record<string, unknown>>): Readonly<Re
   );
 }
 
-function compare(pair: Pair, place: FieldPath): readonly string[] {
+function compare(pair: Pair, field: FieldPath): readonly string[] {
   const { before, after } = pair;
   if (before === after) return [];
-  if (Array.isArray(before) || Array.isArray(after)) return compareLists(pair, place);
-  if (isFields(before) || isFields(after)) return compareFields(pair, place);
-  return [line(pair, place)];
+  if (Array.isArray(before) || Array.isArray(after)) return compareLists(pair, field);
+  if (isFields(before) || isFields(after)) return compareFields(pair, field);
+  return [line(pair, field)];
 }
 
-function compareFields({ before, after }: Pair, place: FieldPath): readonly string[] {
+function compareFields({ before, after }: Pair, field: FieldPath): readonly string[] {
   const left = isFields(before) ? before : {};
   const right = isFields(after) ? after : {};
   const names = new Set([...Object.keys(left), ...Object.keys(right)]);
   const lines = [...names].flatMap((name) =>
-    compare({ before: left[name], after: right[name] }, { path: inner(place, name), key: name }),
+    compare({ before: left[name], after: right[name] }, { path: inner(field, name), key: name }),
   );
   // For a message without fields, only its presence can differ.
-  if (lines.length === 0 && isFields(before) !== isFields(after) && place.path !== "")
-    return [`${isFields(after) ? "+" : "-"} ${place.path}: {}`];
+  if (lines.length === 0 && isFields(before) !== isFields(after) && field.path !== "")
+    return [`${isFields(after) ? "+" : "-"} ${field.path}: {}`];
   return lines;
 }
 
-function compareLists({ before, after }: Pair, place: FieldPath): readonly string[] {
-  const left = textsOf(before, place.key);
-  const right = textsOf(after, place.key);
-  if (ORDERED.includes(place.key)) {
+function compareLists({ before, after }: Pair, field: FieldPath): readonly string[] {
+  const left = textsOf(before, field.key);
+  const right = textsOf(after, field.key);
+  if (ORDERED.includes(field.key)) {
     const pair = { before: wordsOf(left), after: wordsOf(right) };
-    return pair.before === pair.after ? [] : [line(pair, place)];
+    return pair.before === pair.after ? [] : [line(pair, field)];
   }
-  if (place.key === ENV) return compareEnv({ left, right }, place);
+  if (field.key === ENV) return compareEnv({ left, right }, field);
   const gone = without(left, right);
   const come = without(right, left);
   if (gone.length === 0 && come.length === 0 && left.some((text, index) => text !== right[index]))
-    return [`~ ${place.path}: ${left.join(", ")} -> ${right.join(", ")}`];
-  return [...gone.map((text) => `- ${place.path}: ${text}`), ...come.map((text) => `+ ${place.path}: ${text}`)];
+    return [`~ ${field.path}: ${left.join(", ")} -> ${right.join(", ")}`];
+  return [...gone.map((text) => `- ${field.path}: ${text}`), ...come.map((text) => `+ ${field.path}: ${text}`)];
 }
 
 /** Compares variables by name. Duplicates and reordering are shown as for any other list. */
 function compareEnv(
   lists: { readonly left: readonly string[]; readonly right: readonly string[] },
-  place: FieldPath,
+  field: FieldPath,
 ): readonly string[] {
   const [before, after] = [lists.left, lists.right].map((list) => new Map(list.map(splitVariable)));
   if (before?.size !== lists.left.length || after?.size !== lists.right.length)
-    return compareLists({ before: lists.left, after: lists.right }, { ...place, key: "" });
+    return compareLists({ before: lists.left, after: lists.right }, { ...field, key: "" });
   const found = compareFields(
     { before: Object.fromEntries(before), after: Object.fromEntries(after) },
-    { path: place.path, key: MAPS[0] ?? "" },
+    { path: field.path, key: MAPS[0] ?? "" },
   );
   if (found.length > 0 || lists.left.every((text, index) => text === lists.right[index])) return found;
-  return [`~ ${place.path}: ${lists.left.join(", ")} -> ${lists.right.join(", ")}`];
+  return [`~ ${field.path}: ${lists.left.join(", ")} -> ${lists.right.join(", ")}`];
 }
 
 function splitVariable(text: string): readonly [string, string] {

@@ -60,9 +60,9 @@ async function measure(client: { readonly pid: number }, way: Way, kind: Kind): 
   child.stdout.on("data", (data: Buffer) => (said += data.toString()));
   await once(child, "close");
   if (/Socket errors|Non-2xx/.test(said)) throw new Error(`${way.name}, ${kind}: ${said}`);
-  const figure = Number(/Requests\/sec:\s+([\d.]+)/.exec(said)?.[1] ?? Number.NaN);
-  if (!(figure > 0)) throw new Error(`${way.name}, ${kind}: no figure in ${said}`);
-  return figure;
+  const value = Number(/Requests\/sec:\s+([\d.]+)/.exec(said)?.[1] ?? Number.NaN);
+  if (!(value > 0)) throw new Error(`${way.name}, ${kind}: no figure in ${said}`);
+  return value;
 }
 
 /** Replaces the mesh's rules with source NAT to an address that other nodes can reply to. */
@@ -126,27 +126,27 @@ async function run(): Promise<readonly BenchRow[]> {
 async function rounds(client: { readonly pid: number }, ways: readonly Way[]): Promise<readonly BenchRow[]> {
   const rows: BenchRow[] = [];
   for (const kind of Object.keys(KINDS) as Kind[]) {
-    const figures = new Map(ways.map(({ name }) => [name, [] as number[]]));
+    const samples = new Map(ways.map(({ name }) => [name, [] as number[]]));
     for (let round = -1; round < ROUNDS; round += 1) {
       // Compared variants run back to back, in reverse order every other round.
       for (const way of round % 2 === 0 ? ways : ways.toReversed()) {
-        const figure = await measure(client, way, kind);
-        if (round >= 0) figures.get(way.name)?.push(figure);
+        const value = await measure(client, way, kind);
+        if (round >= 0) samples.get(way.name)?.push(value);
       }
     }
     const row = (
       what: string,
       pair: { readonly ours: Way["name"]; readonly peer: Way["name"]; readonly peerName: string },
     ): BenchRow => {
-      const ours = figures.get(pair.ours) ?? [];
-      const peer = figures.get(pair.peer) ?? [];
+      const ours = samples.get(pair.ours) ?? [];
+      const peer = samples.get(pair.peer) ?? [];
       return {
         what: `${what}, ${kind}`,
         unit: "per s",
         ours: rounded(median(ours)),
         peer: rounded(median(peer)),
         peer_name: pair.peerName,
-        ratio: Math.round(median(ours.map((figure, at) => figure / (peer[at] ?? Number.NaN))) * 100) / 100,
+        ratio: Math.round(median(ours.map((value, at) => value / (peer[at] ?? Number.NaN))) * 100) / 100,
         runs: ROUNDS,
       };
     };

@@ -36,9 +36,9 @@ async function measure(name: string, pair: Pair): Promise<number> {
   const client = iperf(pair.client, { cpu: 0, words: ["-c", pair.address, "-t", `${SECONDS}`, "-C", "cubic", "-J"] });
   const [said] = await Promise.all([client, server]);
   const told = JSON.parse(said) as { readonly end?: { readonly sum_received?: { readonly bits_per_second: number } } };
-  const figure = (told.end?.sum_received?.bits_per_second ?? Number.NaN) / GIGA;
-  if (!(figure > 0)) throw new Error(`${name}: no figure in ${said}`);
-  return figure;
+  const value = (told.end?.sum_received?.bits_per_second ?? Number.NaN) / GIGA;
+  if (!(value > 0)) throw new Error(`${name}: no figure in ${said}`);
+  return value;
 }
 
 /** Runs iperf3 at high priority to reduce noise, and returns its output. */
@@ -59,16 +59,16 @@ async function iperf(
 }
 
 async function rounds(ways: Readonly<Record<string, Pair>>): Promise<ReadonlyMap<string, readonly number[]>> {
-  const figures = new Map(Object.keys(ways).map((name) => [name, [] as number[]]));
+  const samples = new Map(Object.keys(ways).map((name) => [name, [] as number[]]));
   const order = Object.entries(ways);
   for (let round = -1; round < ROUNDS; round += 1) {
     // Compared variants run back to back, in reverse order every other round.
     for (const [name, pair] of round % 2 === 0 ? order : order.toReversed()) {
-      const figure = await measure(name, pair);
-      if (round >= 0) figures.get(name)?.push(figure);
+      const value = await measure(name, pair);
+      if (round >= 0) samples.get(name)?.push(value);
     }
   }
-  return figures;
+  return samples;
 }
 
 async function run(): Promise<readonly BenchRow[]> {
@@ -82,20 +82,20 @@ async function run(): Promise<readonly BenchRow[]> {
       plain: await plainPair(lab, peers),
       direct: await overlayPair(lab, BARE),
     };
-    const figures = await rounds(ways);
+    const samples = await rounds(ways);
     const row = (
       what: string,
       pair: { readonly ours: string; readonly peer: string; readonly peerName: string },
     ): BenchRow => {
-      const ours = figures.get(pair.ours) ?? [];
-      const peer = figures.get(pair.peer) ?? [];
+      const ours = samples.get(pair.ours) ?? [];
+      const peer = samples.get(pair.peer) ?? [];
       return {
         what,
         unit: "Gb/s",
         ours: rounded(median(ours)),
         peer: rounded(median(peer)),
         peer_name: pair.peerName,
-        ratio: Math.round(median(ours.map((figure, at) => figure / (peer[at] ?? Number.NaN))) * 100) / 100,
+        ratio: Math.round(median(ours.map((value, at) => value / (peer[at] ?? Number.NaN))) * 100) / 100,
         runs: ROUNDS,
       };
     };

@@ -73,7 +73,7 @@ async function removeStaleLabs(): Promise<void> {
 export class TestLab {
   readonly #channels = new Map<string, RpcChannel>();
   /** The manager that receives commands and API calls. */
-  door = "m1";
+  manager = "m1";
   #lab: Lab;
 
   constructor(lab: Lab) {
@@ -91,7 +91,7 @@ export class TestLab {
 
   /** The control API client for the current manager. */
   get control(): Client<typeof ControlService> {
-    return createClient(ControlService, this.#channel(this.door));
+    return createClient(ControlService, this.#channel(this.manager));
   }
 
   local(node: string): Client<typeof LocalService> {
@@ -117,7 +117,7 @@ export class TestLab {
 
   /** Runs a CLI command that must succeed on the current manager, and returns its output. */
   async run(...words: readonly string[]): Promise<string> {
-    const ran = await this.tsswarm(this.door, words);
+    const ran = await this.tsswarm(this.manager, words);
     assert.equal(ran.code, 0, `tsswarm ${words.join(" ")} failed: ${ran.stdout}${ran.stderr}`);
     return ran.stdout;
   }

@@ -24,10 +24,10 @@ export const NEVER: AbortSignal = new AbortController().signal;
 const network: EngineOptions["network"] = {
   ...noNetwork,
   resolve: (name) => Promise.resolve({ id: name, name, driver: "bridge" }),
-  check: (places) => Promise.resolve(places),
+  check: (attachments) => Promise.resolve(attachments),
   nameOf: (id) => id,
   driverOf: () => undefined,
-  change: (wires, signal) => noNetwork.reserve(wires, signal),
+  change: (request, signal) => noNetwork.reserve(request, signal),
   connectionsOf: () => ({ endpoints: [], ports: [] }),
 };
 

@@ -24,7 +24,7 @@ export const noNetwork: ContainerNetwork = {
 /** Creates an executor as a starting daemon would. Every image name resolves to `image`. */
 export function makeExecutor(
   bed: TestBed,
-  { image, ...parts }: { readonly image: ContainerImage } & Pick<TaskDeps, "volumes"> & Partial<TaskDeps>,
+  { image, ...deps }: { readonly image: ContainerImage } & Pick<TaskDeps, "volumes"> & Partial<TaskDeps>,
 ): ContainerExecutor {
   return new ContainerExecutor({
     runtime: openContainerRuntime({ clock: systemClock }),
@@ -40,6 +40,6 @@ export function makeExecutor(
     clock: systemClock,
     logger: silentLogger,
     describe: () => Promise.resolve(NodeDescription.create()),
-    ...parts,
+    ...deps,
   });
 }

@@ -21,8 +21,8 @@ const FAULTS_MS = 180_000;
 const OUTAGE_MAX_MS = 30_000;
 const { ACTIVE, DRAIN, PAUSE } = NodeSpec_Availability;
 
-export function updatesWorkload(parts: WorkloadDeps): Workload {
-  const { elections, fail, fork, machines, scheduler, seed, trace } = parts;
+export function updatesWorkload(deps: WorkloadDeps): Workload {
+  const { elections, fail, fork, machines, scheduler, seed, trace } = deps;
   const now = (): Moment => ({ atMs: scheduler.nowMs, elections: elections() });
   const containers = new Containers(now);
   const checks = new UpdateChecks({ containers, now, trace, fail });

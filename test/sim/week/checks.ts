@@ -21,7 +21,7 @@ export async function checkWeek(cluster: FastCluster, record: WeekRecord): Promi
   const expired = await cluster.command(`node ls --at ${stamp(record.moments[0]?.atMs ?? 0)}`);
   assert.deepEqual([expired.code, expired.out], [1, ""], "the first hours have expired");
   assert.match(expired.err, /history reaches back to/);
-  assert.deepEqual(cluster.keeper.history.reach().gaps, []);
+  assert.deepEqual(cluster.historyStore.history.reach().gaps, []);
   const week = record.moments.filter(({ atMs }) => atMs >= cluster.clock.now() - 7 * DAY_MS);
   await checkEveryMoment(cluster, week);
   await checkCommands(cluster, week);
@@ -29,7 +29,7 @@ export async function checkWeek(cluster: FastCluster, record: WeekRecord): Promi
 }
 
 /** Reads the history once, because loading ten thousand states separately would take half an hour. */
-async function checkEveryMoment({ keeper: { history } }: FastCluster, moments: readonly Moment[]): Promise<void> {
+async function checkEveryMoment({ historyStore: { history } }: FastCluster, moments: readonly Moment[]): Promise<void> {
   const first = await history.stateAt(defined(moments[0], "the week has moments").atMs, LOCAL.signal);
   const fingerprint = new Fingerprint(first);
   let next = 0;
@@ -48,7 +48,7 @@ async function checkCommands(cluster: FastCluster, moments: readonly Moment[]): 
   assert.ok(moments.some(({ printed }) => printed !== undefined));
   for (const { atMs, fingerprint, printed } of moments) {
     if (printed === undefined) continue;
-    const view = await cluster.keeper.history.stateAt(atMs, LOCAL.signal);
+    const view = await cluster.historyStore.history.stateAt(atMs, LOCAL.signal);
     assert.equal(new Fingerprint(view).sum, fingerprint, `the state at ${stamp(atMs)}`);
     for (const [line, out] of printed) assert.equal(await must(cluster, `${line} --at ${stamp(atMs)}`), out);
   }

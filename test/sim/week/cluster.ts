@@ -29,13 +29,13 @@ const FLUSH_MS = 5_000;
 const REPORTS_AT_ONCE = 100;
 
 export type Files = Partial<Pick<HistoryStoreOptions, "disk" | "dir" | "keepBytes">>;
-type Parts = Pick<FastCluster, "clock" | "keeper" | "store"> & { readonly time: { nowMs: number } };
+type Parts = Pick<FastCluster, "clock" | "historyStore" | "store"> & { readonly time: { nowMs: number } };
 
 export class FastCluster {
   readonly random: Random = seededRandom(19);
   readonly clock: Clock;
   readonly store: Store;
-  readonly keeper: HistoryStore;
+  readonly historyStore: HistoryStore;
   readonly #time: Parts["time"];
   readonly #stage: CommandSetup;
   readonly #runner = new PassRunner({
@@ -47,10 +47,10 @@ export class FastCluster {
   readonly #changed = new Set<string>();
   #flushedAtMs = 0;
 
-  private constructor({ clock, keeper, store, time }: Parts) {
+  private constructor({ clock, historyStore, store, time }: Parts) {
     this.clock = clock;
     this.store = store;
-    this.keeper = keeper;
+    this.historyStore = historyStore;
     this.#time = time;
     const control = createControl({
       store: authoredStore(store, "m1"),
@@ -61,14 +61,14 @@ export class FastCluster {
       rotateTokens: (rootCa) => rootCa,
       streams: { connect: () => assert.fail("no stream is wanted here") },
     });
-    const past = createHistoryQueries({
+    const queries = createHistoryQueries({
       nodeId: "",
       clock,
-      history: keeper.history,
+      history: historyStore.history,
       log: { readBarrier: () => Promise.resolve() },
     });
     const info = (): Promise<InfoResponse> => Promise.resolve(InfoResponse.create({ isManager: true }));
-    this.#stage = { control: askedLocally(withAuthors(control)), local: { ...askedLocally(past), info } };
+    this.#stage = { control: askedLocally(withAuthors(control)), local: { ...askedLocally(queries), info } };
     store.subscribe(({ events }) => {
       this.#runner.observe(events);
       for (const { kind, object } of events) {
@@ -88,7 +88,12 @@ export class FastCluster {
         return Promise.resolve({ kind: "committed", index: store.version });
       },
     });
-    const cluster = new FastCluster({ clock, store, time, keeper: await openTestHistory({ store, clock, ...files }) });
+    const cluster = new FastCluster({
+      clock,
+      store,
+      time,
+      historyStore: await openTestHistory({ store, clock, ...files }),
+    });
     await addCluster(store);
     return cluster;
   }
@@ -107,7 +112,7 @@ export class FastCluster {
       time.nowMs = Math.min(endMs, nextMs, this.#changed.size > 0 ? time.nowMs + STEP_MS : Infinity);
       if (time.nowMs - this.#flushedAtMs < FLUSH_MS) continue;
       this.#flushedAtMs = time.nowMs;
-      await this.keeper.flush();
+      await this.historyStore.flush();
     }
   }
 

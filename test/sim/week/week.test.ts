@@ -16,7 +16,7 @@ test("a busy week stays within its disk and memory limits, and queries for every
     within("disk", { mib: diskMib, max: 512 });
     const restMib = heldMib();
     within("memory of the state and its history", { mib: restMib, max: 64 });
-    const view = await cluster.keeper.history.stateAt(cluster.clock.now() - 3 * DAY_MS, LOCAL.signal);
+    const view = await cluster.historyStore.history.stateAt(cluster.clock.now() - 3 * DAY_MS, LOCAL.signal);
     within("memory of a past state", { mib: heldMib() - restMib, max: 64 });
     assert.ok(view.tasks.count() > 2_000);
     await checkWeek(cluster, record);

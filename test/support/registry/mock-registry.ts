@@ -28,7 +28,7 @@ export interface MockRegistry {
   readonly url: string;
   readonly content: MockContent;
   /** Passwords and tokens; a test may change the password. */
-  readonly door: MockAuth;
+  readonly auth: MockAuth;
   /** All requests in order, including rejected ones. */
   readonly requests: SeenRequest[];
   /** The methods and paths of `requests`, for comparisons. */
@@ -61,7 +61,7 @@ export async function startMockRegistry(options: MockOptions = {}): Promise<Mock
     };
     requests.push(seen);
     if (body === undefined) return;
-    let answer = door.answer(seen) ?? content.answer(seen);
+    let answer = auth.answer(seen) ?? content.answer(seen);
     for (const change of changes) {
       if (change.left === 0 || !change.pattern.test(call)) continue;
       change.left -= 1;
@@ -80,9 +80,9 @@ export async function startMockRegistry(options: MockOptions = {}): Promise<Mock
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const host = `127.0.0.1:${(server.address() as AddressInfo).port}`;
   const url = `${options.tls === undefined ? "http" : "https"}://${host}`;
-  const door = new MockAuth(url, options.access);
+  const auth = new MockAuth(url, options.access);
   return {
-    ...{ host, url, content, door, requests },
+    ...{ host, url, content, auth, requests },
     calls: (pattern = /^/) =>
       requests.map(({ method, path }) => `${method} ${path}`).filter((call) => pattern.test(call)),
     change: (pattern, change, times = 1) => {

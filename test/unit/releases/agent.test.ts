@@ -57,7 +57,7 @@ for (const { commit: release, level } of RELEASES) {
   test(`reads the identity and address of a node of ${release}`, async (t) => {
     const state = await stateOf(t, release);
     const identity = await readIdentity(`${state}/node`);
-    assert.deepEqual([identity?.facts.role, identity?.managers], ["manager", ["10.77.0.11:2377"]]);
+    assert.deepEqual([identity?.info.role, identity?.managers], ["manager", ["10.77.0.11:2377"]]);
     const addresses = await readAddresses(`${state}/node`);
     const asked = level === 1 ? {} : { askedAddr: "10.77.0.11" };
     assert.deepEqual(addresses, {

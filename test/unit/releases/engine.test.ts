@@ -18,7 +18,7 @@ import { RELEASES } from "../../releases/releases.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 
 const never = new AbortController().signal;
-const parts = { clock: new ManualClock(), random: seededRandom(1), logger };
+const deps = { clock: new ManualClock(), random: seededRandom(1), logger };
 
 for (const { commit: release } of RELEASES.filter(({ level }) => level >= 2)) {
   test(`the state directory of ${release} is accepted, and stays readable for that release`, async (t) => {
@@ -45,10 +45,10 @@ for (const { commit: release } of RELEASES.filter(({ level }) => level >= 2)) {
 
   test(`the image that ${release} built has its files, and its step is in the build cache`, async (t) => {
     const state = await stateOf(t, release);
-    const cache = new CacheRecords({ ...parts, dir: `${state}/build` });
+    const cache = new CacheRecords({ ...deps, dir: `${state}/build` });
     await cache.open();
     assert.partialDeepStrictEqual(cache.all(), [{ description: "COPY built.txt /" }]);
-    const store = new ImageStore({ ...parts, dir: `${state}/images`, inUse: () => new Map() });
+    const store = new ImageStore({ ...deps, dir: `${state}/images`, inUse: () => new Map() });
     await store.open(never);
     const { config, layers } = await store.resolve("built:1");
     assert.deepEqual(config.config.Labels, { kind: "kept" });

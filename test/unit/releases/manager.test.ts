@@ -118,10 +118,10 @@ for (const { commit: release, level } of RELEASES) {
     const identity = await readIdentity(`${await stateOf(t, release)}/node`);
     assert.ok(identity !== undefined);
     const group = new ManagerGroup({ seed: 1 });
-    await group.clock.advance(identity.facts.issuedAtMs + 3_600_000 - group.clock.now());
-    const machine = machineIn(group, identity.facts.nodeId, await managerDiskOf(release));
+    await group.clock.advance(identity.info.issuedAtMs + 3_600_000 - group.clock.now());
+    const machine = machineIn(group, identity.info.nodeId, await managerDiskOf(release));
     const manager = await group.restart(machine);
-    assert.equal(manager.clusterId, identity.facts.clusterId);
+    assert.equal(manager.clusterId, identity.info.clusterId);
     await group.until("it leads", () => manager.status().role === "leader");
     await checkContents(group, level);
     if (level >= 2) {

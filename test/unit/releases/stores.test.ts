@@ -12,12 +12,12 @@ import { RELEASES } from "../../releases/releases.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 
 const never = new AbortController().signal;
-const parts = { clock: new ManualClock(), random: seededRandom(1), logger };
+const deps = { clock: new ManualClock(), random: seededRandom(1), logger };
 
 for (const { commit: release, level } of RELEASES) {
   test(`an image of ${release} is resolved to its layers`, async (t) => {
     const dir = `${await stateOf(t, release)}/images`;
-    const store = new ImageStore({ ...parts, dir, inUse: () => new Map() });
+    const store = new ImageStore({ ...deps, dir, inUse: () => new Map() });
     await store.open(never);
     const { config, layers } = await store.resolve("small:1");
     assert.deepEqual(Object.keys(config.config.Volumes ?? {}), ["/data"]);
@@ -31,7 +31,7 @@ for (const { commit: release, level } of RELEASES) {
 
   test(`the volumes of ${release} keep their data and reference counts`, async (t) => {
     const dir = `${await stateOf(t, release)}/volumes`;
-    const volumes = new LocalVolumes({ ...parts, dir });
+    const volumes = new LocalVolumes({ ...deps, dir });
     await volumes.open();
     const { containers, labels, mountpoint } = volumes.get("rows");
     assert.deepEqual([containers, labels], [1, { kind: "kept" }]);

@@ -37,7 +37,7 @@ export class Machine {
   readonly #console: string;
   readonly #socket: string;
   readonly #command: readonly [string, ...string[]];
-  readonly #door: Server;
+  readonly #proxy: Server;
   #qemu: ChildProcess | undefined;
 
   private constructor(options: MachineOptions) {
@@ -49,7 +49,7 @@ export class Machine {
     this.#socket = join(folder, `${this.name}.sock`);
     // QEMU exits with this process, however that ends.
     this.#command = wire.within(["setpriv", "--pdeathsig", "KILL", ...this.#qemuWords(options)]);
-    this.#door = createServer((client) => {
+    this.#proxy = createServer((client) => {
       const [program, ...args] = wire.within(["busybox", "nc", this.address, `${DAEMON_PORT}`]);
       const way = spawn(program, args, { stdio: ["pipe", "pipe", "ignore"] });
       // Either end may close first: a CLI that has its response, or a daemon that is killed.
@@ -133,7 +133,7 @@ export class Machine {
   }
 
   async close(): Promise<void> {
-    this.#door.close();
+    this.#proxy.close();
     await this.powerOff();
   }
 

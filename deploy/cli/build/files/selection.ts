@@ -31,7 +31,7 @@ export function selectPaths(root: string, patterns: readonly string[], ignore: I
     if (name === "" || name === ".") return from;
     if (name === "..") return from.parent ?? top;
     const path = join(from.path, name);
-    const stat = ignore.skipsFolder(path) || !isDirectory(from) ? undefined : statOf(path);
+    const stat = ignore.skipsDir(path) || !isDirectory(from) ? undefined : statOf(path);
     if (stat === undefined) return undefined;
     const place = from.inside.get(name) ?? { isWhole: false, inside: new Map<string, PathNode>(), path, parent: from };
     from.inside.set(name, place);

@@ -14,7 +14,7 @@ import { type DirectoryLister, directoryLister } from "./walk.ts";
 export interface Sources {
   /** Frontend options that tell the daemon which sources to request. */
   readonly options: Readonly<Record<string, string>>;
-  readonly folders: ReadonlyMap<string, DirectoryLister>;
+  readonly dirs: ReadonlyMap<string, DirectoryLister>;
   readonly archive: AsyncIterable<Buffer> | undefined;
   /** Lets the daemon reuse files that it received from this context earlier. */
   readonly sharedKey: string;
@@ -31,12 +31,12 @@ export async function openSources(context: Context, job: BuildJob): Promise<Sour
   const { file = "" } = job;
   if (job.context === "-" && file === "-") throw invalid("can't use stdin for both build context and dockerfile");
   const options: Record<string, string> = {};
-  const folders = new Map<string, DirectoryLister>();
+  const dirs = new Map<string, DirectoryLister>();
   const input = job.context === "-" ? await sniffed(addAbortSignal(context.signal, context.stdin)) : undefined;
   const archive = input?.isArchive === true ? input.pieces : undefined;
   if (archive !== undefined) options["context"] = "http://buildkit-session/stdin";
   else if (isRemoteContext(job.context)) options["context"] = job.context;
-  else folders.set("context", input === undefined ? localDirectory(job.context) : inMemory([]));
+  else dirs.set("context", input === undefined ? localDirectory(job.context) : inMemory([]));
 
   let files: Files = [];
   if (input?.isArchive === false) {
@@ -44,17 +44,17 @@ export async function openSources(context: Context, job: BuildJob): Promise<Sour
     files = [["Dockerfile", await readInput(input.pieces)]];
   } else if (job.dockerfileText !== undefined) files = [["Dockerfile", Buffer.from(job.dockerfileText)]];
   else if (file === "-") files = [["Dockerfile", await readInput(addAbortSignal(context.signal, context.stdin))]];
-  else if (folders.has("context") || isAbsolute(file)) files = withIgnoreFile(file || defaultDockerfile(job.context));
+  else if (dirs.has("context") || isAbsolute(file)) files = withIgnoreFile(file || defaultDockerfile(job.context));
   options["filename"] = files[0]?.[0] ?? (file || "Dockerfile");
   if (files.length > 0) options["dockerfilekey"] = "dockerfile";
-  folders.set("dockerfile", inMemory(files));
+  dirs.set("dockerfile", inMemory(files));
 
   for (const [name, place] of Object.entries(job.contexts)) {
     const key = `named-${hashOf(place)}`;
     options[`context:${name}`] = isRemoteContext(place) ? place : `local:${key}`;
-    if (!isRemoteContext(place)) folders.set(key, localDirectory(place));
+    if (!isRemoteContext(place)) dirs.set(key, localDirectory(place));
   }
-  return { options, folders, archive, sharedKey: hashOf(job.context) };
+  return { options, dirs, archive, sharedKey: hashOf(job.context) };
 }
 
 function hashOf(path: string): string {

@@ -36,7 +36,7 @@ function* below(walk: Walk, prefix: string, wanted: PathSelection): Generator<Of
   for (const name of (wanted.isWhole ? namesIn(walk, prefix) : [...wanted.inside.keys()]).sort()) {
     const path = prefix + name;
     const isIgnored = ignore.ignores(path);
-    if (isIgnored && ignore.skipsFolder(path)) continue;
+    if (isIgnored && ignore.skipsDir(path)) continue;
     const stat = fs.lstatSync(`${root}/${path}`, { bigint: true, throwIfNoEntry: false });
     if (stat === undefined && !isIgnored && name.includes("\uFFFD")) throw unreadable(path, "its name is not UTF-8");
     if (stat === undefined || stat.isSocket() || (isIgnored && !stat.isDirectory())) continue;

@@ -28,13 +28,13 @@ export function parseServiceMode(name: string): Mode {
 }
 
 /**
- * Sets the number of replicas, or of a job's completions. Throws FailedPrecondition with `refusal` for global modes.
+ * Sets the number of replicas, or of a job's completions. Throws FailedPrecondition with `errorMessage` for global modes.
  */
-export function withReplicas(mode: Mode, replicas: number, refusal: string): Mode {
+export function withReplicas(mode: Mode, replicas: number, errorMessage: string): Mode {
   if (mode.$case === "replicated") return { $case: "replicated", value: { replicas } };
   if (mode.$case === "replicatedJob")
     return { $case: "replicatedJob", value: { ...mode.value, totalCompletions: replicas } };
-  throw new SwarmError("FailedPrecondition", refusal);
+  throw new SwarmError("FailedPrecondition", errorMessage);
 }
 
 /** The managers enforce the limit, so a count above it exits with 1 rather than 125. */
@@ -43,7 +43,7 @@ export const REPLICAS: Flag = {
   help: "Number of tasks",
   set: (spec, value) => {
     const replicas = parseInteger(value, "--replicas", { min: 0, max: UINT32_MAX });
-    const refusal = "replicas can only be used with replicated or replicated-job mode";
-    return { ...spec, mode: withReplicas(spec.mode, replicas, refusal) };
+    const errorMessage = "replicas can only be used with replicated or replicated-job mode";
+    return { ...spec, mode: withReplicas(spec.mode, replicas, errorMessage) };
   },
 };

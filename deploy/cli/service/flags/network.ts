@@ -16,7 +16,7 @@ export const NETWORKS: ListFlag<NetworkAttachmentConfig> = {
   parse: (text) => [parseNetwork(text)],
   get: (spec) => spec.task.networks,
   set: (spec, networks) => ({ ...spec, task: { ...spec.task, networks } }),
-  key: (place) => place.target,
+  key: (attachment) => attachment.target,
 };
 
 /** "web", or "name=web,alias=db,ip=10.0.0.9". Throws InvalidArgument. */
@@ -69,7 +69,10 @@ export async function networkNameResolver(
   const { networks } = await collectPages(control.listNetworks({ filters: [] }, { signal: context.signal }));
   const names = new Map(networks.map(({ id, spec }) => [id, spec?.name]));
   return (spec) => {
-    const places = spec.task.networks.map((place) => ({ ...place, target: names.get(place.target) ?? place.target }));
+    const places = spec.task.networks.map((attachment) => ({
+      ...attachment,
+      target: names.get(attachment.target) ?? attachment.target,
+    }));
     return { ...spec, task: { ...spec.task, networks: places } };
   };
 }

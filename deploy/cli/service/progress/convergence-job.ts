@@ -20,11 +20,11 @@ export function jobProgress(
       kind: "complete",
       message: "job was stopped by a stack rollback: use --force to run it again",
     });
-  const places = groupBySlot(tasks.filter((task) => task.jobIteration === jobStatus.iteration));
+  const slots = groupBySlot(tasks.filter((task) => task.jobIteration === jobStatus.iteration));
   // A global job's tasks are all created at once, so the nodes that have one give the total.
-  if (isGlobal(spec) && places.size === 0) return notStarted({ kind: "waiting" });
-  const total = completionsOf(spec) ?? places.size;
-  const states = [...places.values()].map((there) => there.map(({ status }) => status.state));
+  if (isGlobal(spec) && slots.size === 0) return notStarted({ kind: "waiting" });
+  const total = completionsOf(spec) ?? slots.size;
+  const states = [...slots.values()].map((there) => there.map(({ status }) => status.state));
   // More tasks than the total may be complete if the job was scaled down.
   const complete = Math.min(total, states.filter((there) => there.includes(TaskState.COMPLETE)).length);
   const active = states.filter((there) => there.some((state) => !isTerminal(state))).length;
@@ -38,10 +38,10 @@ export function jobProgress(
       `job progress: ${countText}`,
       ...(isGlobal(spec) ? [] : [`active tasks: ${active} out of ${atOnce} tasks`]),
     ],
-    slots: slotViews(places, { service, wanted: total, last: TaskState.COMPLETE }).slice(0, total),
+    slots: slotViews(slots, { service, wanted: total, last: TaskState.COMPLETE }).slice(0, total),
     mayBeIdle: states.flat().includes(TaskState.RUNNING),
     outcome:
-      complete >= total ? { kind: "complete", message: "job complete" } : failureOrWait(failureOf(places, sinceMs)),
+      complete >= total ? { kind: "complete", message: "job complete" } : failureOrWait(failureOf(slots, sinceMs)),
   };
 }
 

@@ -36,17 +36,17 @@ export function serviceProgress(
   if (isJob(service.spec)) return jobProgress(service, tasks, sinceMs);
   const replicas = replicasOf(service.spec);
   const wanted = replicas ?? desiredNodeCount(tasks);
-  const places = groupBySlot(tasks.filter((task) => task.specVersion === service.specVersion));
+  const slots = groupBySlot(tasks.filter((task) => task.specVersion === service.specVersion));
   // A task with a standby is about to be replaced, or its node is down and its running state is stale.
   const unsettled = new Set(
     tasks.filter((task) => isStandby(task) || volumeErrorOf(task) !== undefined).map(slotKeyOf),
   );
-  const running = [...places].filter(([place, there]) => there.some(isUp) && !unsettled.has(place)).length;
+  const running = [...slots].filter(([place, there]) => there.some(isUp) && !unsettled.has(place)).length;
   // A global service's tasks are all created at once. Until then the number of nodes is unknown.
   const isUnmade = replicas === undefined && wanted === 0;
   const countText = isUnmade ? "waiting for new tasks" : `${running} out of ${wanted} tasks`;
   const isBack = isUpdateInProgress(service.updateStatus) && isRollback(service.updateStatus);
-  const shown = new Map([...places].filter(([, there]) => there.some((task) => wantsToRun(task.desiredState))));
+  const shown = new Map([...slots].filter(([, there]) => there.some((task) => wantsToRun(task.desiredState))));
   return {
     running,
     wanted,
@@ -54,7 +54,7 @@ export function serviceProgress(
     summary: [`overall progress: ${isBack ? "rolling back update: " : ""}${countText}`],
     slots: slotViews(shown, { service, wanted, last: TaskState.RUNNING }),
     mayBeIdle: isUpdateInProgress(service.updateStatus),
-    outcome: outcomeOf({ service, places, sinceMs, isThere: !isUnmade && running >= wanted }),
+    outcome: outcomeOf({ service, slots, sinceMs, isThere: !isUnmade && running >= wanted }),
   };
 }
 
@@ -69,11 +69,11 @@ function isUp(task: NormalizedTask): boolean {
 
 function outcomeOf(info: {
   readonly service: NormalizedService;
-  readonly places: TasksBySlot;
+  readonly slots: TasksBySlot;
   readonly sinceMs: number;
   readonly isThere: boolean;
 }): Outcome {
-  const { service, places, sinceMs, isThere } = info;
+  const { service, slots, sinceMs, isThere } = info;
   const { updateStatus: update } = service;
   if (isPaused(update)) {
     if (update.canary > 0 && !stoppedByFailures(update)) return { kind: "held", message: update.message };
@@ -83,19 +83,19 @@ function outcomeOf(info: {
     };
   }
   const isOver = !isUpdateInProgress(update);
-  const ends = isOver ? repeatedExitReason(places, sinceMs) : undefined;
+  const ends = isOver ? repeatedExitReason(slots, sinceMs) : undefined;
   if (ends !== undefined) return { kind: "failed", reason: ends };
   if (isThere) return { kind: "converged", isOver };
   if (update !== undefined && skippedSlots(update) && update.completedAtMs >= sinceMs)
     return { kind: "failed", reason: `${update.message}; run "tsswarm why ${service.spec.name}" for details` };
   // During an update, the update config decides how many failures are tolerated.
-  const reason = isOver ? (failureOf(places, sinceMs) ?? finalExitReason(places)) : undefined;
+  const reason = isOver ? (failureOf(slots, sinceMs) ?? finalExitReason(slots)) : undefined;
   return reason === undefined ? { kind: "waiting" } : { kind: "failed", reason };
 }
 
 /** Detects a process that always exits with status 0. It restarts forever without failing or staying up. */
-function repeatedExitReason(places: TasksBySlot, sinceMs: number): string | undefined {
-  for (const there of places.values()) {
+function repeatedExitReason(slots: TasksBySlot, sinceMs: number): string | undefined {
+  for (const there of slots.values()) {
     const ended = there.filter(({ status }) => status.state === TaskState.COMPLETE && status.atMs >= sinceMs);
     const [last] = ended;
     if (last !== undefined && ended.length >= EXITS_MAX)
@@ -105,8 +105,8 @@ function repeatedExitReason(places: TasksBySlot, sinceMs: number): string | unde
 }
 
 /** Detects a task that exited and will not be restarted, so the service can never converge. */
-function finalExitReason(places: TasksBySlot): string | undefined {
-  for (const [last, ...others] of places.values()) {
+function finalExitReason(slots: TasksBySlot): string | undefined {
+  for (const [last, ...others] of slots.values()) {
     const isGone = ![last, ...others].some((task) => task !== undefined && wantsToRun(task.desiredState));
     if (isGone && last?.status.state === TaskState.COMPLETE)
       return `task ${taskName(last)} exited and its restart policy does not restart it; use --mode replicated-job for tasks that run to completion`;

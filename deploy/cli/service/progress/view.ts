@@ -67,11 +67,11 @@ export function slotKeyOf({ slot, nodeId }: Pick<NormalizedTask, "slot" | "nodeI
 
 /** One line for each slot or node. `last` is the state that fills the bar. */
 export function slotViews(
-  places: TasksBySlot,
+  slots: TasksBySlot,
   info: { readonly service: NormalizedService; readonly wanted: number; readonly last: TaskState },
 ): readonly SlotProgress[] {
   const { service, wanted, last } = info;
-  return [...places].map(([name, tasks], index) => ({
+  return [...slots].map(([name, tasks], index) => ({
     label: isGlobal(service.spec) ? name.slice(0, SHORT_ID) : `${index + 1}/${wanted}`,
     ...slotView(tasks, last),
   }));
@@ -99,8 +99,8 @@ function stepOf(state: TaskState): number {
 }
 
 /** Returns the error if a slot has failed too often, or will not be restarted, since the wait began. */
-export function failureOf(places: TasksBySlot, sinceMs: number): string | undefined {
-  for (const tasks of places.values()) {
+export function failureOf(slots: TasksBySlot, sinceMs: number): string | undefined {
+  for (const tasks of slots.values()) {
     const failed = tasks.filter((task) => task.status.state >= TaskState.FAILED && task.status.atMs >= sinceMs);
     const [last] = failed;
     const givenUp = !tasks.some((task) => wantsToRun(task.desiredState) || task.status.state === TaskState.COMPLETE);

@@ -26,10 +26,10 @@ export const attach: Route = async (request, { clock, machine }) => {
   const live = query.boolean("stream")
     ? new AttachSession(await container.attach(wanted, signal), wanted, signal)
     : undefined;
-  const hasPast = query.boolean("logs") && logDriver !== "none" && state.startedAtMs > 0;
-  const past = { ...streams, follow: false, tail: undefined, sinceMs: 0, untilMs: clock.now() + 1 };
+  const hasBacklog = query.boolean("logs") && logDriver !== "none" && state.startedAtMs > 0;
+  const backlog = { ...streams, follow: false, tail: undefined, sinceMs: 0, untilMs: clock.now() + 1 };
   async function* output(input: AsyncIterable<Uint8Array>): AsyncGenerator<Output> {
-    if (hasPast) yield* logOutput(container.logs(past, signal), () => "");
+    if (hasBacklog) yield* logOutput(container.logs(backlog, signal), () => "");
     if (live !== undefined) yield* live.talk(input);
   }
   return { kind: "hijack", headers: outputType(request, tty), talk: (input) => framed(output(input), tty) };

@@ -60,11 +60,11 @@ async function networkOf(
   const networks = machine.localNetworks;
   const { id, name } = await networks.resolve(config.networkMode, signal);
   const named = await networks.check(config.places, signal);
-  const given = named.find((place) => place.network === id) ?? NetworkPlace.create({ network: id });
+  const given = named.find((attachment) => attachment.network === id) ?? NetworkPlace.create({ network: id });
   const first = { ...given, mac: given.mac || mac, links: [...new Set([...given.links, ...asked.links.map(linkOf)])] };
   return {
     networkMode: ["bridge", "host", "none"].includes(name) ? name : id,
-    places: await networks.check([first, ...named.filter((place) => place !== given)], signal),
+    places: await networks.check([first, ...named.filter((attachment) => attachment !== given)], signal),
     ports: name === "host" || name === "none" ? [] : await portsOf(creation, machine),
   };
 }

@@ -25,7 +25,7 @@ export const events: Route = ({ query, signal }, { clock, machine, manager }) =>
     query.filters().filter(({ key }) => isExtended || Object.hasOwn(EVENT_FILTERS, key)),
     EVENT_FILTERS,
   );
-  const withPast = query.string("since") + query.string("until") !== "";
+  const withHistory = query.string("since") + query.string("until") !== "";
   const isInPeriod = ({ atUs }: EngineEvent): boolean =>
     atUs >= Math.round(sinceMs * 1_000) && atUs <= Math.round(untilMs * 1_000);
   async function* lines(): AsyncGenerator<string> {
@@ -34,7 +34,7 @@ export const events: Route = ({ query, signal }, { clock, machine, manager }) =>
       clock,
       manager: isExtended || !query.filters().some(isLocal) ? manager : () => undefined,
     };
-    for await (const item of streamEvents(sources, { sinceMs, untilMs, withPast }, signal)) {
+    for await (const item of streamEvents(sources, { sinceMs, untilMs, withHistory }, signal)) {
       if ("warning" in item) {
         if (isExtended) yield noticeLine({ Warning: item.warning });
       } else if (isInPeriod(item) && holds(item) && (isExtended || !misleadsTools(item))) yield eventLine(item);

@@ -31,22 +31,22 @@ export interface EventSources {
 /** May yield events outside the requested period. */
 export async function* streamEvents(
   sources: EventSources,
-  requested: EventPeriod & { readonly withPast: boolean },
+  requested: EventPeriod & { readonly withHistory: boolean },
   signal: AbortSignal,
 ): AsyncGenerator<EventOrWarning> {
   const { bus, clock } = sources;
-  const { sinceMs, untilMs, withPast } = requested;
+  const { sinceMs, untilMs, withHistory } = requested;
   const [reading, until] = [childSignal(signal), childSignal(signal)];
   const leftMs = untilMs - clock.now();
   const cancel = leftMs > TIMER_MS_MAX ? undefined : clock.after(leftMs, () => until.abort());
   try {
     // Read in one tick, so no event is missed or repeated between the past and live streams.
-    const [own, later, manager] = [bus.past(), bus.follow(until.signal), sources.manager()];
+    const [own, later, manager] = [bus.recent(), bus.follow(until.signal), sources.manager()];
     const cluster = manager?.events();
     const oldestMs = (own[0]?.atUs ?? 0) / 1_000;
     if (bus.hasForgotten && sinceMs > 0 && sinceMs < oldestMs)
       yield { warning: `container events on this node only go back to ${printEarliestTimestamp(oldestMs)}` };
-    if (withPast) yield* byTime(own, cluster?.past(requested, signal) ?? []);
+    if (withHistory) yield* byTime(own, cluster?.past(requested, signal) ?? []);
     if (leftMs <= 0) return;
     const merge = new MergedStream<EventOrWarning>();
     merge.add(untilAborted(later, until.signal));

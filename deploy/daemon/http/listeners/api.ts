@@ -12,7 +12,7 @@ import { ApiListeners } from "./listeners.ts";
 
 export interface EngineApi {
   /** Serves requests until the signal aborts. */
-  run(parts: Pick<Backend, "control" | "local" | "machine" | "manager" | "role">, signal: AbortSignal): Promise<void>;
+  run(deps: Pick<Backend, "control" | "local" | "machine" | "manager" | "role">, signal: AbortSignal): Promise<void>;
 }
 
 export async function openEngineApi({ options, clock, logger: parent }: DaemonContext): Promise<EngineApi> {
@@ -28,8 +28,8 @@ export async function openEngineApi({ options, clock, logger: parent }: DaemonCo
   });
   linkSockets({ rpc: options.socket, api: options.api.sockets[0] });
   return {
-    async run(parts, signal) {
-      const backend = { ...parts, options, clock, logger };
+    async run(deps, signal) {
+      const backend = { ...deps, options, clock, logger };
       ready.resolve(backend);
       await aborted(signal);
       listeners.close();

@@ -22,7 +22,7 @@ export class ApiMessage extends IncomingMessage {
     return this.headers.upgrade !== undefined || this.headers["transfer-encoding"] === undefined;
   }
 
-  set upgrade(_asked: boolean) {
+  set upgrade(_requested: boolean) {
     // The parser's value is ignored.
   }
 }

@@ -16,7 +16,7 @@ import { readServiceSpec } from "../../../docker/json/swarm/read-service.ts";
 interface Versions<T> {
   readonly stored: T;
   readonly shown: T;
-  readonly asked: T;
+  readonly requested: T;
 }
 
 /** Lists whose order is irrelevant. */
@@ -32,13 +32,16 @@ const SETS = new Set([
   "constraints",
 ]);
 
-/** `asked` must refer to networks by ID. */
-export function changedSpec({ asked, stored }: Omit<Versions<NormalizedServiceSpec>, "shown">): NormalizedServiceSpec {
+/** `requested` must refer to networks by ID. */
+export function changedSpec({
+  requested,
+  stored,
+}: Omit<Versions<NormalizedServiceSpec>, "shown">): NormalizedServiceSpec {
   const shown = readServiceSpec(Fields.of(apiSpecJson(stored)));
-  const spec = merged({ stored, shown, asked }, "") as NormalizedServiceSpec;
-  const tasks = { stored: stored.task, shown: shown.task, asked: asked.task };
-  const isSameImage = fullImage(asked.task.container) === fullImage(stored.task.container);
-  const { image, imageDigest, localImage } = (isSameImage ? stored : asked).task.container;
+  const spec = merged({ stored, shown, requested }, "") as NormalizedServiceSpec;
+  const tasks = { stored: stored.task, shown: shown.task, requested: requested.task };
+  const isSameImage = fullImage(requested.task.container) === fullImage(stored.task.container);
+  const { image, imageDigest, localImage } = (isSameImage ? stored : requested).task.container;
   const { container, limits, placement } = spec.task;
   const task = {
     ...spec.task,
@@ -50,15 +53,16 @@ export function changedSpec({ asked, stored }: Omit<Versions<NormalizedServiceSp
   return { ...spec, task };
 }
 
-function merged({ asked, shown, stored }: Versions<unknown>, name: string): unknown {
-  if (isDeepStrictEqual(comparable(asked, name), comparable(shown, name))) return stored;
-  if (!isObject(asked) || !isObject(shown) || !isObject(stored)) return asked;
+function merged({ requested, shown, stored }: Versions<unknown>, name: string): unknown {
+  if (isDeepStrictEqual(comparable(requested, name), comparable(shown, name))) return stored;
+  if (!isObject(requested) || !isObject(shown) || !isObject(stored)) return requested;
   const own = (object: object, key: string): unknown =>
     Object.hasOwn(object, key) ? Reflect.get(object, key) : undefined;
-  const fields = Object.keys({ ...stored, ...asked }).map(
-    (key) => [key, merged({ asked: own(asked, key), shown: own(shown, key), stored: own(stored, key) }, key)] as const,
+  const fields = Object.keys({ ...stored, ...requested }).map(
+    (key) =>
+      [key, merged({ requested: own(requested, key), shown: own(shown, key), stored: own(stored, key) }, key)] as const,
   );
-  return Object.fromEntries(fields.filter(([key, value]) => value !== undefined || Object.hasOwn(asked, key)));
+  return Object.fromEntries(fields.filter(([key, value]) => value !== undefined || Object.hasOwn(requested, key)));
 }
 
 function comparable(value: unknown, name: string): unknown {
@@ -89,7 +93,7 @@ function fullImage(container: ContainerSpec): string {
 
 /** Docker uses one list for both the platforms that the user requested and those that the image supports. */
 function changedPlatforms(
-  { asked, shown, stored }: Versions<NormalizedTaskSpec>,
+  { requested, shown, stored }: Versions<NormalizedTaskSpec>,
   isSameImage: boolean,
 ): Partial<Placement> {
   const listed = ({ placement }: NormalizedTaskSpec): Placement["platforms"] => [
@@ -97,22 +101,23 @@ function changedPlatforms(
     ...placement.imagePlatforms,
   ];
   const { imagePlatforms, platforms } = stored.placement;
-  const isUntouched = listed(asked).length === 0 || isDeepStrictEqual(listed(asked), listed(shown));
+  const isUntouched = listed(requested).length === 0 || isDeepStrictEqual(listed(requested), listed(shown));
   if (!isUntouched) return {};
-  return { platforms, imagePlatforms: isSameImage ? imagePlatforms : asked.placement.imagePlatforms };
+  return { platforms, imagePlatforms: isSameImage ? imagePlatforms : requested.placement.imagePlatforms };
 }
 
 /** Networks that remain keep their position and static addresses. */
-function changedNetworks({ asked, shown, stored }: Versions<NormalizedTaskSpec>): NormalizedTaskSpec["networks"] {
+function changedNetworks({ requested, shown, stored }: Versions<NormalizedTaskSpec>): NormalizedTaskSpec["networks"] {
   const kept = stored.networks.flatMap((attachment, index) =>
-    asked.networks
+    requested.networks
       .filter(({ target }) => target === attachment.target)
       .map(
-        (again) => merged({ stored: attachment, shown: shown.networks[index], asked: again }, "") as typeof attachment,
+        (again) =>
+          merged({ stored: attachment, shown: shown.networks[index], requested: again }, "") as typeof attachment,
       ),
   );
   return [
     ...kept,
-    ...asked.networks.filter(({ target }) => stored.networks.every((attachment) => attachment.target !== target)),
+    ...requested.networks.filter(({ target }) => stored.networks.every((attachment) => attachment.target !== target)),
   ];
 }

@@ -75,10 +75,10 @@ async function update(request: ApiRequest, backend: Backend): Promise<ApiRespons
   const version = versionOf(request);
   const body = await request.json();
   const ignored = serviceWarnings(body);
-  const asked = await withNetworkIds(readServiceSpec(body), request, backend);
+  const requested = await withNetworkIds(readServiceSpec(body), request, backend);
   const before = normalizeService(await control.getService({ ref: request.ref }, request));
   const { id, spec: stored } = before;
-  const { spec, warnings: ofImage } = await withImagePinned(changedSpec({ stored, asked }), {
+  const { spec, warnings: ofImage } = await withImagePinned(changedSpec({ stored, requested }), {
     request,
     backend,
     before,
@@ -117,8 +117,10 @@ async function withNetworkIds(
   if (spec.task.networks.length === 0) return spec;
   const known = await networksById(request, backend);
   const ids = new Map(known.values().map((network) => [network.spec.name, network.id]));
-  const networks = spec.task.networks.map((place) =>
-    known.has(place.target) ? place : { ...place, target: ids.get(place.target) ?? place.target },
+  const networks = spec.task.networks.map((attachment) =>
+    known.has(attachment.target)
+      ? attachment
+      : { ...attachment, target: ids.get(attachment.target) ?? attachment.target },
   );
   return { ...spec, task: { ...spec.task, networks } };
 }

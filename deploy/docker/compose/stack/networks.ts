@@ -70,15 +70,19 @@ export function attachmentsOf(member: Member, scope: StackScope): readonly Netwo
   const { service } = member;
   const alone = networkOfMode(service, scope);
   if (alone !== undefined) return [createMessage(NetworkAttachmentConfig, { target: alone })];
-  const places = networksOf(service).map((key) => {
+  const attachments = networksOf(service).map((key) => {
     const target = fullName(scope, key, own(scope.model.networks, key));
-    const place = own(service.networks, key) ?? {};
+    const attachment = own(service.networks, key) ?? {};
     const unknown = ["driver_opts", "interface_name", "link_local_ips", "mac_address", "priority", "gw_priority"];
-    warnIgnored(scope, place, Object.fromEntries(unknown.map((each) => [each, NO_SETTING])));
-    const aliases = [...(place.aliases ?? []), ...(PREDEFINED_NETWORKS.includes(target) ? [] : [member.key])];
-    return createMessage(NetworkAttachmentConfig, { target, aliases, addresses: addressesOf(place, member, scope) });
+    warnIgnored(scope, attachment, Object.fromEntries(unknown.map((each) => [each, NO_SETTING])));
+    const aliases = [...(attachment.aliases ?? []), ...(PREDEFINED_NETWORKS.includes(target) ? [] : [member.key])];
+    return createMessage(NetworkAttachmentConfig, {
+      target,
+      aliases,
+      addresses: addressesOf(attachment, member, scope),
+    });
   });
-  return sortedBy(places, ({ target }) => target);
+  return sortedBy(attachments, ({ target }) => target);
 }
 
 /**
@@ -99,11 +103,11 @@ function networkOfMode(service: Service, scope: StackScope): string | undefined 
   return undefined;
 }
 
-function addressesOf(place: Attachment, { isReplicated }: Member, scope: StackScope): readonly string[] {
+function addressesOf(attachment: Attachment, { isReplicated }: Member, scope: StackScope): readonly string[] {
   const reason = "connect to the service by name";
-  warnIgnored(scope, place, { ipv6_address: reason });
-  const { ipv4_address: address = "" } = place;
+  warnIgnored(scope, attachment, { ipv6_address: reason });
+  const { ipv4_address: address = "" } = attachment;
   if (address !== "" && isReplicated && scope.reading.dialect === "compose") return [address];
-  warnIgnored(scope, place, { ipv4_address: reason });
+  warnIgnored(scope, attachment, { ipv4_address: reason });
   return [];
 }

@@ -16,7 +16,7 @@ export type Node = Value & { readonly at: SourceLocation };
 
 interface Walk {
   readonly anchors: Map<string, Node>;
-  placeAt(offset: number): SourceLocation;
+  locationAt(offset: number): SourceLocation;
   /** How many more keys `<<` may copy. */
   mergesLeft: number;
 }
@@ -53,7 +53,7 @@ export interface YamlDocument {
 /** An error in one document does not affect the others. */
 export function documentsOf({ file, text }: { readonly file: string; readonly text: string }): readonly YamlDocument[] {
   const parsed = parseLeniently(text);
-  const placeAt = (offset: number): SourceLocation => ({ file, line: parsed.lineOf(offset) });
+  const locationAt = (offset: number): SourceLocation => ({ file, line: parsed.lineOf(offset) });
   const isBroken = parsed.documents.some(({ errors }) => errors.length > 0);
   for (const { pattern, cause, isCertain } of COMMON_MISTAKES) {
     const offset = isBroken || isCertain ? text.search(pattern) : -1;
@@ -62,9 +62,9 @@ export function documentsOf({ file, text }: { readonly file: string; readonly te
   return parsed.documents.map((document) => {
     let root: Node | undefined;
     return {
-      at: placeAt(document.range[0]),
+      at: locationAt(document.range[0]),
       isEmpty: document.errors.length === 0 && document.contents?.range[0] === document.contents?.range[1],
-      root: () => (root ??= rootOf(document, { anchors: new Map(), placeAt, mergesLeft: MERGED_KEYS_MAX })),
+      root: () => (root ??= rootOf(document, { anchors: new Map(), locationAt, mergesLeft: MERGED_KEYS_MAX })),
     };
   });
 }
@@ -72,11 +72,11 @@ export function documentsOf({ file, text }: { readonly file: string; readonly te
 function rootOf({ errors: [error], contents }: Document.Parsed, walk: Walk): Node {
   if (error === undefined) return nodeOf(contents, walk);
   const why = error.code === "RESOURCE_EXHAUSTION" ? "it is nested too deeply" : error.message.slice(0, 200);
-  throw errorAt(walk.placeAt(error.pos[0]), `invalid YAML: ${why}`);
+  throw errorAt(walk.locationAt(error.pos[0]), `invalid YAML: ${why}`);
 }
 
 /** A value in a mapping gets the location of its key. */
-function nodeOf(yaml: ParsedNode | null, walk: Walk, at = walk.placeAt(yaml?.range[0] ?? 0)): Node {
+function nodeOf(yaml: ParsedNode | null, walk: Walk, at = walk.locationAt(yaml?.range[0] ?? 0)): Node {
   if (yaml === null) return { ...NULL, at };
   if (isAlias(yaml)) {
     const target = walk.anchors.get(yaml.source);

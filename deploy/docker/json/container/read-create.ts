@@ -29,17 +29,17 @@ export function readCreateRequest(body: Fields): CreateRequest {
   const host = body.object("HostConfig");
   const warnings = checkUnsupported(host);
   const network = readNetworks(body);
-  const asked = readRequestedConfig(body, { networkMode: network.networkMode, bindings: network.ports.length });
+  const requested = readRequestedConfig(body, { networkMode: network.networkMode, bindings: network.ports.length });
   const config = {
     ...readContainer(body),
     ...network,
     limits: Resources.create(),
     restart: RestartRule.create(),
     autoRemove: host.boolean("AutoRemove"),
-    description: JSON.stringify(asked),
+    description: JSON.stringify(requested),
   };
   warnings.push(...readLogConfig(host).ignored.map((key) => discarded(`the log option ${key}`)));
-  return { config: withLimits(config, host), asked, mac: body.string("MacAddress"), warnings };
+  return { config: withLimits(config, host), asked: requested, mac: body.string("MacAddress"), warnings };
 }
 
 function readContainer(body: Fields): Pick<CreateRequest["config"], "container" | "options"> {
@@ -76,12 +76,15 @@ function readNetworks(body: Fields): Pick<ContainerConfig, "networkMode" | "plac
   if (body.boolean("NetworkDisabled")) return { networkMode: "none", places: [], ports: [] };
   const [host, networking] = [body.object("HostConfig"), body.object("NetworkingConfig")];
   const named = (name: string): string => (name === "" || name === "default" ? "bridge" : name);
-  const places = networking.objectEntries("EndpointsConfig").map(([name, given]) => readAttachment(named(name), given));
-  if (places.length > NETWORKS_MAX) throw networking.invalid("EndpointsConfig", `more than ${NETWORKS_MAX} networks`);
+  const attachments = networking
+    .objectEntries("EndpointsConfig")
+    .map(([name, given]) => readAttachment(named(name), given));
+  if (attachments.length > NETWORKS_MAX)
+    throw networking.invalid("EndpointsConfig", `more than ${NETWORKS_MAX} networks`);
   const mode = host.string("NetworkMode");
   // A request with networks but no NetworkMode gets only those networks.
-  const networkMode = named(mode) === mode ? mode : (places[0]?.network ?? "bridge");
-  return { networkMode, places, ports: readPorts(host) };
+  const networkMode = named(mode) === mode ? mode : (attachments[0]?.network ?? "bridge");
+  return { networkMode, places: attachments, ports: readPorts(host) };
 }
 
 function readLogConfig(host: Fields): ReturnType<typeof containerLogConfig> {

@@ -35,7 +35,7 @@ function plan(text: string, request: PlannerOptions["request"] = {}): Promise<Pl
       blame: blameIn(file),
       clock,
       image,
-      machine,
+      hostPlatform: machine,
       request,
       work,
     }).plan(),

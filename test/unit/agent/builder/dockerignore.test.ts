@@ -15,8 +15,8 @@ test("normalizes lines however the file was saved", () => {
 });
 
 test("skips an ignored directory unless an exception may match inside it", () => {
-  const { skipsFolder } = compileIgnore(["*", "!src/*.ts", "!*.md"]);
-  assert.deepEqual(["node_modules", "src", "src/old"].map(skipsFolder), [true, false, true]);
+  const { skipsDir } = compileIgnore(["*", "!src/*.ts", "!*.md"]);
+  assert.deepEqual(["node_modules", "src", "src/old"].map(skipsDir), [true, false, true]);
 });
 
 test("a pattern with many stars matches quickly", () => {
@@ -42,10 +42,10 @@ test("random patterns match like regular expressions, and no skipped directory h
     const names = ["a", "b", "ab", "😀"];
     const folder = pathOf(names);
     const path = `${folder}/${pathOf(names)}`;
-    const { ignores, skipsFolder } = compileIgnore(patterns);
+    const { ignores, skipsDir } = compileIgnore(patterns);
     const said = `${patterns.join(" ")}: ${path}`;
     for (const each of [folder, path])
       assert.equal(ignores(each), patterns.findLast((pattern) => fits(pattern, each))?.startsWith("!") === false, said);
-    assert.ok(ignores(path) || !skipsFolder(folder), said);
+    assert.ok(ignores(path) || !skipsDir(folder), said);
   }
 });

@@ -21,7 +21,7 @@ const REQUEST: EtcFilesRequest = {
   dnsSearch: [],
   dnsOptions: [],
   nameServer: undefined,
-  machineResolvConf:
+  hostResolvConf:
     "# made by hand\nsearch lan example.com\nnameserver 127.0.0.53\nnameserver 10.0.0.2 # office\noptions ndots:2\n",
 };
 
@@ -38,8 +38,8 @@ test("resolv.conf is the host's without its loopback servers", () => {
 });
 
 test("falls back to Docker's default servers if a container can reach none of the host's", () => {
-  for (const machineResolvConf of ["", "nameserver 127.0.0.1\nnameserver ::1\nnameserver fe80::1%eth0\n"]) {
-    assert.equal(etcFiles({ ...REQUEST, machineResolvConf }).resolvConf, "nameserver 8.8.8.8\nnameserver 8.8.4.4\n");
+  for (const hostResolvConf of ["", "nameserver 127.0.0.1\nnameserver ::1\nnameserver fe80::1%eth0\n"]) {
+    assert.equal(etcFiles({ ...REQUEST, hostResolvConf }).resolvConf, "nameserver 8.8.8.8\nnameserver 8.8.4.4\n");
   }
 });
 
@@ -56,11 +56,11 @@ test("a container with an embedded DNS server uses only that, and tries dotless 
 });
 
 test("a container on the host network gets the host's files plus the service's additions", () => {
-  const machineHosts = "127.0.0.1 localhost\n127.0.1.1 node1\n\n";
-  const host = { ...REQUEST, hostname: "node1", addresses: [], machineHosts };
+  const hostHostsFile = "127.0.0.1 localhost\n127.0.1.1 node1\n\n";
+  const host = { ...REQUEST, hostname: "node1", addresses: [], hostHostsFile };
   const files = etcFiles({ ...host, hosts: ["10.0.0.7 db"] });
   assert.equal(files.hosts, "127.0.0.1 localhost\n127.0.1.1 node1\n10.0.0.7\tdb\n");
-  assert.equal(files.resolvConf, REQUEST.machineResolvConf);
+  assert.equal(files.resolvConf, REQUEST.hostResolvConf);
   // The host's loopback servers are reachable there.
   const asked = etcFiles({ ...host, dnsSearch: ["lab"] });
   assert.equal(asked.resolvConf, "nameserver 127.0.0.53\nnameserver 10.0.0.2\nsearch lab\noptions ndots:2\n");

@@ -150,7 +150,7 @@ async function withTask(body: (bench: Bench) => Promise<void>): Promise<void> {
   let controller: ContainerController | undefined;
   const begin = (): void => {
     const real = new ContainerExecutor({
-      ...ground.parts(dir),
+      ...ground.deps(dir),
       describe: () => Promise.resolve(NodeDescription.create()),
     });
     const executor: Executor = {

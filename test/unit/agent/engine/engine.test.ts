@@ -58,7 +58,7 @@ test("listeners get events from the call on, the latest are retained, and a lagg
   const ids = Array.from({ length: EVENTS_RETAINED + 1 }, (_, index) => String(index));
   for (const id of ids) publish(id);
   assert.deepEqual(
-    bus.past().map(({ id }) => id),
+    bus.recent().map(({ id }) => id),
     ids.slice(1),
   );
   await assert.rejects(heard.next(), { code: "ResourceExhausted" });

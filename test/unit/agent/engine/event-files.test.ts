@@ -17,7 +17,7 @@ function folder(t: TestContext): string {
 }
 
 const open = (dir: string) => EventBus.open(systemClock, new EventFiles({ dir, logger: silentLogger }));
-const actions = (bus: EventBus) => bus.past().map(({ action }) => action);
+const actions = (bus: EventBus) => bus.recent().map(({ action }) => action);
 
 function publish(bus: EventBus, action: string, attributes = {}): Promise<void> {
   bus.publish({ type: "container", action, id: "c", attributes });
@@ -63,7 +63,7 @@ test("a request is the author of its own events, but not of later ones", async (
   later.resolve("start");
   await restart;
   assert.deepEqual(
-    bus.past().map(({ attributes }) => attributes["by"]),
+    bus.recent().map(({ attributes }) => attributes["by"]),
     ["ann", undefined, undefined],
   );
 });
@@ -71,5 +71,5 @@ test("a request is the author of its own events, but not of later ones", async (
 test("a label cannot spoof the author", () => {
   const bus = new EventBus(systemClock);
   bus.publish({ type: "container", action: "kill", id: "c", attributes: { by: "ann", name: "web" } });
-  assert.deepEqual(bus.past()[0]?.attributes, { name: "web" });
+  assert.deepEqual(bus.recent()[0]?.attributes, { name: "web" });
 });

@@ -77,15 +77,15 @@ async function localIssuer(clock: ManualClock, expiryMs: number): Promise<Issuer
 test("a node joins with the worker token, appears in the store, and keeps its identity after a restart", async () => {
   await withCluster(async ({ ca, server, dir }) => {
     const identity = await joinCluster(joining(dir, server, ca.workerToken), signal);
-    assert.equal(identity.facts.role, "worker");
-    assert.equal(identity.facts.clusterId, ca.clusterId);
-    const node = ca.store.view().nodes.get(identity.facts.nodeId);
+    assert.equal(identity.info.role, "worker");
+    assert.equal(identity.info.clusterId, ca.clusterId);
+    const node = ca.store.view().nodes.get(identity.info.nodeId);
     assert.equal(node?.spec.availability, NodeSpec_Availability.DRAIN);
-    assert.equal(node.certExpiresAtMs, identity.facts.expiresAtMs);
+    assert.equal(node.certExpiresAtMs, identity.info.expiresAtMs);
     assert.deepEqual((await readdir(dir)).sort(), ["ca.pem", "cert.pem", "key.pem", "node.json"]);
     for (const name of await readdir(dir)) assert.equal((await stat(join(dir, name))).mode & 0o777, 0o600, name);
     const again = await NodeIdentity.load(options(dir));
-    assert.deepEqual(again?.facts, identity.facts);
+    assert.deepEqual(again?.info, identity.info);
     assert.deepEqual(again.tls, identity.tls);
     assert.deepEqual(again.managers, [server.address]);
     await assert.rejects(
@@ -99,7 +99,7 @@ test("a node joins with the worker token, appears in the store, and keeps its id
 
 test("a join allows time for the manager to find its leader first", async () => {
   await withCluster(async ({ ca, server, dir }) => {
-    const patienceMs: number[] = [];
+    const timeoutMs: number[] = [];
     const dial: Dial = (address, security) => {
       const channel = tlsChannel(address, security);
       const send = channel.client.makeUnaryRequest.bind(channel.client) as (
@@ -107,14 +107,14 @@ test("a join allows time for the manager to find its leader first", async () => 
       ) => ClientUnaryCall;
       channel.client.makeUnaryRequest = (...args: readonly unknown[]): ClientUnaryCall => {
         const { deadline } = args[5] as { readonly deadline: number };
-        patienceMs.push(deadline - systemClock.now());
+        timeoutMs.push(deadline - systemClock.now());
         return send(...args);
       };
       return channel;
     };
     await joinCluster(joining(dir, server, ca.workerToken, dial), signal);
-    assert.equal(patienceMs.length, 2, "the root certificate, then the node's own");
-    assert.ok((patienceMs[1] ?? 0) > 15_000, `the certificate is waited for ${patienceMs[1] ?? 0} ms`);
+    assert.equal(timeoutMs.length, 2, "the root certificate, then the node's own");
+    assert.ok((timeoutMs[1] ?? 0) > 15_000, `the certificate is waited for ${timeoutMs[1] ?? 0} ms`);
   });
 });
 
@@ -158,7 +158,7 @@ test("skips a manager that does not respond, and names them all if none does", a
     const join = { ...joining(dir, server, ca.workerToken), remotes: [dead] };
     await assert.rejects(joinCluster(join, signal), refusedWith("Unavailable", /Cannot connect to 127\.0\.0\.1:1/));
     const identity = await joinCluster({ ...join, remotes: [dead, server.address] }, signal);
-    assert.equal(identity.facts.role, "worker");
+    assert.equal(identity.info.role, "worker");
   });
 });
 
@@ -175,7 +175,7 @@ test("a node renews its certificate with the same id and a new key, unless it wa
     assert.notEqual(identity.tls.certPem, before.certPem);
     assert.equal(new X509Certificate(identity.tls.certPem).subject, new X509Certificate(before.certPem).subject);
     assert.deepEqual((await NodeIdentity.load(options(dir)))?.tls, identity.tls);
-    await ca.store.update((tx) => tx.nodes.remove(identity.facts.nodeId));
+    await ca.store.update((tx) => tx.nodes.remove(identity.info.nodeId));
     const kept = identity.tls;
     await assert.rejects(identity.renew(issuer, signal), refusedWith("PermissionDenied", /no longer, a member/));
     assert.deepEqual((await NodeIdentity.load(options(dir)))?.tls, kept);
@@ -244,7 +244,7 @@ test("the loop renews a 90-day certificate in time, and retries after failures",
     await renewed;
     assert.equal(asked, 4);
     assert.ok((renewedAt[0] ?? 0) - startMs <= lifeMs * 0.81);
-    assert.ok(identity.facts.expiresAtMs > startMs + lifeMs);
+    assert.ok(identity.info.expiresAtMs > startMs + lifeMs);
     stop.abort(new Error("enough"));
     await ended;
     assert.equal(clock.pending, 0);
@@ -273,13 +273,13 @@ test("a node renews immediately when its role changes, and stops once it has the
     const changed = new Promise<void>((resolve) => void identity.onChange(resolve));
     identity.expectRole("manager");
     await changed;
-    assert.equal(identity.facts.role, "manager");
+    assert.equal(identity.info.role, "manager");
     identity.expectRole("manager");
     // A notice sent before the renewal but received after it: the renewal's response wins.
     const once = new Promise<void>((resolve) => void identity.onChange(resolve));
     identity.expectRole("worker");
     await once;
-    assert.equal(identity.facts.role, "manager");
+    assert.equal(identity.info.role, "manager");
     await settled(1);
     assert.equal(asked, 3);
     stop.abort(new Error("enough"));

@@ -43,8 +43,8 @@ function originOf(
     image: IMAGE.digest,
     sources: Object.keys(nodes).map(source),
     find: () => Promise.resolve([]),
-    knock: (addr) => Promise.resolve(reached.some((id) => addr === source(id).addr)),
-    onSilence: () => asked.push("nobody answers"),
+    probe: (addr) => Promise.resolve(reached.some((id) => addr === source(id).addr)),
+    onUnreachable: () => asked.push("nobody answers"),
     clock,
     dial: ({ nodeId }) => ({
       client: {
@@ -188,7 +188,7 @@ test("a grant is renewed periodically, and outlives the leader by a minute", asy
     asked += 1;
     return typeof answer === "boolean" ? Promise.resolve(answer) : Promise.reject(answer);
   };
-  const rights = new ReadAuthorizer({ ask, clock });
+  const rights = new ReadAuthorizer({ authorize: ask, clock });
   const check = (): Promise<void> => rights.check("n1", IMAGE.digest, never);
   await check();
   await check();
@@ -207,31 +207,31 @@ function as(nodeId: string, signal: AbortSignal = never): CallContext {
   return { caller: { kind: "node", role: "worker", clusterId: "c1", addr: "10.0.0.9:5000", nodeId }, signal };
 }
 
-interface Door {
+interface ServerFixture {
   readonly clock: ManualClock;
-  readonly door: BlobServer;
+  readonly server: BlobServer;
   readonly shelf: MemoryContent;
   fetch: object | undefined;
   refusal: SwarmError | undefined;
 }
 
-function doorOf(held?: ContentSource): Door {
+function serverOf(held?: ContentSource): ServerFixture {
   const clock = new ManualClock();
   const shelf = new MemoryContent();
   const state: { fetch: object | undefined; refusal: SwarmError | undefined } = { fetch: {}, refusal: undefined };
   const check = (): Promise<void> => (state.refusal === undefined ? Promise.resolve() : Promise.reject(state.refusal));
-  const door = new BlobServer({ held: held ?? shelf, rights: { check }, fetchOf: () => state.fetch, clock });
-  return Object.assign(state, { clock, door, shelf });
+  const server = new BlobServer({ held: held ?? shelf, rights: { check }, fetchOf: () => state.fetch, clock });
+  return Object.assign(state, { clock, server, shelf });
 }
 
 test("waits for a pending blob with keepalives, and no longer than its fetch lasts", async () => {
-  const state = doorOf();
-  const { clock, door, shelf } = state;
+  const state = serverOf();
+  const { clock, server, shelf } = state;
   const request = { image: IMAGE.digest, digest: BLOB.digest, offset: 100 };
   let signs = 0;
   let length = 0;
   const reading = (async () => {
-    for await (const { data: piece } of door.handlers.read(request, as("n2"))) {
+    for await (const { data: piece } of server.handlers.read(request, as("n2"))) {
       if (piece.length === 0) signs += 1;
       length += piece.length;
     }
@@ -243,7 +243,7 @@ test("waits for a pending blob with keepalives, and no longer than its fetch las
   await clock.advance(200);
   await reading;
   assert.equal(length, 200);
-  const failing = assert.rejects(lengthOf(pieces(door, { ...request, digest: digestOf(Buffer.from("?")) })), {
+  const failing = assert.rejects(lengthOf(pieces(server, { ...request, digest: digestOf(Buffer.from("?")) })), {
     code: "NotFound",
   });
   await clock.advance(1_000);
@@ -253,8 +253,8 @@ test("waits for a pending blob with keepalives, and no longer than its fetch las
   await failing;
 });
 
-async function* pieces(door: BlobServer, request: ReadBlobRequest): AsyncGenerator<Uint8Array> {
-  for await (const { data: piece } of door.handlers.read(request, as("n2"))) yield piece;
+async function* pieces(server: BlobServer, request: ReadBlobRequest): AsyncGenerator<Uint8Array> {
+  for await (const { data: piece } of server.handlers.read(request, as("n2"))) yield piece;
 }
 
 test("an expired grant aborts transfers in progress", async () => {
@@ -270,10 +270,10 @@ test("an expired grant aborts transfers in progress", async () => {
       }
     },
   };
-  const state = doorOf(slow);
+  const state = serverOf(slow);
   let got = 0;
   const reading = async (): Promise<void> => {
-    for await (const piece of pieces(state.door, { image: IMAGE.digest, digest: BLOB.digest, offset: 0 })) {
+    for await (const piece of pieces(state.server, { image: IMAGE.digest, digest: BLOB.digest, offset: 0 })) {
       got += piece.length;
       if (got > 50) state.refusal = new SwarmError("PermissionDenied", "the task is gone");
     }
@@ -283,22 +283,22 @@ test("an expired grant aborts transfers in progress", async () => {
 });
 
 test("a node serves a few peers at a time, and rejects the next immediately", async () => {
-  const { clock, door } = doorOf();
+  const { clock, server } = serverOf();
   const over = new AbortController();
   const request = { image: IMAGE.digest, digest: BLOB.digest, offset: 0 };
   const readers = Promise.allSettled(
     Array.from({ length: NODES_MAX }, async (_, at) => {
-      for await (const chunk of door.handlers.read(request, as(`n${at}`, over.signal)))
+      for await (const chunk of server.handlers.read(request, as(`n${at}`, over.signal)))
         assert.equal(chunk.data.length, 0);
     }),
   );
   await settled();
-  const late = door.handlers.read(request, as("late"))[Symbol.asyncIterator]();
+  const late = server.handlers.read(request, as("late"))[Symbol.asyncIterator]();
   await assert.rejects(late.next(), { code: "ResourceExhausted" });
   over.abort(new SwarmError("Cancelled", "gone"));
   await clock.advance(200);
   await readers;
-  assert.equal((await door.handlers.read(request, as("late"))[Symbol.asyncIterator]().next()).done, false);
+  assert.equal((await server.handlers.read(request, as("late"))[Symbol.asyncIterator]().next()).done, false);
 });
 
 test("reports all local images to a leader first, then changes, including the end of a fetch", async () => {

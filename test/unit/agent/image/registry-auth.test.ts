@@ -104,7 +104,7 @@ test("replaces a token that the registry no longer accepts, once", async () => {
   const { registry, reference, login } = await guarded({ expiresInS: 300 });
   const { client } = testClient();
   await client.resolve(reference, login, signal);
-  registry.door.endTokens();
+  registry.auth.endTokens();
   assert.equal((await client.resolve(reference, login, signal)).digest, image.root.digest);
   assert.equal(registry.calls(/token/).length, 2);
   registry.change(/manifests/, () => errorReply(401, "UNAUTHORIZED", "authentication required"), 4);
@@ -139,7 +139,7 @@ test("verifies credentials, and reports a rejection with the registry's message"
   for (const kind of ["basic", "token"] as const) {
     const { registry, login } = await guarded({ kind });
     await testClient().client.logIn(login, signal);
-    registry.door.password = "changed";
+    registry.auth.password = "changed";
     const words = kind === "basic" ? /authentication required/ : /incorrect username or password/;
     await refused(testClient().client.logIn(login, signal), "Unauthenticated", words);
   }

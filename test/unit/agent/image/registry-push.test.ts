@@ -144,7 +144,7 @@ test("renews tokens that expire during a push", async () => {
   const registry = await empty({ kind: "token", username: "anna", password: "a", expiresInS: 300 });
   for (const step of [/^POST .*uploads/, /^PUT .*uploads/]) {
     registry.change(step, (answer) => {
-      registry.door.endTokens();
+      registry.auth.endTokens();
       return answer;
     });
   }

@@ -194,7 +194,7 @@ test("forwards an external name once, and caches it per question for its TTL", a
   const forwarder = new Forwarder({ clock, random: seededRandom(1), port });
   const to = { servers: ["127.0.0.1"], udp: true };
   const get = async (name: string, id: number): Promise<unknown> => {
-    const packet = decode(await forwarder.ask(encode({ ...ask(name), id }), to));
+    const packet = decode(await forwarder.query(encode({ ...ask(name), id }), to));
     assert.equal(packet.id, id);
     return packet.answers?.map((record) => "data" in record && record.data);
   };
@@ -217,7 +217,7 @@ test("skips an unresponsive server, and names them all if none responds", async 
   await once(silent, "listening");
   const forwarder = new Forwarder({ clock, random: seededRandom(1), port: silent.address().port });
   const heard = once(silent, "message");
-  const result = forwarder.ask(encode(ask("a.example")), { servers: ["127.0.0.1"], udp: true });
+  const result = forwarder.query(encode(ask("a.example")), { servers: ["127.0.0.1"], udp: true });
   const failed = assert.rejects(result, { code: "Unavailable", message: /127\.0\.0\.1/ });
   await heard;
   await settled(4);
@@ -233,7 +233,7 @@ test("a query that gets its socket after its timeout closes it and finishes", { 
     const late = Promise.withResolvers<number>();
     const from = { key: "c1", open: () => late.promise };
     const to = { servers: ["127.0.0.1"], udp: protocol === "udp", from };
-    const failed = assert.rejects(forwarder.ask(encode(ask("a.example")), to), { code: "Unavailable" });
+    const failed = assert.rejects(forwarder.query(encode(ask("a.example")), to), { code: "Unavailable" });
     await clock.advance(2_100);
     const fd = openClientSocket({ protocol, family: "v4" });
     late.resolve(fd);
@@ -265,7 +265,7 @@ test("skips a server that refuses, fails or only refers, and uses the last respo
   const forwarder = new Forwarder({ clock: new ManualClock(), random: seededRandom(1), port });
   const said = async (...of: readonly number[]): Promise<unknown> => {
     for (const [index, server] of servers.entries()) codes.set(server, of[index] ?? 0);
-    const { answers = [], flags = 0 } = decode(await forwarder.ask(encode(ask("a.example")), { servers, udp: true }));
+    const { answers = [], flags = 0 } = decode(await forwarder.query(encode(ask("a.example")), { servers, udp: true }));
     return answers.length === 0 ? flags & 15 : answers.map((record) => "data" in record && record.data);
   };
   const [SERVFAIL, NXDOMAIN, NOTIMP, REFUSED, REFERRAL] = [2, 3, 4, 5, -1];
@@ -291,7 +291,7 @@ test("forwards TCP queries over TCP", async () => {
   await once(server, "listening");
   const { port } = server.address() as AddressInfo;
   const forwarder = new Forwarder({ clock, random: seededRandom(1), port });
-  const packet = decode(await forwarder.ask(encode(ask("a.example")), { servers: ["127.0.0.1"], udp: false }));
+  const packet = decode(await forwarder.query(encode(ask("a.example")), { servers: ["127.0.0.1"], udp: false }));
   assert.equal(packet.answers?.length, 1);
   server.close();
 });

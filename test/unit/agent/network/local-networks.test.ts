@@ -84,9 +84,9 @@ test("allocates every address once however it is written, except the subnet's en
 
 test("rejects invalid network attachments with Docker's messages", () => {
   const app = { ...NetworkEntry.create({ id: "1", name: "app" }), subnets: ["10.5.0.0/24"] };
-  const on = (network: NetworkEntry, place: Partial<NetworkPlace> = {}): ResolvedAttachment => ({
+  const on = (network: NetworkEntry, attachment: Partial<NetworkPlace> = {}): ResolvedAttachment => ({
     network,
-    place: { ...NetworkPlace.create(), ...place },
+    place: { ...NetworkPlace.create(), ...attachment },
     scope: "local",
   });
   const cases: readonly (readonly [readonly ResolvedAttachment[], RegExp])[] = [
@@ -99,5 +99,5 @@ test("rejects invalid network attachments with Docker's messages", () => {
     [[on(app, { address: "fd55::1" })], /invalid IPv4 address/],
     [[on(app, { mac: "01:00:00:00:00:01" })], /invalid MAC address/],
   ];
-  for (const [places, sentence] of cases) assert.throws(() => checkAttachments(places), sentence);
+  for (const [attachments, sentence] of cases) assert.throws(() => checkAttachments(attachments), sentence);
 });

@@ -45,9 +45,9 @@ test("occasional packet loss does not lower the MTU", async () => {
 
 test("gives no result for a path that also loses small packets, or that changes during the search", async () => {
   assert.equal(await searchPathMtu(path((bytes) => bytes < 1_280).tryPacket, 1_500), undefined);
-  for (const mendedAfter of [5, 8, 14])
+  for (const repairedAfter of [5, 8, 14])
     assert.equal(
-      await searchPathMtu(path((bytes, tries) => tries > mendedAfter || bytes <= 1_300).tryPacket, 1_500),
+      await searchPathMtu(path((bytes, tries) => tries > repairedAfter || bytes <= 1_300).tryPacket, 1_500),
       undefined,
     );
   assert.equal(await searchPathMtu(path((bytes, tries) => tries < 12 && bytes <= 1_400).tryPacket, 1_500), undefined);

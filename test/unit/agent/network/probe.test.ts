@@ -23,7 +23,7 @@ const TARGET = ProbeTarget.create({
 /** A path that carries packets of up to `mtu` bytes. With 0 it carries none. */
 function way(mtu: number, asked: number[] = []): ProbeSender {
   return {
-    ask: ({ bytes }) => {
+    send: ({ bytes }) => {
       asked.push(bytes);
       return Promise.resolve(bytes <= mtu ? { kind: "answered", ms: 2 } : { kind: "silent" });
     },
@@ -88,7 +88,7 @@ test("evaluates the underlay and the tunnel separately", async () => {
 });
 
 test("explains why the kernel refused to send a packet", async () => {
-  const direct: ProbeSender = { ask: () => Promise.resolve({ kind: "refused", code: "EPERM" }) };
+  const direct: ProbeSender = { send: () => Promise.resolve({ kind: "refused", code: "EPERM" }) };
   const { error, mtu } = await probePath(TARGET, { direct, tunnel: undefined, tunnelMtu: 0 });
   assert.deepEqual([error, mtu], ["blocked by the sender's firewall: EPERM", 0]);
 });

@@ -104,7 +104,7 @@ test("counter resets and containers seen late cause no spike, and exited contain
 
 test("a clock change shifts the minutes but changes no rate", async (t) => {
   const clock = new ManualClock(START_MS);
-  const node = new MeasuredNode(t, { id: "n1", clock, archive: new MemorySink() });
+  const node = new MeasuredNode(t, { id: "n1", clock, redis: new MemorySink() });
   for (const aheadMs of [0, 10 * MINUTE_MS, -5 * MINUTE_MS]) {
     await clock.advance(MINUTE_MS / 2);
     clock.now = () => clock.monotonicMs() + aheadMs;
@@ -118,11 +118,11 @@ test("a clock change shifts the minutes but changes no rate", async (t) => {
 
 test("minutes that do not fit on a full disk are served from memory and written later", async (t) => {
   const clock = new ManualClock(START_MS);
-  const node = new MeasuredNode(t, { id: "n1", clock, archive: new MemorySink() });
+  const node = new MeasuredNode(t, { id: "n1", clock, redis: new MemorySink() });
   node.isDiskFull = true;
   await clock.advance(130 * MINUTE_MS);
   const range = { sinceMs: at(0), untilMs: at(130), stepMs: MINUTE_MS };
-  const frames = await Array.fromAsync(node.figures.serve({ range, withServices: false, services: [] }, signal));
+  const frames = await Array.fromAsync(node.stats.serve({ range, withServices: false, services: [] }, signal));
   assert.equal(frames.filter(({ frame }) => frame?.$case === "figures").length, 120);
   node.isDiskFull = false;
   await clock.advance(MINUTE_MS);

@@ -37,7 +37,7 @@ async function withBench(body: (bench: Bench) => Promise<void>): Promise<void> {
   const clock = new ManualClock();
   const ground = new FakeTaskHost(clock);
   const make = (): ContainerExecutor =>
-    new ContainerExecutor({ ...ground.parts(dir), describe: () => Promise.resolve(NodeDescription.create()) });
+    new ContainerExecutor({ ...ground.deps(dir), describe: () => Promise.resolve(NodeDescription.create()) });
   let executor = make();
   try {
     await body({

@@ -36,8 +36,8 @@ class Bench {
   async restart(): Promise<void> {
     this.#daemon.abort();
     const { signal } = (this.#daemon = new AbortController());
-    const parts = { archive: this.archive, clock: fastClock, random: seededRandom(1), logger: silentLogger };
-    this.#shipper = new LogShipper({ ...parts, signal, spoolDir: join(this.base, "spool") });
+    const deps = { redis: this.archive, clock: fastClock, random: seededRandom(1), logger: silentLogger };
+    this.#shipper = new LogShipper({ ...deps, signal, spoolDir: join(this.base, "spool") });
     await this.#shipper.open();
   }
 

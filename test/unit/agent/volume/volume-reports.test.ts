@@ -44,15 +44,15 @@ class TestNode {
     this.store = store;
   }
 
-  get door(): ReturnType<typeof createVolumeHandlers> {
+  get handlers(): ReturnType<typeof createVolumeHandlers> {
     return createVolumeHandlers(this.volumes, () => this.reporter);
   }
 
   async start(): Promise<void> {
     await this.disconnect();
-    const parts = { clock: this.clock, logger: silentLogger };
-    this.volumes = new LocalVolumes({ ...parts, dir: this.dir, random: systemRandom });
-    this.reporter = new VolumeReporter({ ...parts, volumes: this.volumes });
+    const deps = { clock: this.clock, logger: silentLogger };
+    this.volumes = new LocalVolumes({ ...deps, dir: this.dir, random: systemRandom });
+    this.reporter = new VolumeReporter({ ...deps, volumes: this.volumes });
     await this.volumes.open();
   }
 
@@ -89,7 +89,7 @@ class TestNode {
   }
 
   prune(all: boolean): AsyncIterable<{ readonly name: string; readonly warning?: string | undefined }> {
-    return this.door.pruneVolumes({ all, filters: [], withWarnings: true }, CALL);
+    return this.handlers.pruneVolumes({ all, filters: [], withWarnings: true }, CALL);
   }
 
   names(): readonly string[] {
@@ -141,7 +141,7 @@ test("named volumes are reported when a session starts, and after that only what
 test("volume rm releases the home before it returns, and older copies become stale", async (t) => {
   const node = await withHome(t);
   await node.connect();
-  await node.door.removeVolume({ name: "data" }, CALL);
+  await node.handlers.removeVolume({ name: "data" }, CALL);
   assert.deepEqual(copiesOf(node.store), { "n2.data": "hasData stale" });
   assert.deepEqual(readdirSync(join(node.dir, ".removed")), []);
   // A task that was placed just before the removal gets a new volume.
@@ -273,9 +273,9 @@ test("with an older leader, prune keeps named volumes and warns, and volume rm d
   const [only] = await Array.fromAsync(node.prune(true));
   assert.match(only?.warning ?? "", /^1 named volume was not pruned: the leader is older than 0\.3\.0/);
   assert.deepEqual(
-    await Array.fromAsync(node.door.pruneVolumes({ all: true, filters: [], withWarnings: false }, CALL)),
+    await Array.fromAsync(node.handlers.pruneVolumes({ all: true, filters: [], withWarnings: false }, CALL)),
     [],
   );
-  await node.door.removeVolume({ name: "data" }, CALL);
+  await node.handlers.removeVolume({ name: "data" }, CALL);
   assert.deepEqual(node.volumes.removals(), []);
 });

@@ -30,7 +30,7 @@ test("a port in use disables only image sharing, and the leader is told why", as
     needed: () => Promise.resolve({ needs: [] }),
     mayRead: () => Promise.resolve({ allowed: false }),
   };
-  const telling = peers.news.run(leader, over.signal).catch(() => undefined);
+  const telling = peers.tracker.run(leader, over.signal).catch(() => undefined);
   const tls = await (await makeClusterCa({ seed: 3 })).certify({ role: "worker" });
   const identity = { tls, onChange: () => () => undefined } as unknown as NodeIdentity;
   const other = createServer().listen(0, "127.0.0.1");

@@ -58,6 +58,6 @@ test("a task that needs a newer version is not scheduled on an older node", () =
   assert.equal(filter.reason(2), "tsswarm older than 0.2.0 on 2 nodes");
   assert.deepEqual(filter.refusals(young), []);
   assert.deepEqual(filter.refusals(old), [
-    { sentence: "the task needs tsswarm 0.2.0 or later: the node runs 0.1.0", remedy: "upgrade node w1" },
+    { message: "the task needs tsswarm 0.2.0 or later: the node runs 0.1.0", remedy: "upgrade node w1" },
   ]);
 });

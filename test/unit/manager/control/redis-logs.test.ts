@@ -76,7 +76,11 @@ class Bench {
     const request = LogsRequest.create({ serviceRef: "web", stdout: true, stderr: true, ...change });
     const context = { caller: { kind: "local" }, signal: new AbortController().signal } as const;
     const said: string[] = [];
-    for await (const { lines, warning } of logs({ store, clock, archive, streams: { connect } }, request, context)) {
+    for await (const { lines, warning } of logs(
+      { store, clock, redis: archive, streams: { connect } },
+      request,
+      context,
+    )) {
       said.push(...(warning === "" ? lines.map(({ line }) => String(line?.data)) : [`(${warning})`]));
       if (request.follow && said.includes("70")) break;
     }

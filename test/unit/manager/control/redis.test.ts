@@ -15,7 +15,7 @@ import { MemorySink } from "../../../support/memory-sink.ts";
 
 test("a failed Redis check changes nothing, omitted settings are kept, and older nodes do not get the setting", async () => {
   const store = memoryStore(new ManualClock());
-  const deps = { store, random: seededRandom(1), archive: new MemorySink() };
+  const deps = { store, random: seededRandom(1), redis: new MemorySink() };
   const set = (request: Partial<SetRedisRequest>): Promise<unknown> =>
     setRedis(deps, { remove: false, ...request }, new AbortController().signal);
   await store.update((tx) => {
@@ -29,7 +29,7 @@ test("a failed Redis check changes nothing, omitted settings are kept, and older
   await assert.rejects(set({ url: "redis://a", retentionMs: 0 }), /from 1d to 730d/);
   await set({ url: "rediss://a", caPem: "ca" });
   await set({ url: "rediss://b" });
-  deps.archive.isAway = true;
+  deps.redis.isAway = true;
   await assert.rejects(set({ url: "rediss://c" }), /does not answer/);
   await set({ retentionMs: DAY_MS });
 

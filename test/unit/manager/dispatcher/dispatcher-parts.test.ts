@@ -62,7 +62,7 @@ test("a node expires once after three missed heartbeats, and heartbeats keep it 
     clock,
     random: seededRandom(7),
     periodMs: () => 5_000,
-    onSilence: (id) => silent.push(id),
+    onUnresponsive: (id) => silent.push(id),
   });
   const periods = Array.from({ length: 50 }, () => heartbeats.beat("n1"));
   assert.ok(periods.every((ms) => ms >= 4_500 && ms <= 5_500));
@@ -169,7 +169,7 @@ test("a stalled manager restarts the nodes' heartbeat timeouts before it expires
     clock,
     random: seededRandom(2),
     periodMs: () => 5_000,
-    onSilence: (nodeId) => silent.push(nodeId),
+    onUnresponsive: (nodeId) => silent.push(nodeId),
   });
   heartbeats.beat("n1");
   heartbeats.beat("n2");

@@ -487,7 +487,7 @@ test("a node of the first release gets no credentials", async () => {
 
 test("a full disk that the store had to omit is written as soon as that is allowed", async () => {
   let refusal: string | undefined = "a manager is too old";
-  const { clock, dispatcher, finish, store } = await world(undefined, { refusal: () => refusal });
+  const { clock, dispatcher, finish, store } = await world(undefined, { rejection: () => refusal });
   const request = { description: { ...DESCRIPTION, diskNearlyFull: true }, sessionId: "" };
   const session = new Reader(dispatcher.handlers.session(request, as("n1")));
   assert.equal((await session.next()).node?.description?.diskNearlyFull, false);

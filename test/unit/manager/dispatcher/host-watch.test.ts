@@ -138,7 +138,7 @@ test("a node that sends heartbeats is alive regardless of probes", async () => {
   await w.clock.advance(2_000);
   w.alive.delete("b");
   for (let beats = 0; beats < 20; beats += 1) {
-    w.watch.heard("b", 1_000);
+    w.watch.markSeen("b", 1_000);
     await w.clock.advance(1_000);
   }
   assert.deepEqual(w.dead, []);
@@ -155,7 +155,7 @@ test("probes a disconnected node at once, and an overdue one soon", async () => 
   w.watch.suspect("host-900");
   assert.deepEqual(w.asked, ["host-900"]);
   await settled();
-  w.watch.heard("host-800", 500);
+  w.watch.markSeen("host-800", 500);
   await w.clock.advance(1_700);
   assert.ok(w.asked.includes("host-800"));
   await w.finish();

@@ -187,10 +187,10 @@ test("no two nodes ever wait for each other, whatever they report and request", 
               found.filter((other) => other !== id),
             );
           }
-          if (act === "fail") directory.tell(id, { ...none, gone: [IMAGE] });
-          if (act === "has") directory.tell(id, { ...none, has: [IMAGE] });
-          if (act === "begin") directory.tell(id, { ...none, fetching: [IMAGE] });
-          if (act === "anew") directory.tell(id, { ...none, complete: true });
+          if (act === "fail") directory.report(id, { ...none, gone: [IMAGE] });
+          if (act === "has") directory.report(id, { ...none, has: [IMAGE] });
+          if (act === "begin") directory.report(id, { ...none, fetching: [IMAGE] });
+          if (act === "anew") directory.report(id, { ...none, complete: true });
         }
         for (const start of waitsFor.keys()) {
           const seen = new Set<string>();

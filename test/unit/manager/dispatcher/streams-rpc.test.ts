@@ -49,7 +49,7 @@ type Serve = (open: StreamOpen, input: AsyncIterable<StreamFrame>, signal: Abort
 /** A manager with node n1, whose agent serves streams by `serve`. */
 async function withCluster(
   serve: Serve,
-  body: (parts: { readonly control: Client<typeof ControlService>; readonly agent: AbortController }) => Promise<void>,
+  body: (deps: { readonly control: Client<typeof ControlService>; readonly agent: AbortController }) => Promise<void>,
 ): Promise<void> {
   const dir = await mkdtemp(join(tmpdir(), "tsswarm-streams-"));
   const store = memoryStore(systemClock);

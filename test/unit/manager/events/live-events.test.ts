@@ -11,7 +11,7 @@ const never = new AbortController().signal;
 
 test("listeners share one reader, and one that is late or falls far behind misses nothing", async (t) => {
   const log = new RecordedStore();
-  const { history, keeper } = await log.open({ store: log.store });
+  const { history, historyStore } = await log.open({ store: log.store });
   const commits = t.mock.method(history, "commits").mock;
   const live = new LiveEvents(history, log.store, log.clock);
   const listen = async (stall?: Promise<unknown>): Promise<number[]> => {
@@ -39,7 +39,7 @@ test("listeners share one reader, and one that is late or falls far behind misse
   await log.change(2);
   await log.clock.advance(100);
   assert.equal(commits.callCount(), 3);
-  await keeper.close();
+  await historyStore.close();
   const all = log.record.map(({ commit }) => commit.version);
   for (const seen of await Promise.all(listeners)) assert.deepEqual(seen, all);
 });

@@ -49,7 +49,9 @@ async function openBench(): Promise<Bench> {
     elect: () => {
       leader.stop();
       leader = new Group(never);
-      leader.spawn((stop) => shipEvents({ archive, history, store, clock, logger, random: seededRandom(1) }, stop));
+      leader.spawn((stop) =>
+        shipEvents({ redis: archive, history, store, clock, logger, random: seededRandom(1) }, stop),
+      );
     },
     [Symbol.dispose]: () => leader.stop(),
   };
@@ -109,7 +111,7 @@ test("Redis fills gaps in the history, interleaved with container events", async
     },
   };
   const ask = async (sinceMs: number, untilMs = Infinity): Promise<string> => {
-    const reader = new EventReader({ history, archive, index: 7, changedAtMs: 0 });
+    const reader = new EventReader({ history, redis: archive, index: 7, changedAtMs: 0 });
     const told = await Array.fromAsync(reader.past({ sinceMs, untilMs }, never));
     return told.map((each) => ("id" in each ? each.id : "!")).join("");
   };

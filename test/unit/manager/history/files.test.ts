@@ -19,12 +19,12 @@ test("replaying the log completes the history after a crash at any disk call", a
     const { disk } = first;
     log.replay(first);
     disk.arm({ call, kind: "crash" });
-    await first.keeper.flush();
+    await first.historyStore.flush();
     hasCrashed = disk.crashed;
     disk.restart(LOSSES[call % LOSSES.length] ?? "torn", seededRandom(call));
     const second = await log.open({ disk });
     log.replay(second);
-    await second.keeper.close();
+    await second.historyStore.close();
     const third = await log.open({ disk });
     log.snapshot(third);
     await log.assertWhole(third);
@@ -46,7 +46,7 @@ for (const [name, harm] of Object.entries(HARMS)) {
     for (let count = 0; count < 9; count++) {
       await log.change(1);
       log.replay(before);
-      await before.keeper.flush();
+      await before.historyStore.flush();
     }
     const { disk } = before;
     const path = segmentPaths(disk)[1] ?? "";
@@ -59,7 +59,7 @@ for (const [name, harm] of Object.entries(HARMS)) {
       [1, 2, 3, 4, 8, 9],
     );
     const stop = new AbortController();
-    const running = own.keeper.run(() => [(range) => other.keeper.serve(range)], stop.signal);
+    const running = own.historyStore.run(() => [(range) => other.historyStore.serve(range)], stop.signal);
     await log.clock.advance(1_000);
     stop.abort();
     await running;
@@ -71,9 +71,9 @@ for (const [name, harm] of Object.entries(HARMS)) {
 test("starts afresh if the files have damaged keys or belong to another log", async () => {
   for (const raftId of [1, 2]) {
     const log = new RecordedStore();
-    const { disk, keeper } = await log.open({ store: log.store });
+    const { disk, historyStore } = await log.open({ store: log.store });
     await log.change(5);
-    await keeper.close();
+    await historyStore.close();
     if (raftId === 1) disk.poke(KEYS, Buffer.from("{"));
     const meta = { raftId, nodeId: "", clusterId: "" };
     const own = await log.open({
@@ -82,7 +82,7 @@ test("starts afresh if the files have damaged keys or belong to another log", as
       storage: { meta, lastIndex: () => 5, entries: () => "compacted" },
     });
     await log.change(1);
-    await own.keeper.flush();
+    await own.historyStore.flush();
     assert.deepEqual(await indexesIn(own.history), [6]);
     assert.equal(segmentPaths(disk).length, 1);
   }
@@ -90,14 +90,14 @@ test("starts afresh if the files have damaged keys or belong to another log", as
 
 test("recording continues after the files are deleted", async () => {
   const log = new RecordedStore();
-  const { disk, history, keeper } = await log.open({ store: log.store });
+  const { disk, history, historyStore } = await log.open({ store: log.store });
   await log.change(5);
-  await keeper.flush();
+  await historyStore.flush();
   for (const path of disk.paths) await disk.remove(path);
   await log.change(1);
-  await keeper.flush();
+  await historyStore.flush();
   await log.change(1);
-  await keeper.flush();
+  await historyStore.flush();
   assert.deepEqual(await indexesIn(history), [7]);
   assert.deepEqual(await indexesIn((await log.open({ disk, store: log.store })).history), [7]);
 });
@@ -109,13 +109,13 @@ test("on a full disk, entries are served from memory and become a gap beyond its
   for (const fault of [undefined, full, undefined]) {
     own.disk.arm(fault);
     await log.change(4);
-    await own.keeper.flush();
+    await own.historyStore.flush();
     await log.assertWhole(own);
   }
   own.disk.arm(full);
   await log.change(70, { minutes: 0.1, text: "x".repeat(1_000_000) });
   own.disk.arm(undefined);
-  await own.keeper.flush();
+  await own.historyStore.flush();
   assert.deepEqual(
     own.history.reach().gaps.map(({ fromMs }) => fromMs),
     [log.timeOf(12)],
@@ -125,9 +125,9 @@ test("on a full disk, entries are served from memory and become a gap beyond its
 
 test("a busy hour is split into several segments", async () => {
   const log = new RecordedStore();
-  const { disk, keeper } = await log.open({ store: log.store });
+  const { disk, historyStore } = await log.open({ store: log.store });
   await log.change(24, { minutes: 0, text: "x".repeat(1_000_000) });
-  await keeper.flush();
+  await historyStore.flush();
   assert.equal(segmentPaths(disk).length, 2);
 });
 
@@ -138,7 +138,7 @@ test("the oldest segments and their keys are deleted after seven days, or to fre
   for (let day = 0; day < 20; day++) {
     await log.change(1, { minutes: 1_441 });
     log.replay(small);
-    await Promise.all([own.keeper.flush(), small.keeper.flush()]);
+    await Promise.all([own.historyStore.flush(), small.historyStore.flush()]);
   }
   assert.equal(own.history.reach().fromMs, log.timeOf(13));
   assert.equal(own.disk.peek(KEYS).toString().match(/"id"/g)?.length, 9);
@@ -151,12 +151,12 @@ test("history yields space to the log on a nearly full disk, and is fetched agai
   const log = new RecordedStore();
   const other = await log.open({ store: log.store });
   const own = await log.open({ keepBytes: 8_000 });
-  const { disk, history, keeper } = own;
+  const { disk, history, historyStore } = own;
   const stop = new AbortController();
-  const running = keeper.run(() => [(range) => other.keeper.serve(range)], stop.signal);
+  const running = historyStore.run(() => [(range) => other.historyStore.serve(range)], stop.signal);
   await log.change(10);
   log.replay(own);
-  await keeper.flush();
+  await historyStore.flush();
   const paths = segmentPaths(disk);
   disk.sizeBytes = RESERVE_BYTES + Buffer.concat(disk.paths.map((path) => disk.peek(path))).length - 1;
   await log.clock.advance(2 * 3_600_000);
@@ -164,7 +164,7 @@ test("history yields space to the log on a nearly full disk, and is fetched agai
   await log.change(3);
   disk.sizeBytes = RESERVE_BYTES;
   log.replay(own);
-  await keeper.flush();
+  await historyStore.flush();
   assert.deepEqual(segmentPaths(disk), paths.slice(-1));
   assert.deepEqual(await indexesIn(history), [11, 12, 13]);
   disk.sizeBytes = Infinity;
@@ -178,10 +178,10 @@ test("a small history survives when something else fills the disk", async () => 
   const log = new RecordedStore();
   const own = await log.open({ store: log.store });
   await log.change(10);
-  await own.keeper.flush();
+  await own.historyStore.flush();
   own.disk.sizeBytes = RESERVE_BYTES;
   await log.change(3);
-  await own.keeper.flush();
+  await own.historyStore.flush();
   await log.assertWhole(own);
 });
 
@@ -197,11 +197,11 @@ test("a clock that is a year ahead deletes nothing, even across a restart, until
   await log.change(10);
   log.wrongByMs = 365 * 86_400_000;
   await log.change(1);
-  await first.keeper.close();
-  const { history, keeper } = await log.open({ store: log.store, clock, disk: first.disk });
-  await keeper.flush();
+  await first.historyStore.close();
+  const { history, historyStore } = await log.open({ store: log.store, clock, disk: first.disk });
+  await historyStore.flush();
   assert.equal(history.reach().fromMs, log.timeOf(1));
   await log.clock.advance(86_400_000);
-  await keeper.flush();
+  await historyStore.flush();
   assert.equal(history.reach().fromMs, log.timeOf(10));
 });

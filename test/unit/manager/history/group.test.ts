@@ -68,7 +68,7 @@ test("a reader on a manager that is sent a snapshot gets the entries in between,
   const other = await log.open({ store: log.store });
   const own = await log.open();
   const stop = new AbortController();
-  const running = own.keeper.run(() => [(range) => other.keeper.serve(range)], stop.signal);
+  const running = own.historyStore.run(() => [(range) => other.historyStore.serve(range)], stop.signal);
   await log.change(2);
   log.replay(own);
   const reading = indexesIn(own.history, { from: "now", until: log.clock.now() + 125 * 60_000 });
@@ -92,7 +92,7 @@ test("entries without changes before a snapshot leave no gap", async () => {
   const own = await log.open();
   own.store.restore(Buffer.concat([...log.store.save()]), 3);
   const stop = new AbortController();
-  const running = own.keeper.run(() => [(range) => other.keeper.serve(range)], stop.signal);
+  const running = own.historyStore.run(() => [(range) => other.historyStore.serve(range)], stop.signal);
   await log.clock.advance(1);
   stop.abort();
   await running;

@@ -162,8 +162,8 @@ async function damaged(): Promise<FastCluster> {
 }
 
 test("events report a gap once, also to a reader that runs into it", async () => {
-  const { keeper, store } = await damaged();
-  const reader = new EventReader({ history: keeper.history, index: store.version, changedAtMs: 0 });
+  const { historyStore, store } = await damaged();
+  const reader = new EventReader({ history: historyStore.history, index: store.version, changedAtMs: 0 });
   for (const turn of ["first", "second"]) {
     const told = await Array.fromAsync(reader.past({ sinceMs: 0, untilMs: Infinity }, new AbortController().signal));
     assert.equal(told.filter((each) => "warning" in each).length, 1, turn);

@@ -16,7 +16,7 @@ test("every commit and time can be queried before and after it is written, and i
   await log.change(8);
   await log.change(1, { minutes: 3 * 1_440 });
   await log.assertWhole(own);
-  await own.keeper.flush();
+  await own.historyStore.flush();
   await log.change(2);
   await log.assertWhole(own);
   assert.equal(segmentPaths(own.disk).length, 4);
@@ -32,7 +32,7 @@ test("every commit and time can be queried before and after it is written, and i
 
 test("a reader that falls behind continues from the files, and stops at its end time", async () => {
   const log = new RecordedStore();
-  const { history, keeper } = await log.open({ store: log.store });
+  const { history, historyStore } = await log.open({ store: log.store });
   await log.change(2);
   const seen: number[] = [];
   const goOn = Promise.withResolvers<undefined>();
@@ -42,7 +42,7 @@ test("a reader that falls behind continues from the files, and stops at its end 
     return goOn.promise;
   });
   await log.change(6);
-  await keeper.flush();
+  await historyStore.flush();
   assert.deepEqual(seen, [3]);
   goOn.resolve(undefined);
   await log.change(1);
@@ -54,16 +54,16 @@ test("a reader that falls behind continues from the files, and stops at its end 
 test("a leader clock that is briefly wrong by a year loses no commit and affects no other time", async () => {
   for (const years of [1, -1]) {
     const log = new RecordedStore();
-    const { history, keeper } = await log.open({ store: log.store });
+    const { history, historyStore } = await log.open({ store: log.store });
     for (const wrong of [0, years, 0]) {
       log.wrongByMs = wrong * 365 * 86_400_000;
       await log.change(5);
     }
-    await keeper.flush();
+    await historyStore.flush();
     assert.equal((await indexesIn(history, { from: { sinceMs: log.timeOf(1) } })).length, 15);
     for (const index of [1, 4, 11, 15]) assert.equal((await history.stateAt(log.timeOf(index), never)).version, index);
     await log.change(9, { minutes: 1_440 });
-    await keeper.flush();
+    await historyStore.flush();
     assert.ok(history.reach().fromMs >= log.timeOf(14));
   }
 });
@@ -81,12 +81,12 @@ test("the leader is known in segments after that of its election", async () => {
 
 test("secret contents are in no entry, state or response, and every block on disk is encrypted", async () => {
   const log = new RecordedStore();
-  const { disk, history, keeper } = await log.open({ store: log.store });
+  const { disk, history, historyStore } = await log.open({ store: log.store });
   const version = normalizeFileVersion(FileVersion.create({ id: "password.1", data: Buffer.from("hunter2") }));
   await log.store.update((tx) => tx.fileVersions.create(version));
   await log.change(4);
   for (const upTo of [1, 5]) {
-    const blocks = await Array.fromAsync(keeper.serve({ after: 0, upTo }), ({ packed }) => Buffer.from(packed));
+    const blocks = await Array.fromAsync(historyStore.serve({ after: 0, upTo }), ({ packed }) => Buffer.from(packed));
     const plain = Buffer.concat(blocks.map((block) => zstdDecompressSync(block)));
     assert.ok(plain.includes("password.1") && !plain.includes("hunter2"));
     assert.ok(!disk.paths.some((path) => blocks.some((block) => disk.peek(path).includes(block))));

@@ -40,7 +40,7 @@ function as(nodeId: string): CallContext {
 class Leader {
   readonly clock = new ManualClock();
   readonly store: Store = memoryStore(this.clock);
-  readonly sources: ImageSources = new ImageSources({ store: this.store, onNews: () => this.#copier.wake() });
+  readonly sources: ImageSources = new ImageSources({ store: this.store, onChange: () => this.#copier.wake() });
   /** Nodes that were sent an image, in order. */
   readonly sent: string[] = [];
   failing: readonly string[] = [];

@@ -29,7 +29,7 @@ async function placed(ssds: number): Promise<{ readonly perNode: Map<string, num
   const book = LoadBook.of(store.view());
   const task = normalizeTask(Task.create({ id: "t", serviceId: "s", slot: 1, desiredState: TaskState.RUNNING }));
   const wish = { task, placement: { ...Placement.create(), constraints: ["node.labels.disk==ssd"] } };
-  const chooser = chooserFor({ book, wish, filters: filtersFor(wish), now: 0 });
+  const chooser = chooserFor({ book, request: wish, filters: filtersFor(wish), now: 0 });
   const perNode = new Map<string, number>();
   for (let slot = 1; slot <= TASKS; slot += 1) {
     const load = chooser.next();

@@ -26,7 +26,7 @@ test("messages arrive in order, with the sender's identity and address", async (
       sent,
     );
     assert.deepEqual(b.introductions[0], a.member);
-    assert.notEqual(b.transport?.lastHeardMs(1), undefined);
+    assert.notEqual(b.transport?.lastContactMs(1), undefined);
   });
 });
 
@@ -39,7 +39,7 @@ test("reopens a stream when the peer returns, and reports lost messages", async 
       a.transport?.send([heartbeat(1)]);
       return a.lost.includes(2);
     });
-    assert.equal(b.transport?.lastHeardMs(1), undefined);
+    assert.equal(b.transport?.lastContactMs(1), undefined);
     b.got.length = 0;
     await b.open(2);
     await untilConnected(a, b);
@@ -222,7 +222,7 @@ test("a stopping listener closes its idle streams without waiting for their next
     await b.stopListening(8_000);
     // An idle stream sends a frame every second.
     assert.ok(performance.now() - before < 700);
-    await spinUntil(() => b.transport?.lastHeardMs(1) === undefined);
+    await spinUntil(() => b.transport?.lastContactMs(1) === undefined);
   });
 });
 
@@ -275,7 +275,7 @@ test("retries a stream that cannot be dialled until it connects", async () => {
     await untilConnected(a, b);
     a.transport?.close();
     const { dials } = a;
-    await spinUntil(() => b.transport?.lastHeardMs(1) === undefined);
+    await spinUntil(() => b.transport?.lastContactMs(1) === undefined);
     assert.equal(a.dials, dials);
   });
 });

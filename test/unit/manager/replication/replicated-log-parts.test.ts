@@ -89,7 +89,7 @@ function proposalsOver(outcomes: Submitted[]): { readonly proposals: Proposals; 
   const clock = new ManualClock();
   const proposals = new Proposals({
     clock,
-    refusal: () => undefined,
+    rejection: () => undefined,
     submit: () => outcomes.shift() ?? { kind: "dropped", reason: "nothing more is taken" },
     shouldWait: () => false,
     wake: () => undefined,

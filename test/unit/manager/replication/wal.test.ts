@@ -40,7 +40,7 @@ test("headers, batches and positions round-trip, and random bytes decode as none
       fc.uint8Array({ maxLength: 200 }),
       (work, hard, id, name, noise) => {
         assert.deepEqual(decodeBatch(encodeBatch(work)), work);
-        const installed = { place: { index: hard.commit, term: hard.term }, batch: work };
+        const installed = { position: { index: hard.commit, term: hard.term }, batch: work };
         assert.deepEqual(decodeInstalled(encodeInstalled(installed)), installed);
         const nodeId = Buffer.from(name).toString();
         const head = {

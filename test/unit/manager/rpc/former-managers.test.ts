@@ -38,7 +38,7 @@ test("ignores a non-member while there is a leader", async () => {
   const stranger = { ...memberOf(9), raftId: 999 };
   const transport = group.network.join(stranger, {
     ...{ receive: () => undefined, unreachable: () => undefined, removed: () => undefined, isRemoved: () => false },
-    ...{ refusal: () => undefined, introduced: () => undefined, receiveSnapshot: () => Promise.resolve() },
+    ...{ rejection: () => undefined, introduced: () => undefined, receiveSnapshot: () => Promise.resolve() },
   });
   const { raftId } = follower.self;
   transport.setPeers([follower.self]);

@@ -105,7 +105,7 @@ test("Raft and dispatcher calls cannot be forwarded in a node's name", async () 
   for (const stream of streams) await assert.rejects(group.settle(stream[Symbol.asyncIterator]().next()), refused);
   const unreached = (): never => assert.fail("nothing of it is looked at");
   const raft = raftHandlers({
-    transport: { admit: unreached, prove: unreached, opened: unreached, heard: unreached },
+    transport: { admit: unreached, prove: unreached, opened: unreached, recordContact: unreached },
     receiver: { isRemoved: () => false } as unknown as TransportReceiver,
     checkPeer: unreached,
     clock: group.clock,
@@ -133,7 +133,7 @@ test("distinguishes a leader that accepts nothing from having no leader", async 
   } as unknown as GroupLog;
   const refuse = (): Promise<never> => Promise.reject(new SwarmError("NotLeader", "the manager's disk is full"));
   const link = { client: () => ({ createService: refuse }), ready: () => Promise.resolve(), close: () => undefined };
-  const door = leaderProxy({
+  const proxy = leaderProxy({
     service: ControlService,
     leadership: new LeaderLocator({ log, store: new Store({ now: () => clock.now() }), clock }),
     peers: new Peers(() => link as unknown as ManagerLink),
@@ -142,7 +142,7 @@ test("distinguishes a leader that accepts nothing from having no leader", async 
     onRoles: () => () => undefined,
     repeatable: [],
   });
-  const outcome = assert.rejects(door.createService({ spec: webSpec() }, LOCAL), {
+  const outcome = assert.rejects(proxy.createService({ spec: webSpec() }, LOCAL), {
     code: "Unavailable",
     message: "the leader at 10.0.0.1:2377 rejected the call: the manager's disk is full",
   });

@@ -26,7 +26,7 @@ const list = { filters: [] };
 const LONG = `KEY=${"x".repeat(100_000)}`;
 
 async function withControl(
-  body: (parts: { readonly store: Store; readonly control: Client<typeof ControlService> }) => Promise<void>,
+  body: (deps: { readonly store: Store; readonly control: Client<typeof ControlService> }) => Promise<void>,
 ): Promise<void> {
   const dir = await mkdtemp(join(tmpdir(), "tsswarm-pages-"));
   const store = memoryStore(systemClock);

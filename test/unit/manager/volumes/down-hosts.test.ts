@@ -13,7 +13,7 @@ test("a host counts as silent only after an uninterrupted silence, and is then n
     clock,
     probe: () => ((host.probes += 1), Promise.resolve(host.answer)),
     addressOf: () => (host.isSilent ? undefined : "10.0.0.1"),
-    onSilence: () => (host.isSilent = true),
+    onUnresponsive: () => (host.isSilent = true),
   });
   const stop = new AbortController();
   const running = hosts.run(stop.signal);

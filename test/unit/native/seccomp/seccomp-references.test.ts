@@ -83,7 +83,7 @@ test("the default profile differs from Debian's only where Docker's does", { ski
   const theirs = allowedBy(reference, []);
   assert.ok(theirs.size > 300);
   const ours = new Set(
-    defaultSeccomp({ machine: "x64", capabilities: [] })
+    defaultSeccomp({ arch: "x64", capabilities: [] })
       .syscalls.filter((rule) => rule.action === "SCMP_ACT_ALLOW" && rule.args === undefined)
       .flatMap((rule) => rule.names),
   );

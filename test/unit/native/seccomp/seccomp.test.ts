@@ -26,7 +26,7 @@ function ask(
 ): number {
   const machine = table.architecture.startsWith("SCMP_ARCH_X86") ? "x64" : "arm64";
   const number = defined(table.numbers.get(name), `${name} on ${table.architecture}`);
-  return runFilter(compileSeccomp(profile, { machine }), { number, auditArch: table.auditArch, args });
+  return runFilter(compileSeccomp(profile, { arch: machine }), { number, auditArch: table.auditArch, args });
 }
 
 function isMet(arg: SeccompArg, args: readonly bigint[]): boolean {
@@ -129,12 +129,12 @@ test("conditions on one argument are alternatives", () => {
 });
 
 test("every system call gets the default profile's verdict, whichever leaf it falls on", () => {
-  const profile = defaultSeccomp({ machine: "x64", capabilities: DEFAULT_CAPABILITIES });
+  const profile = defaultSeccomp({ arch: "x64", capabilities: DEFAULT_CAPABILITIES });
   for (const table of [X86_64, I386]) {
     const newest = defined(table.numbers.get("removexattrat"), "the newest call that the profile lists");
     const names = new Map([...table.numbers].map(([name, value]) => [value, name]));
     for (let value = 0; value < 600; value += 1) {
-      const program = compileSeccomp(profile, { machine: "x64" });
+      const program = compileSeccomp(profile, { arch: "x64" });
       const args = [0n, 0n];
       const got = runFilter(program, { number: value, auditArch: table.auditArch, args });
       const name = names.get(value);
@@ -147,7 +147,7 @@ test("every system call gets the default profile's verdict, whichever leaf it fa
 });
 
 test("by default a container cannot create namespaces, mounts, modules or raw hypervisor sockets", () => {
-  const profile = defaultSeccomp({ machine: "x64", capabilities: DEFAULT_CAPABILITIES });
+  const profile = defaultSeccomp({ arch: "x64", capabilities: DEFAULT_CAPABILITIES });
   const refused =
     "mount umount2 unshare setns bpf init_module reboot keyctl perf_event_open userfaultfd io_uring_setup";
   for (const name of `${refused} open_by_handle_at open_tree`.split(" "))
@@ -168,12 +168,12 @@ test("by default a container cannot create namespaces, mounts, modules or raw hy
 });
 
 test("capabilities allow the calls that need them, and only those", () => {
-  const admin = defaultSeccomp({ machine: "x64", capabilities: ["CAP_SYS_ADMIN"] });
+  const admin = defaultSeccomp({ arch: "x64", capabilities: ["CAP_SYS_ADMIN"] });
   assert.equal(ask(admin, { table: X86_64, name: "mount" }), RET_ALLOW);
   assert.equal(ask(admin, { table: X86_64, name: "clone3" }), RET_ALLOW);
   assert.equal(ask(admin, { table: X86_64, name: "clone", args: [0x10000011n] }), RET_ALLOW);
   assert.equal(ask(admin, { table: X86_64, name: "chroot" }), EPERM);
-  const time = defaultSeccomp({ machine: "x64", capabilities: ["CAP_SYS_TIME"] });
+  const time = defaultSeccomp({ arch: "x64", capabilities: ["CAP_SYS_TIME"] });
   assert.equal(ask(time, { table: X86_64, name: "settimeofday" }), RET_ALLOW);
   assert.equal(ask(time, { table: I386, name: "clock_settime64" }), RET_ALLOW);
   assert.equal(ask(time, { table: X86_64, name: "mount" }), EPERM);
@@ -181,18 +181,18 @@ test("capabilities allow the calls that need them, and only those", () => {
 
 test("x32 calls fail and other architectures are killed, also under a profile that allows all", () => {
   const open: SpecSeccomp = { defaultAction: "SCMP_ACT_ALLOW", syscalls: [] };
-  const program = compileSeccomp(open, { machine: "x64" });
+  const program = compileSeccomp(open, { arch: "x64" });
   assert.equal(runFilter(program, { number: 0, auditArch: X86_64.auditArch }), RET_ALLOW);
   assert.equal(runFilter(program, { number: 0x40000000, auditArch: X86_64.auditArch }), ENOSYS);
   assert.equal(runFilter(program, { number: -1, auditArch: X86_64.auditArch }), ENOSYS);
   assert.equal(runFilter(program, { number: 0, auditArch: 0xc00000b7 }), RET_KILL_PROCESS);
-  const only64 = compileSeccomp({ ...open, architectures: ["SCMP_ARCH_X86_64"] }, { machine: "x64" });
+  const only64 = compileSeccomp({ ...open, architectures: ["SCMP_ARCH_X86_64"] }, { arch: "x64" });
   assert.equal(runFilter(only64, { number: 0, auditArch: I386.auditArch }), RET_KILL_PROCESS);
 });
 
 test("arm64 hosts filter both native and 32-bit programs", () => {
   const [arm64, arm] = syscallTables("arm64") as readonly [SyscallTable, SyscallTable];
-  const profile = defaultSeccomp({ machine: "arm64", capabilities: [] });
+  const profile = defaultSeccomp({ arch: "arm64", capabilities: [] });
   assert.equal(ask(profile, { table: arm64, name: "openat" }), RET_ALLOW);
   assert.equal(ask(profile, { table: arm64, name: "mount" }), EPERM);
   assert.equal(ask(profile, { table: arm, name: "set_tls" }), RET_ALLOW);
@@ -201,11 +201,11 @@ test("arm64 hosts filter both native and 32-bit programs", () => {
 });
 
 test("the default program is small, quick to evaluate and compiled once", () => {
-  const first = defaultSeccomp({ machine: "x64", capabilities: DEFAULT_CAPABILITIES });
-  const again = defaultSeccomp({ machine: "x64", capabilities: [...DEFAULT_CAPABILITIES] });
+  const first = defaultSeccomp({ arch: "x64", capabilities: DEFAULT_CAPABILITIES });
+  const again = defaultSeccomp({ arch: "x64", capabilities: [...DEFAULT_CAPABILITIES] });
   assert.equal(first, again);
-  assert.equal(compileSeccomp(first, { machine: "x64" }), compileSeccomp(again, { machine: "x64" }));
-  assert.ok(compileSeccomp(first, { machine: "x64" }).length / 8 < 900);
+  assert.equal(compileSeccomp(first, { arch: "x64" }), compileSeccomp(again, { arch: "x64" }));
+  assert.ok(compileSeccomp(first, { arch: "x64" }).length / 8 < 900);
 });
 
 test("rejects a profile that a filter cannot implement, with a message", () => {
@@ -221,7 +221,7 @@ test("rejects a profile that a filter cannot implement, with a message", () => {
   ];
   for (const [profile, machine, words] of cases) {
     assert.throws(
-      () => compileSeccomp(profile, { machine }),
+      () => compileSeccomp(profile, { arch: machine }),
       (error) => isSwarmError(error, "InvalidArgument") && words.test(error.message),
     );
   }

@@ -25,7 +25,7 @@ import { anonymousCredentials, clientCredentials, serverCredentials } from "../.
 import { makeClusterCa } from "../../../support/cluster-ca.ts";
 import { spinUntil } from "../../../support/spin-until.ts";
 
-type Door = Client<typeof DispatcherService>;
+type DispatcherClient = Client<typeof DispatcherService>;
 
 const WORKER: Caller = { kind: "node", nodeId: "w1", role: "worker", clusterId: "c", addr: "10.0.0.7:1" };
 const MANAGER: Caller = { ...WORKER, nodeId: "m1", role: "manager" };
@@ -42,14 +42,14 @@ const ACCESS = {
 } as const;
 
 interface Ends {
-  readonly manager: Door;
-  readonly worker: Door;
-  readonly nobody: Door;
+  readonly manager: DispatcherClient;
+  readonly worker: DispatcherClient;
+  readonly nobody: DispatcherClient;
   /** The contexts that the handlers received, in order. */
   readonly told: readonly CallContext[];
 }
 
-async function withDoors(body: (ends: Ends) => Promise<void>): Promise<void> {
+async function withClients(body: (ends: Ends) => Promise<void>): Promise<void> {
   const ca = await makeClusterCa({ seed: 5 });
   const tls = await ca.certify({ role: "manager", nodeId: "m1" });
   const workerTls = await ca.certify({ role: "worker", nodeId: "w2" });
@@ -89,16 +89,16 @@ async function withDoors(body: (ends: Ends) => Promise<void>): Promise<void> {
     serverCredentials(() => tls),
   );
   const channels: RpcChannel[] = [];
-  const door = (security: Parameters<typeof tlsChannel>[1]): Door => {
+  const client = (security: Parameters<typeof tlsChannel>[1]): DispatcherClient => {
     const channel = tlsChannel(`127.0.0.1:${port}`, security);
     channels.push(channel);
     return createClient(DispatcherService, channel);
   };
   try {
     await body({
-      manager: door(clientCredentials(tls)),
-      worker: door(clientCredentials(workerTls)),
-      nobody: door(anonymousCredentials({ caPem: tls.caPem })),
+      manager: client(clientCredentials(tls)),
+      worker: client(clientCredentials(workerTls)),
+      nobody: client(anonymousCredentials({ caPem: tls.caPem })),
       told,
     });
   } finally {
@@ -111,7 +111,7 @@ const { signal } = new AbortController();
 const request = { sessionId: "s" };
 
 test("the handler sees the original caller and the forwarding manager, for every kind of call", async () => {
-  await withDoors(async ({ manager, told }) => {
+  await withClients(async ({ manager, told }) => {
     await manager.heartbeat(request, { signal, forwardedFor: { kind: "local" } });
     await manager.updateTaskStatus(
       { ...request, updates: [] },
@@ -139,7 +139,7 @@ test("the handler sees the original caller and the forwarding manager, for every
 });
 
 test("the access table checks the original caller, not the forwarding manager", async () => {
-  await withDoors(async ({ manager, told }) => {
+  await withClients(async ({ manager, told }) => {
     await assert.rejects(manager.heartbeat(request, { signal, forwardedFor: MANAGER }), {
       code: "PermissionDenied",
       message: /^node m1 \(a manager\) may not call/,
@@ -153,14 +153,14 @@ test("the access table checks the original caller, not the forwarding manager", 
 });
 
 test("only a manager may forward a call", async () => {
-  await withDoors(async ({ worker, nobody, told }) => {
+  await withClients(async ({ worker, nobody, told }) => {
     const refused = {
       code: "PermissionDenied",
       message: "only a manager may forward a call on behalf of another caller",
     };
-    for (const door of [worker, nobody])
+    for (const client of [worker, nobody])
       for (const forwardedFor of [{ kind: "local" }, WORKER] as const)
-        await assert.rejects(door.heartbeat(request, { signal, forwardedFor }), refused);
+        await assert.rejects(client.heartbeat(request, { signal, forwardedFor }), refused);
     assert.equal(told.length, 0);
     await worker.heartbeat(request, { signal });
     const [own] = told;
@@ -170,7 +170,7 @@ test("only a manager may forward a call", async () => {
 });
 
 test("closing a forwarded stream also ends it on the server", async () => {
-  await withDoors(async ({ manager, told }) => {
+  await withClients(async ({ manager, told }) => {
     for await (const _ of manager.session({ ...request, description: undefined }, { signal, forwardedFor: WORKER }))
       break;
     await spinUntil(() => told[0]?.signal.aborted === true);

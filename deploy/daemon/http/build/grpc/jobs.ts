@@ -13,7 +13,7 @@ const REF_LENGTH_MAX = 256;
 export interface Job {
   readonly ref: string;
   readonly progress: Progress;
-  readonly asked: PromiseWithResolvers<SolveRequest>;
+  readonly request: PromiseWithResolvers<SolveRequest>;
   readonly returned: PromiseWithResolvers<ReturnRequest>;
   readonly ended: PromiseWithResolvers<{ readonly imageId: string } | { readonly error: unknown }>;
   /** The plan to build once the client calls Return. */
@@ -52,7 +52,7 @@ export class Jobs {
     const job: Job = {
       ref,
       progress: new Progress(this.#clock),
-      asked: Promise.withResolvers(),
+      request: Promise.withResolvers(),
       returned: Promise.withResolvers(),
       ended: Promise.withResolvers(),
       state: "named",

@@ -68,7 +68,7 @@ async function solve(request: SolveRequest, scope: Scope): Promise<SolveResponse
   const { job } = scope;
   if (job.state !== "named") throw invalidBuildRequest(`build ${job.ref} was already requested`);
   job.state = "solving";
-  job.asked.resolve(request);
+  job.request.resolve(request);
   try {
     const plan = await awaitPlan(request, scope);
     const result = plan === undefined ? { imageId: "", tags: [] } : await build(plan, scope);
@@ -112,7 +112,7 @@ async function build(
 ): Promise<BuildResult> {
   if (plan.frontend !== "dockerfile.v0")
     throw invalidBuildRequest("tsswarm only builds Dockerfiles: LLB and other frontends are not supported");
-  const request = await abortable(job.asked.promise, signal);
+  const request = await abortable(job.request.promise, signal);
   const session = await sessionsOf(backend).find(request.session, signal);
   const client = { session, signal, spoolDir: backend.options.stateDir };
   const requested = readSolve(request, await withLinkedImages(plan, jobs, signal), client);

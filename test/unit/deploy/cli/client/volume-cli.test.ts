@@ -36,8 +36,8 @@ interface Said {
 }
 
 async function run(words: readonly string[], input = ""): Promise<Said> {
-  const door = createVolumeHandlers(volumes, () => undefined);
-  const calls = Object.entries(door).map(([name, handler]) => [
+  const handlers = createVolumeHandlers(volumes, () => undefined);
+  const calls = Object.entries(handlers).map(([name, handler]) => [
     name,
     (request: never) => (handler as (input: never, context: object) => unknown)(request, { signal }),
   ]);

@@ -76,7 +76,7 @@ test("updates through Docker's API keep both policies", () => {
   const stored = spec({ onVolumeUnavailable: "empty" });
   assert.match(JSON.stringify(apiSpecJson(stored)), /"OnVolumeUnavailable":"empty"/);
   const asked = readServiceSpec(Fields.of(apiSpecJson(spec({ replicas: "0" }))));
-  assert.equal(changedSpec({ stored, asked }).onVolumeUnavailable, EMPTY);
+  assert.equal(changedSpec({ stored, requested: asked }).onVolumeUnavailable, EMPTY);
   assert.equal(
     readClusterSpec(Fields.of({}), ClusterSpec.create({ onVolumeUnavailable: WAIT })).onVolumeUnavailable,
     WAIT,

@@ -34,8 +34,8 @@ async function tenMinutes(
   await addNode(store, "up");
   await addNode(store, "down", { status: NodeStatus.create({ state: NodeStatus_State.DOWN }) });
   await addNode(store, "old", { description: NodeDescription.create({ hostname: "old", engineVersion: "0.1.0" }) });
-  const up = new MeasuredNode(t, { id: "up", clock, archive });
-  const others = ["down", "gone"].map((id) => new MeasuredNode(t, { id, clock, archive }));
+  const up = new MeasuredNode(t, { id: "up", clock, redis: archive });
+  const others = ["down", "gone"].map((id) => new MeasuredNode(t, { id, clock, redis: archive }));
   await clock.advance(5 * MINUTE_MS);
   for (const node of others) node.stop();
   await clock.advance(5 * MINUTE_MS);
@@ -43,13 +43,13 @@ async function tenMinutes(
   const streams: TaskStreams = {
     connect: (_target, { open }, signal) => {
       assert.ok(open.kind?.$case === "figures");
-      return up.figures.serve(open.kind.value, signal);
+      return up.stats.serve(open.kind.value, signal);
     },
   };
   const run = (line: string): Promise<CommandOutcome> =>
     runCommand([...line.split(" "), "--format", "{{.Name}} {{.Tasks}} {{.CPUPerc}}"], {
       now: clock.now(),
-      control: { stats: (request) => stats({ store, clock, archive, streams }, request, LOCAL) },
+      control: { stats: (request) => stats({ store, clock, redis: archive, streams }, request, LOCAL) },
     });
   return { archive, run };
 }
@@ -77,7 +77,7 @@ test("Redis covers down or removed nodes and older times, and no minute counts t
 
 test("long steps use the hourly means from Redis, and minutes for the rest", async (t) => {
   const [clock, archive] = [new ManualClock(START_MS + 30 * MINUTE_MS), new MemorySink()];
-  const node = new MeasuredNode(t, { id: "n1", clock, archive });
+  const node = new MeasuredNode(t, { id: "n1", clock, redis: archive });
   await clock.advance(160 * MINUTE_MS);
   node.stop();
   const read = async (flags: RangeFlags): Promise<unknown> => {

@@ -23,13 +23,13 @@ function setUp(
 ): { cluster: VolumeCluster; run: (line: string) => Promise<CommandOutcome> } {
   const cluster = new VolumeCluster(policy);
   assert.equal(cluster.start("db", [mount]).nodeId, "a");
-  const parts = { clock: systemClock, random: seededRandom(1), logger: silentLogger };
+  const deps = { clock: systemClock, random: seededRandom(1), logger: silentLogger };
   const control = createControl({
-    ...parts,
+    ...deps,
     store: cluster.store,
     members: () => [],
-    playOut: (service, signal) => simulateService({ ...parts, view: cluster.view }, service, signal),
-    playOutDrain: (nodes, signal) => simulateDrain({ ...parts, view: cluster.view }, nodes, signal),
+    playOut: (service, signal) => simulateService({ ...deps, view: cluster.view }, service, signal),
+    playOutDrain: (nodes, signal) => simulateDrain({ ...deps, view: cluster.view }, nodes, signal),
     rotateTokens: (rootCa) => rootCa,
     streams: { connect: () => assert.fail("no stream is wanted here") },
   });
@@ -124,7 +124,9 @@ test("with the empty policy, the plan, the update, service ps and an event repor
   const copies = events.filter(({ type }) => type === "volume_copy");
   assert.deepEqual(
     copies
-      .map(({ action, attributes: said }) => [said["node"], action, said["home"] ?? said["home.old"]].join(" "))
+      .map(({ action, attributes }) =>
+        [attributes["node"], action, attributes["home"] ?? attributes["home.old"]].join(" "),
+      )
       .sort(),
     ["host-a stale db", "host-b create db"],
   );

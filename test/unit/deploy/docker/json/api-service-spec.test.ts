@@ -100,7 +100,7 @@ const OWN = normalizeServiceSpec(
 const read = (json: unknown): NormalizedServiceSpec => readServiceSpec(Fields.of(json));
 
 function changed(change: Json, stored = OWN): NormalizedServiceSpec {
-  return changedSpec({ stored, asked: read(mergeJson(apiSpecJson(stored), change)) });
+  return changedSpec({ stored, requested: read(mergeJson(apiSpecJson(stored), change)) });
 }
 
 test("every field that a client sends comes back as it was sent", () => {
@@ -148,7 +148,7 @@ test("an update changes the specified fields, and keeps tsswarm-only settings", 
 
 test("Docker fields that a client omits are cleared", () => {
   const bare = read({ Name: "web", TaskTemplate: { ContainerSpec: { Image: "web:2" } } });
-  assert.deepEqual(changedSpec({ stored: read(FULL), asked: bare }), bare);
+  assert.deepEqual(changedSpec({ stored: read(FULL), requested: bare }), bare);
 });
 
 test("digest and platforms are set and cleared with the image", () => {
