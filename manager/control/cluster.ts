@@ -1,6 +1,7 @@
 // Reads and updates the cluster object: its settings and join tokens. Secrets are redacted by redact.ts.
 
 import { SwarmError } from "../../proto/base/errors.ts";
+import { equalValues } from "../../proto/base/equal.ts";
 import type { UpdateClusterRequest } from "../../proto/gen/control.ts";
 import type { Cluster, RootCa } from "../../proto/gen/objects.ts";
 import type { ClusterSpec } from "../../proto/gen/specs.ts";
@@ -9,7 +10,6 @@ import { mergeVolumePolicy } from "../../proto/model/volume/policy.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { equalValues } from "./equal.ts";
 import { redactFor } from "./redact.ts";
 import { fieldError } from "./validate/fields.ts";
 import { checkVersion } from "./versions.ts";

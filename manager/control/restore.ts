@@ -1,5 +1,6 @@
 // Reports the status of a held restore and records the request to apply it. The leader's restore pass does the work.
 
+import { equalValues } from "../../proto/base/equal.ts";
 import { type RestoreDifference, RestoreStatus, type ServiceWithoutSecrets } from "../../proto/gen/restore.ts";
 import { FILE_KIND_NAMES, versionId } from "../../proto/model/secrets/files.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
@@ -17,7 +18,6 @@ import { taskName } from "../../proto/model/task/name.ts";
 import { isTerminal, taskStateName, wantsToRun } from "../../proto/model/task/state.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { equalValues } from "./equal.ts";
 import { compareText } from "./text.ts";
 
 const LISTED_MAX = 1_000;

@@ -1,8 +1,8 @@
 // Lists the names of the fields that changed in a stored object. Secret fields are skipped: history does not store
 // them, and an event must be the same whether it is built live or a week later.
 
+import { equalValues } from "../../proto/base/equal.ts";
 import { toSnakeCase } from "../../proto/model/service/spec-diff.ts";
-import { equalValues } from "../control/equal.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { KINDS } from "../store/kinds.ts";
 

@@ -1,6 +1,7 @@
 // Compares a task with its service's current version, ignoring placement. The orchestrator replaces a task that
 // differs, and the allocator gives a matching one the service's current published ports.
 
+import { equalValues } from "../../proto/base/equal.ts";
 import type { PortConfig } from "../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedTask, NormalizedTaskSpec } from "../../proto/model/objects.ts";
 import { isIngressPort } from "../../proto/model/network/port.ts";
@@ -20,7 +21,7 @@ function canHavePorts(task: NormalizedTask, service: NormalizedService): boolean
   if (task.status.state === TaskState.NEW && task.ports.length === 0) return true;
   const { ports } = service.spec.endpoint;
   if (ports.some(isIngressPort) && !isOnIngress(task)) return false;
-  return equal(task.ports.filter(isHostPort), ports.filter(isHostPort));
+  return equalValues(task.ports.filter(isHostPort), ports.filter(isHostPort));
 }
 
 /** The ingress network is the only one that a task can be on without its spec naming it. */
@@ -33,18 +34,5 @@ function isHostPort(port: PortConfig): boolean {
 }
 
 export function sameButPlacement(a: NormalizedTaskSpec, b: NormalizedTaskSpec): boolean {
-  return a === b || equal({ ...a, placement: undefined }, { ...b, placement: undefined });
-}
-
-/** Deep equality that ignores key order and treats undefined fields as absent. */
-function equal(a: unknown, b: unknown): boolean {
-  if (a === b) return true;
-  if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return false;
-  const left = said(a);
-  const right = new Map(said(b));
-  return left.length === right.size && left.every(([key, value]) => right.has(key) && equal(value, right.get(key)));
-}
-
-function said(value: object): [string, unknown][] {
-  return Object.entries(value).filter(([, inner]) => inner !== undefined);
+  return a === b || equalValues({ ...a, placement: undefined }, { ...b, placement: undefined });
 }

@@ -2,10 +2,10 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { equalValues } from "../../proto/base/equal.ts";
 import type { NormalizedService } from "../../proto/model/objects.ts";
 import { type NormalizedStep, type NormalizedDeployment, withoutPayload } from "../../proto/model/service/stack.ts";
 import { isPaused } from "../../proto/model/service/update-plan.ts";
-import { equalValues } from "../control/equal.ts";
 import { stepsOf } from "../control/stack/deployments.ts";
 import type { Writer } from "../control/stack/write-service.ts";
 import { resumed } from "../control/services/steer-update.ts";

@@ -3,6 +3,9 @@
 
 import { SwarmError } from "./errors.ts";
 
+/** Docker's API and image configs give durations in nanoseconds. */
+export const NS_PER_MS = 1_000_000;
+
 const SIZE = /^(\d+(?:\.\d+)?|\.\d+) ?(?:([kmgtp])?i?b?)$/i;
 const BINARY_PREFIXES = ["", "k", "m", "g", "t", "p"];
 const BINARY_UNITS = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];

@@ -1,5 +1,6 @@
 // Resolves a container's health check field by field: the service's settings, then the image's, then the defaults.
 
+import { NS_PER_MS } from "../../../proto/base/units.ts";
 import { type HealthConfig } from "../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 
@@ -30,8 +31,6 @@ export interface HealthCheck {
   /** Replaces the interval during the start period. */
   readonly startIntervalMs: number;
 }
-
-const NS_PER_MS = 1_000_000;
 
 /**
  * Returns undefined if there is no check. Docker runs the first check after one interval. Here that interval is part of

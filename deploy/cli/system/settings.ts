@@ -2,7 +2,7 @@
 // for unset values.
 
 import { isSwarmError } from "../../../proto/base/errors.ts";
-import { printBytes, printDuration } from "../../../proto/base/units.ts";
+import { NS_PER_MS, printBytes, printDuration } from "../../../proto/base/units.ts";
 import type { ClusterSpec } from "../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { volumePolicyOf } from "../../../proto/model/volume/storage.ts";
@@ -11,7 +11,6 @@ import type { Section } from "../format/pretty.ts";
 
 /** Short, so that `info` still responds when there is no leader. */
 const WAIT_MS = 2_000;
-const NS_PER_MS = 1_000_000;
 
 /** Returns undefined if no leader responds. */
 export async function clusterSettings(context: Context): Promise<ClusterSpec | undefined> {

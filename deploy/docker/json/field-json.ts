@@ -1,5 +1,6 @@
 // Reads and writes the Docker JSON of a message from its rows in the field table (proto/fields). Callers supply the custom rows.
 
+import { NS_PER_MS } from "../../../proto/base/units.ts";
 import { effectiveValue, storedValue, withValues } from "../../../proto/fields/stored.ts";
 import {
   type CustomKey,
@@ -13,8 +14,6 @@ import {
 import { rangeOf, typeOf } from "../../../proto/fields/values.ts";
 import type { Fields } from "./fields.ts";
 import type { Json, JsonEntries } from "./value.ts";
-
-const NS_PER_MS = 1_000_000;
 
 /** Throws InvalidArgument, naming the key. */
 export function readMessage<Message, R extends Rows<Message>>(

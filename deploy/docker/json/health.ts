@@ -1,10 +1,9 @@
 // Health checks in the JSON shape of Docker's Engine API. Pure.
 
+import { NS_PER_MS } from "../../../proto/base/units.ts";
 import { ContainerStatus_Health } from "../../../proto/gen/objects.ts";
 import type { HealthConfig } from "../../../proto/gen/specs.ts";
 import { type Json, compact } from "./value.ts";
-
-const NS_PER_MS = 1_000_000;
 
 const HEALTH: Readonly<Record<ContainerStatus_Health, string>> = {
   [ContainerStatus_Health.NONE]: "",

@@ -1,6 +1,7 @@
 // A service's spec in the JSON shape of Docker's Engine API, which `inspect` prints and scripts read. Absent and zero
 // fields are omitted, as in Docker. Pure.
 
+import { NS_PER_MS } from "../../../proto/base/units.ts";
 import { CONTAINER } from "../../../proto/fields/container.ts";
 import { PLACEMENT } from "../../../proto/fields/placement.ts";
 import { LIMITS, RESERVATIONS } from "../../../proto/fields/resources.ts";
@@ -36,8 +37,6 @@ import { referencesJson } from "./file-references.ts";
 import { healthcheckJson } from "./health.ts";
 import { type Json, type JsonEntries, compact } from "./value.ts";
 import { modeJson } from "./mode.ts";
-
-const NS_PER_MS = 1_000_000;
 
 export function portJson(port: PortConfig): Json {
   return compact({

@@ -2,6 +2,7 @@
 // and the orchestrator's passes then replace the tasks.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
+import { equalValues } from "../../../proto/base/equal.ts";
 import type { UpdateServiceRequest, UpdateServiceResponse } from "../../../proto/gen/control.ts";
 import { UpdateStatus, UpdateStatus_State } from "../../../proto/gen/objects.ts";
 import { newId } from "../../../proto/model/ids.ts";
@@ -13,7 +14,6 @@ import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { addRevision, revisionsOf } from "../../store/revisions.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { authorOf } from "../author.ts";
-import { equalValues } from "../equal.ts";
 import { withExistingFiles } from "../secrets/references.ts";
 import { checkHostSysctls } from "../validate/host-sysctls.ts";
 import { lastWorkingSpec } from "./last-working.ts";

@@ -1,6 +1,7 @@
 // Plans the service steps: the file's services in order, jobs that must rerun, other users of changed secrets, and
 // removals for `--prune`.
 
+import { equalValues } from "../../../proto/base/equal.ts";
 import { Mount_Type } from "../../../proto/gen/specs.ts";
 import type { StackService } from "../../../proto/gen/stacks.ts";
 import { fileReferences } from "../../../proto/model/secrets/files.ts";
@@ -9,7 +10,6 @@ import { isIngressPort, printPort } from "../../../proto/model/network/port.ts";
 import { completionsOf, isJob } from "../../../proto/model/service/mode.ts";
 import { Action, StepKind } from "../../../proto/model/service/stack.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
-import { equalValues } from "../equal.ts";
 import { mapReferences } from "../secrets/references.ts";
 import { serviceWithCounts } from "../services/counts.ts";
 import { compareText } from "../text.ts";

@@ -2,11 +2,11 @@
 // before anything changes.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
+import { equalValues } from "../../../proto/base/equal.ts";
 import type { NetworkSpec } from "../../../proto/gen/specs.ts";
 import type { StackFile, StackSpec } from "../../../proto/gen/stacks.ts";
 import { OVERLAY_DRIVER } from "../../../proto/model/network/driver.ts";
 import { Action, StepKind, stepTitle } from "../../../proto/model/service/stack.ts";
-import { equalValues } from "../equal.ts";
 import { hasSameContent } from "../secrets/stored.ts";
 import { validateFile } from "../secrets/validate.ts";
 import { validateNetworkSpec } from "../validate/network.ts";

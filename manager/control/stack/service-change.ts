@@ -1,6 +1,7 @@
 // Decides whether a deploy creates, updates or keeps one service of the stack file.
 
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { equalValues } from "../../../proto/base/equal.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { FILE_KIND_NAMES } from "../../../proto/model/secrets/files.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
@@ -13,7 +14,6 @@ import { isPaused, isUpdateInProgress } from "../../../proto/model/service/updat
 import { mergeVolumePolicy } from "../../../proto/model/volume/policy.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { equalValues } from "../equal.ts";
 import { findNetwork } from "../networks/networks.ts";
 import { withEffectiveDigest } from "../services/image.ts";
 import { withNetworkNames } from "../services/networks.ts";

@@ -2,6 +2,7 @@
 // move between services of the stack: it is removed from the old one when the new one is written.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
+import { equalValues } from "../../../proto/base/equal.ts";
 import { JobStatus, Service } from "../../../proto/gen/objects.ts";
 import type { PortConfig } from "../../../proto/gen/specs.ts";
 import {
@@ -22,7 +23,6 @@ import { isPaused } from "../../../proto/model/service/update-plan.ts";
 import { liveService, liveServiceNamed } from "../../store/lookups.ts";
 import { addRevision } from "../../store/revisions.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
-import { equalValues } from "../equal.ts";
 import { checkHostSysctls } from "../validate/host-sysctls.ts";
 import { serviceWithCounts } from "../services/counts.ts";
 import { checkConflicts } from "../services/networks.ts";

@@ -3,6 +3,7 @@
 
 import { never } from "../../../proto/base/assert.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
+import { equalValues } from "../../../proto/base/equal.ts";
 import { MOVES_PER_MINUTE } from "../../../proto/fields/text-forms.ts";
 import { rangeOf } from "../../../proto/fields/values.ts";
 import {
@@ -19,7 +20,6 @@ import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { movesStopFirst } from "../../../proto/model/service/move-plan.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { isGlobal, isJob, replicasOf } from "../../../proto/model/service/mode.ts";
-import { equalValues } from "../equal.ts";
 import { type Field, checkEnum, checkNumber, invalidField, fieldError } from "./fields.ts";
 
 /** Throws InvalidArgument for the first invalid field. */

@@ -1,11 +1,11 @@
 // The fields that `diff` compares for each kind of object: user settings, plus a node's state and version.
 
+import { equalValues } from "../../../proto/base/equal.ts";
 import { type Meta, NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
 import type { NormalizedFile, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { fieldDifferences, specDifferences } from "../../../proto/model/service/spec-diff.ts";
-import { equalValues } from "../../control/equal.ts";
 import { isHidden } from "../../control/redact.ts";
 import { enumValueName } from "../../events/attributes.ts";
 import type { Kind, Objects } from "../../store/kinds.ts";

@@ -1,13 +1,13 @@
 // The cluster in the JSON shape of Docker's Engine API.
 
 import { X509Certificate } from "node:crypto";
+import { NS_PER_MS } from "../../../../proto/base/units.ts";
 import type { Cluster } from "../../../../proto/gen/objects.ts";
 import { DEFAULTS } from "../../../../proto/model/defaults.ts";
 import { normalizeCluster } from "../../../../proto/model/objects.ts";
 import { metaFields } from "../../../docker/json/objects.ts";
 import type { Json } from "../../../docker/json/value.ts";
 
-const NS_PER_MS = 1_000_000;
 /** The managers' Raft settings, which are not configurable. */
 export const RAFT_SETTINGS: Readonly<Record<string, number>> = {
   SnapshotInterval: 10_000,

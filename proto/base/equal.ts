@@ -2,7 +2,8 @@
 
 /** Supports the values in generated messages: primitives, arrays, plain objects and bytes. */
 export function equalValues(a: unknown, b: unknown): boolean {
-  if (Object.is(a, b)) return true;
+  // Protobuf stores -0 as 0, so they must be equal. NaN must equal itself.
+  if (a === b || Object.is(a, b)) return true;
   if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return false;
   if (a instanceof Uint8Array && b instanceof Uint8Array) return Buffer.compare(a, b) === 0;
   if (Array.isArray(a) !== Array.isArray(b)) return false;
