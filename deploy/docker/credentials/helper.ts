@@ -16,6 +16,8 @@ export interface HelperCall {
 
 const OUTPUT_BYTES_MAX = 1_048_576;
 const NAME = /^[\w.-]+$/;
+/** EACCES: PATH has a directory that cannot be searched, or the file is not executable. Docker skips both. */
+const NOT_FOUND: ReadonlySet<string | undefined> = new Set(["ENOENT", "EACCES"]);
 const DOING = { get: "getting", store: "storing", erase: "erasing" } as const;
 
 /**
@@ -62,7 +64,7 @@ function run(
       else pieces.push(piece);
     });
     child.on("error", (error: NodeJS.ErrnoException) =>
-      end(error.code === "ENOENT" ? `exec: "${program}": executable file not found in $PATH` : error.message),
+      end(NOT_FOUND.has(error.code) ? `exec: "${program}": executable file not found in $PATH` : error.message),
     );
     child.on("close", (code, killedBy) =>
       end(code === 0 ? "" : code === null ? `signal: ${killedBy}` : `exit status ${code}`),

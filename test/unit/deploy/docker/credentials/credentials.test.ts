@@ -190,6 +190,8 @@ test("reports a helper that is missing, fails, hangs or never finishes", async (
     from("missing"),
     /exec: "docker-credential-missing": executable file not found in \$PATH, out: ``/,
   );
+  writeFileSync(`${top}/bin/docker-credential-plain`, "", { mode: 0o644 });
+  await assert.rejects(from("plain"), /exec: "docker-credential-plain": executable file not found in \$PATH/);
   await assert.rejects(from("refuses"), /error getting credentials - err: exit status 3, out: `locked`/);
   await assert.rejects(from("hangs"), /timed out after 0\.5 s/);
   await assert.rejects(from("floods"), /larger than 1048576 bytes|timed out/);
