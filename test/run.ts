@@ -10,6 +10,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PARTS, type Part, ROOT, type Scope, type Variant, filesIn } from "./parts.ts";
+import { spawnAtLowestPriority } from "./support/low-priority.ts";
 import type { Tally } from "./support/tally.ts";
 
 const BIN = join(ROOT, "node_modules/.bin");
@@ -74,8 +75,8 @@ async function run(job: Job, isConcurrent: boolean): Promise<Result> {
   console.log(isConcurrent ? `started ${name}` : `\n== ${name}`);
   const started = performance.now();
   const [program = "", ...args] = command;
-  const niceness = job.part.lane === "background" ? "19" : "0";
-  const child = spawn("nice", ["-n", niceness, join(BIN, program), ...args], {
+  const start = job.part.lane === "background" ? spawnAtLowestPriority : spawn;
+  const child = start(join(BIN, program), args, {
     cwd: ROOT,
     env: { ...process.env, ...job.env },
     stdio: isConcurrent ? "pipe" : "inherit",
