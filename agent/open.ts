@@ -138,7 +138,7 @@ export async function openAgentComponents(
   const clusterNetworks: ClusterNetworks = new ClusterNetworks({
     ...networkOptions,
     bridge,
-    parts: ({ id, dataPathAddr, dataPathPort }) => {
+    components: ({ id, dataPathAddr, dataPathPort }) => {
       const { worker } = bridge;
       const dataPath = { addr: dataPathAddr, port: dataPathPort, mtu: ETHERNET_MTU };
       const services = new VirtualAddresses({ worker, nodeId: id });

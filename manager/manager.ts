@@ -350,7 +350,7 @@ export class Manager implements GroupManager {
 
   async run(signal: AbortSignal): Promise<void> {
     const { advertiseAddr, redis, clock, logger, random, strict = false } = this.#options;
-    const parts = {
+    const deps = {
       store: this.#store,
       log: this.#log,
       history: this.history,
@@ -362,7 +362,7 @@ export class Manager implements GroupManager {
     group.spawn((stop) => this.#log.run(stop));
     group.spawn((stop) => this.#historyStore.run(() => segmentSources(this.#log, this.#peers), stop));
     group.spawn((stop) =>
-      runLeaderTerms({ ...parts, alerts: this.alerts, advertiseAddr, redis, clock, logger, random, strict }, stop),
+      runLeaderTerms({ ...deps, alerts: this.alerts, advertiseAddr, redis, clock, logger, random, strict }, stop),
     );
     group.spawn((stop) => announceAddress(this.#options, self, stop));
     group.spawn(async (stop) => this.alerts?.watch(this.#log, storageOptions(this.#options), stop));

@@ -102,7 +102,7 @@ export interface ExecOptions {
 export interface AttachOptions {
   readonly stdin: boolean;
   /** Makes this reader apply backpressure to the container. It is disconnected after reading nothing for this long. */
-  readonly timeoutMs?: number;
+  readonly stallTimeoutMs?: number;
 }
 
 export interface ExecSession extends Session {
@@ -112,7 +112,7 @@ export interface ExecSession extends Session {
 
 /**
  * The streams of an exec or attach. Callers must read both. A slow reader blocks an exec's command, but blocks a
- * container only with `timeoutMs`. Without it, an attach that falls more than 1 MiB behind is disconnected: its
+ * container only with `stallTimeoutMs`. Without it, an attach that falls more than 1 MiB behind is disconnected: its
  * streams end and wait() rejects with Unavailable.
  */
 export interface Session {

@@ -32,28 +32,32 @@ export interface Derivation {
 
 /** Returns the new image's ID. */
 export async function deriveImage(
-  { intake, deps }: { readonly deps: ImageStorage; readonly intake: ImageIngester },
+  { intake, storage }: { readonly storage: ImageStorage; readonly intake: ImageIngester },
   step: Derivation,
   signal: AbortSignal,
 ): Promise<string> {
   const tags = step.reference === "" ? [] : [parseNewTag(step.reference)];
-  const base = requireImage(deps.images, step.baseId).image;
-  const path = deps.temporary();
+  const base = requireImage(storage.images, step.baseId).image;
+  const path = storage.temporary();
   try {
-    return await deps.pinned(async (pins) => {
+    return await storage.pinned(async (pins) => {
       pins.layers(base.layers);
       const hash = createHash("sha256");
       const sizeBytes = await spool(step.layer, { path, onBytes: (bytes) => void hash.update(bytes) }, signal);
       const digest = `sha256:${hash.digest("hex")}`;
-      const config = documentOf(base, { ...step, diffId: digest, created: new Date(deps.clock.now()).toISOString() });
-      const layers = [...layersOf(base, deps), { mediaType: TAR_LAYER_TYPE, digest, sizeBytes }];
+      const config = documentOf(base, {
+        ...step,
+        diffId: digest,
+        created: new Date(storage.clock.now()).toISOString(),
+      });
+      const layers = [...layersOf(base, storage), { mediaType: TAR_LAYER_TYPE, digest, sizeBytes }];
       const chosen = synthesizeManifest({ digest: sha256(config), sizeBytes: config.length }, layers);
       const origins = [localOrigin((wanted) => (wanted === digest ? createReadStream(path) : [config]))];
       const arrival = { chosen, beside: [], origins, tags, repositories: [], feed: new ProgressFeed() };
       return (await intake.arrive({ ...arrival, from: "here", lacksBase: true }, signal)).id;
     });
   } catch (error) {
-    throw wrapDiskFullError(error, deps.dir);
+    throw wrapDiskFullError(error, storage.dir);
   } finally {
     await removeTree(path);
   }

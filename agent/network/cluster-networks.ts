@@ -37,7 +37,7 @@ export interface ClusterNetworksOptions {
   readonly dir: string;
   readonly bridge: DefaultBridge;
   /** Creates the components once the table has this node's data path and ingress addresses. */
-  readonly parts: (self: NodeEntry) => readonly NetworkComponent[];
+  readonly components: (self: NodeEntry) => readonly NetworkComponent[];
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -73,7 +73,7 @@ export class ClusterNetworks {
   readonly #reachable: Set<string> = new Set();
   /** Waiters to notify when the table changes. */
   readonly #newer: Set<Notifier> = new Set();
-  readonly #deps: NetworkComponents;
+  readonly #components: NetworkComponents;
   #uplink: WithdrawTask | undefined;
   /** Reports `programPorts` to the leader. */
   #reportPorts: (() => Promise<void>) | undefined;
@@ -92,12 +92,12 @@ export class ClusterNetworks {
     const node = (): DiagnosedNode => ({
       id: this.#nodeId,
       address: this.#address,
-      self: this.#deps.self,
+      self: this.#components.self,
       table: this.#table,
-      parts: this.#deps.all,
+      components: this.#components.all,
     });
     this.#survey = new NetworkDiagnostics({ worker: bridge.worker, clock, logger, node });
-    this.#deps = new NetworkComponents({ make: options.parts, table: () => this.#table, logger });
+    this.#components = new NetworkComponents({ make: options.components, table: () => this.#table, logger });
     this.#file = new TableFile(options);
   }
 
@@ -154,7 +154,7 @@ export class ClusterNetworks {
 
   /** Returns the published ports that host processes have bound, such as "22/tcp". */
   programPorts(): readonly string[] {
-    return this.#deps.all.flatMap((part) => part.programPorts?.() ?? []);
+    return this.#components.all.flatMap((part) => part.programPorts?.() ?? []);
   }
 
   /**
@@ -168,7 +168,7 @@ export class ClusterNetworks {
       if (message.resultsIn > 0) this.#file.note(() => this.#table.encode());
       if (changes.nodes.size > 0) this.#survey.measureSoon();
       const self = this.#table.nodes.get(this.#nodeId ?? "");
-      const followed = await this.#deps.follow(self, changes, signal);
+      const followed = await this.#components.follow(self, changes, signal);
       if (message.complete) this.#listener?.onTable();
       for (const notice of this.#newer) notice.raise();
       return followed ? this.#table.sequence : undefined;
@@ -220,7 +220,7 @@ export class ClusterNetworks {
    */
   async withdraw(containerId: string, signal: AbortSignal): Promise<void> {
     if (!this.#reachable.has(containerId)) return;
-    const wiring = this.#deps.attached.get(containerId);
+    const wiring = this.#components.attached.get(containerId);
     if (wiring !== undefined && this.#uplink !== undefined)
       await abortable(this.#uplink(wiring.taskId, signal), signal);
     await this.#options.clock.sleep(DRAIN_MS, signal);
@@ -233,7 +233,7 @@ export class ClusterNetworks {
   async detach(containerId: string, signal: AbortSignal): Promise<void> {
     this.#reachable.delete(containerId);
     this.#running.delete(containerId);
-    await this.#turn.run(() => this.#deps.detach(containerId, signal), signal);
+    await this.#turn.run(() => this.#components.detach(containerId, signal), signal);
     await this.#options.bridge.detach(containerId, signal);
   }
 
@@ -253,7 +253,7 @@ export class ClusterNetworks {
     this.#stopRepairs();
     this.#stopWatch();
     this.#survey.stop();
-    await this.#turn.run(() => this.#deps.stop(options, signal), signal);
+    await this.#turn.run(() => this.#components.stop(options, signal), signal);
     if (options.remove) await this.#forget(signal);
     await this.#file.flush();
     await this.#options.bridge.stop(options, signal);
@@ -278,7 +278,7 @@ export class ClusterNetworks {
     if (!this.isInCluster()) return [];
     return reservedPorts({
       listeners: [this.#listenAddr],
-      dataPathPort: this.#deps.self?.dataPathPort ?? 0,
+      dataPathPort: this.#components.self?.dataPathPort ?? 0,
       imagePort,
     });
   }
@@ -313,19 +313,19 @@ export class ClusterNetworks {
 
   /** Does not wait for the table. Components that are created later attach the container then. */
   resumeStandalone(wiring: NetworkSandbox, signal: AbortSignal): Promise<void> {
-    return this.#turn.run(() => this.#deps.attach(wiring, signal), signal);
+    return this.#turn.run(() => this.#components.attach(wiring, signal), signal);
   }
 
   resolverOf(containerId: string): Resolver | undefined {
-    const wiring = this.#deps.attached.get(containerId);
-    return wiring && this.#deps.all.flatMap((part) => part.resolver?.(wiring) ?? [])[0];
+    const wiring = this.#components.attached.get(containerId);
+    return wiring && this.#components.all.flatMap((part) => part.resolver?.(wiring) ?? [])[0];
   }
 
   taskNetworkState(containerId: string): TaskNetworkState | undefined {
     const running = this.#running.get(containerId);
     if (running === undefined) return undefined;
     const bridged = this.#options.bridge.reservedFor(containerId) ?? { addresses: [], ports: [], gateway: "" };
-    const attachments = this.#deps.attached.get(containerId)?.attachments ?? [];
+    const attachments = this.#components.attached.get(containerId)?.attachments ?? [];
     const addresses = [bridged, ...attachments].flatMap((each) => each.addresses);
     return {
       ...running,
@@ -337,7 +337,7 @@ export class ClusterNetworks {
   }
 
   async #forget(signal: AbortSignal): Promise<void> {
-    this.#deps.attached.clear();
+    this.#components.attached.clear();
     this.#running.clear();
     this.#nodeId = undefined;
     this.#table = new NetworkTableCopy();
@@ -391,14 +391,15 @@ export class ClusterNetworks {
         if (entry === undefined) throw unknown(networkId);
         return { network: entry, addresses };
       });
-      await this.#deps.attach({ containerId, taskId, pid, attachments, dnsServers }, signal);
+      await this.#components.attach({ containerId, taskId, pid, attachments, dnsServers }, signal);
     }, signal);
   }
 
   /** A task can be assigned before its networks arrive. */
   async #untilKnown(networkIds: readonly string[], signal: AbortSignal): Promise<void> {
     const missing = (): string | undefined => networkIds.find((id) => !this.#table.networks.has(id));
-    const isKnown = (): true | undefined => (missing() === undefined && this.#deps.self !== undefined) || undefined;
+    const isKnown = (): true | undefined =>
+      (missing() === undefined && this.#components.self !== undefined) || undefined;
     await this.#until(isKnown, "waiting for the task's networks from a manager", signal);
   }
 
@@ -442,9 +443,9 @@ export class ClusterNetworks {
   /** Takes the lock once per component, so that table changes can be applied in between. */
   async #repair(signal: AbortSignal): Promise<void> {
     const before = this.programPorts().join();
-    for (const part of this.#deps.all) {
+    for (const part of this.#components.all) {
       const found = await this.#turn.run(
-        async () => (this.#deps.all.includes(part) ? part.repair(this.#table, signal) : []),
+        async () => (this.#components.all.includes(part) ? part.repair(this.#table, signal) : []),
         signal,
       );
       this.#survey.noteRepairs(found);

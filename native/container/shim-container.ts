@@ -101,9 +101,9 @@ export class ShimContainer implements Container {
     );
   }
 
-  attach({ timeoutMs = 0, stdin }: AttachOptions, signal: AbortSignal): Promise<Session> {
+  attach({ stallTimeoutMs = 0, stdin }: AttachOptions, signal: AbortSignal): Promise<Session> {
     const open = { type: FRAME.ATTACH, payload: Buffer.alloc(4) };
-    open.payload.writeUInt32LE(timeoutMs);
+    open.payload.writeUInt32LE(stallTimeoutMs);
     return openSession({ path: this.#options.socketPath, open, stdin, atEnd: this.#atEnd }, signal);
   }
 

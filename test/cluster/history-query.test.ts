@@ -7,7 +7,7 @@ import { openTestLab } from "./support/test-lab.ts";
 const lab = await openTestLab({ name: "past", managers: 2, workers: 0 });
 
 test("a follower reports the latest change, also after quorum is lost", async () => {
-  lab.manager = "m2";
+  lab.entryNode = "m2";
   await lab.create("web", "tsswarm/demo:1");
   const [task] = await lab.untilRunning("web", 1);
   const roles = ["node", "ls", "--format", "{{.Hostname}} {{.Self}} {{.ManagerStatus}}"];

@@ -7,7 +7,7 @@ import { openTestLab } from "./support/test-lab.ts";
 import { NetworkContainers, hostnameIn, until } from "./support/network-containers.ts";
 
 const lab = await openTestLab({ name: "mnet", workers: 1 });
-lab.manager = "w1";
+lab.entryNode = "w1";
 await lab.run("swarm", "leave");
 const here = new NetworkContainers(lab, "w1");
 const { api } = here;

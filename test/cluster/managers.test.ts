@@ -74,7 +74,7 @@ async function refused(node: string, ...words: readonly string[]): Promise<strin
 test("every manager responds and knows the leader", async () => {
   const leader = await untilManagers("m1", "m2", "m3");
   for (const name of ["m1", "m2", "m3"]) {
-    lab.manager = name;
+    lab.entryNode = name;
     const shown = await lab.run("node", "ls");
     assert.match(shown, new RegExp(`${leader} +Ready +Active +Leader`));
     assert.equal(shown.match(/ Reachable /g)?.length, 2);
@@ -90,7 +90,7 @@ test("after the leader is killed, another manager accepts changes, tasks are una
   await lab.create("web", "--replicas", "4", ...QUICK, DEMO);
   const before = await lab.untilRunning("web", 4);
   const leader = await untilManagers("m1", "m2", "m3");
-  lab.manager = leader === "m1" ? "m2" : "m1";
+  lab.entryNode = leader === "m1" ? "m2" : "m1";
   await lab.kill(leader);
   const killedMs = systemClock.monotonicMs();
   await lab.create("after", "--replicas", "1", ...QUICK, "--constraint", "node.hostname==w1", DEMO);
@@ -109,7 +109,7 @@ test("containers keep running when a worker is promoted and the leader is demote
   assert.equal(await lab.run("node", "promote", "w1"), "Node w1 promoted to a manager in the swarm.\n");
   const leader = await untilManagers("m1", "m2", "m3", "w1");
   assert.equal(await lab.run("node", "promote", "w1"), "Node w1 is already a manager.\n");
-  lab.manager = "w1";
+  lab.entryNode = "w1";
   assert.equal(await lab.run("node", "demote", leader), `Manager ${leader} demoted in the swarm.\n`);
   await untilManagers(...["m1", "m2", "m3", "w1"].filter((name) => name !== leader));
   await eventually(async () => !(await lab.local(leader).info({}, { signal: bound() })).isManager || undefined);
@@ -121,13 +121,13 @@ test("containers keep running when a worker is promoted and the leader is demote
   // The following tests expect w1 to be a worker.
   await lab.run("node", "promote", leader);
   await untilManagers("m1", "m2", "m3", "w1");
-  lab.manager = "m1";
+  lab.entryNode = "m1";
   await lab.run("node", "update", "--role", "worker", "w1");
   await untilManagers("m1", "m2", "m3");
 });
 
 test("a manager leaves only with --force, is removed from the Raft group, and can rejoin", async () => {
-  lab.manager = "m1";
+  lab.entryNode = "m1";
   assert.match(await refused("m1", "node", "rm", "--force", "m3"), /must be demoted to worker before removal/);
   assert.match(
     await refused("m3", "swarm", "leave"),
@@ -160,7 +160,7 @@ test("all state survives when all nodes lose power at once", async () => {
 const backup = `${lab.scratch}/swarm.backup`;
 
 test("a backup is written while the cluster runs, is readable only by root, and never overwrites a file", async () => {
-  lab.manager = "m2";
+  lab.entryNode = "m2";
   assert.match(await lab.run("system", "backup", "-o", backup), /Backup of the swarm written to/);
   assert.equal(statSync(backup).mode & 0o777, 0o600);
   assert.match(await refused("m2", "system", "backup", "-o", backup), /exists; choose another name/);
@@ -169,7 +169,7 @@ test("a backup is written while the cluster runs, is readable only by root, and 
 });
 
 test("without a majority, changes fail with recovery advice, tasks keep running, and one manager can form a new cluster with its state", async () => {
-  lab.manager = "m1";
+  lab.entryNode = "m1";
   await lab.create("late", "--replicas", "1", ...QUICK, "--constraint", "node.hostname==w1", DEMO);
   const [before] = await lab.untilRunning("late", 1);
   await Promise.all(["m2", "m3"].map((name) => lab.powerOff(name)));
@@ -215,7 +215,7 @@ test("a restore returns the cluster to the time of the backup, and an invalid ba
   assert.match(await refused("m2", "system", "restore", "/dev/null"), /is not a regular file/);
   assert.match(await refused("m2", "system", "restore", `${cut}.none`), /cannot read the backup/);
   assert.equal((await lab.local("m2").info({}, { signal: bound() })).state, InfoResponse_LocalNodeState.INACTIVE);
-  lab.manager = "m2";
+  lab.entryNode = "m2";
   assert.match(await lab.run("system", "restore", backup), /Swarm restored: current node \(\w+\) is now its manager/);
   const shown = await lab.run("service", "ls");
   for (const name of ["web", "after", "parked"]) assert.match(shown, new RegExp(` ${name} `));

@@ -10,7 +10,7 @@ const lab = await openTestLab({ name: "nets", managers: 3, workers: 1, heartbeat
 const DEMO = "tsswarm/demo:1";
 
 async function refused(...words: readonly string[]): Promise<string> {
-  const ran = await lab.tsswarm(lab.manager, words);
+  const ran = await lab.tsswarm(lab.entryNode, words);
   assert.equal(ran.code, 1, `tsswarm ${words.join(" ")} is refused`);
   return ran.stderr.trim().replace("Error response from daemon: ", "");
 }
@@ -88,7 +88,7 @@ test("addresses and ports survive a leader change, and a slot gets its address b
     /^port '30000' is already in use by service 'web' \(\w+\) as an ingress port$/,
   );
   await lab.kill("m1");
-  lab.manager = "m2";
+  lab.entryNode = "m2";
   await lab.run("service", "update", "-d", "--force", "db");
   await lab.until((view) => (view.wanted("db").every(({ spec }) => spec.forceUpdate === 1) ? true : undefined));
   assert.equal(addressesOf(await lab.untilRunning("db", 2))[0], "10.0.9.9/16");

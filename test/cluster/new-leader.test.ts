@@ -30,7 +30,7 @@ const leadsToW1 = await serveOn("w1");
 test("tasks keep serving on nodes that have not registered with the new leader", async () => {
   await lab.kill("w1");
   await lab.kill("m1");
-  lab.manager = "m2";
+  lab.entryNode = "m2";
   await eventually(async () => (await lab.tsswarm("m2", ["node", "ls"])).stdout.includes("Unknown") || undefined);
   // Once this service is reachable, m2 has the new leader's table.
   await serveOn("m2");

@@ -14,7 +14,7 @@ after(() => harness.close());
 
 test("a slow reader that the shim waits for loses nothing, even if the container is removed on exit", async () => {
   const made = await harness.make({ args: ["head", "-c", "6000000", "/dev/zero"] });
-  const session = await made.container.attach({ stdin: false, timeoutMs: 600_000 }, bound());
+  const session = await made.container.attach({ stdin: false, stallTimeoutMs: 600_000 }, bound());
   await made.container.start(bound());
   const removed = made.container.wait(bound()).then(() => harness.remove(made));
   let bytes = 0;
@@ -25,7 +25,7 @@ test("a slow reader that the shim waits for loses nothing, even if the container
 
 test("the wait for a stalled reader times out, and the container continues", async () => {
   const { container } = await harness.make({ args: ["head", "-c", "6000000", "/dev/zero"] });
-  const session = await container.attach({ stdin: false, timeoutMs: 1 }, bound());
+  const session = await container.attach({ stdin: false, stallTimeoutMs: 1 }, bound());
   await container.start(bound());
   assert.equal((await container.wait(bound())).code, 0);
   await assert.rejects(session.wait(), /session was disconnected/);
@@ -33,7 +33,7 @@ test("the wait for a stalled reader times out, and the container continues", asy
 
 test("the first process's terminal is resized", async () => {
   const { container } = await harness.make({ args: ["stty", "size"], process: { terminal: true } });
-  const session = await container.attach({ stdin: false, timeoutMs: 600_000 }, bound());
+  const session = await container.attach({ stdin: false, stallTimeoutMs: 600_000 }, bound());
   container.resize({ columns: 101, rows: 33 });
   await container.start(bound());
   assert.equal(await collect(session.stdout), "33 101\r\n");

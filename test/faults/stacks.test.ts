@@ -32,12 +32,12 @@ function service(name: string, isBroken: boolean): object {
 /** Deploys the next release through a follower. `meanwhile` runs concurrently with the command. */
 async function deploy(broken: string, meanwhile?: () => Promise<void>): Promise<void> {
   releases.last += 1;
-  lab.manager = await faults.follower();
+  lab.entryNode = await faults.follower();
   const file = `${lab.scratch}/password`;
   await writeFile(file, `password ${releases.last}`);
   const services = Object.fromEntries(Object.keys(SHOP).map((name) => [name, service(name, name === broken)]));
   const input = JSON.stringify({ services, secrets: { password: { file } } });
-  const command = lab.tsswarm(lab.manager, ["stack", "deploy", "-c", "-", "shop"], { input, timeoutMs: 300_000 });
+  const command = lab.tsswarm(lab.entryNode, ["stack", "deploy", "-c", "-", "shop"], { input, timeoutMs: 300_000 });
   const [ran] = await Promise.all([command, meanwhile?.()]);
   assert.equal(ran.code, broken === "" ? 0 : 1, ran.stdout + ran.stderr);
   if (broken === "") releases.good = releases.last;
@@ -63,7 +63,7 @@ async function assertWhole(): Promise<void> {
       [wanted],
       name,
     );
-  const read = (): Promise<Ran> => lab.tsswarm(lab.manager, ["exec", "shop_db.1", "cat", "/run/secrets/password"]);
+  const read = (): Promise<Ran> => lab.tsswarm(lab.entryNode, ["exec", "shop_db.1", "cat", "/run/secrets/password"]);
   // Its node may not have found the new leader yet.
   assert.equal(await eventually(async () => (await read()).stdout || undefined), `password ${releases.good}`);
 }

@@ -80,7 +80,7 @@ test("while an older manager remains, the policy is rejected, no home is stored,
     }
   }
   await create(current, "late", "--constraint", "node.hostname==m2");
-  lab.manager = "m2";
+  lab.entryNode = "m2";
   assert.deepEqual(await storedCopies(), []);
   assert.ok((await lab.control.getCluster({}, { signal: bound() })).needsLevel < 3);
   await mixed.takeBack("m2");

@@ -75,10 +75,10 @@ export class LiveContainer {
 
   /** Connects waiting attachments to a container that is running or about to start. */
   async connect(container: Container): Promise<void> {
-    const timeoutMs = this.#running === undefined ? READER_TIMEOUT_MS.early : READER_TIMEOUT_MS.late;
+    const stallTimeoutMs = this.#running === undefined ? READER_TIMEOUT_MS.early : READER_TIMEOUT_MS.late;
     for (const attached of this.#early) {
       this.#early.delete(attached);
-      await container.attach({ stdin: true, timeoutMs }, this.#deps.signal).then(
+      await container.attach({ stdin: true, stallTimeoutMs }, this.#deps.signal).then(
         (session) => attached.connect(session),
         () => attached.close(),
       );

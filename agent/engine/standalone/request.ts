@@ -29,8 +29,8 @@ export function requestOf(deps: EngineDeps, stored: Stored): ContainerRequest {
 
 export function networkRequestOf({ config, name }: Stored): NetworkRequest {
   const { container, networkMode: mode, places: attachments, ports } = config;
-  const machine = { mode, places: attachments, ports, name, hostname: container.hostname };
-  return { taskId: "", networks: [], ports: [], dnsServers: container.dnsServers, standalone: machine };
+  const standalone = { mode, places: attachments, ports, name, hostname: container.hostname };
+  return { taskId: "", networks: [], ports: [], dnsServers: container.dnsServers, standalone };
 }
 
 function peer({ directory }: EngineDeps, mode: string): JoinedContainer | undefined {

@@ -26,7 +26,7 @@ export async function* saveImages(
   const blobs = new Map<string, OutgoingBlob>();
   const index: object[] = [];
   const manifest: object[] = [];
-  for (const { image, tags } of chosenOf(sender.deps.images, refs)) {
+  for (const { image, tags } of chosenOf(sender.storage.images, refs)) {
     const { root } = await sendable(sender, image, "archive", signal);
     const [top] = root.manifests;
     if (top === undefined) throw new SwarmError("Internal", "an image has no manifest");

@@ -56,7 +56,7 @@ export class Cleaner {
 
   /** Cleans up periodically until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, logger } = this.#options.deps;
+    const { clock, logger } = this.#options.storage;
     for (;;) {
       try {
         await this.clean(signal);
@@ -81,9 +81,9 @@ export class Cleaner {
 
   /** Checks disk usage once and frees space if needed. */
   async clean(signal: AbortSignal): Promise<void> {
-    const { limits, deps } = this.#options;
+    const { limits, storage } = this.#options;
     await this.#noteUses();
-    await deps.sweep();
+    await storage.sweep();
     const { usedPercent } = await this.disk();
     if (limits.fromPercent >= 100 || usedPercent < limits.fromPercent) return;
     const { usedBytes, freeBytes } = await this.#measure();
@@ -98,10 +98,10 @@ export class Cleaner {
   }
 
   async #free(wanted: number, signal: AbortSignal): Promise<void> {
-    const { deps, registryOf, services } = this.#options;
+    const { storage, registryOf, services } = this.#options;
     const before = await this.disk();
     let left = wanted;
-    const registries = new RegistryCheck({ registryOf, clock: deps.clock });
+    const registries = new RegistryCheck({ registryOf, clock: storage.clock });
     const kept = await services.irreplaceable(this.#longestUnused(), registries, signal);
     const candidates = (): readonly StoredImage[] => this.#longestUnused().filter(({ id }) => !kept.has(id));
     for (const image of candidates()) {
@@ -109,7 +109,7 @@ export class Cleaner {
       signal.throwIfAborted();
       left -= await this.#dropCopies(image, { registries, kept }, signal);
     }
-    deps.onChange();
+    storage.onChange();
     let removed = 0;
     for (const image of candidates()) {
       if (left <= 0) break;
@@ -124,13 +124,13 @@ export class Cleaner {
       usedPercent: Math.round(before.usedPercent),
       removed,
     };
-    if (left <= 0) deps.logger.info("freed space on the image disk", fields);
-    else deps.logger.warn("the image disk is nearly full and no more images can be removed", fields);
+    if (left <= 0) storage.logger.info("freed space on the image disk", fields);
+    else storage.logger.warn("the image disk is nearly full and no more images can be removed", fields);
   }
 
   #longestUnused(): readonly StoredImage[] {
-    const { deps } = this.#options;
-    return [...deps.images.values()].sort((one, other) => deps.lastUsedAtMs(one) - deps.lastUsedAtMs(other));
+    const { storage } = this.#options;
+    return [...storage.images.values()].sort((one, other) => storage.lastUsedAtMs(one) - storage.lastUsedAtMs(other));
   }
 
   /** Removes the compressed layers of an image that can be pulled again. Returns the bytes freed. */
@@ -139,13 +139,13 @@ export class Cleaner {
     { kept, registries }: { readonly registries: RegistryCheck; readonly kept: ReadonlyMap<string, string> },
     signal: AbortSignal,
   ): Promise<number> {
-    const { content } = this.#options.deps;
+    const { content } = this.#options.storage;
     if (!image.roots.some((root) => root.layers.some(({ digest }) => content.has(digest)))) return 0;
     const roots = await this.#inRegistry(image, registries, signal);
     if (roots.length === 0) return 0;
     const layers = new Set(roots.flatMap((root) => root.layers.map(({ digest }) => digest)));
     // Images share layers, and an image that cannot be pulled again must keep all of its layers.
-    for (const other of this.#options.deps.images.values()) {
+    for (const other of this.#options.storage.images.values()) {
       for (const root of other.roots) {
         if (!root.layers.some(({ digest }) => layers.has(digest))) continue;
         if (root.isInRegistry && !kept.has(other.id) && (await registries.hasRoot(root, signal))) continue;
@@ -153,7 +153,7 @@ export class Cleaner {
       }
     }
     const isOnlyHere = (digest: string): boolean =>
-      [...this.#options.deps.images.values()].some((other) =>
+      [...this.#options.storage.images.values()].some((other) =>
         other.roots.some((root) => !root.isInRegistry && root.layers.some((layer) => layer.digest === digest)),
       );
     return content.remove(layers, isOnlyHere);
@@ -165,27 +165,27 @@ export class Cleaner {
     registries: RegistryCheck,
     signal: AbortSignal,
   ): Promise<number | undefined> {
-    const { inUse, deps } = this.#options;
+    const { inUse, storage } = this.#options;
     const isFree = (now: StoredImage): boolean =>
       !inUse().has(now.id) &&
       !this.#isNamed(now) &&
       now.tags.every((tag) => now.pulledTags.includes(tag)) &&
-      deps.clock.now() - now.cameAtMs >= MIN_AGE_MS;
+      storage.clock.now() - now.cameAtMs >= MIN_AGE_MS;
     if (!isFree(image) || (await this.#inRegistry(image, registries, signal)).length === 0) return undefined;
     const before = (await this.#measure()).freeBytes;
-    await deps.change((images) => {
+    await storage.change((images) => {
       const now = images.get(image.id);
       const goes = now !== undefined && isFree(now);
       return goes ? new Map([...images].filter(([id]) => id !== image.id)) : images;
     });
-    if (deps.images.has(image.id)) return undefined;
-    await deps.discard([image]);
+    if (storage.images.has(image.id)) return undefined;
+    await storage.discard([image]);
     return Math.max(0, (await this.#measure()).freeBytes - before);
   }
 
   #isNamed(image: StoredImage): boolean {
-    const { named, deps } = this.#options;
-    return [...named()].some((ref) => findImage(deps.images, ref)?.image.id === image.id);
+    const { named, storage } = this.#options;
+    return [...named()].some((ref) => findImage(storage.images, ref)?.image.id === image.id);
   }
 
   /** Returns the image's roots that a registry still has. A registry may have deleted one since it was pulled. */
@@ -196,7 +196,7 @@ export class Cleaner {
     // The image came from other nodes. `save` and `push` must know where to fetch the layers that are about to be
     // removed.
     const digests = new Set(found.map(({ manifests }) => manifests.at(-1)?.digest));
-    await this.#options.deps.change((images) => {
+    await this.#options.storage.change((images) => {
       const now = images.get(image.id);
       if (now === undefined) return images;
       const roots = now.roots.map((root) =>
@@ -209,18 +209,18 @@ export class Cleaner {
 
   /** Updates the last-used time of the images in use, and saves the times periodically. */
   async #noteUses(): Promise<void> {
-    const { inUse, deps } = this.#options;
-    const now = deps.clock.now();
-    for (const id of inUse().keys()) deps.used(id);
+    const { inUse, storage } = this.#options;
+    const now = storage.clock.now();
+    for (const id of inUse().keys()) storage.used(id);
     if (now - this.#notedAtMs < SAVE_INTERVAL_MS) return;
     this.#notedAtMs = now;
-    await deps.noteUses();
+    await storage.noteUses();
   }
 
   async #measure(): Promise<DiskSpace> {
-    const { measure, deps } = this.#options;
+    const { measure, storage } = this.#options;
     if (measure !== undefined) return measure();
-    const { bavail, bfree, blocks, bsize } = await statfs(deps.dir);
+    const { bavail, bfree, blocks, bsize } = await statfs(storage.dir);
     return { usedBytes: (blocks - bfree) * bsize, freeBytes: bavail * bsize };
   }
 }

@@ -27,7 +27,7 @@ export interface LeasedImage extends Pick<StoredImage, "id" | "configBytes" | "d
 }
 
 interface BuildStoreDeps {
-  readonly deps: ImageStorage;
+  readonly storage: ImageStorage;
   readonly intake: ImageIngester;
 }
 
@@ -39,13 +39,13 @@ export class BuildStore {
   }
 
   async lease(signal: AbortSignal): Promise<LayerLease> {
-    await this.#store.deps.recovered(signal);
+    await this.#store.storage.recovered(signal);
     return new LayerLease(this.#store);
   }
 
   /** The size of the blob plus that of the unpacked layer. */
   sizeBytes({ blob, chainId }: RetainedLayer): number {
-    const { content, layers } = this.#store.deps;
+    const { content, layers } = this.#store.storage;
     const [packed, files] = [content.sizeBytes(blob.digest), layers.sizeBytes(chainId)];
     // If the files are larger than their uncompressed tar, the difference is holes.
     return packed + (blob.mediaType === TAR_LAYER_TYPE ? Math.min(packed, files) : files);
@@ -53,13 +53,13 @@ export class BuildStore {
 
   /** Returns the chain IDs of all layers that images use. */
   inImages(): ReadonlySet<string> {
-    return new Set([...this.#store.deps.images.values()].flatMap(({ layers }) => layers));
+    return new Set([...this.#store.storage.images.values()].flatMap(({ layers }) => layers));
   }
 
   /** Removes these formerly retained layers, unless something else references them. */
   release(layers: readonly RetainedLayer[]): Promise<void> {
     return discard(
-      this.#store.deps,
+      this.#store.storage,
       layers.map(({ blob }) => blob.digest),
     );
   }
@@ -68,7 +68,7 @@ export class BuildStore {
 /** Pins everything that one build has used or created until it is disposed of, even if the image is removed. */
 export class LayerLease implements AsyncDisposable {
   readonly #store: BuildStoreDeps;
-  readonly #deps: ImageStorage;
+  readonly #storage: ImageStorage;
   readonly #unpins: (() => void)[] = [];
   readonly #digests = new Set<string>();
   readonly #bases: StoredImage[] = [];
@@ -76,36 +76,36 @@ export class LayerLease implements AsyncDisposable {
 
   constructor(store: BuildStoreDeps) {
     this.#store = store;
-    this.#deps = store.deps;
+    this.#storage = store.storage;
   }
 
   image(ref: string): LeasedImage | undefined {
-    const image = findImage(this.#deps.images, ref)?.image;
+    const image = findImage(this.#storage.images, ref)?.image;
     if (image === undefined) return undefined;
-    const layers = layersOf(image, this.#deps).map((own, index) => {
+    const layers = layersOf(image, this.#storage).map((own, index) => {
       const diffId = image.document.diffIds[index] ?? "";
       // A pull skips layers that are already unpacked, so the blob may be stored in a different form.
-      const plain = { mediaType: TAR_LAYER_TYPE, digest: diffId, sizeBytes: this.#deps.content.sizeBytes(diffId) };
-      const blob = [own, plain].find((form) => this.has(form)) ?? blobsByDiffId(this.#deps).get(diffId) ?? own;
+      const plain = { mediaType: TAR_LAYER_TYPE, digest: diffId, sizeBytes: this.#storage.content.sizeBytes(diffId) };
+      const blob = [own, plain].find((form) => this.has(form)) ?? blobsByDiffId(this.#storage).get(diffId) ?? own;
       return this.#pin({ blob, diffId, chainId: image.layers[index] ?? "" });
     });
     this.#bases.push(image);
-    this.#deps.used(image.id);
+    this.#storage.used(image.id);
     return { ...image, layers };
   }
 
   has(blob: Descriptor): boolean {
-    return this.#deps.content.has(blob.digest);
+    return this.#storage.content.has(blob.digest);
   }
 
   /** Topmost first. */
   dirs(layers: Layers): readonly string[] {
-    return layers.map(({ chainId }) => this.#deps.layers.dir(chainId)).reverse();
+    return layers.map(({ chainId }) => this.#storage.layers.dir(chainId)).reverse();
   }
 
   async add(below: Layers, tar: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<Layer> {
     this.#hasWritten = true;
-    const blob = { mediaType: TAR_LAYER_TYPE, ...(await this.#deps.content.keep(tar, signal)) };
+    const blob = { mediaType: TAR_LAYER_TYPE, ...(await this.#storage.content.keep(tar, signal)) };
     return this.stack(below, { blob, diffId: blob.digest, origins: [] }, signal);
   }
 
@@ -115,7 +115,7 @@ export class LayerLease implements AsyncDisposable {
     { blob, diffId, origins }: Omit<Layer, "chainId"> & { readonly origins: readonly Origin[] },
     signal: AbortSignal,
   ): Promise<Layer> {
-    const { content, layers } = this.#deps;
+    const { content, layers } = this.#storage;
     const chain = below.map(({ chainId }) => chainId);
     const layer = this.#pin({ blob, diffId, chainId: chainIds([...chain.slice(-1), diffId]).at(-1) ?? "" });
     if (below.length >= LAYERS_MAX)
@@ -140,7 +140,7 @@ export class LayerLease implements AsyncDisposable {
       try {
         await this.#fetch(
           blob,
-          roots.flatMap((root) => originOf({ deps: this.#deps, registryOf }, root) ?? []),
+          roots.flatMap((root) => originOf({ storage: this.#storage, registryOf }, root) ?? []),
           signal,
         );
       } catch (error) {
@@ -161,7 +161,7 @@ export class LayerLease implements AsyncDisposable {
     signal: AbortSignal,
   ): Promise<string> {
     const id = sha256(config);
-    const known = this.#deps.images.get(id);
+    const known = this.#storage.images.get(id);
     if (known !== undefined && tags.every((tag) => known.tags.includes(tag) && !known.pulledTags.includes(tag)))
       return id;
     const chosen = synthesizeManifest(
@@ -182,7 +182,7 @@ export class LayerLease implements AsyncDisposable {
 
   /** Returns the layer in a form that registries accept. */
   async compressed(layer: Layer, signal: AbortSignal): Promise<OutgoingBlob> {
-    const { content } = this.#deps;
+    const { content } = this.#storage;
     const read = ({ digest }: Descriptor): AsyncIterable<Uint8Array> => content.read(digest, { from: 0 }, signal);
     const bytes = layer.blob.mediaType.endsWith("gzip")
       ? layer.blob
@@ -194,24 +194,24 @@ export class LayerLease implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     for (const unpin of this.#unpins) unpin();
-    if (!this.#hasWritten && this.#bases.every(({ id }) => this.#deps.images.has(id))) return;
-    await discard(this.#deps, this.#digests);
-    this.#deps.settleSoon();
+    if (!this.#hasWritten && this.#bases.every(({ id }) => this.#storage.images.has(id))) return;
+    await discard(this.#storage, this.#digests);
+    this.#storage.settleSoon();
   }
 
   #fetch(blob: Descriptor, origins: readonly Origin[], signal: AbortSignal): Promise<void> {
-    const { clock, content, random } = this.#deps;
+    const { clock, content, random } = this.#storage;
     return content.ensure(blob, { clock, random, origins, onBytes: () => undefined }, signal);
   }
 
   #pin(layer: Layer): Layer {
-    this.#unpins.push(this.#deps.layers.pin([layer.chainId]), this.#deps.content.pin([layer.blob.digest]));
+    this.#unpins.push(this.#storage.layers.pin([layer.chainId]), this.#storage.content.pin([layer.blob.digest]));
     this.#digests.add(layer.blob.digest);
     return layer;
   }
 }
 
-async function discard(deps: ImageStorage, digests: Iterable<string>): Promise<void> {
-  await deps.content.remove(digests, (digest) => deps.isContent(digest));
-  await deps.collect();
+async function discard(storage: ImageStorage, digests: Iterable<string>): Promise<void> {
+  await storage.content.remove(digests, (digest) => storage.isContent(digest));
+  await storage.collect();
 }

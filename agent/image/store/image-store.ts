@@ -82,7 +82,7 @@ export class ImageStore implements ImageStoreApi {
   readonly building: BuildStore;
   readonly #options: ImageStoreOptions;
   readonly #hostPlatform: TargetPlatform;
-  readonly #deps: ImageStorage;
+  readonly #storage: ImageStorage;
   readonly #intake: ImageIngester;
   readonly #sender: Sender;
   readonly #cleaner: Cleaner;
@@ -92,20 +92,20 @@ export class ImageStore implements ImageStoreApi {
     this.#options = options;
     const architecture = options.architecture ?? HOST_ARCHITECTURE;
     this.#hostPlatform = { os: "linux", architecture, variant: "", isExact: false };
-    this.#deps = new ImageStorage(options);
+    this.#storage = new ImageStorage(options);
     const {
       cleaning = { fromPercent: 100, toPercent: 100 },
       inUse,
       named = () => [],
       registryOf = () => undefined,
     } = options;
-    this.#sender = { deps: this.#deps, registryOf };
+    this.#sender = { storage: this.#storage, registryOf };
     const services = new ServiceImages(options.needed ?? (() => Promise.resolve([])));
     this.#services = services;
     const cleaner = new Cleaner({ ...this.#sender, inUse, named, services, limits: cleaning });
     this.#cleaner = cleaner;
     const makeRoom: MakeRoom = (bytes, signal) => cleaner.makeRoom(bytes, signal);
-    this.#intake = new ImageIngester({ deps: this.#deps, hostPlatform: this.#hostPlatform, makeRoom });
+    this.#intake = new ImageIngester({ storage: this.#storage, hostPlatform: this.#hostPlatform, makeRoom });
     this.building = new BuildStore({ ...this.#sender, intake: this.#intake });
   }
 
@@ -115,7 +115,7 @@ export class ImageStore implements ImageStoreApi {
     const tmp = join(this.#options.dir, "tmp");
     await removeTree(tmp);
     await mkdir(tmp, { recursive: true, mode: 0o700 });
-    await this.#deps.open();
+    await this.#storage.open();
   }
 
   /** Monitors disk usage until `signal` aborts, removing data that can be fetched again when the disk fills up. */
@@ -135,7 +135,7 @@ export class ImageStore implements ImageStoreApi {
 
   /** Stops the worker threads. Loads and pulls in progress fail. */
   async close(): Promise<void> {
-    await this.#deps.close();
+    await this.#storage.close();
   }
 
   /**
@@ -157,23 +157,27 @@ export class ImageStore implements ImageStoreApi {
 
   /** Creates an image from a stored one plus one layer, and returns its ID. Throws like load. */
   derive(step: Derivation, signal: AbortSignal): Promise<string> {
-    return deriveImage({ deps: this.#deps, intake: this.#intake }, step, signal);
+    return deriveImage({ storage: this.#storage, intake: this.#intake }, step, signal);
   }
 
   /** Throws like load, or the last origin's error, or NotFound if no origin has the image for this platform. */
   pull(request: PullRequest, signal: AbortSignal): AsyncIterable<ImageProgress> {
-    return pullImage({ deps: this.#deps, intake: this.#intake, hostPlatform: this.#hostPlatform }, request, signal);
+    return pullImage(
+      { storage: this.#storage, intake: this.#intake, hostPlatform: this.#hostPlatform },
+      request,
+      signal,
+    );
   }
 
   /** Returns all images, newest first, without their configs. */
   list(): Promise<readonly Image[]> {
-    const images = [...this.#deps.images.values()].map((image) => this.#describe(image));
+    const images = [...this.#storage.images.values()].map((image) => this.#describe(image));
     return Promise.resolve(images.map((image) => ({ ...image, configJson: new Uint8Array() })).sort(newestFirst));
   }
 
   /** Returns the root digests of the images that this node can serve completely, most recently used first. */
   digests(): readonly string[] {
-    const { content, images } = this.#deps;
+    const { content, images } = this.#storage;
     return [...images.values()]
       .sort((one, other) => other.lastUsedAtMs - one.lastUsedAtMs)
       .flatMap(({ roots }) => roots)
@@ -185,21 +189,21 @@ export class ImageStore implements ImageStoreApi {
 
   /** For the leader: every image, and whether it came from a registry. */
   inventory(): readonly InventoryImage[] {
-    return [...this.#deps.images.values()].flatMap(inventoryOf);
+    return [...this.#storage.images.values()].flatMap(inventoryOf);
   }
 
   inventoryTags(): readonly InventoryTag[] {
-    return [...this.#deps.images.values()].flatMap(inventoryTagsOf);
+    return [...this.#storage.images.values()].flatMap(inventoryTagsOf);
   }
 
   /** Rejects with NotFound. `ref` is a name, an ID or an ID prefix. */
   inspect(ref: string): Promise<Image> {
-    return Promise.try(() => this.#describe(requireImage(this.#deps.images, ref).image));
+    return Promise.try(() => this.#describe(requireImage(this.#storage.images, ref).image));
   }
 
   find(ref: string): Promise<FoundImage | undefined> {
     return Promise.try(() => {
-      const found = findImage(this.#deps.images, ref);
+      const found = findImage(this.#storage.images, ref);
       if (found === undefined) return undefined;
       if (found.kind === "digest") return this.#byDigest(found.digest);
       const { image, kind } = found;
@@ -210,7 +214,7 @@ export class ImageStore implements ImageStoreApi {
 
   /** If the digest is an index, prefers the stored image that matches this node's platform. */
   #byDigest(digest: string): FoundImage | undefined {
-    const all = imagesByDigest(this.#deps.images, digest);
+    const all = imagesByDigest(this.#storage.images, digest);
     const own = matchingPlatforms(all.map(withPlatform), this.#hostPlatform)[0]?.image;
     const image = own ?? all[0];
     if (image === undefined) return undefined;
@@ -223,7 +227,7 @@ export class ImageStore implements ImageStoreApi {
   /** Returns the image's history, newest step first. Rejects with NotFound. */
   history(ref: string): Promise<readonly HistoryLine[]> {
     return Promise.try(() =>
-      historyOf(requireImage(this.#deps.images, ref).image, (chainId) => this.#deps.layers.sizeBytes(chainId)),
+      historyOf(requireImage(this.#storage.images, ref).image, (chainId) => this.#storage.layers.sizeBytes(chainId)),
     );
   }
 
@@ -232,13 +236,13 @@ export class ImageStore implements ImageStoreApi {
    * NotFound.
    */
   async outgoing(ref: string, signal: AbortSignal): Promise<OutgoingImage> {
-    return prepareOutgoing(this.#sender, requireImage(this.#deps.images, ref), signal);
+    return prepareOutgoing(this.#sender, requireImage(this.#storage.images, ref), signal);
   }
 
   /** Records that a registry now has the image under this name and digest. */
   async pushed(ref: string, reference: ImageReference, digest: string): Promise<void> {
     const repository = `${reference.domain}/${reference.path}`;
-    await this.#deps.change((images) => {
+    await this.#storage.change((images) => {
       const found = findImage(images, ref);
       return found === undefined ? images : withPushed(images, found, { repository, digest });
     });
@@ -253,7 +257,7 @@ export class ImageStore implements ImageStoreApi {
   async prune(options: PruneOptions, signal: AbortSignal): Promise<Pruned> {
     signal.throwIfAborted();
     const containers = (id: string): number => this.#options.inUse().get(id) ?? 0;
-    const candidates = prunable(this.#deps.images, { ...options, containers });
+    const candidates = prunable(this.#storage.images, { ...options, containers });
     const kept = await this.#services.irreplaceable(candidates, this.#registryCheck(), signal);
     // An image that was added or tagged in the meantime was not checked.
     const checked = new Map(candidates.filter(({ id }) => !kept.has(id)).map(({ id, tags }) => [id, tags]));
@@ -261,12 +265,12 @@ export class ImageStore implements ImageStoreApi {
       checked.has(id) && tags.every((tag) => checked.get(id)?.includes(tag));
     const before = await this.usage();
     let pruned: readonly StoredImage[] = [];
-    await this.#deps.change((images) => {
+    await this.#storage.change((images) => {
       pruned = prunable(images, { ...options, containers }).filter(isChecked);
       const ids = new Set(pruned.map(({ id }) => id));
       return ids.size === 0 ? images : new Map([...images].filter(([id]) => !ids.has(id)));
     });
-    const layers = await this.#deps.discard(pruned);
+    const layers = await this.#storage.discard(pruned);
     const after = await this.usage();
     return {
       untagged: pruned.flatMap((image) => [...image.tags, ...repoDigests(image)]),
@@ -277,7 +281,7 @@ export class ImageStore implements ImageStoreApi {
   }
 
   usage(): Promise<StoreUsage> {
-    const { content, images, layers } = this.#deps;
+    const { content, images, layers } = this.#storage;
     const inUse = this.#options.inUse();
     const sizes = {
       images,
@@ -290,8 +294,8 @@ export class ImageStore implements ImageStoreApi {
 
   /** Returns the exact bytes of an index or a manifest. Rejects with NotFound. */
   async manifest(digest: string): Promise<ManifestBytes> {
-    const { content } = this.#deps;
-    await this.#deps.recovered(NEVER);
+    const { content } = this.#storage;
+    await this.#storage.recovered(NEVER);
     // Anything larger is a layer.
     if (content.sizeBytes(digest) > DOCUMENT_BYTES_MAX) throw missingContent(digest);
     const bytes = await bytesOf(content, digest, NEVER);
@@ -303,16 +307,16 @@ export class ImageStore implements ImageStoreApi {
    * stops.
    */
   async *blob(digest: string, range: { readonly from: number }, signal: AbortSignal): AsyncGenerator<Uint8Array> {
-    await this.#deps.recovered(signal);
-    yield* this.#deps.content.read(digest, range, signal);
+    await this.#storage.recovered(signal);
+    yield* this.#storage.content.read(digest, range, signal);
   }
 
   /** Returns the config and layers needed to run a container. Rejects with NotFound. */
   resolve(ref: string): Promise<ResolvedImage> {
     return Promise.try(() => {
-      const { image } = requireImage(this.#deps.images, ref);
-      this.#deps.used(image.id);
-      const layers = image.layers.map((chainId) => this.#deps.layers.dir(chainId)).reverse();
+      const { image } = requireImage(this.#storage.images, ref);
+      this.#storage.used(image.id);
+      const layers = image.layers.map((chainId) => this.#storage.layers.dir(chainId)).reverse();
       return { id: image.id, config: image.document, layers };
     });
   }
@@ -320,7 +324,7 @@ export class ImageStore implements ImageStoreApi {
   /** Adds a tag, moving it from any other image that has it. Rejects with NotFound or InvalidArgument. */
   async tag(ref: string, target: string): Promise<void> {
     const tag = parseNewTag(target);
-    await this.#deps.change((images) => withTags(images, requireImage(images, ref).image, [tag]));
+    await this.#storage.change((images) => withTags(images, requireImage(images, ref).image, [tag]));
   }
 
   /**
@@ -335,7 +339,7 @@ export class ImageStore implements ImageStoreApi {
     signal.throwIfAborted();
     const containers = (id: string): number => this.#options.inUse().get(id) ?? 0;
     if (!options.force) {
-      const { images } = this.#deps;
+      const { images } = this.#storage;
       const removal = planRemoval(images, { ref, force: false, containers });
       await this.#services.checkRemoval(
         requireImage(images, ref).image,
@@ -345,15 +349,15 @@ export class ImageStore implements ImageStoreApi {
     }
     let untagged: readonly string[] = [];
     let deleted: readonly string[] = [];
-    const before = this.#deps.images;
-    await this.#deps.change((images) => {
+    const before = this.#storage.images;
+    await this.#storage.change((images) => {
       const plan = planRemoval(images, { ref, force: options.force, containers });
       untagged = plan.untagged;
       deleted = plan.deleted === undefined ? [] : [plan.deleted];
       return plan.images;
     });
     if (deleted.length === 0) return { untagged, deleted };
-    const layers = await this.#deps.discard(deleted.flatMap((id) => before.get(id) ?? []));
+    const layers = await this.#storage.discard(deleted.flatMap((id) => before.get(id) ?? []));
     return { untagged, deleted: [...deleted, ...layers] };
   }
 
@@ -368,7 +372,7 @@ export class ImageStore implements ImageStoreApi {
       id: image.id,
       tags: image.tags,
       createdAtMs: Number.isFinite(createdAtMs) ? createdAtMs : 0,
-      sizeBytes: image.layers.reduce((sum, chainId) => sum + this.#deps.layers.sizeBytes(chainId), 0),
+      sizeBytes: image.layers.reduce((sum, chainId) => sum + this.#storage.layers.sizeBytes(chainId), 0),
       architecture: document.architecture,
       os: document.os,
       layers: document.diffIds,
@@ -377,7 +381,7 @@ export class ImageStore implements ImageStoreApi {
       labels: { ...document.config.Labels },
       repoDigests: repoDigests(image),
       digest: digestOf(image),
-      lastUsedAtMs: this.#deps.lastUsedAtMs(image),
+      lastUsedAtMs: this.#storage.lastUsedAtMs(image),
     });
   }
 }

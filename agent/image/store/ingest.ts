@@ -58,17 +58,17 @@ export interface IngestResult {
 }
 
 export class ImageIngester {
-  readonly #deps: ImageStorage;
+  readonly #storage: ImageStorage;
   readonly #hostPlatform: TargetPlatform;
   readonly #makeRoom: MakeRoom;
   #loads = 0;
 
   constructor(options: {
-    readonly deps: ImageStorage;
+    readonly storage: ImageStorage;
     readonly hostPlatform: TargetPlatform;
     readonly makeRoom: MakeRoom;
   }) {
-    this.#deps = options.deps;
+    this.#storage = options.storage;
     this.#hostPlatform = options.hostPlatform;
     this.#makeRoom = options.makeRoom;
   }
@@ -87,7 +87,7 @@ export class ImageIngester {
 
   /** Fetches an image and adds it to the index. */
   async arrive(arrival: IngestRequest, signal: AbortSignal): Promise<IngestResult> {
-    const deps = this.#deps;
+    const storage = this.#storage;
     const { chosen, tags } = arrival;
     const documents = chosen.documents.map(({ descriptor }) => descriptor);
     const isLocal = arrival.from === "here";
@@ -102,7 +102,7 @@ export class ImageIngester {
     };
     const all = [...documents, chosen.config, ...chosen.layers, ...arrival.beside].map(({ digest }) => digest);
     try {
-      const arrived = await deps.pinned(async (pins) => {
+      const arrived = await storage.pinned(async (pins) => {
         pins.content(all);
         const origins = arrival.origins.map((origin) => withUseTracking(origin, () => used.add(origin)));
         const taking = {
@@ -112,18 +112,18 @@ export class ImageIngester {
           feed: arrival.feed,
           makeRoom: this.#makeRoom,
         };
-        const { configBytes } = await fetchImage(deps, taking, pins.layers, signal);
-        await fetchRelated(deps, { blobs: arrival.beside, origins }, signal);
+        const { configBytes } = await fetchImage(storage, taking, pins.layers, signal);
+        await fetchRelated(storage, { blobs: arrival.beside, origins }, signal);
         // The user may not have another copy, so it must survive a power failure. A registry's image can be pulled
         // again.
-        if ((isLocal && arrival.isRepeatable !== true) || arrival.isReplica === true) await deps.settle(signal);
+        if ((isLocal && arrival.isRepeatable !== true) || arrival.isReplica === true) await storage.settle(signal);
         signal.throwIfAborted();
-        const now = deps.clock.now();
+        const now = storage.clock.now();
         const isInRegistry = [...used].some(({ repository }) => repository !== undefined);
         const metadata = { roots: [{ ...root, isInRegistry }], pulledTags: [], cameAtMs: now, lastUsedAtMs: now };
         const image = storedImage(configBytes, [], metadata);
         let renamed: IngestResult["renamed"] = [];
-        await deps.change((images) => {
+        await storage.change((images) => {
           renamed = [...images.values()]
             .filter((other) => other.id !== image.id)
             .flatMap((other) => other.tags.filter((tag) => tags.includes(tag)).map((tag) => ({ tag, id: other.id })));
@@ -131,14 +131,14 @@ export class ImageIngester {
         });
         return { id: image.id, renamed };
       });
-      deps.settleSoon();
+      storage.settleSoon();
       return arrived;
     } catch (error) {
       // Remove invalid data. An interrupted download is left in place to be resumed.
       if (isLocal || isSwarmError(error, "InvalidArgument")) {
-        await deps.content.remove(all, (digest) => deps.isContent(digest));
+        await storage.content.remove(all, (digest) => storage.isContent(digest));
       }
-      throw wrapDiskFullError(error, deps.dir);
+      throw wrapDiskFullError(error, storage.dir);
     }
   }
 
@@ -151,12 +151,12 @@ export class ImageIngester {
       throw new SwarmError("ResourceExhausted", `${LOADS_MAX} image loads are already in progress: try again later`);
     }
     this.#loads++;
-    const file = this.#deps.temporary();
+    const file = this.#storage.temporary();
     try {
       signal.throwIfAborted();
       yield* take(file);
     } catch (error) {
-      throw wrapDiskFullError(error, this.#deps.dir);
+      throw wrapDiskFullError(error, this.#storage.dir);
     } finally {
       this.#loads--;
       await removeTree(file);
@@ -190,7 +190,7 @@ export class ImageIngester {
     input: { readonly stream: AsyncIterable<Uint8Array>; readonly file: string },
     signal: AbortSignal,
   ): AsyncGenerator<ImageProgress> {
-    const { clock, layers } = this.#deps;
+    const { clock, layers } = this.#storage;
     const tags = options.reference === "" ? [] : [parseNewTag(options.reference)];
     if (options.message.length > MESSAGE_LENGTH_MAX) {
       throw new SwarmError("InvalidArgument", `the message is longer than ${MESSAGE_LENGTH_MAX} characters`);
@@ -200,7 +200,7 @@ export class ImageIngester {
     const length = await spool(input.stream, { path: file, onBytes: (bytes) => void hash.update(bytes) }, signal);
     if (length === 0) throw new SwarmError("InvalidArgument", "the root file system archive is empty");
     const digest = `sha256:${hash.digest("hex")}`;
-    const id = await this.#deps.pinned(async (pins) => {
+    const id = await this.#storage.pinned(async (pins) => {
       let diffId = "";
       const whenKnown = (found: string): void => {
         diffId = found;

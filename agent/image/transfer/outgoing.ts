@@ -31,7 +31,7 @@ async function everything(
   from: { readonly root: ImageRoot; readonly top: Descriptor },
   signal: AbortSignal,
 ): Promise<Pick<OutgoingImage, "manifests" | "blobs"> | undefined> {
-  const { content } = sender.deps;
+  const { content } = sender.storage;
   const documents: Documents = new Map();
   const blobs = new Map<string, OutgoingBlob>();
   const visit = async (descriptor: Descriptor): Promise<boolean> => {
@@ -55,7 +55,7 @@ async function everything(
 
 /** Returns undefined if the blob is unavailable. A blob that was dropped to free space is refetched as it is read. */
 export function blobOf(sender: Sender, root: ImageRoot, descriptor: Descriptor): OutgoingBlob | undefined {
-  const { content, images } = sender.deps;
+  const { content, images } = sender.storage;
   const isHere = content.has(descriptor.digest);
   const isOwn = [...root.layers, root.config].some(({ digest }) => digest === descriptor.digest);
   const origin = isHere || !isOwn ? undefined : originOf(sender, root);

@@ -16,7 +16,7 @@ import type { PullRequest } from "../store/api.ts";
 import { bytesOf } from "./fetch-image.ts";
 
 export interface Puller {
-  readonly deps: ImageStorage;
+  readonly storage: ImageStorage;
   readonly intake: ImageIngester;
   readonly hostPlatform: TargetPlatform;
 }
@@ -38,14 +38,14 @@ export async function* pullImage(
 }
 
 async function pull(
-  { deps, intake, hostPlatform }: Puller,
+  { storage, intake, hostPlatform }: Puller,
   request: PullRequest & { readonly feed: ProgressFeed },
   signal: AbortSignal,
 ): Promise<void> {
   const { feed, origins, reference, root } = request;
   const wanted = request.platform === undefined ? hostPlatform : parsePlatform(request.platform);
   const get = (descriptor: Descriptor): Promise<ManifestBytes | undefined> =>
-    manifestOf(deps, { descriptor, origins }, signal);
+    manifestOf(storage, { descriptor, origins }, signal);
   const chosen = await chooseImage(root, wanted, { get });
   if (chosen === undefined) {
     const found = await get(root);
@@ -68,12 +68,12 @@ function nameOf(reference: ImageReference): string {
 
 /** Reads a manifest from the store, or else from the first origin that has it. Returns undefined if none does. */
 async function manifestOf(
-  deps: ImageStorage,
+  storage: ImageStorage,
   of: { readonly descriptor: Descriptor; readonly origins: readonly Origin[] },
   signal: AbortSignal,
 ): Promise<ManifestBytes | undefined> {
   const { digest, mediaType } = of.descriptor;
-  if (deps.content.has(digest)) return { mediaType, bytes: await bytesOf(deps.content, digest, signal) };
+  if (storage.content.has(digest)) return { mediaType, bytes: await bytesOf(storage.content, digest, signal) };
   let failure: SwarmError | undefined;
   for (const origin of of.origins) {
     try {

@@ -12,7 +12,7 @@ import type { ImageStorage } from "../store/image-storage.ts";
 import { withTags } from "../store/naming.ts";
 
 export interface Sender {
-  readonly deps: ImageStorage;
+  readonly storage: ImageStorage;
   /** Returns the origin for content that is no longer stored, or undefined if it cannot be refetched. */
   readonly registryOf: (repository: string) => Origin | undefined;
 }
@@ -32,26 +32,26 @@ export async function sendable(
   to: "registry" | "archive",
   signal: AbortSignal,
 ): Promise<Sendable> {
-  const { deps } = sender;
-  return deps.alone(`pack ${image.id}`, async () => {
-    await deps.recovered(signal);
+  const { storage } = sender;
+  return storage.alone(`pack ${image.id}`, async () => {
+    await storage.recovered(signal);
     // An earlier call may have packed it.
-    const { roots } = deps.images.get(image.id) ?? image;
+    const { roots } = storage.images.get(image.id) ?? image;
     const complete = roots.filter((root) => root.layers.every(({ digest }) => canBeRead(sender, root, digest)));
     const fine = complete.find(
       ({ layers }) => to === "archive" || layers.every(({ mediaType }) => isForRegistries(mediaType)),
     );
     if (fine !== undefined) return { root: fine, notes: [] };
-    const plain = complete[0] ?? (await borrowed(deps, image, signal));
+    const plain = complete[0] ?? (await borrowed(storage, image, signal));
     const isFine = plain !== undefined && isReady(plain, to);
     const root = isFine
       ? plain
-      : await (plain === undefined ? packed(deps, image, signal) : compressed(deps, plain, signal));
-    await deps.change((images) => {
+      : await (plain === undefined ? packed(storage, image, signal) : compressed(storage, plain, signal));
+    await storage.change((images) => {
       const now = images.get(image.id);
       return now === undefined ? images : withTags(images, { ...now, roots: [...now.roots, root] }, []);
     });
-    deps.settleSoon();
+    storage.settleSoon();
     const why =
       "The original layers of this image are no longer on this node. They were repacked, so the image will have a different ID and digest elsewhere.";
     return { root, notes: plain === undefined ? [why] : [] };
@@ -60,7 +60,7 @@ export async function sendable(
 
 /** Whether content is stored on this node or can be refetched from its registry. */
 export function canBeRead(sender: Sender, root: ImageRoot, digest: string): boolean {
-  return sender.deps.content.has(digest) || originOf(sender, root) !== undefined;
+  return sender.storage.content.has(digest) || originOf(sender, root) !== undefined;
 }
 
 export function originOf(sender: Sender, { isInRegistry, repositories }: ImageRoot): Origin | undefined {
@@ -77,13 +77,13 @@ function isForRegistries(mediaType: string): boolean {
 }
 
 /** Returns the stored layer blobs of all images. */
-export function blobsByDiffId(deps: ImageStorage): ReadonlyMap<string, Descriptor> {
+export function blobsByDiffId(storage: ImageStorage): ReadonlyMap<string, Descriptor> {
   const here = new Map<string, Descriptor>();
-  for (const other of deps.images.values()) {
+  for (const other of storage.images.values()) {
     for (const { config, layers } of other.roots) {
       if (config.digest !== other.id) continue;
       for (const [index, layer] of layers.entries()) {
-        if (deps.content.has(layer.digest)) here.set(other.document.diffIds[index] ?? "", layer);
+        if (storage.content.has(layer.digest)) here.set(other.document.diffIds[index] ?? "", layer);
       }
     }
   }
@@ -93,54 +93,58 @@ export function blobsByDiffId(deps: ImageStorage): ReadonlyMap<string, Descripto
 /**
  * Assembles a root from other images' blobs for the same layers. The image keeps its ID but gets a different digest.
  */
-async function borrowed(deps: ImageStorage, image: StoredImage, signal: AbortSignal): Promise<ImageRoot | undefined> {
-  const here = blobsByDiffId(deps);
+async function borrowed(
+  storage: ImageStorage,
+  image: StoredImage,
+  signal: AbortSignal,
+): Promise<ImageRoot | undefined> {
+  const here = blobsByDiffId(storage);
   const layers = image.document.diffIds.flatMap((diffId) => here.get(diffId) ?? []);
   if (layers.length < image.document.diffIds.length) return undefined;
-  return formOf(deps, { config: await deps.content.keep([image.configBytes], signal), layers }, signal);
+  return formOf(storage, { config: await storage.content.keep([image.configBytes], signal), layers }, signal);
 }
 
 /** Returns a root with the same layers, compressed. */
-async function compressed(deps: ImageStorage, root: ImageRoot, signal: AbortSignal): Promise<ImageRoot> {
+async function compressed(storage: ImageStorage, root: ImageRoot, signal: AbortSignal): Promise<ImageRoot> {
   const recompressed = new Map<string, Descriptor>();
   for (const { digest, mediaType } of root.layers) {
     if (recompressed.has(digest) || isForRegistries(mediaType)) continue;
-    const plain = decompress(deps.content.read(digest, { from: 0 }, signal));
-    recompressed.set(digest, { mediaType: GZIP, ...(await deps.content.keep(gzip(plain), signal)) });
+    const plain = decompress(storage.content.read(digest, { from: 0 }, signal));
+    recompressed.set(digest, { mediaType: GZIP, ...(await storage.content.keep(gzip(plain), signal)) });
   }
   const layers = root.layers.map((layer) => recompressed.get(layer.digest) ?? layer);
-  return formOf(deps, { config: root.config, layers }, signal);
+  return formOf(storage, { config: root.config, layers }, signal);
 }
 
 /** Repacks the layers from their unpacked directories and creates a config that lists them. */
-async function packed(deps: ImageStorage, image: StoredImage, signal: AbortSignal): Promise<ImageRoot> {
-  return deps.pinned(async (pins) => {
+async function packed(storage: ImageStorage, image: StoredImage, signal: AbortSignal): Promise<ImageRoot> {
+  return storage.pinned(async (pins) => {
     pins.layers(image.layers);
     const layers: Descriptor[] = [];
     const diffIds: string[] = [];
     for (const chainId of image.layers) {
-      const file = deps.temporary();
+      const file = storage.temporary();
       try {
-        diffIds.push(await deps.layers.pack(chainId, file, signal));
-        layers.push({ mediaType: GZIP, ...(await deps.content.keep(gzip(createReadStream(file)), signal)) });
+        diffIds.push(await storage.layers.pack(chainId, file, signal));
+        layers.push({ mediaType: GZIP, ...(await storage.content.keep(gzip(createReadStream(file)), signal)) });
       } finally {
         await removeTree(file);
       }
     }
     const document = record(parseJson(image.configBytes, "the image config"), "the image config");
     const rootfs = { type: "layers", diff_ids: diffIds };
-    const config = await deps.content.keep([Buffer.from(JSON.stringify({ ...document, rootfs }))], signal);
-    return formOf(deps, { config, layers }, signal);
+    const config = await storage.content.keep([Buffer.from(JSON.stringify({ ...document, rootfs }))], signal);
+    return formOf(storage, { config, layers }, signal);
   });
 }
 
 async function formOf(
-  deps: ImageStorage,
+  storage: ImageStorage,
   of: { readonly config: Pick<Descriptor, "digest" | "sizeBytes">; readonly layers: readonly Descriptor[] },
   signal: AbortSignal,
 ): Promise<ImageRoot> {
   const { config, documents, layers } = synthesizeManifest(of.config, of.layers);
-  await deps.content.keep(
+  await storage.content.keep(
     documents.map(({ bytes }) => bytes),
     signal,
   );

@@ -22,7 +22,7 @@ export interface DiagnosedNode {
   /** Undefined until this node appears in the table. */
   readonly self: NodeEntry | undefined;
   readonly table: NetworkTable;
-  readonly parts: readonly NetworkComponent[];
+  readonly components: readonly NetworkComponent[];
 }
 
 export interface NetworkDiagnosticsOptions extends PathMtuMeterOptions {
@@ -73,11 +73,11 @@ export class NetworkDiagnostics {
   }
 
   async #probeInfo(): Promise<ProbeNodeInfo> {
-    const { parts, self, table } = this.#options.node();
+    const { components, self, table } = this.#options.node();
     const path = await this.dataPath();
     if (self === undefined || path === undefined)
       throw new SwarmError("Unavailable", "this node has not received the network table yet; try again in a moment");
-    const tunnel = parts.map((part) => part.tunnel?.()).find((each) => each !== undefined);
+    const tunnel = components.map((part) => part.tunnel?.()).find((each) => each !== undefined);
     const overlays = [...table.networks.values()].filter((each) => each.vni > 0 && !isDirect(each));
     const ready = {
       addr: self.dataPathAddr,

@@ -46,7 +46,7 @@ export class JoinedLog {
     return fresh.map(({ line }) => ({ taskId, nodeId, origin, line }));
   }
 
-  /** Yields the complete log. `askNode` reads the part that the node has. */
+  /** Yields the complete log. `queryNode` reads the part that the node has. */
   async *whole(queryNode: () => Lines): Lines {
     // Read before the node is queried, so that lines written after its response are not appended.
     const end = await this.#archived.endOf(this.#task.id);

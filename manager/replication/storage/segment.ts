@@ -15,7 +15,7 @@ export interface SegmentPosition {
 /** "TSWL", followed by the log's format version. */
 const MAGIC = 0x5453574c;
 const VERSION = 2;
-const POSITION_BYTES = 24;
+const HEADER_BYTES = 24;
 
 export interface SegmentFile extends SegmentPosition {
   readonly path: string;
@@ -38,7 +38,7 @@ export function encodeSegment({
   readonly position: SegmentPosition;
   readonly head: Uint8Array;
 }): Uint8Array {
-  const bytes = Buffer.alloc(POSITION_BYTES);
+  const bytes = Buffer.alloc(HEADER_BYTES);
   bytes.writeUInt32BE(MAGIC, 0);
   bytes.writeUInt32BE(VERSION, 4);
   bytes.writeBigUInt64BE(BigInt(position.segment), 8);
@@ -51,10 +51,10 @@ export function decodeSegment(
   payload: Uint8Array,
 ): { readonly position: SegmentPosition; readonly head: Uint8Array } | undefined {
   const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.length);
-  if (bytes.length < POSITION_BYTES || bytes.readUInt32BE(0) !== MAGIC || bytes.readUInt32BE(4) !== VERSION)
+  if (bytes.length < HEADER_BYTES || bytes.readUInt32BE(0) !== MAGIC || bytes.readUInt32BE(4) !== VERSION)
     return undefined;
   const place = { segment: Number(bytes.readBigUInt64BE(8)), firstIndex: Number(bytes.readBigUInt64BE(16)) };
-  return { position: place, head: bytes.subarray(POSITION_BYTES) };
+  return { position: place, head: bytes.subarray(HEADER_BYTES) };
 }
 
 export function segmentPath(dir: string, position: SegmentPosition): string {

@@ -66,6 +66,6 @@ export async function startRedis({ api, lab }: StandaloneNode, options: TestRedi
 
 /** Configures the cluster to use this Redis. */
 export async function setRedis({ lab }: StandaloneNode, { url }: TestRedis): Promise<void> {
-  const ran = await lab.tsswarm(lab.manager, ["swarm", "update", "--redis-url-stdin"], { input: url });
+  const ran = await lab.tsswarm(lab.entryNode, ["swarm", "update", "--redis-url-stdin"], { input: url });
   assert.equal(ran.code, 0, ran.stderr);
 }

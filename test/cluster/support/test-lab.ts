@@ -72,8 +72,8 @@ async function removeStaleLabs(): Promise<void> {
 
 export class TestLab {
   readonly #channels = new Map<string, RpcChannel>();
-  /** The manager that receives commands and API calls. */
-  manager = "m1";
+  /** The node that receives commands and API calls. */
+  entryNode = "m1";
   #lab: Lab;
 
   constructor(lab: Lab) {
@@ -89,9 +89,9 @@ export class TestLab {
     return `${labDir(this.#lab.name)}/scratch`;
   }
 
-  /** The control API client for the current manager. */
+  /** The control API client for the entry node. */
   get control(): Client<typeof ControlService> {
-    return createClient(ControlService, this.#channel(this.manager));
+    return createClient(ControlService, this.#channel(this.entryNode));
   }
 
   local(node: string): Client<typeof LocalService> {
@@ -115,9 +115,9 @@ export class TestLab {
     return this.on(node, [`${BIN_DIR}/tsswarm`, ...words], options);
   }
 
-  /** Runs a CLI command that must succeed on the current manager, and returns its output. */
+  /** Runs a CLI command that must succeed on the entry node, and returns its output. */
   async run(...words: readonly string[]): Promise<string> {
-    const ran = await this.tsswarm(this.manager, words);
+    const ran = await this.tsswarm(this.entryNode, words);
     assert.equal(ran.code, 0, `tsswarm ${words.join(" ")} failed: ${ran.stdout}${ran.stderr}`);
     return ran.stdout;
   }

@@ -57,7 +57,7 @@ export class Machines {
   }
 
   /** Runs a command that may fail, by default on a manager. */
-  attempt(words: readonly string[], node: string = this.lab.manager): Promise<Ran> {
+  attempt(words: readonly string[], node: string = this.lab.entryNode): Promise<Ran> {
     return this.lab.on(node, [this.#tsswarm, ...words], { timeoutMs: COMMAND_MS_MAX });
   }
 
@@ -132,7 +132,7 @@ export class Machines {
 
   /** Sends commands for the cluster to another manager from here on. */
   #avoid(node: string): void {
-    if (this.lab.manager === node) this.lab.manager = this.#managers.find((name) => name !== node) ?? node;
+    if (this.lab.entryNode === node) this.lab.entryNode = this.#managers.find((name) => name !== node) ?? node;
   }
 }
 

@@ -21,7 +21,7 @@ export async function backupAndRestore(situation: Situation): Promise<void> {
   // All state is lost with the only manager. Leaving stops a node's tasks, so that is not the database's node.
   const candidates = machines.managers.filter((node) => node !== task.node);
   const manager = pick(random, candidates);
-  machines.lab.manager = manager;
+  machines.lab.entryNode = manager;
   for (const node of machines.managers) if (node !== manager) await machines.run(["node", "demote", node]);
   await machines.untilHealthy(1);
   const former = await machines.lab.until((view) => view.node(manager));

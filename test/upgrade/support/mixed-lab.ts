@@ -128,14 +128,14 @@ export class MixedLab {
   async #untilBack(node: string): Promise<void> {
     const { role } = nodeOf(this.lab.lab, node);
     const wanted = this.lab.lab.nodes.filter((each) => each.role === "manager").length;
-    this.lab.manager = role === "manager" ? node : "m1";
+    this.lab.entryNode = role === "manager" ? node : "m1";
     await this.lab.until((view) => {
       const found = view.node(node);
       return found?.status.state === NodeStatus_State.READY ? true : undefined;
     });
     await eventually(
       async () => {
-        const ran = await this.lab.tsswarm(this.lab.manager, [
+        const ran = await this.lab.tsswarm(this.lab.entryNode, [
           "node",
           "ls",
           "--format",

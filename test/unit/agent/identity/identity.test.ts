@@ -99,7 +99,7 @@ test("a node joins with the worker token, appears in the store, and keeps its id
 
 test("a join allows time for the manager to find its leader first", async () => {
   await withCluster(async ({ ca, server, dir }) => {
-    const timeoutMs: number[] = [];
+    const timeoutsMs: number[] = [];
     const dial: Dial = (address, security) => {
       const channel = tlsChannel(address, security);
       const send = channel.client.makeUnaryRequest.bind(channel.client) as (
@@ -107,14 +107,14 @@ test("a join allows time for the manager to find its leader first", async () => 
       ) => ClientUnaryCall;
       channel.client.makeUnaryRequest = (...args: readonly unknown[]): ClientUnaryCall => {
         const { deadline } = args[5] as { readonly deadline: number };
-        timeoutMs.push(deadline - systemClock.now());
+        timeoutsMs.push(deadline - systemClock.now());
         return send(...args);
       };
       return channel;
     };
     await joinCluster(joining(dir, server, ca.workerToken, dial), signal);
-    assert.equal(timeoutMs.length, 2, "the root certificate, then the node's own");
-    assert.ok((timeoutMs[1] ?? 0) > 15_000, `the certificate is waited for ${timeoutMs[1] ?? 0} ms`);
+    assert.equal(timeoutsMs.length, 2, "the root certificate, then the node's own");
+    assert.ok((timeoutsMs[1] ?? 0) > 15_000, `the certificate is waited for ${timeoutsMs[1] ?? 0} ms`);
   });
 });
 

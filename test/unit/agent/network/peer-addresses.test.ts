@@ -33,7 +33,13 @@ test("a direct network has no route via a node without a valid address", () => {
 test("paths are measured only to nodes with a valid address", async (t) => {
   const describe = t.mock.method(DataPaths.prototype, "describe", () => Promise.resolve(DataPath.create()));
   const address = { advertised: ADDRESSES.self, dataPathAddr: "" };
-  const node: NetworkDiagnosticsOptions["node"] = () => ({ id: "self", address, self: undefined, table, parts: [] });
+  const node: NetworkDiagnosticsOptions["node"] = () => ({
+    id: "self",
+    address,
+    self: undefined,
+    table,
+    components: [],
+  });
   await new NetworkDiagnostics({ node } as NetworkDiagnosticsOptions).dataPath();
   assert.deepEqual(describe.mock.calls[0]?.arguments[0]?.peers, [ADDRESSES.good]);
 });
