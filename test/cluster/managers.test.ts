@@ -87,6 +87,8 @@ test("every manager responds and knows the leader", async () => {
 });
 
 test("after the leader is killed, another manager accepts changes, tasks are unaffected, and the old leader rejoins", async () => {
+  // With the lab's short period, the old leader would be marked down and lose its task unless it restarted within 6 s.
+  await lab.run("swarm", "update", "--dispatcher-heartbeat", "5s");
   await lab.create("web", "--replicas", "4", ...QUICK, DEMO);
   const before = await lab.untilRunning("web", 4);
   const leader = await untilManagers("m1", "m2", "m3");
@@ -102,6 +104,7 @@ test("after the leader is killed, another manager accepts changes, tasks are una
   await untilManagers("m1", "m2", "m3");
   await untilReady(4);
   assert.deepEqual(idsOf(await lab.untilRunning("web", 4)), idsOf(before));
+  await lab.run("swarm", "update", "--dispatcher-heartbeat", "1s");
 });
 
 test("containers keep running when a worker is promoted and the leader is demoted", async () => {
