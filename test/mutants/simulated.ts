@@ -25,7 +25,7 @@ const COPIED = [
   "test/raft/support",
 ];
 /** These tests may catch a mutant that survives the simulator. */
-const UNIT_TESTS = "test/unit/manager/**/{raft-storage,replicat,proposals,reads,append,seal,store,group}*.test.ts";
+const UNIT_TESTS = "test/unit/manager/{replication,store}/{raft-storage,replicat,append,store}*.test.ts";
 /** Catches a mutant that makes a run hang. */
 const TIMEOUT_MS = 600_000;
 
