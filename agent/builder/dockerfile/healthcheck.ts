@@ -1,6 +1,6 @@
 // Converts HEALTHCHECK to the form stored in an image config.
 
-import { parseDuration } from "../../../proto/base/units.ts";
+import { NS_PER_MS, parseDuration } from "../../../proto/base/units.ts";
 import type { ImageHealthcheck } from "../../image/image-config.ts";
 import { readFlags } from "./flags.ts";
 import { quoted, syntaxError } from "./errors.ts";
@@ -24,7 +24,7 @@ export function healthcheckOf({ args: [written = "", ...command], flags, isJson 
   const given = readFlags(flags, Object.keys(FIELDS));
   const options = Object.entries(FIELDS).flatMap(([flag, field]) => {
     const text = given.text(flag) || "0";
-    const value = flag === "retries" ? retries(text) : parseDuration(text) * 1_000_000;
+    const value = flag === "retries" ? retries(text) : parseDuration(text) * NS_PER_MS;
     return value === 0 ? [] : [[field, value] as const];
   });
   if (type !== "CMD") throw syntaxError(`Unknown type ${quoted(type)} in HEALTHCHECK (try CMD)`);

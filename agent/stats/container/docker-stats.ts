@@ -4,6 +4,7 @@ import { readFile } from "node:fs/promises";
 import { totalmem } from "node:os";
 import type { CgroupUsage } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
+import { NS_PER_MS } from "../../../proto/base/units.ts";
 import type { EngineContainer } from "../../engine/types.ts";
 import { TICK_MS, netDevices } from "./proc.ts";
 
@@ -38,7 +39,7 @@ function machineOf(stat: string): StatsSample["machine"] {
     .split(/\s+/, 8)
     .slice(1)
     .reduce((sum, text) => sum + Number(text), 0);
-  return { cpuNs: ticks * TICK_MS * 1e6, cpus: stat.match(/^cpu\d/gm)?.length ?? 1, memoryBytes: totalmem() };
+  return { cpuNs: ticks * TICK_MS * NS_PER_MS, cpus: stat.match(/^cpu\d/gm)?.length ?? 1, memoryBytes: totalmem() };
 }
 
 /** Parses the contents of /proc/PID/net/dev. */

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
 import { isSwarmError } from "../../../proto/base/errors.ts";
-import { printBytes, printDecimalBytes } from "../../../proto/base/units.ts";
+import { NS_PER_MS, printBytes, printDecimalBytes } from "../../../proto/base/units.ts";
 import type { ContainerStats } from "../../docker/json/responses.ts";
 import { type Context, writeAll } from "../context.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
@@ -75,7 +75,7 @@ function rowOf({ sample, before }: Readonly<Record<"sample" | "before", Containe
   const { usage = 0, limit = 0, stats = {} } = sample.memory_stats;
   // Inactive page cache is not counted, because the kernel can reclaim it immediately.
   const memory = Math.max(0, usage - (stats["total_inactive_file"] ?? stats["inactive_file"] ?? 0));
-  const cpuMs = (sample.cpu_stats.cpu_usage.total_usage - before.cpu_stats.cpu_usage.total_usage) / 1_000_000;
+  const cpuMs = (sample.cpu_stats.cpu_usage.total_usage - before.cpu_stats.cpu_usage.total_usage) / NS_PER_MS;
   const devices = Object.values(sample.networks ?? {});
   const disks = sample.blkio_stats.io_service_bytes_recursive ?? [];
   const moved = (direction: string): string =>

@@ -1,6 +1,6 @@
 // Formats this node's Redis status for `tsswarm info`.
 
-import { printDuration } from "../../../proto/base/units.ts";
+import { NS_PER_MS, printDuration } from "../../../proto/base/units.ts";
 import type { RedisStatus } from "../../../proto/gen/redis.ts";
 import type { Section } from "../format/pretty.ts";
 
@@ -22,7 +22,7 @@ export function redisJson({ address, error, retentionMs, state, topics }: RedisS
   const count = (what: "written" | "waiting" | "lost"): number => topics.reduce((sum, each) => sum + each[what], 0);
   return {
     Address: address,
-    Retention: retentionMs * 1_000_000,
+    Retention: retentionMs * NS_PER_MS,
     State: state,
     Error: error,
     Written: count("written"),

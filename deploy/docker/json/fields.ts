@@ -2,6 +2,7 @@
 // same as absent, and absent is the zero value. A value of the wrong type throws InvalidArgument with its full path.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
+import { NS_PER_MS } from "../../../proto/base/units.ts";
 
 type JsonObject = Readonly<Record<string, unknown>>;
 
@@ -74,7 +75,7 @@ export class Fields {
    * Docker's durations are in nanoseconds. Rounds up, so that a short duration does not become 0, which means unset.
    */
   durationMs(key: string): number {
-    return Math.ceil(this.integer(key, { min: 0, max: 2 ** 63 }) / 1_000_000);
+    return Math.ceil(this.integer(key, { min: 0, max: 2 ** 63 }) / NS_PER_MS);
   }
 
   /** Looks up the value in `meanings`. Add an entry for "" if the key is optional. */

@@ -3,7 +3,7 @@
 import { StringDecoder } from "node:string_decoder";
 import { stripVTControlCharacters } from "node:util";
 import { sanitizeText } from "../../../../proto/base/sanitize.ts";
-import { printDecimalBytes } from "../../../../proto/base/units.ts";
+import { NS_PER_MS, printDecimalBytes } from "../../../../proto/base/units.ts";
 import type { Moment, Vertex, VertexLog, VertexStatus } from "../../../../proto/gen/buildkit.ts";
 
 const LINES_KEPT = 10;
@@ -69,7 +69,7 @@ export class Step {
 }
 
 function msOf(time: Moment | undefined, otherwise = 0): number {
-  return time === undefined ? otherwise : time.seconds * 1_000 + time.nanos / 1e6;
+  return time === undefined ? otherwise : time.seconds * 1_000 + time.nanos / NS_PER_MS;
 }
 
 /** Returns a duration such as "1.2s". */

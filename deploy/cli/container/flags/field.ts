@@ -1,7 +1,7 @@
 // Flags that each map to one field of a Docker API request, and their value parsers.
 
 import { type Command, Option } from "commander";
-import { parseBytes, parseDuration } from "../../../../proto/base/units.ts";
+import { NS_PER_MS, parseBytes, parseDuration } from "../../../../proto/base/units.ts";
 import { collect, labelsOf, validatedBy, parseIntegerFlag } from "../../options.ts";
 
 /** Parses a flag's value. Throws InvalidArgument. */
@@ -56,5 +56,5 @@ export function bytesOrUnlimited(text: string): number {
 }
 
 export function nanoseconds(text: string): number {
-  return Math.round(parseDuration(text) * 1_000_000);
+  return Math.round(parseDuration(text) * NS_PER_MS);
 }

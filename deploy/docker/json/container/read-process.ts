@@ -2,6 +2,7 @@
 
 import { capabilityName } from "../../../../proto/base/capabilities.ts";
 import { parseSignal } from "../../../../proto/base/signals.ts";
+import { NS_PER_MS } from "../../../../proto/base/units.ts";
 import type { ContainerSpec, HealthConfig, Ulimit } from "../../../../proto/gen/specs.ts";
 import { checkUlimit } from "../../../../proto/model/task/ulimit.ts";
 import type { Fields } from "../fields.ts";
@@ -73,7 +74,7 @@ export function readHealthcheck(given: Fields): HealthConfig {
   if (kind !== "NONE" && !(["CMD", "CMD-SHELL"].includes(kind) && test.length > 1))
     throw given.invalid("Test", "it must be NONE, or CMD or CMD-SHELL followed by a command");
   const ms = (key: string): number | undefined => {
-    if (given.number(key) > 0 && given.number(key) < 1_000_000)
+    if (given.number(key) > 0 && given.number(key) < NS_PER_MS)
       throw given.invalid(key, "it is in nanoseconds, and cannot be less than 1ms");
     return Math.min(given.durationMs(key), WAIT_MS_MAX) || undefined;
   };

@@ -1,6 +1,7 @@
 // Services, tasks and nodes as the Engine API returns them: the output of `inspect`, plus the fields that Docker's
 // clients expect. Pure.
 
+import { NS_PER_MS } from "../../../../proto/base/units.ts";
 import type { IpamConfig, UpdateConfig } from "../../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../../proto/model/defaults.ts";
 import { LOG_DRIVERS } from "../../../../proto/model/task/log-driver.ts";
@@ -75,7 +76,7 @@ function templateFields({ container }: NormalizedTaskSpec): Json {
   return {
     ContainerSpec: {
       Init: container.init,
-      StopGracePeriod: (container.stopGraceMs ?? DEFAULTS.stopGraceMs) * 1_000_000,
+      StopGracePeriod: (container.stopGraceMs ?? DEFAULTS.stopGraceMs) * NS_PER_MS,
       DNSConfig: {},
       Isolation: "default",
       Privileges: { CredentialSpec: null, SELinuxContext: null, NoNewPrivileges: container.noNewPrivileges },

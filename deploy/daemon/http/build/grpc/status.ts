@@ -1,12 +1,13 @@
 // Converts build events and failures to BuildKit messages.
 
+import { NS_PER_MS } from "../../../../../proto/base/units.ts";
 import { BuildError, type SourceLocation } from "../../../../../agent/index.ts";
 import { type Excerpt, GrpcError, STATUS, nearLines } from "../../../../../proto/buildkit/status.ts";
 import { type Moment, StatusResponse, Vertex, type VertexWarning } from "../../../../../proto/gen/buildkit.ts";
 import type { TimedEvent } from "../progress.ts";
 
 export function toTimestamp(ms: number): Moment {
-  return { seconds: Math.floor(ms / 1_000), nanos: Math.floor((ms % 1_000) * 1_000_000) };
+  return { seconds: Math.floor(ms / 1_000), nanos: Math.floor((ms % 1_000) * NS_PER_MS) };
 }
 
 export async function* statusMessages(events: AsyncIterable<TimedEvent>): AsyncGenerator<StatusResponse> {

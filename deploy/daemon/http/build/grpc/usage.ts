@@ -1,5 +1,6 @@
 // The build cache for `buildx du` and `buildx prune`.
 
+import { NS_PER_MS } from "../../../../../proto/base/units.ts";
 import type { CacheRecord } from "../../../../../agent/index.ts";
 import { singleMessage } from "../../../../../proto/buildkit/messages.ts";
 import { CONTROL } from "../../../../../proto/buildkit/methods.ts";
@@ -27,7 +28,7 @@ export function usageHandlers(backend: Backend): Handler[] {
 /** A record matches if it meets all conditions of any one filter, such as "type==regular,id~=ab". */
 function matcherOf({ filters, unusedForNs }: UsageRequest, nowMs: number): (record: CacheRecord) => boolean {
   const anyOf = filters.map((filter) => splitCommaList(filter).map(conditionOf));
-  const endMs = unusedForNs === "0" ? Infinity : nowMs - Number(unusedForNs) / 1_000_000;
+  const endMs = unusedForNs === "0" ? Infinity : nowMs - Number(unusedForNs) / NS_PER_MS;
   return (record) =>
     record.lastUsedAtMs <= endMs && (anyOf.length === 0 || anyOf.some((all) => all.every((holds) => holds(record))));
 }
