@@ -44,7 +44,7 @@ function tests(): void {
     sh("ip route del 192.168.77.3/32");
     assert.equal(await mtuNow(), 1_400);
     sh("ip link set up0 mtu 1500");
-    assert.equal(await mtuNow(), 1_500, "another device is measured anew");
+    assert.equal(await mtuNow(), 1_500, "another device is measured again");
   });
 
   test("ignores an impossible MTU, and an unreachable node is not an error", async () => {

@@ -161,7 +161,7 @@ test("no two nodes ever wait for each other, whatever they report and request", 
   const node: fc.Arbitrary<string> = fc.constantFrom("n1", "n2", "n3", "n4", "n5", "n6");
   const step = fc.record({
     node,
-    act: fc.constantFrom("find", "find", "find", "fail", "has", "anew", "begin"),
+    act: fc.constantFrom("find", "find", "find", "fail", "has", "reset", "begin"),
     failed: fc.array(node),
   });
   fc.assert(
@@ -190,7 +190,7 @@ test("no two nodes ever wait for each other, whatever they report and request", 
           if (act === "fail") directory.report(id, { ...none, gone: [IMAGE] });
           if (act === "has") directory.report(id, { ...none, has: [IMAGE] });
           if (act === "begin") directory.report(id, { ...none, fetching: [IMAGE] });
-          if (act === "anew") directory.report(id, { ...none, complete: true });
+          if (act === "reset") directory.report(id, { ...none, complete: true });
         }
         for (const start of waitsFor.keys()) {
           const seen = new Set<string>();

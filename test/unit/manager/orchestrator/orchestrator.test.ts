@@ -187,7 +187,7 @@ test("a task is restarted at most as often as the policy allows, across leaders"
   assert.equal(fake.wanted("s1").length, 0);
   fake.updateService("s1", image("web:2"));
   fake.settle();
-  assert.equal(fake.running("s1").length, 1, "a new spec begins anew");
+  assert.equal(fake.running("s1").length, 1, "a new spec begins again");
 });
 
 test("attempts before the window are forgotten", () => {

@@ -163,7 +163,7 @@ test("proposals wait for others that arrived with them, then for a local disk wr
   assert.equal(turns, 1, "one turn comes for all that waited");
   assert.ok(!gathering.shouldWait(), "the disk is free");
   sinceMs = clock.monotonicMs();
-  assert.ok(gathering.shouldWait(), "the next ones wait anew");
+  assert.ok(gathering.shouldWait(), "the next ones wait again");
   await clock.advance(4);
   assert.equal(turns, 2);
   assert.ok(gathering.shouldWait() && gathering.shouldWait());
