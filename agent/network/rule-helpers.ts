@@ -83,12 +83,12 @@ export function dnatExemptions<Chain extends string>(chains: {
   readonly own: Chain;
 }): readonly TableRule<Chain>[] {
   const { incoming, own } = chains;
-  const places = [
+  const targets = [
     [own, "::1/128"],
     [own, "fe80::/10"],
     [incoming, "fe80::/10"],
   ] as const;
-  return places.map(([chain, subnet]) => ({
+  return targets.map(([chain, subnet]) => ({
     chain,
     comment: `${subnet} is not led to tasks`,
     expressions: [...ofFamily("v6"), ...within(subnet, DESTINATION), statements.returned()],

@@ -21,9 +21,9 @@ export type AddressCheck =
 /** `flag` is the daemon's --advertise-addr, or empty. */
 export function checkAdvertisedAddress(
   known: NodeAddresses,
-  machine: { readonly flag: string; readonly addresses: readonly HostNetwork[] },
+  local: { readonly flag: string; readonly addresses: readonly HostNetwork[] },
 ): AddressCheck {
-  const { addresses, flag } = machine;
+  const { addresses, flag } = local;
   const { host, port } = splitHostPort(known.advertiseAddr, { flag: "--advertise-addr" });
   if (isIP(host) === 0 || addresses.some(({ address }) => address === host)) return { kind: "same" };
   const moved = (wanted: string): AddressCheck => {

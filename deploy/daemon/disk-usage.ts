@@ -1,13 +1,12 @@
 // Reports the disk usage of images, containers and volumes. Results are streamed, because large volumes are slow to
 // measure.
 
-import { containerUsage, volumeMessage } from "../../agent/index.ts";
+import { type AgentComponents, containerUsage, volumeMessage } from "../../agent/index.ts";
 import { DiskUsageResponse, ImageUsage } from "../../proto/gen/local.ts";
 import { batchesOf } from "../../proto/rpc/pages.ts";
-import type { Machine } from "./machine.ts";
 
 export async function* diskUsage(
-  { engine, executor, images, volumes }: Machine,
+  { engine, executor, images, volumes }: AgentComponents,
   signal: AbortSignal,
 ): AsyncGenerator<DiskUsageResponse> {
   const usage = await images.usage();

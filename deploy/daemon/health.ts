@@ -1,9 +1,9 @@
 // Checks that the daemon's components respond, and produces a one-line status.
 
+import type { AgentComponents } from "../../agent/index.ts";
 import { createClient } from "../../proto/rpc/client.ts";
 import { unixChannel } from "../../proto/rpc/channel.ts";
 import { LocalService } from "../../proto/gen/local.ts";
-import type { Machine } from "./machine.ts";
 import type { Membership } from "./membership.ts";
 
 /** Resolves once the daemon has answered a call on its own socket, as it would for the CLI. */
@@ -17,8 +17,8 @@ export async function pingSocket(socket: string, signal: AbortSignal): Promise<v
 }
 
 /** Resolves once the file and network threads have responded. */
-export async function healthOf(machine: Machine, membership: Membership | undefined): Promise<string> {
-  await machine.describe();
+export async function healthOf(components: AgentComponents, membership: Membership | undefined): Promise<string> {
+  await components.describe();
   if (membership === undefined) return "Not in a cluster";
   const { agent, manager } = membership;
   const isLeader = manager?.status().members.some((member) => member.isSelf && member.isLeader) === true;

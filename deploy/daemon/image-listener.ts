@@ -11,7 +11,7 @@ import { RpcServer } from "../../proto/rpc/server.ts";
 import { tlsCallerOf } from "../../proto/rpc/tls-caller.ts";
 import { peerCredentials, serverCredentials } from "../../proto/rpc/tls.ts";
 import { joinHostPort, splitHostPort } from "./addresses.ts";
-import type { DaemonContext } from "./machine.ts";
+import type { DaemonContext } from "./components.ts";
 
 export interface ImageListenerOptions extends DaemonContext {
   readonly identity: NodeIdentity;

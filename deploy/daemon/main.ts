@@ -18,7 +18,7 @@ import { openEngineApi } from "./http/listeners/api.ts";
 import { claimSocket, claimStateDir } from "./claim.ts";
 import { controlHandlers, localAccess, localHandlers, withNetworkService } from "./grpc/handlers.ts";
 import { pingSocket } from "./health.ts";
-import { openMachine } from "./machine.ts";
+import { openComponents } from "./components.ts";
 import { SwarmNode } from "./node.ts";
 import { claimStateLevel } from "./state-level.ts";
 import { type DaemonOptions, parseDaemonOptions } from "./options.ts";
@@ -49,7 +49,7 @@ async function serve(options: DaemonOptions): Promise<void> {
   const { metricsAddr } = options;
   const metrics =
     metricsAddr && (await (await import("./metrics/metrics.ts")).openMetrics(context, metricsAddr, stopping.signal));
-  const machine = await openMachine(
+  const components = await openComponents(
     {
       ...context,
       querySoleManager: (images) => (node.role() === "manager" ? node.manager().neededImages(images) : undefined),
@@ -59,7 +59,7 @@ async function serve(options: DaemonOptions): Promise<void> {
   );
   const node: SwarmNode = new SwarmNode({
     ...context,
-    machine,
+    components,
     onFailure: (error) => {
       logger.error("a daemon component failed; exiting so that a restart can recover", {
         error: errorText(error),
@@ -69,11 +69,11 @@ async function serve(options: DaemonOptions): Promise<void> {
       stop();
     },
   });
-  const imageGc = machine.images.run(stopping.signal);
+  const imageGc = components.images.run(stopping.signal);
   await node.start(stopping.signal);
-  metrics?.ready({ machine, node });
+  metrics?.ready({ components, node });
   const local = localHandlers(node);
-  const services = { control: controlHandlers(node), machine, role: () => node.role(), clock: systemClock };
+  const services = { control: controlHandlers(node), components, role: () => node.role(), clock: systemClock };
   const manager = (): GroupManager | undefined => (node.role() === "manager" ? node.manager() : undefined);
   const serving = api.run({ ...services, local, manager }, stopping.signal);
   const server = new RpcServer({ logger: logger.child("rpc"), callerOf: localCaller });
@@ -81,7 +81,7 @@ async function serve(options: DaemonOptions): Promise<void> {
   server.add(ControlService, withNetworkService(services), localAccess(ControlService));
   await server.listenUnix(options.socket);
   await chmod(options.socket, 0o600);
-  machine.engine.beginRestarts();
+  components.engine.beginRestarts();
   logger.info("ready", { socket: options.socket });
   const health = async (signal: AbortSignal): Promise<string> => {
     await pingSocket(options.socket, signal);
@@ -90,15 +90,15 @@ async function serve(options: DaemonOptions): Promise<void> {
   if (supervisor === undefined) await aborted(stopping.signal);
   else await reportTo(supervisor, { ...context, send: sdNotify, health }, stopping.signal);
   logger.info("stopping; containers keep running");
-  await machine.endBuilds();
+  await components.endBuilds();
   await serving;
   await server.close(CLOSE_GRACE_MS);
   await node.close();
-  await machine.clusterNetworks.save();
-  await machine.redis.close();
+  await components.clusterNetworks.save();
+  await components.redis.close();
   await imageGc;
-  await machine.images.close();
-  await machine.engine.events.flush();
+  await components.images.close();
+  await components.engine.events.flush();
   lock.release();
 }
 

@@ -3,7 +3,7 @@
 
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import type { NodeIdentity } from "../../agent/index.ts";
+import type { AgentComponents, NodeIdentity } from "../../agent/index.ts";
 import type { GroupManager, GroupManagerOptions, GroupManagers } from "../../manager/index.ts";
 import { Group } from "../../proto/base/task-group.ts";
 import { tlsChannel } from "../../proto/rpc/channel.ts";
@@ -11,12 +11,12 @@ import { RpcServer } from "../../proto/rpc/server.ts";
 import { tlsCallerOf } from "../../proto/rpc/tls-caller.ts";
 import { clientCredentials, serverCredentials } from "../../proto/rpc/tls.ts";
 import type { NodeAddresses } from "./config.ts";
-import type { Machine, DaemonContext } from "./machine.ts";
+import type { DaemonContext } from "./components.ts";
 import { webhookPoster } from "./post-webhook.ts";
 import { registryOptions } from "./registry-settings.ts";
 
 export interface ManagerServerOptions extends DaemonContext {
-  readonly machine: Machine;
+  readonly components: AgentComponents;
   readonly identity: NodeIdentity;
   readonly addresses: NodeAddresses;
 }
@@ -120,7 +120,7 @@ export function managerOptions(
       const { environment } = await registryOptions({ flags: options.options, environment: process.env }, logger);
       return environment;
     }),
-    redis: options.machine.redis,
+    redis: options.components.redis,
     clock,
     random,
     logger: logger.child("manager"),

@@ -4,7 +4,15 @@
 
 import { hostname } from "node:os";
 import { join } from "node:path";
-import { Agent, MinuteFile, NodeStats, type NodeIdentity, receiveImage, renewingIssuer } from "../../agent/index.ts";
+import {
+  type AgentComponents,
+  Agent,
+  MinuteFile,
+  NodeStats,
+  type NodeIdentity,
+  receiveImage,
+  renewingIssuer,
+} from "../../agent/index.ts";
 import type { GroupManager } from "../../manager/index.ts";
 import { AssertionError } from "../../proto/base/assert.ts";
 import { childSignal } from "../../proto/base/abort.ts";
@@ -22,11 +30,11 @@ import { type ClientSecurity, clientCredentials } from "../../proto/rpc/tls.ts";
 import { localListenerAddr, splitHostPort } from "./addresses.ts";
 import type { NodeAddresses } from "./config.ts";
 import { openImageListener } from "./image-listener.ts";
-import type { Machine, DaemonContext } from "./machine.ts";
+import type { DaemonContext } from "./components.ts";
 import { ManagerServer, removeManagerState, loadManagers, managerOptions } from "./manager-server.ts";
 
 export interface MembershipOptions extends DaemonContext {
-  readonly machine: Machine;
+  readonly components: AgentComponents;
   readonly identity: NodeIdentity;
   readonly addresses: NodeAddresses;
   /** Set if the node is already a manager. */
@@ -56,7 +64,7 @@ export class Membership {
   #closeImages: () => Promise<void> = () => Promise.resolve();
 
   private constructor(options: MembershipOptions) {
-    const { addresses, clock, identity, logger, machine, part, random } = options;
+    const { addresses, clock, identity, logger, components, part, random } = options;
     this.#options = options;
     this.identity = identity;
     this.#addresses = addresses;
@@ -64,10 +72,10 @@ export class Membership {
     this.#stats = new NodeStats({
       node: { id: identity.info.nodeId, name: hostname() },
       file: new MinuteFile(dir),
-      hasAdopted: () => machine.executor.hasAdopted,
-      sampler: machine.sampler,
-      endedRuns: machine.endedRuns,
-      redis: machine.redis,
+      hasAdopted: () => components.executor.hasAdopted,
+      sampler: components.sampler,
+      endedRuns: components.endedRuns,
+      redis: components.redis,
       clock,
       logger: logger.child("stats"),
     });
@@ -85,15 +93,16 @@ export class Membership {
         };
       },
       stats: (open, signal) => this.#stats.serve(open, signal),
-      executor: machine.executor,
-      networks: machine.clusterNetworks,
+      executor: components.executor,
+      networks: components.clusterNetworks,
       images: {
-        run: (client, signal) => machine.peers.tracker.run(client, signal),
-        receive: (open, signal) => receiveImage({ store: machine.images, peers: machine.peers, clock }, open, signal),
+        run: (client, signal) => components.peers.tracker.run(client, signal),
+        receive: (open, signal) =>
+          receiveImage({ store: components.images, peers: components.peers, clock }, open, signal),
       },
-      volumes: machine.volumeReporter,
-      logins: machine.logins,
-      onRedis: (setting) => machine.redis.use(setting),
+      volumes: components.volumeReporter,
+      logins: components.logins,
+      onRedis: (setting) => components.redis.use(setting),
       clock,
       random,
       logger: logger.child("agent"),
@@ -105,19 +114,19 @@ export class Membership {
   /** Starts all components. Tasks keep running whether or not a manager responds. Closes the manager on failure. */
   static async open(options: MembershipOptions, signal: AbortSignal): Promise<Membership> {
     try {
-      await options.machine.clusterNetworks.start(signal);
+      await options.components.clusterNetworks.start(signal);
       const { advertiseAddr, dataPathAddr, listenAddr } = options.addresses;
       const { host } = splitHostPort(advertiseAddr, { flag: "--advertise-addr" });
       const { nodeId } = options.identity.info;
-      await options.machine.clusterNetworks.join({ nodeId, advertised: host, dataPathAddr, listenAddr }, signal);
+      await options.components.clusterNetworks.join({ nodeId, advertised: host, dataPathAddr, listenAddr }, signal);
     } catch (error) {
       await options.part?.close();
       throw error;
     }
     const membership = new Membership(options);
-    const { identity, machine } = options;
+    const { identity, components } = options;
     const { listenAddr } = options.addresses;
-    membership.#closeImages = await openImageListener({ ...options, identity, listenAddr, peers: machine.peers });
+    membership.#closeImages = await openImageListener({ ...options, identity, listenAddr, peers: components.peers });
     membership.#run();
     return membership;
   }

@@ -5,6 +5,7 @@ import { existsSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import {
+  type AgentComponents,
   type IssuedIdentity,
   NodeIdentity,
   createImageHandlers,
@@ -45,14 +46,14 @@ import { healthOf } from "./health.ts";
 import { withImageEvents } from "./image-events.ts";
 import { nodeInfo } from "./services/info.ts";
 import { leaveWarning } from "./leave-warning.ts";
-import type { Machine, DaemonContext } from "./machine.ts";
+import type { DaemonContext } from "./components.ts";
 import { ManagerServer, loadManagers, managerOptions } from "./manager-server.ts";
 import { Membership } from "./membership.ts";
 import { UNSET_ADDRESSES, currentAddresses, newAddresses } from "./own-addresses.ts";
 import { joinRaftGroup, leaveRaftGroup } from "./raft-group.ts";
 
 export interface SwarmNodeOptions extends DaemonContext {
-  readonly machine: Machine;
+  readonly components: AgentComponents;
   /** Called when a required component fails. The daemon exits so that it can be restarted. */
   readonly onFailure: (error: unknown) => void;
 }
@@ -83,11 +84,11 @@ export class SwarmNode {
   constructor(options: SwarmNodeOptions) {
     this.#options = options;
     this.imageHandlers = withImageEvents(
-      createImageHandlers(options.machine, withChanges),
-      options.machine.engine.events,
+      createImageHandlers(options.components, withChanges),
+      options.components.engine.events,
     );
-    this.volumeHandlers = createVolumeHandlers(options.machine.volumes, () =>
-      this.#membership === undefined && this.#startError === "" ? undefined : options.machine.volumeReporter,
+    this.volumeHandlers = createVolumeHandlers(options.components.volumes, () =>
+      this.#membership === undefined && this.#startError === "" ? undefined : options.components.volumeReporter,
     );
   }
 
@@ -128,11 +129,11 @@ export class SwarmNode {
       if (manager !== undefined) part = await ManagerServer.over({ ...options, identity }, manager);
     }
     await this.#open(identity, { addresses, part }, signal);
-    await this.#until(() => this.#options.machine.executor.hasAdopted, ADOPTION_MS, signal);
+    await this.#until(() => this.#options.components.executor.hasAdopted, ADOPTION_MS, signal);
   }
 
   diskUsage(signal: AbortSignal): AsyncIterable<DiskUsageResponse> {
-    return diskUsage(this.#options.machine, signal);
+    return diskUsage(this.#options.components, signal);
   }
 
   /** Containers keep running. */
@@ -245,7 +246,7 @@ export class SwarmNode {
   leave(request: { readonly force: boolean }, signal: AbortSignal): Promise<void> {
     return this.#exclusively(async () => {
       const membership = this.#membership;
-      const { machine, options, logger } = this.#options;
+      const { components, options, logger } = this.#options;
       if (membership === undefined && !existsSync(join(options.stateDir, "node"))) {
         throw new SwarmError("FailedPrecondition", "This node is not part of a swarm");
       }
@@ -260,10 +261,10 @@ export class SwarmNode {
         logger.error("failed to stop some tasks", { error: errorText(error) });
       });
       await this.close();
-      await machine.clusterNetworks.stop({ remove: true }, until);
-      await machine.volumes.reconcile(new Set(), until);
-      await machine.redis.close();
-      machine.redis.use(undefined);
+      await components.clusterNetworks.stop({ remove: true }, until);
+      await components.volumes.reconcile(new Set(), until);
+      await components.redis.close();
+      components.redis.use(undefined);
       await removeClusterState(options.stateDir);
       // A node that failed to start has no agent to stop its tasks.
       await this.#stopOrphans(signal);
@@ -274,13 +275,13 @@ export class SwarmNode {
 
   /** Resolves with a one-line status once the node's components have responded. */
   health(): Promise<string> {
-    return healthOf(this.#options.machine, this.#membership);
+    return healthOf(this.#options.components, this.#membership);
   }
 
   info(): Promise<InfoResponse> {
-    const { clock, machine, options } = this.#options;
+    const { clock, components, options } = this.#options;
     const { stateDir } = options;
-    return nodeInfo({ machine, clock, stateDir, membership: this.#membership, startError: this.#startError });
+    return nodeInfo({ components, clock, stateDir, membership: this.#membership, startError: this.#startError });
   }
 
   /**
@@ -389,12 +390,12 @@ export class SwarmNode {
 
   /** Rolls back a failed init or join. */
   async #rollBack(): Promise<void> {
-    const { logger, machine } = this.#options;
+    const { logger, components } = this.#options;
     await this.close();
-    await machine.clusterNetworks.stop({ remove: true }, AbortSignal.timeout(LEAVE_MS)).catch((error: unknown) => {
+    await components.clusterNetworks.stop({ remove: true }, AbortSignal.timeout(LEAVE_MS)).catch((error: unknown) => {
       logger.error("failed to remove the cluster's networks after a failed join", { error: errorText(error) });
     });
-    machine.redis.use(undefined);
+    components.redis.use(undefined);
     await removeClusterState(this.#options.options.stateDir);
   }
 

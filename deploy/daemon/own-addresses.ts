@@ -3,7 +3,7 @@
 import { networkInterfaces } from "node:os";
 import { chooseAdvertiseAddr, chooseDataPathAddr, joinHostPort, splitHostPort } from "./addresses.ts";
 import { type NodeAddresses, readAddresses, writeAddresses } from "./config.ts";
-import type { DaemonContext } from "./machine.ts";
+import type { DaemonContext } from "./components.ts";
 import { type HostNetwork, checkAdvertisedAddress } from "./address-change.ts";
 
 export const UNSET_ADDRESSES: NodeAddresses = { listenAddr: "", advertiseAddr: "", dataPathAddr: "" };

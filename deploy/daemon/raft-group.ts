@@ -4,7 +4,7 @@ import type { GroupManager } from "../../manager/index.ts";
 import { withDeadline } from "../../proto/base/abort.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import { abortManagerJoin } from "./abort-manager-join.ts";
-import type { DaemonContext } from "./machine.ts";
+import type { DaemonContext } from "./components.ts";
 import { ManagerServer } from "./manager-server.ts";
 
 const LEAVE_GROUP_MS = 15_000;

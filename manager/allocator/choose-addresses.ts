@@ -36,13 +36,13 @@ export function attachmentsFor(
   const without = new Map<string, NormalizedTask>();
   const predecessor = task.desiredState === TaskState.READY ? predecessorOf(tx, task) : undefined;
   const held = predecessor === undefined ? [] : sharedAddressNetworks(task, predecessor);
-  const places = [
+  const attachments = [
     ...task.spec.networks
       .filter(({ target }) => !held.includes(target))
       .map(({ addresses, target }) => ({ networkId: target, asked: addresses })),
     ...(ingress === undefined ? [] : [{ networkId: ingress.id, asked: [] }]),
   ];
-  for (const { asked, networkId } of places) {
+  for (const { asked, networkId } of attachments) {
     const network = tx.networks.get(networkId);
     if (network === undefined) return { kind: "waits", error: `network ${networkId} not found`, waitsFor: networkId };
     const addresses: string[] = [];

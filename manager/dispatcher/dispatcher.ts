@@ -127,10 +127,10 @@ export class Dispatcher {
         this.#current(caller, sessionId);
         return Promise.resolve({ network: findAttachable(options.store.view(), ref) });
       },
-      attachContainer: async ({ sessionId, ...asked }, { caller, signal }) => {
+      attachContainer: async ({ sessionId, ...request }, { caller, signal }) => {
         const { nodeId } = this.#current(caller, sessionId);
-        const addresses = await attachContainer(options.store, { ...asked, nodeId }, signal);
-        await this.#feed().untilKnown([`endpoint/${asked.id}`], signal);
+        const addresses = await attachContainer(options.store, { ...request, nodeId }, signal);
+        await this.#feed().untilKnown([`endpoint/${request.id}`], signal);
         return { addresses };
       },
       detachContainer: async ({ id, sessionId }, { caller }) => {

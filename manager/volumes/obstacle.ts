@@ -54,8 +54,8 @@ export function obstacleOf(
   const [first] = requirements;
   if (first === undefined || first.copies.some((copy) => isUsable(copy) && satisfies(requirements, copy.nodeId)))
     return undefined;
-  const places = requirements.map(({ copies, name }) => `volume ${name} is on ${nodesOf(tx, copies)}`);
-  return `${places.join(" and ")}, but the task needs them on one node: copy one over and choose it with ${useCommand("NAME")}`;
+  const locations = requirements.map(({ copies, name }) => `volume ${name} is on ${nodesOf(tx, copies)}`);
+  return `${locations.join(" and ")}, but the task needs them on one node: copy one over and choose it with ${useCommand("NAME")}`;
 }
 
 function troubleOf(tx: ReadTx, service: NormalizedService, copy: NormalizedVolumeCopy): string | undefined {

@@ -75,8 +75,8 @@ export function durationNs(text: string, dialect: "flag" | "compose"): number | 
 export function parseDuration(text: string): number {
   const ns = durationNs(text, "flag");
   if (ns === undefined) throw invalid(text, "duration", DURATION_FORMS);
-  const ms = Math.round(ns / 1e6);
-  if (ns > 0 && ns < 1e6) throw invalid(text, "duration", "0 or at least 1ms");
+  const ms = Math.round(ns / NS_PER_MS);
+  if (ns > 0 && ns < NS_PER_MS) throw invalid(text, "duration", "0 or at least 1ms");
   if (!Number.isSafeInteger(ms)) throw invalid(text, "duration", DURATION_FORMS);
   return ms;
 }

@@ -222,12 +222,12 @@ export class FeatureFinder {
   readonly #paths: ReadonlyMap<string, readonly FeaturePath[]>;
 
   constructor(features: readonly Feature[]) {
-    const places = features.flatMap((feature) =>
+    const paths = features.flatMap((feature) =>
       (feature.word === undefined ? feature.fields : [feature.word.list])
         .flatMap(pathsOf)
         .map(([kind = "", ...steps]) => ({ kind, feature, steps })),
     );
-    this.#paths = Map.groupBy(places, ({ kind }) => kind);
+    this.#paths = Map.groupBy(paths, ({ kind }) => kind);
   }
 
   /** The distinct features that the object uses. Costs nothing for kinds that have no new features. */
@@ -239,7 +239,7 @@ export class FeatureFinder {
 
   /** Returns the object without the feature's fields. */
   without<T extends object>(kind: string, object: T, feature: Feature): T {
-    const paths = this.#paths.get(kind)?.filter((place) => place.feature === feature) ?? [];
+    const paths = this.#paths.get(kind)?.filter((path) => path.feature === feature) ?? [];
     return paths.reduce((rest, { steps }) => omit(rest, steps) as T, object);
   }
 }
@@ -247,8 +247,8 @@ export class FeatureFinder {
 /** Expands a listed field into its paths, each an object kind followed by field names. */
 export function pathsOf(field: string): readonly (readonly string[])[] {
   const [message = "", ...steps] = field.split(".");
-  const places = SPEC_PATHS[message] ?? [[message.charAt(0).toLowerCase() + message.slice(1)]];
-  return places.map((place) => [...place, ...steps]);
+  const paths = SPEC_PATHS[message] ?? [[message.charAt(0).toLowerCase() + message.slice(1)]];
+  return paths.map((prefix) => [...prefix, ...steps]);
 }
 
 export const features: FeatureFinder = new FeatureFinder(FEATURES);

@@ -55,16 +55,16 @@ test("follows symlinks only within their tree", async () => {
 });
 
 test("a stage is read as overlayfs shows it", async () => {
-  const lower = layer({ gone: "", "both/a": "1", "anew/old": "", "was/folder": "" });
+  const lower = layer({ gone: "", "both/a": "1", "opaque/old": "", "was/folder": "" });
   const upper = layer({
     ".wh.gone": "",
     "both/b": "2",
     "both/c": { type: "1", linkPath: "both/b" },
-    "anew/.wh..wh..opq": "",
+    "opaque/.wh..wh..opq": "",
     was: "3",
   });
   const from = { kind: "layers", layers: [upper, lower] } as const;
-  assert.equal(await copied("COPY / /", { from }), "anew/ both/ both/a=1 both/b=2 both/c=>both/b was=3");
+  assert.equal(await copied("COPY / /", { from }), "both/ both/a=1 both/b=2 both/c=>both/b opaque/ was=3");
   truncateSync(join(upper, "was"), 2 ** 36);
   assert.partialDeepStrictEqual((await copy("COPY was /", { from })).entries, [{ sparse: true, sizeBytes: 2 ** 36 }]);
 });

@@ -2,8 +2,7 @@
 // measurement.
 
 import { openSync, readSync } from "node:fs";
-
-const NS_PER_MS = 1e6;
+import { NS_PER_MS } from "../../proto/base/units.ts";
 
 /** The clock returns milliseconds since the thread started, or always 0 if the kernel does not count them. */
 export function queueClock(): () => number {

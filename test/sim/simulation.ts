@@ -112,7 +112,7 @@ class Simulation {
     this.#workload = createWorkload(options.workload, {
       seed: options.seed,
       clusterId: CLUSTER,
-      people: new Users(this.#fork()),
+      users: new Users(this.#fork()),
       scheduler: this.#scheduler,
       machines: this.#machines,
       elections: () => this.#checks.elections,

@@ -41,7 +41,7 @@ export interface Workload {
 export interface WorkloadDeps {
   readonly seed: number;
   readonly clusterId: string;
-  readonly people: Users;
+  readonly users: Users;
   readonly scheduler: Scheduler;
   readonly machines: readonly Machine[];
   readonly elections: () => number;
@@ -51,13 +51,13 @@ export interface WorkloadDeps {
 }
 
 export function createWorkload(name: WorkloadName | undefined, deps: WorkloadDeps): Workload {
-  const { people } = deps;
+  const { users } = deps;
   switch (name) {
     case undefined:
       return {
         faults: { managers: true, agents: true, tasks: true },
-        act: ({ store }) => people.act(store),
-        repair: (store) => people.repair(store),
+        act: ({ store }) => users.act(store),
+        repair: (store) => users.repair(store),
       };
     case "stacks":
       return stacksWorkload(deps);
@@ -68,7 +68,7 @@ export function createWorkload(name: WorkloadName | undefined, deps: WorkloadDep
   }
 }
 
-function stacksWorkload({ fork, people, trace }: WorkloadDeps): Workload {
+function stacksWorkload({ fork, users, trace }: WorkloadDeps): Workload {
   const releases = new Releases(fork(), trace);
   return {
     faultsMs: Releases.FAULTS_MS,
@@ -76,11 +76,11 @@ function stacksWorkload({ fork, people, trace }: WorkloadDeps): Workload {
     act: (leader) => releases.deploy(leader),
     look: (view) => releases.look(view),
     isOver: (view) => releases.isOver(view),
-    repair: (store) => people.repair(store),
+    repair: (store) => users.repair(store),
   };
 }
 
-function volumesWorkload({ clusterId, fail, fork, people, seed, trace }: WorkloadDeps): Workload {
+function volumesWorkload({ clusterId, fail, fork, users, seed, trace }: WorkloadDeps): Workload {
   const hosts = new Hosts(fail);
   const operators = new Operators({ random: fork(), hosts, trace });
   return {
@@ -91,7 +91,7 @@ function volumesWorkload({ clusterId, fail, fork, people, seed, trace }: Workloa
     fill: (store) => Operators.createCluster(store, clusterId),
     disturb: (agents) => operators.disturb(agents),
     act: ({ store }) => operators.act(store),
-    repair: (store) => operators.restoreLabels(store).then(() => people.repair(store)),
+    repair: (store) => operators.restoreLabels(store).then(() => users.repair(store)),
     situations: () => ({ "tasks started on the data of an earlier one": hosts.returns }),
   };
 }

@@ -98,6 +98,6 @@ function outgoing(digest: string): OutgoingImage {
       blobOf("config", "application/vnd.oci.image.config.v1+json"),
       blobOf("layer", "application/vnd.oci.image.layer.v1.tar+gzip"),
     ],
-    notes: ["Its layers are packed anew."],
+    notes: ["Its layers are packed again."],
   };
 }

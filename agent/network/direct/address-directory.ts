@@ -30,7 +30,7 @@ interface TaskAddresses {
 interface NetworkIndex {
   readonly network: NetworkEntry;
   /** By service, then by task. */
-  readonly places: Map<string, Map<string, TaskAddresses>>;
+  readonly attachments: Map<string, Map<string, TaskAddresses>>;
   readonly virtual: Map<string, Extract<AddressTarget, { readonly kind: "service" }>>;
   readonly virtualOf: Map<string, readonly string[]>;
   /** The number of tasks with each address. A replacement can appear before its predecessor is removed. */
@@ -85,8 +85,8 @@ export class AddressDirectory {
         this.#place(known, { before, after });
       }
     for (const { id, before, after } of services) {
-      const places = [...(before?.virtualAddresses ?? []), ...(after?.virtualAddresses ?? [])];
-      for (const known of this.#networksOf(places)) this.#name(known, { id, entry: after });
+      const attachments = [...(before?.virtualAddresses ?? []), ...(after?.virtualAddresses ?? [])];
+      for (const known of this.#networksOf(attachments)) this.#name(known, { id, entry: after });
     }
     for (const [networkId, serviceIds] of touched) {
       const known = this.#networks.get(networkId);
@@ -100,7 +100,7 @@ export class AddressDirectory {
     if (network.ingress) return;
     const known: NetworkIndex = {
       network,
-      places: new Map(),
+      attachments: new Map(),
       virtual: new Map(),
       virtualOf: new Map(),
       living: new Map(),
@@ -111,8 +111,8 @@ export class AddressDirectory {
     for (const entry of table.services.values()) this.#name(known, { id: entry.id, entry });
   }
 
-  #networksOf(places: readonly { readonly networkId: string }[]): ReadonlySet<NetworkIndex> {
-    return new Set(places.flatMap(({ networkId }) => this.#networks.get(networkId) ?? []));
+  #networksOf(attachments: readonly { readonly networkId: string }[]): ReadonlySet<NetworkIndex> {
+    return new Set(attachments.flatMap(({ networkId }) => this.#networks.get(networkId) ?? []));
   }
 
   /** Counts each task once, replacing its previous entry. */
@@ -121,17 +121,17 @@ export class AddressDirectory {
     { before, after }: { readonly before: EndpointEntry | undefined; readonly after: EndpointEntry | undefined },
   ): void {
     if (before !== undefined) {
-      const tasks = known.places.get(before.serviceId);
+      const tasks = known.attachments.get(before.serviceId);
       for (const address of tasks?.get(before.taskId)?.addresses ?? []) this.#leave(known, address);
       tasks?.delete(before.taskId);
-      if (tasks?.size === 0) known.places.delete(before.serviceId);
+      if (tasks?.size === 0) known.attachments.delete(before.serviceId);
     }
     if (after === undefined || !isReachable(known.network, { endpoint: after, nodeId: this.#nodeId })) return;
     const pair = pairOf(addressesOn(after, known.network));
     if (pair === undefined) return;
-    const tasks = known.places.get(after.serviceId) ?? new Map<string, TaskAddresses>();
+    const tasks = known.attachments.get(after.serviceId) ?? new Map<string, TaskAddresses>();
     if (tasks.has(after.taskId)) return;
-    known.places.set(after.serviceId, tasks);
+    known.attachments.set(after.serviceId, tasks);
     const addresses = textsOf(pair);
     tasks.set(after.taskId, { addresses, serving: after.serving });
     for (const address of addresses) this.#arrive(known, address);
@@ -178,8 +178,8 @@ export class AddressDirectory {
   #updateBackends(known: NetworkIndex, serviceId: string): void {
     const virtual = known.virtualOf.get(serviceId);
     if (virtual === undefined) return;
-    const places = [...(known.places.get(serviceId)?.values() ?? [])];
-    const serving = places.flatMap((place) => (place.serving ? place.addresses : []));
+    const attachments = [...(known.attachments.get(serviceId)?.values() ?? [])];
+    const serving = attachments.flatMap((each) => (each.serving ? each.addresses : []));
     for (const address of virtual) {
       const backends = serving.filter((each) => each.includes(":") === address.includes(":")).sort();
       const before = known.virtual.get(address)?.backends;

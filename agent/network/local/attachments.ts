@@ -131,7 +131,7 @@ export class LocalAttachments {
       chooseAddress(config, {
         network: network.name,
         taken,
-        asked: at === 0 ? attachment.address : attachment.addressV6,
+        requested: at === 0 ? attachment.address : attachment.addressV6,
       }),
     );
   }

@@ -20,8 +20,8 @@ export function standaloneConnections({ members, ports }: NetworkAllocation): Co
 export function taskConnections(containerId: string, task: TaskNetworkState): Connections {
   const own = { ...entryOf({ own: BRIDGE, host: HOST, none: NONE }[task.namespace]), gateways: [task.gateway] };
   const scope = task.attachments.length > 0 ? "swarm" : "local";
-  const places = scope === "swarm" ? task.attachments : [{ network: own, addresses: task.addresses }];
-  const endpoints = places.map(({ addresses, network }) => {
+  const attachments = scope === "swarm" ? task.attachments : [{ network: own, addresses: task.addresses }];
+  const endpoints = attachments.map(({ addresses, network }) => {
     const mac = addresses[0] === undefined ? "" : macOf(stripPrefixLength(addresses[0]));
     return endpointOf({ id: idOf(containerId, network.id), network, scope, addresses, mac, names: [] });
   });

@@ -52,7 +52,7 @@ export interface AddressRequest {
   /** The network's name. */
   readonly network: string;
   /** The requested address without a prefix length, or empty for any. */
-  readonly asked: string;
+  readonly requested: string;
   /** The owner of each assigned address. */
   readonly taken: ReadonlyMap<string, string>;
 }
@@ -60,14 +60,17 @@ export interface AddressRequest {
 /** Returns the lowest free address (CIDR), as Docker does, so a restarted container usually keeps its address. */
 export function chooseAddress(
   { gateway, ipRange, subnet }: IpamConfig,
-  { asked, network, taken }: AddressRequest,
+  { requested, network, taken }: AddressRequest,
 ): string {
   const { bits, prefix } = toIpRange(subnet);
   const holderOf = (address: string): string | undefined => (address === gateway ? "the gateway" : taken.get(address));
-  if (asked !== "") {
-    const holder = holderOf(canonical(asked));
-    if (holder === undefined) return `${canonical(asked)}/${prefix}`;
-    throw new SwarmError("PermissionDenied", `Address already in use: ${holder} has ${asked} on network ${network}`);
+  if (requested !== "") {
+    const holder = holderOf(canonical(requested));
+    if (holder === undefined) return `${canonical(requested)}/${prefix}`;
+    throw new SwarmError(
+      "PermissionDenied",
+      `Address already in use: ${holder} has ${requested} on network ${network}`,
+    );
   }
   for (const each of splitSubnet(toIpRange(ipRange), bits)) {
     const address = printAddress(each);

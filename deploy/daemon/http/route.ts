@@ -1,6 +1,7 @@
 // The types of Docker Engine API routes and their dependencies. Routes only translate. The engine and the managers make
 // the decisions.
 
+import type { AgentComponents } from "../../../agent/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { ControlService } from "../../../proto/gen/control.ts";
@@ -8,7 +9,6 @@ import type { LocalService } from "../../../proto/gen/local.ts";
 import type { EventSource } from "../../../proto/model/monitoring/events.ts";
 import type { Handlers } from "../../../proto/rpc/methods.ts";
 import type { CheckedResponses } from "../../docker/json/responses.ts";
-import type { Machine } from "../machine.ts";
 import type { DaemonOptions } from "../options.ts";
 import type { ApiResponse, JsonResponse } from "./server/response.ts";
 import type { ApiRequest } from "./server/request.ts";
@@ -18,7 +18,7 @@ export interface Backend {
   /** Calls throw on a node that is not a manager, which results in a 503. */
   readonly control: Handlers<typeof ControlService>;
   readonly local: Handlers<typeof LocalService>;
-  readonly machine: Machine;
+  readonly components: AgentComponents;
   /** Does no I/O. */
   readonly role: () => "none" | "worker" | "manager";
   /** Undefined on a node that is not a manager. */

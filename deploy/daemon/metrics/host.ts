@@ -1,10 +1,9 @@
 // Node-level metrics: CPUs, memory, disk, published ports, images and the daemon process.
 
 import { readdir, stat } from "node:fs/promises";
-import type { HostSample, PortSample } from "../../../agent/index.ts";
+import type { AgentComponents, HostSample, PortSample } from "../../../agent/index.ts";
 import { type MetricFamily, type MetricPoint, counter, gauge } from "../../../proto/model/monitoring/metrics.ts";
 import { VERSION } from "../../version.ts";
-import type { Machine } from "../machine.ts";
 
 export function hostFamilies(host: HostSample): MetricFamily[] {
   return [
@@ -34,7 +33,7 @@ export function portFamilies(ports: readonly PortSample[]): MetricFamily[] {
   ];
 }
 
-export async function imageFamilies(store: Machine["images"]): Promise<MetricFamily[]> {
+export async function imageFamilies(store: AgentComponents["images"]): Promise<MetricFamily[]> {
   const { images, reclaimableBytes, sizeBytes } = await store.usage();
   return [
     gauge("tsswarm_images", "Images on this node.", images.length),

@@ -1,10 +1,11 @@
 // Collects the daemon's metrics for a scrape. Loaded only with --metrics-addr. It listens before the components open,
 // so a port conflict is reported before anything starts. Requests wait until the daemon is ready.
 
+import type { AgentComponents } from "../../../agent/index.ts";
 import type { GroupManager } from "../../../manager/index.ts";
 import { type MetricFamily, gauge } from "../../../proto/model/monitoring/metrics.ts";
 import { joinHostPort } from "../addresses.ts";
-import type { Machine, DaemonContext } from "../machine.ts";
+import type { DaemonContext } from "../components.ts";
 import type { Membership } from "../membership.ts";
 import type { SwarmNode } from "../node.ts";
 import type { MetricsAddr } from "./address.ts";
@@ -14,7 +15,7 @@ import { imageFamilies, hostFamilies, portFamilies, processFamilies } from "./ho
 import { MetricsServer } from "./server.ts";
 
 interface MetricsDeps {
-  readonly machine: Machine;
+  readonly components: AgentComponents;
   readonly node: SwarmNode;
 }
 
@@ -28,15 +29,15 @@ export async function openMetrics(
   const deps = Promise.withResolvers<MetricsDeps>();
   const labels = new ContainerLabels();
   const collect = async (): Promise<MetricFamily[]> => {
-    const { machine, node } = await deps.promise;
-    const sample = await machine.sampler.sample(signal);
+    const { components, node } = await deps.promise;
+    const sample = await components.sampler.sample(signal);
     return [
       ...(node.membership === undefined ? [] : await memberFamilies(node.membership, signal)),
       ...hostFamilies(sample.host),
       ...portFamilies(sample.ports),
-      ...(await imageFamilies(machine.images)),
+      ...(await imageFamilies(components.images)),
       ...(await processFamilies()),
-      ...machine.redis.metrics(),
+      ...components.redis.metrics(),
       ...containerFamilies(labels.of(sample.containers), sample.atMs),
     ];
   };

@@ -1,5 +1,6 @@
 // Collects the data for `tsswarm info`: the host, its cluster membership and, on a manager, its view of the Raft group.
 
+import type { AgentComponents } from "../../../agent/index.ts";
 import { openCgroups } from "../../../native/index.ts";
 import { withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
@@ -8,25 +9,24 @@ import { InfoResponse, InfoResponse_LocalNodeState, type ManagerInfo } from "../
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { VERSION } from "../../version.ts";
 import { splitHostPort } from "../addresses.ts";
-import type { Machine } from "../machine.ts";
 import type { Membership } from "../membership.ts";
 
 /** Limits the wait when the cluster has no leader. */
 const NODES_MS = 5_000;
 
 export async function nodeInfo(node: {
-  readonly machine: Machine;
+  readonly components: AgentComponents;
   readonly clock: Clock;
   readonly stateDir: string;
   readonly membership: Membership | undefined;
   /** Why the node could not resume its membership. Empty if there is no problem. */
   readonly startError: string;
 }): Promise<InfoResponse> {
-  const { clock, startError, machine, membership, stateDir } = node;
+  const { clock, startError, components, membership, stateDir } = node;
   const common = {
-    description: await machine.describe(),
-    containersRunning: machine.engine.list().filter((container) => container.running() !== undefined).length,
-    images: (await machine.images.list()).length,
+    description: await components.describe(),
+    containersRunning: components.engine.list().filter((container) => container.running() !== undefined).length,
+    images: (await components.images.list()).length,
     stateDir,
     cgroupVersion: openCgroups().version,
     version: VERSION,
@@ -71,7 +71,7 @@ export async function nodeInfo(node: {
     nodeCount: typeof count === "string" ? 0 : count,
     managerList,
     history: manager?.history.reach(),
-    redis: machine.redis.status(),
+    redis: components.redis.status(),
     error: [...new Set(errors)].filter((text) => text !== "").join("; "),
   };
 }

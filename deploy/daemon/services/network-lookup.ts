@@ -1,6 +1,6 @@
 // Lists and finds networks: this node's local ones and the cluster's. A worker knows only the cluster networks that it uses.
 
-import type { Endpoint, LocalNetwork } from "../../../agent/index.ts";
+import type { AgentComponents, Endpoint, LocalNetwork } from "../../../agent/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import type { ControlService, Filter } from "../../../proto/gen/control.ts";
@@ -14,12 +14,11 @@ import { type NormalizedNetwork, normalizeNetwork } from "../../../proto/model/o
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { Handlers } from "../../../proto/rpc/methods.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
-import type { Machine } from "../machine.ts";
 
 export interface NetworkServiceDeps {
   /** Throws on a node that is not a manager. */
   readonly control: Handlers<typeof ControlService>;
-  readonly machine: Machine;
+  readonly components: AgentComponents;
   readonly role: () => "none" | "worker" | "manager";
   readonly clock: Clock;
 }
@@ -70,19 +69,19 @@ export async function findNetwork(
 
 /** The containers of this node that are attached to a network. */
 export function attachedContainers(
-  { machine }: NetworkServiceDeps,
+  { components }: NetworkServiceDeps,
   networkId: string,
 ): readonly { readonly id: string; readonly name: string; readonly endpoint: Endpoint }[] {
-  return machine.engine.list().flatMap((container) => {
-    const endpoint = machine.localNetworks
+  return components.engine.list().flatMap((container) => {
+    const endpoint = components.localNetworks
       .connectionsOf(container.id)
       .endpoints.find((each) => each.networkId === networkId);
     return endpoint === undefined ? [] : [{ id: container.id, name: container.view().name, endpoint }];
   });
 }
 
-export async function localNetworks({ machine }: NetworkServiceDeps): Promise<readonly KnownNetwork[]> {
-  return (await machine.localNetworks.catalog()).list().map(ofMachine);
+export async function localNetworks({ components }: NetworkServiceDeps): Promise<readonly KnownNetwork[]> {
+  return (await components.localNetworks.catalog()).list().map(ofMachine);
 }
 
 /** Leaves out the cluster's `host` and `none`, because every node has its own. */
@@ -93,7 +92,7 @@ export async function clusterNetworks(
   const networks =
     deps.role() === "manager"
       ? await storedNetworks(deps, [], context)
-      : [...deps.machine.clusterNetworks.networks.values()].map(ofEntry).map(ofCluster);
+      : [...deps.components.clusterNetworks.networks.values()].map(ofEntry).map(ofCluster);
   return networks.filter(({ scope }) => scope === "swarm");
 }
 

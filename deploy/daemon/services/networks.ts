@@ -41,7 +41,7 @@ export async function createLocalNetwork(
   context: CallContext,
 ): Promise<string> {
   checkNameIsFree(spec.name, await clusterNetworks(deps, context).catch(noneWithoutLeader));
-  const network = await (await deps.machine.localNetworks.catalog()).create({ spec, auxiliary }, context.signal);
+  const network = await (await deps.components.localNetworks.catalog()).create({ spec, auxiliary }, context.signal);
   publish(deps, "create", network);
   return network.id;
 }
@@ -112,7 +112,7 @@ async function removeLocalNetwork(
   { signal }: CallContext,
 ): Promise<void> {
   // A restarting container has no endpoint between two runs, and could never start again without the network.
-  const restarting = deps.machine.engine
+  const restarting = deps.components.engine
     .list()
     .map((container) => container.view())
     .find((view) => view.state.status === "restarting" && view.networks.some((each) => each.networkId === network.id));
@@ -121,14 +121,14 @@ async function removeLocalNetwork(
       "PermissionDenied",
       `network ${network.spec.name} has active endpoints (name:"${restarting.name}")`,
     );
-  await (await deps.machine.localNetworks.catalog()).remove(network.id, signal);
+  await (await deps.components.localNetworks.catalog()).remove(network.id, signal);
   publish(deps, "destroy", network);
 }
 
 function publish(
-  { machine }: NetworkServiceDeps,
+  { components }: NetworkServiceDeps,
   action: string,
   { id, spec }: Pick<KnownNetwork, "id" | "spec">,
 ): void {
-  machine.engine.events.publish({ type: "network", action, id, attributes: { name: spec.name, type: spec.driver } });
+  components.engine.events.publish({ type: "network", action, id, attributes: { name: spec.name, type: spec.driver } });
 }

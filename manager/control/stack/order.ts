@@ -49,13 +49,13 @@ export function sortByDependencies(
 }
 
 function checked(
-  { dependsOn, imageVolumes, preDeploy, ...asked }: StackService,
+  { dependsOn, imageVolumes, preDeploy, ...requested }: StackService,
   {
     specs,
     warn,
   }: { readonly specs: ReadonlyMap<string, NormalizedServiceSpec>; readonly warn: (warning: string) => void },
 ): OrderedService {
-  const spec = normalizeServiceSpec(asked.spec);
+  const spec = normalizeServiceSpec(requested.spec);
   const noJob = "which is not a one-off job: use mode replicated-job without a schedule";
   if (preDeploy && !runsOnce(spec))
     throw fieldError("pre_deploy", `x-pre-deploy is set on service ${spec.name}, ${noJob}`);

@@ -72,9 +72,9 @@ function planNetwork(draft: Draft, requested: NetworkSpec): void {
   draft.add({ kind: StepKind.NETWORK, name, objectId: found.id });
 }
 
-function planFile(draft: Draft, kind: StepKind, { data, ...asked }: StackFile): void {
+function planFile(draft: Draft, kind: StepKind, { data, ...requested }: StackFile): void {
   const noun = stepFileKind({ kind });
-  const file = labelled(asked, draft.stack);
+  const file = labelled(requested, draft.stack);
   const { name } = file;
   validateFile(noun, { spec: file, data });
   const [found] = draft.view[`${noun}s`].byName(name);

@@ -85,8 +85,8 @@ function membershipOf({ snapshot }: RaftMessage): Membership {
 
 /** Checks that ids are valid and lists are within bounds. The core checks which ids may be in which list. */
 function isMembership({ conf, members, removed }: Membership): boolean {
-  const places = [conf.voters, conf.learners, conf.votersOutgoing, conf.learnersNext, removed];
-  const ids = [...places, members.map((each) => each.raftId)];
+  const groups = [conf.voters, conf.learners, conf.votersOutgoing, conf.learnersNext, removed];
+  const ids = [...groups, members.map((each) => each.raftId)];
   return (
     ids.every((each) => each.length <= MEMBERS_MAX && each.every(isRaftId)) &&
     members.every(({ nodeId, addr }) => nodeId.length <= NAME_LENGTH_MAX && addr.length <= NAME_LENGTH_MAX)

@@ -139,7 +139,7 @@ export class ServiceCluster extends StackCluster {
     const backend = {
       control: this.control,
       local,
-      machine: { lookup: { resolve: local.resolveImage } },
+      components: { lookup: { resolve: local.resolveImage } },
       clock: systemClock,
     };
     try {

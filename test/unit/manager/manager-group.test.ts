@@ -110,7 +110,7 @@ test("without a quorum, the error arrives within seconds and lists the reachable
   await group.clock.advance(5_000);
   const laterMs = group.clock.monotonicMs();
   await assert.rejects(group.settle(control.getCluster({}, LOCAL)), { code: "Unavailable" });
-  assert.ok(group.clock.monotonicMs() - laterMs < 100, "what takes people is not waited for again and again");
+  assert.ok(group.clock.monotonicMs() - laterMs < 100, "later calls fail at once while there is no quorum");
   await group.restart(group.machine("m3"));
   await group.until("two of three have a leader", () => group.leading !== undefined);
   await group.settle(control.createService({ spec: webSpec() }, LOCAL));

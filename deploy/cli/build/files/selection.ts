@@ -33,29 +33,29 @@ export function selectPaths(root: string, patterns: readonly string[], ignore: I
     const path = join(from.path, name);
     const stat = ignore.skipsDir(path) || !isDirectory(from) ? undefined : statOf(path);
     if (stat === undefined) return undefined;
-    const place = from.inside.get(name) ?? { isWhole: false, inside: new Map<string, PathNode>(), path, parent: from };
-    from.inside.set(name, place);
-    if (!stat.isSymbolicLink()) return place;
+    const entry = from.inside.get(name) ?? { isWhole: false, inside: new Map<string, PathNode>(), path, parent: from };
+    from.inside.set(name, entry);
+    if (!stat.isSymbolicLink()) return entry;
     if (links.left-- === 0) return undefined;
     const target = readlinkSync(join(root, path));
     return target
       .split("/")
       .reduce<PathNode | undefined>((at, step) => at && enter(at, step, links), target.startsWith("/") ? top : from);
   };
-  const namesIn = (place: PathNode, pattern: string): readonly string[] => {
+  const namesIn = (entry: PathNode, pattern: string): readonly string[] => {
     if (!hasWildcards(pattern)) return [pattern, pattern.replaceAll(/\\(.)/gs, "$1")];
-    return isDirectory(place) ? [pattern, ...readdirSync(join(root, place.path)).filter(compileGlob(pattern))] : [];
+    return isDirectory(entry) ? [pattern, ...readdirSync(join(root, entry.path)).filter(compileGlob(pattern))] : [];
   };
 
   for (const pattern of patterns) {
-    let places = [top];
+    let entries = [top];
     for (const step of pattern.split("/")) {
       if (step.includes("**")) break;
-      places = [
-        ...new Set(places.flatMap((place) => namesIn(place, step).flatMap((name) => enter(place, name) ?? []))),
+      entries = [
+        ...new Set(entries.flatMap((entry) => namesIn(entry, step).flatMap((name) => enter(entry, name) ?? []))),
       ];
     }
-    for (const place of places) place.isWhole = true;
+    for (const entry of entries) entry.isWhole = true;
   }
   return top;
 }

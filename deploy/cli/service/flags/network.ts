@@ -69,10 +69,10 @@ export async function networkNameResolver(
   const { networks } = await collectPages(control.listNetworks({ filters: [] }, { signal: context.signal }));
   const names = new Map(networks.map(({ id, spec }) => [id, spec?.name]));
   return (spec) => {
-    const places = spec.task.networks.map((attachment) => ({
+    const attachments = spec.task.networks.map((attachment) => ({
       ...attachment,
       target: names.get(attachment.target) ?? attachment.target,
     }));
-    return { ...spec, task: { ...spec.task, networks: places } };
+    return { ...spec, task: { ...spec.task, networks: attachments } };
   };
 }

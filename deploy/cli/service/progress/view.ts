@@ -48,16 +48,16 @@ export type TasksBySlot = ReadonlyMap<string, readonly NormalizedTask[]>;
 const FAILURES_MAX = 3;
 
 export function groupBySlot(tasks: readonly NormalizedTask[]): TasksBySlot {
-  const places = new Map<string, NormalizedTask[]>();
+  const slots = new Map<string, NormalizedTask[]>();
   const sorted = [...tasks].sort((a, b) => a.slot - b.slot || (a.nodeId < b.nodeId ? -1 : 1));
   for (const task of sorted) {
     const name = slotKeyOf(task);
-    const there = places.get(name);
-    if (there === undefined) places.set(name, [task]);
-    else there.push(task);
+    const inSlot = slots.get(name);
+    if (inSlot === undefined) slots.set(name, [task]);
+    else inSlot.push(task);
   }
-  for (const there of places.values()) there.sort((a, b) => b.meta.createdAtMs - a.meta.createdAtMs);
-  return places;
+  for (const inSlot of slots.values()) inSlot.sort((a, b) => b.meta.createdAtMs - a.meta.createdAtMs);
+  return slots;
 }
 
 /** The slot number or the node ID. They cannot collide, because node IDs are longer than any slot number. */

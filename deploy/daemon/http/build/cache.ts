@@ -38,8 +38,8 @@ export interface CachePruneRequest {
 }
 
 /** Avoids loading the builder for `docker system df` and `prune` on a daemon that has never built. */
-export async function cacheRecords({ machine }: Backend): Promise<readonly CacheRecord[]> {
-  return machine.hasBuildCache() ? (await machine.builder()).cacheRecords() : [];
+export async function cacheRecords({ components }: Backend): Promise<readonly CacheRecord[]> {
+  return components.hasBuildCache() ? (await components.builder()).cacheRecords() : [];
 }
 
 /** Returns the removed records. */
@@ -53,7 +53,7 @@ export async function pruneCache(pruning: CachePruneRequest, backend: Backend): 
     bounds.push(sumBytes(records) + bavail * bsize - minFreeBytes);
   }
   const keepBytes = Math.max(reservedBytes, bounds.length > 0 ? Math.min(...bounds) : 0);
-  return (await backend.machine.builder()).prune({ all, matches, ...(keepBytes > 0 && { keepBytes }) });
+  return (await backend.components.builder()).prune({ all, matches, ...(keepBytes > 0 && { keepBytes }) });
 }
 
 export function sumBytes(records: readonly CacheRecord[]): number {

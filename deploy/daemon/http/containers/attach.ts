@@ -9,9 +9,9 @@ import type { Route } from "../route.ts";
 import { AttachSession } from "./attach-session.ts";
 import { logOutput } from "./logs.ts";
 
-export const attach: Route = async (request, { clock, machine }) => {
+export const attach: Route = async (request, { clock, components }) => {
   const { query, ref, signal } = request;
-  const container = machine.engine.find(ref);
+  const container = components.engine.find(ref);
   const { config, state } = container.view();
   const { tty, logDriver } = config.container;
   const keys = DetachKeys.of(query.string("detachKeys"));

@@ -1,6 +1,6 @@
 // POST /containers/create: resolves the request against this node's images and networks, and passes it to the engine.
 
-import { MASKED_PATHS, READ_ONLY_PATHS } from "../../../../agent/index.ts";
+import { type AgentComponents, MASKED_PATHS, READ_ONLY_PATHS } from "../../../../agent/index.ts";
 import { SwarmError, isSwarmError } from "../../../../proto/base/errors.ts";
 import { type ContainerConfig, NetworkPlace, type PublishedPort } from "../../../../proto/gen/containers.ts";
 import { normalizeArchitecture } from "../../../../proto/model/image/architecture.ts";
@@ -9,33 +9,35 @@ import { type CreateRequest, readCreateRequest } from "../../../docker/json/cont
 import { HOST_GATEWAY, exposedPorts, linkOf, publishedAt } from "../../../docker/json/container/read-network.ts";
 import { discarded } from "../../../docker/json/container/unsupported.ts";
 import type { Fields } from "../../../docker/json/fields.ts";
-import type { Machine } from "../../machine.ts";
 import { json } from "../server/response.ts";
 import type { CheckedRoute } from "../route.ts";
 
-export const create: CheckedRoute<"POST /containers/create"> = async (request, { machine }) => {
+export const create: CheckedRoute<"POST /containers/create"> = async (request, { components }) => {
   const { query, signal } = request;
   const body = await request.json();
   const creation = readCreateRequest(body);
   const { container } = creation.config;
   const warnings = [...creation.warnings, ...pathWarnings(body.object("HostConfig"))];
-  await checkPlatform(machine, { image: container.image, platform: query.string("platform") });
-  const network = await networkOf(creation, machine, signal).catch((error: unknown) => {
+  await checkPlatform(components, { image: container.image, platform: query.string("platform") });
+  const network = await networkOf(creation, components, signal).catch((error: unknown) => {
     // Clients treat 404 as a missing image and would try to pull it.
     const isMissing = isSwarmError(error, "NotFound") && error.message.startsWith("network ");
     throw isMissing ? new SwarmError("InvalidArgument", error.message, { cause: error }) : error;
   });
   if (network.ports.length < creation.config.ports.length)
     warnings.push(`Published ports are discarded when using ${network.networkMode} network mode`);
-  const hosts = await withGateway(container.hosts, machine);
+  const hosts = await withGateway(container.hosts, components);
   const config = { ...creation.config, ...network, container: { ...container, hosts } };
-  const { volumesFrom } = creation.asked;
-  const { id } = await machine.engine.create({ name: query.string("name"), config, volumesFrom }, signal);
+  const { volumesFrom } = creation.requested;
+  const { id } = await components.engine.create({ name: query.string("name"), config, volumesFrom }, signal);
   return json({ Id: id, Warnings: warnings }, 201);
 };
 
 /** NotFound makes clients pull the image for that platform. */
-async function checkPlatform({ images }: Machine, requested: { image: string; platform: string }): Promise<void> {
+async function checkPlatform(
+  { images }: AgentComponents,
+  requested: { image: string; platform: string },
+): Promise<void> {
   if (requested.platform === "") return;
   const { os, architecture } = await images.inspect(requested.image);
   const wanted = requested.platform.toLowerCase().split("/", 2).map(normalizeArchitecture);
@@ -48,39 +50,46 @@ async function checkPlatform({ images }: Machine, requested: { image: string; pl
 
 async function networkOf(
   creation: CreateRequest,
-  machine: Machine,
+  components: AgentComponents,
   signal: AbortSignal,
 ): Promise<Pick<ContainerConfig, "networkMode" | "places" | "ports">> {
-  const { asked, config, mac } = creation;
+  const { requested, config, mac } = creation;
   if (config.networkMode.startsWith("container:")) {
-    if (config.ports.length === 0 && !asked.publishAll)
+    if (config.ports.length === 0 && !requested.publishAll)
       return { networkMode: config.networkMode, places: [], ports: [] };
     throw new SwarmError("InvalidArgument", "conflicting options: port publishing and the container type network mode");
   }
-  const networks = machine.localNetworks;
+  const networks = components.localNetworks;
   const { id, name } = await networks.resolve(config.networkMode, signal);
   const named = await networks.check(config.places, signal);
   const given = named.find((attachment) => attachment.network === id) ?? NetworkPlace.create({ network: id });
-  const first = { ...given, mac: given.mac || mac, links: [...new Set([...given.links, ...asked.links.map(linkOf)])] };
+  const first = {
+    ...given,
+    mac: given.mac || mac,
+    links: [...new Set([...given.links, ...requested.links.map(linkOf)])],
+  };
   return {
     networkMode: ["bridge", "host", "none"].includes(name) ? name : id,
     places: await networks.check([first, ...named.filter((attachment) => attachment !== given)], signal),
-    ports: name === "host" || name === "none" ? [] : await portsOf(creation, machine),
+    ports: name === "host" || name === "none" ? [] : await portsOf(creation, components),
   };
 }
 
-async function portsOf({ asked, config }: CreateRequest, { images }: Machine): Promise<readonly PublishedPort[]> {
-  if (!asked.publishAll) return config.ports;
+async function portsOf(
+  { requested, config }: CreateRequest,
+  { images }: AgentComponents,
+): Promise<readonly PublishedPort[]> {
+  if (!requested.publishAll) return config.ports;
   const image = await images.resolve(config.container.image);
   const bound = new Set(config.ports.map(portKey));
-  const exposed = exposedPorts([...asked.exposed, ...Object.keys(image.config.config.ExposedPorts ?? {})]);
+  const exposed = exposedPorts([...requested.exposed, ...Object.keys(image.config.config.ExposedPorts ?? {})]);
   return [...config.ports, ...exposed.filter((key) => !bound.has(key)).map((key) => publishedAt(key, 0))];
 }
 
-async function withGateway(hosts: readonly string[], machine: Machine): Promise<readonly string[]> {
+async function withGateway(hosts: readonly string[], components: AgentComponents): Promise<readonly string[]> {
   const isGateway = (line: string): boolean => line.startsWith(HOST_GATEWAY);
   if (!hosts.some(isGateway)) return hosts;
-  const address = await machine.localNetworks.hostGateway();
+  const address = await components.localNetworks.hostGateway();
   return hosts.map((line) => (isGateway(line) ? line.replace(HOST_GATEWAY, address) : line));
 }
 

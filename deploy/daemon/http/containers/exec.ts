@@ -13,7 +13,7 @@ import type { CheckedRoute, Route, Routes } from "../route.ts";
 import { terminalSize } from "./attach.ts";
 import { AttachSession } from "./attach-session.ts";
 
-const create: CheckedRoute<"POST /containers/{ref}/exec"> = async (request, { machine }) => {
+const create: CheckedRoute<"POST /containers/{ref}/exec"> = async (request, { components }) => {
   const body = await request.json();
   const config = {
     args: readArguments(body, "Cmd"),
@@ -30,13 +30,13 @@ const create: CheckedRoute<"POST /containers/{ref}/exec"> = async (request, { ma
   };
   if (config.args.length === 0) throw new SwarmError("InvalidArgument", "No exec command specified");
   DetachKeys.of(config.detachKeys);
-  return json({ Id: machine.engine.find(request.ref).createExec(config).id }, 201);
+  return json({ Id: components.engine.find(request.ref).createExec(config).id }, 201);
 };
 
-const start: Route = async (request, { machine }) => {
+const start: Route = async (request, { components }) => {
   const body = await request.json();
-  const exec = machine.engine.findExec(request.ref);
-  const container = machine.engine.find(exec.containerId);
+  const exec = components.engine.findExec(request.ref);
+  const container = components.engine.find(exec.containerId);
   const { config } = exec;
   // This request's Tty decides whether the output is framed, regardless of the exec's own setting.
   const [isRaw, isDetached] = [body.boolean("Tty"), body.boolean("Detach")];
@@ -55,8 +55,8 @@ const start: Route = async (request, { machine }) => {
   return { kind: "hijack", headers: outputType(request, isRaw), talk: (input) => framed(live.talk(input), isRaw) };
 };
 
-const inspect: CheckedRoute<"GET /exec/{ref}/json"> = ({ ref }, { machine }) => {
-  const exec = machine.engine.findExec(ref);
+const inspect: CheckedRoute<"GET /exec/{ref}/json"> = ({ ref }, { components }) => {
+  const exec = components.engine.findExec(ref);
   const { args, detachKeys, privileged, stderr, stdin, stdout, tty, user } = exec.config;
   const { exitCode, isRunning, pid } = exec.view();
   return json({
@@ -79,8 +79,8 @@ export const EXEC_ROUTES: Routes = {
   "POST /containers/{ref}/exec": create,
   "POST /exec/{ref}/start": start,
   "GET /exec/{ref}/json": inspect,
-  "POST /exec/{ref}/resize": ({ query, ref }, { machine }) => {
-    machine.engine.findExec(ref).resize(terminalSize(query));
+  "POST /exec/{ref}/resize": ({ query, ref }, { components }) => {
+    components.engine.findExec(ref).resize(terminalSize(query));
     return empty(200);
   },
 };

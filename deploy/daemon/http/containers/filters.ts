@@ -1,6 +1,6 @@
 // The filters of `docker ps`.
 
-import type { ContainerView } from "../../../../agent/index.ts";
+import type { AgentComponents, ContainerView } from "../../../../agent/index.ts";
 import { isSwarmError } from "../../../../proto/base/errors.ts";
 import type { Filter } from "../../../../proto/gen/control.ts";
 import {
@@ -17,7 +17,6 @@ import {
 import { printPort } from "../../../../proto/model/network/port.ts";
 import { requestedConfigOf } from "../../../docker/json/container/requested.ts";
 import { exposedPorts } from "../../../docker/json/container/read-network.ts";
-import type { Machine } from "../../machine.ts";
 import { exposedOf } from "./network-json.ts";
 
 const STATES = ["created", "restarting", "running", "removing", "paused", "exited", "dead"];
@@ -41,10 +40,13 @@ const PLAIN: FilterTable<ContainerView> = {
 };
 
 /** Returns the matching containers, newest first. */
-export async function filterContainers(filters: readonly Filter[], machine: Machine): Promise<ContainerView[]> {
-  const { engine } = machine;
+export async function filterContainers(
+  filters: readonly Filter[],
+  components: AgentComponents,
+): Promise<ContainerView[]> {
+  const { engine } = components;
   const descendants = new Map<string, ReadonlySet<string>>();
-  for (const ref of filterValues(filters, "ancestor")) descendants.set(ref, await descendantImages(ref, machine));
+  for (const ref of filterValues(filters, "ancestor")) descendants.set(ref, await descendantImages(ref, components));
   const views = engine.list().map((container) => container.view());
   const indexOf = (ref: string): number => views.map(({ id }) => id).indexOf(engine.find(ref).id);
   const holds = compileFilters(filters, {
@@ -72,7 +74,7 @@ function byPort(key: string, portsOf: (view: ContainerView) => readonly string[]
 }
 
 /** Returns the IDs of an image and of the images built on top of it. */
-async function descendantImages(ref: string, { images }: Machine): Promise<ReadonlySet<string>> {
+async function descendantImages(ref: string, { images }: AgentComponents): Promise<ReadonlySet<string>> {
   try {
     const base = await images.inspect(ref);
     const over = (await images.list()).filter(

@@ -1,7 +1,13 @@
 // GET /containers/{ref}/json: a container's details in Docker's JSON.
 
 import { join } from "node:path";
-import { type ContainerView, MASKED_PATHS, READ_ONLY_PATHS, directoryBytes } from "../../../../agent/index.ts";
+import {
+  type AgentComponents,
+  type ContainerView,
+  MASKED_PATHS,
+  READ_ONLY_PATHS,
+  directoryBytes,
+} from "../../../../agent/index.ts";
 import { isSwarmError } from "../../../../proto/base/errors.ts";
 import { Mount_Type } from "../../../../proto/gen/specs.ts";
 import { type RequestedConfig, requestedConfigOf } from "../../../docker/json/container/requested.ts";
@@ -10,7 +16,6 @@ import { cleanTarget } from "../../../docker/json/container/read-mounts.ts";
 import { healthcheckJson } from "../../../docker/json/health.ts";
 import type { ContainerDetails, ContainerSummary } from "../../../docker/json/responses.ts";
 import { type Json, compact, isoTime } from "../../../docker/json/value.ts";
-import type { Machine } from "../../machine.ts";
 import { json } from "../server/response.ts";
 import type { CheckedRoute } from "../route.ts";
 import { exposedOf, networkModeOf, networkSettingsJson } from "./network-json.ts";
@@ -18,8 +23,8 @@ import { stateJson } from "./state-json.ts";
 
 export const STORAGE_DRIVER = "overlay2";
 
-export const inspect: CheckedRoute<"GET /containers/{ref}/json"> = async ({ query, ref, signal }, { machine }) => {
-  const view = machine.engine.find(ref).view();
+export const inspect: CheckedRoute<"GET /containers/{ref}/json"> = async ({ query, ref, signal }, { components }) => {
+  const view = components.engine.find(ref).view();
   const { container, options } = view.config;
   const requested = requestedConfigOf(view.config);
   const [path = "", ...args] = [...container.command, ...container.args];
@@ -48,7 +53,7 @@ export const inspect: CheckedRoute<"GET /containers/{ref}/json"> = async ({ quer
     Mounts: mountsJson(view, requested),
     Config: configJson(view, requested),
     NetworkSettings: networkSettingsJson(view, requested),
-    ...(query.boolean("size") ? await sizesOf(view, machine, signal) : {}),
+    ...(query.boolean("size") ? await sizesOf(view, components, signal) : {}),
   });
 };
 
@@ -123,7 +128,7 @@ export function mountsJson(
 /** The size of the writable layer, without and with the image. */
 export async function sizesOf(
   { dir, imageId }: ContainerView,
-  { images }: Machine,
+  { images }: AgentComponents,
   signal: AbortSignal,
 ): Promise<{ readonly SizeRw: number; readonly SizeRootFs: number }> {
   const written = await directoryBytes(join(dir, "upper"), signal);

@@ -25,7 +25,7 @@ export const list: Route = async ({ query, signal }, backend) => {
     if (query.string(key) !== "") filters.push({ key, values: [query.string(key)] });
   const limit = query.integer("limit") ?? 0;
   const wantsAll = query.boolean("all") || limit > 0 || filters.some(({ key }) => key === "status");
-  const views = (await filterContainers(filters, backend.machine))
+  const views = (await filterContainers(filters, backend.components))
     .filter(({ state }) => wantsAll || isRunning(state))
     .slice(0, limit > 0 ? limit : undefined);
   if (query.boolean("size")) return json(await sizedSummaries(views, backend, signal));
@@ -45,7 +45,7 @@ export async function sizedSummaries(
 ): Promise<ContainerSummary[]> {
   const summaries: ContainerSummary[] = [];
   for (const view of views) {
-    const sizes = await sizesOf(view, backend.machine, signal);
+    const sizes = await sizesOf(view, backend.components, signal);
     summaries.push({ ...summaryJson(view), ...sizes, Status: statusText(view.state, backend.clock.now()) });
   }
   return summaries;
@@ -74,17 +74,17 @@ function summaryJson(
 }
 
 /** Skips task containers, which the cluster removes. */
-export const prune: CheckedRoute<"POST /containers/prune"> = async ({ query, signal }, { clock, machine }) => {
+export const prune: CheckedRoute<"POST /containers/prune"> = async ({ query, signal }, { clock, components }) => {
   const holds = compileFilters<ContainerView>(query.filters(), {
     ...labelFilters(({ config }) => config.container.labels),
     until: byUntil(({ createdAtMs }) => createdAtMs, clock.now()),
   });
   const deleted: string[] = [];
   let reclaimed = 0;
-  for (const container of machine.engine.list()) {
+  for (const container of components.engine.list()) {
     const view = container.view();
     if (view.owner !== "person" || isRunning(view.state) || !holds(view)) continue;
-    const { SizeRw } = await sizesOf(view, machine, signal);
+    const { SizeRw } = await sizesOf(view, components, signal);
     try {
       await container.remove({ force: false, volumes: false });
       deleted.push(view.id);
@@ -94,7 +94,7 @@ export const prune: CheckedRoute<"POST /containers/prune"> = async ({ query, sig
       if (!isSwarmError(error, "NotFound", "FailedPrecondition")) throw error;
     }
   }
-  machine.engine.events.publish({
+  components.engine.events.publish({
     type: "container",
     action: "prune",
     id: "",

@@ -11,12 +11,12 @@ import type { Route } from "../route.ts";
 
 const NEWLINE = Buffer.from("\n");
 
-export const logs: Route = (request, { machine }) => {
+export const logs: Route = (request, { components }) => {
   const { query, ref, signal } = request;
   const streams = { stdout: query.boolean("stdout"), stderr: query.boolean("stderr") };
   if (!streams.stdout && !streams.stderr)
     throw new SwarmError("InvalidArgument", "Bad parameters: you must choose at least one stream");
-  const container = machine.engine.find(ref);
+  const container = components.engine.find(ref);
   const view = container.view();
   // On 501, Compose continues without this container's logs.
   if (view.config.container.logDriver === "none")

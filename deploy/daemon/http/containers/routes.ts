@@ -29,8 +29,8 @@ const CONDITIONS: Readonly<Record<string, WaitCondition>> = {
 
 /** `act` returns false if there was nothing to do. */
 function actionRoute(act: (container: EngineContainer, query: Query) => Promise<unknown>, status = 204): Route {
-  return async ({ query, ref }, { machine }) =>
-    empty((await act(machine.engine.find(ref), query)) === false ? 304 : status);
+  return async ({ query, ref }, { components }) =>
+    empty((await act(components.engine.find(ref), query)) === false ? 304 : status);
 }
 
 function stopOptions(query: Query): StopOptions {
@@ -48,9 +48,9 @@ function remove(container: EngineContainer, query: Query): Promise<void> {
 }
 
 /** Clients start the container only after they receive this response's headers. */
-const wait: CheckedRoute<"POST /containers/{ref}/wait"> = ({ query, ref, signal, version }, { machine }) => {
+const wait: CheckedRoute<"POST /containers/{ref}/wait"> = ({ query, ref, signal, version }, { components }) => {
   const condition = Fields.of({ condition: query.string("condition") }).choice("condition", CONDITIONS);
-  const container = machine.engine.find(ref);
+  const container = components.engine.find(ref);
   // The body starts in the same tick as the headers are written, so no exit is missed.
   async function* result(): AsyncGenerator<Responses["POST /containers/{ref}/wait"]> {
     const { exitCode, error } = await container.wait(condition, signal);
@@ -62,11 +62,11 @@ const wait: CheckedRoute<"POST /containers/{ref}/wait"> = ({ query, ref, signal,
   return jsonStream(result());
 };
 
-const update: CheckedRoute<"POST /containers/{ref}/update"> = async (request, { machine }) => {
+const update: CheckedRoute<"POST /containers/{ref}/update"> = async (request, { components }) => {
   const body = await request.json();
   const fixed = ["Devices", "Ulimits"].filter((key) => body.objects(key).length > 0);
   const warnings = [...checkUnsupported(body), ...fixed.map((key) => discarded(`an update of ${key}`))];
-  await machine.engine.find(request.ref).update((config) => withLimits(config, body));
+  await components.engine.find(request.ref).update((config) => withLimits(config, body));
   return json({ Warnings: listOrNull(warnings) });
 };
 

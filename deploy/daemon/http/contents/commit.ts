@@ -10,7 +10,7 @@ import { withTag } from "../images/request.ts";
 import type { Routes } from "../route.ts";
 
 export const COMMIT_ROUTES: Routes = {
-  "POST /commit": async (request, { machine: { engine, files } }) => {
+  "POST /commit": async (request, { components: { engine, files } }) => {
     const { query, signal } = request;
     const container = engine.find(query.string("container"));
     const view = container.view();

@@ -7,25 +7,25 @@ import { type Headers, JSON_TYPE, prefetchFirst, empty, stream } from "../server
 import type { Routes } from "../route.ts";
 
 export const FILE_ROUTES: Routes = {
-  "HEAD /containers/{ref}/archive": async ({ query, ref, signal }, { machine: { engine, files } }) =>
+  "HEAD /containers/{ref}/archive": async ({ query, ref, signal }, { components: { engine, files } }) =>
     empty(200, statHeader(await files.stat(engine.find(ref), query.string("path"), signal))),
 
-  "GET /containers/{ref}/archive": async ({ query, ref, signal }, { machine: { engine, files } }) => {
+  "GET /containers/{ref}/archive": async ({ query, ref, signal }, { components: { engine, files } }) => {
     const [container, path] = [engine.find(ref), query.string("path")];
     const headers = { "Content-Type": "application/x-tar", ...statHeader(await files.stat(container, path, signal)) };
     return stream(await prefetchFirst(files.get(container, path, signal)), headers);
   },
 
-  "PUT /containers/{ref}/archive": async ({ body, query, ref, signal }, { machine: { engine, files } }) => {
+  "PUT /containers/{ref}/archive": async ({ body, query, ref, signal }, { components: { engine, files } }) => {
     const how = { keepsKinds: query.boolean("noOverwriteDirNonDir"), isUsers: query.boolean("copyUIDGID") };
     await files.put(engine.find(ref), { ...how, path: query.string("path"), tar: body }, signal);
     return empty(200);
   },
 
-  "GET /containers/{ref}/export": async ({ ref, signal }, { machine: { engine, files } }) =>
+  "GET /containers/{ref}/export": async ({ ref, signal }, { components: { engine, files } }) =>
     stream(await prefetchFirst(files.export(engine.find(ref), signal)), { "Content-Type": "application/octet-stream" }),
 
-  "GET /containers/{ref}/changes": async ({ ref, signal }, { machine: { engine, files } }) =>
+  "GET /containers/{ref}/changes": async ({ ref, signal }, { components: { engine, files } }) =>
     stream(await prefetchFirst(changesJson(files.changes(engine.find(ref), signal))), JSON_TYPE),
 };
 

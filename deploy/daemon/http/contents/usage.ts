@@ -9,13 +9,13 @@ import type { Routes } from "../route.ts";
 import { statsJson } from "./stats-json.ts";
 
 export const USAGE_ROUTES: Routes = {
-  "GET /containers/{ref}/top": async ({ query, ref, signal }, { clock, machine }) => {
-    const table = await processTable(machine.engine.find(ref), { clock, psArgs: query.string("ps_args") }, signal);
+  "GET /containers/{ref}/top": async ({ query, ref, signal }, { clock, components }) => {
+    const table = await processTable(components.engine.find(ref), { clock, psArgs: query.string("ps_args") }, signal);
     return json({ Processes: table.rows, Titles: table.titles });
   },
 
-  "GET /containers/{ref}/stats": async ({ query, ref, signal }, { clock, machine }) => {
-    const container = machine.engine.find(ref);
+  "GET /containers/{ref}/stats": async ({ query, ref, signal }, { clock, components }) => {
+    const container = components.engine.find(ref);
     const isOneShot = query.boolean("one-shot");
     if (query.boolean("stream", true)) {
       if (isOneShot) throw new SwarmError("InvalidArgument", "cannot have stream=true and one-shot=true");

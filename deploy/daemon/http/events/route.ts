@@ -11,7 +11,7 @@ import type { Route } from "../route.ts";
 import { EVENT_FILTERS } from "./filters.ts";
 import { streamEvents } from "./stream.ts";
 
-export const events: Route = ({ query, signal }, { clock, machine, manager }) => {
+export const events: Route = ({ query, signal }, { clock, components, manager }) => {
   const sinceMs = query.timeMs("since");
   const untilMs = query.string("until") === "" ? Infinity : query.timeMs("until");
   if (sinceMs > untilMs)
@@ -30,7 +30,7 @@ export const events: Route = ({ query, signal }, { clock, machine, manager }) =>
     atUs >= Math.round(sinceMs * 1_000) && atUs <= Math.round(untilMs * 1_000);
   async function* lines(): AsyncGenerator<string> {
     const sources = {
-      bus: machine.engine.events,
+      bus: components.engine.events,
       clock,
       manager: isExtended || !query.filters().some(isLocal) ? manager : () => undefined,
     };

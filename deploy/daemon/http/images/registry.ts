@@ -97,11 +97,11 @@ async function search(request: ApiRequest, { local }: Backend): Promise<ApiRespo
  * Resolves a name to a descriptor. Local images have a digest too, which other nodes use to fetch them. A failed lookup
  * is an error, as in Docker.
  */
-async function describe(request: ApiRequest, { machine }: Backend): Promise<ApiResponse> {
+async function describe(request: ApiRequest, { components }: Backend): Promise<ApiResponse> {
   const login = requestCredentials(parseImageReference(request.ref).domain, request);
-  const found = await machine.lookup.resolve({ reference: request.ref, login }, request.signal);
+  const found = await components.lookup.resolve({ reference: request.ref, login }, request.signal);
   const { digest, failure, local, platforms, warning } = found;
-  const held = await machine.images.manifest(digest).then(
+  const held = await components.images.manifest(digest).then(
     ({ bytes, mediaType }) => ({ mediaType, sizeBytes: bytes.length }),
     (error: unknown) => {
       if (!isSwarmError(error, "NotFound", "InvalidArgument")) throw error;

@@ -6,13 +6,13 @@ import { linkSockets } from "../../../../proto/base/socket-links.ts";
 import { ApiServer } from "../server/server.ts";
 import type { Backend } from "../route.ts";
 import { ROUTES } from "../routes.ts";
-import type { DaemonContext } from "../../machine.ts";
+import type { DaemonContext } from "../../components.ts";
 import { takeActivatedSockets } from "./socket-activation.ts";
 import { ApiListeners } from "./listeners.ts";
 
 export interface EngineApi {
   /** Serves requests until the signal aborts. */
-  run(deps: Pick<Backend, "control" | "local" | "machine" | "manager" | "role">, signal: AbortSignal): Promise<void>;
+  run(deps: Pick<Backend, "control" | "local" | "components" | "manager" | "role">, signal: AbortSignal): Promise<void>;
 }
 
 export async function openEngineApi({ options, clock, logger: parent }: DaemonContext): Promise<EngineApi> {

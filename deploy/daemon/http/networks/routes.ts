@@ -48,15 +48,15 @@ export const NETWORK_ROUTES: Routes = {
     await removeNetwork(backend, lookupOf(request), request);
     return empty();
   },
-  "POST /networks/{ref}/connect": async (request, { machine }) => {
+  "POST /networks/{ref}/connect": async (request, { components }) => {
     const body = await request.json();
-    await machine.engine
+    await components.engine
       .find(body.string("Container"))
       .connect(readAttachment(request.ref, body.object("EndpointConfig")));
     return empty(200);
   },
   "POST /networks/{ref}/disconnect": async (request, backend) => {
-    const container = backend.machine.engine.find((await request.json()).string("Container"));
+    const container = backend.components.engine.find((await request.json()).string("Container"));
     // Check the container's own attachments first, because the network may no longer exist.
     const known = container.view().networks.find(({ name, networkId }) => [name, networkId].includes(request.ref));
     await container.disconnect(known?.networkId ?? (await findNetwork(backend, lookupOf(request), request)).id);

@@ -50,7 +50,7 @@ async function lookUp(
   current: PinnedImage | undefined,
   { backend, before, request }: Call,
 ): Promise<ResolveImageResponse | undefined> {
-  const { lookup } = backend.machine;
+  const { lookup } = backend.components;
   const { image, imageDigest: digest = "" } = spec.task.container;
   const domain = registryOfImage(image);
   if (domain === undefined) return undefined;

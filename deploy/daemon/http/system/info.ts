@@ -50,9 +50,9 @@ const BUILT_IN = {
 };
 
 export const info: CheckedRoute<"GET /info"> = async (request, backend) => {
-  const { clock, local, machine, options } = backend;
+  const { clock, local, components, options } = backend;
   const node = await local.info({}, request);
-  const states = machine.engine.list().map((container) => container.view().state.status);
+  const states = components.engine.list().map((container) => container.view().state.status);
   const { running = [], paused = [] } = Object.groupBy(states, (status) => status);
   return json({
     ...hostInfoJson(node),
@@ -63,9 +63,9 @@ export const info: CheckedRoute<"GET /info"> = async (request, backend) => {
     ContainersStopped: states.length - running.length - paused.length,
     ...BUILT_IN,
     ...(await limitsJson(node)),
-    ...registriesJson(machine.registries.options),
+    ...registriesJson(components.registries.options),
     Debug: options.logLevel === "debug",
-    NEventsListener: machine.engine.events.listeners,
+    NEventsListener: components.engine.events.listeners,
     SystemTime: isoTime(clock.now()),
     Labels: Object.entries(options.labels).map((label) => label.join("=")),
     GenericResources: listOrNull(genericJson(options.genericResources)),

@@ -17,7 +17,7 @@ import { checkUnsupported, discarded } from "./unsupported.ts";
 export interface CreateRequest {
   /** Its `places` hold only the attachments from EndpointsConfig. */
   readonly config: ContainerConfig & UpdatableConfig & { readonly container: ContainerSpec };
-  readonly asked: RequestedConfig;
+  readonly requested: RequestedConfig;
   /** The MAC address on the network of NetworkMode. Old clients send it at the top level. */
   readonly mac: string;
   readonly warnings: readonly string[];
@@ -39,7 +39,7 @@ export function readCreateRequest(body: Fields): CreateRequest {
     description: JSON.stringify(requested),
   };
   warnings.push(...readLogConfig(host).ignored.map((key) => discarded(`the log option ${key}`)));
-  return { config: withLimits(config, host), asked: requested, mac: body.string("MacAddress"), warnings };
+  return { config: withLimits(config, host), requested, mac: body.string("MacAddress"), warnings };
 }
 
 function readContainer(body: Fields): Pick<CreateRequest["config"], "container" | "options"> {

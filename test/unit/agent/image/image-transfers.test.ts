@@ -62,7 +62,7 @@ test("a push reports the latest status of each layer, and ends with the digest",
   const request = { reference: "web:1", login: undefined, allTags: false };
   const expected = [
     "The push refers to repository [docker.io/library/web]",
-    "Its layers are packed anew.",
+    "Its layers are packed again.",
     `${layer}: Pushing 6`,
     `${layer}: Pushed 0`,
     `1: digest: ${LOCAL} size: 500`,

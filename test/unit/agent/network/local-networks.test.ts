@@ -79,7 +79,7 @@ test("allocates every address once however it is written, except the subnet's en
   assert.throws(() => chooseAddress(config, question), /no available IPv4 addresses/);
   const v6 = { subnet: "fd55::/64", ipRange: "fd55::ff00:0:0:0/72", gateway: "fd55::1" };
   assert.equal(chooseAddress(v6, question), "fd55::ff00:0:0:0/64");
-  assert.throws(() => chooseAddress(v6, { ...question, asked: "FD55:0::01" }), /the gateway has/);
+  assert.throws(() => chooseAddress(v6, { ...question, requested: "FD55:0::01" }), /the gateway has/);
 });
 
 test("rejects invalid network attachments with Docker's messages", () => {

@@ -68,8 +68,8 @@ async function withCluster(
     rotateTokens: (rootCa) => rootCa,
     playOut: () => Promise.resolve([]),
   });
-  const forPeople = new RpcServer({ logger: silentLogger, callerOf: () => ({ kind: "local" }) });
-  forPeople.add(ControlService, control, ACCESS.control);
+  const forUsers = new RpcServer({ logger: silentLogger, callerOf: () => ({ kind: "local" }) });
+  forUsers.add(ControlService, control, ACCESS.control);
   const forNodes = new RpcServer({
     logger: silentLogger,
     callerOf: () => ({ kind: "node", nodeId: "n1", role: "worker", clusterId: "c1", addr: "127.0.0.1:1" }),
@@ -77,11 +77,11 @@ async function withCluster(
   forNodes.add(DispatcherService, dispatcher.handlers, ACCESS.dispatcher);
   const stop = new AbortController();
   const running = dispatcher.run(stop.signal);
-  const people = unixChannel(join(dir, "people.sock"));
+  const users = unixChannel(join(dir, "users.sock"));
   const nodes = unixChannel(join(dir, "nodes.sock"));
   const agent = new AbortController();
   try {
-    await forPeople.listenUnix(join(dir, "people.sock"));
+    await forUsers.listenUnix(join(dir, "users.sock"));
     await forNodes.listenUnix(join(dir, "nodes.sock"));
     const client = createClient(DispatcherService, nodes);
     const served = new Streams({ client, worker: { stream: serve }, logger: silentLogger, signal: agent.signal });
@@ -90,15 +90,15 @@ async function withCluster(
     const attending = (async () => {
       for await (const message of session) for (const request of message.streams) served.open(request);
     })().catch(() => undefined);
-    await body({ control: createClient(ControlService, people), agent });
+    await body({ control: createClient(ControlService, users), agent });
     agent.abort(new SwarmError("Cancelled", "the test is over"));
     await attending;
     await served.close();
   } finally {
     agent.abort(new SwarmError("Cancelled", "the test is over"));
-    people.close();
+    users.close();
     nodes.close();
-    await Promise.all([forPeople.close(200), forNodes.close(200)]);
+    await Promise.all([forUsers.close(200), forNodes.close(200)]);
     stop.abort(new SwarmError("Cancelled", "the test is over"));
     await running;
     await rm(dir, { recursive: true });

@@ -34,11 +34,11 @@ async function buildTraced(request: ApiRequest, backend: Backend): Promise<ApiRe
 
 function start(
   requested: ParsedBuildRequest,
-  { machine, clock }: Backend,
+  { components, clock }: Backend,
   signal: AbortSignal,
 ): RunningBuild<TimedEvent> {
   const progress = new Progress(clock);
-  const result = machine
+  const result = components
     .builder()
     .then((builder) => builder.build({ ...requested, progress: (event) => progress.report(event, signal) }, signal));
   // The reader of the result may have disconnected.

@@ -7,12 +7,12 @@ import { sourceLocationOf } from "./status.ts";
 export type Warning = Extract<BuildEvent, { kind: "warning" }>;
 
 export function checkResult(found: readonly Warning[]): Plan {
-  const places = found.map(({ text, source }) => ({ text, ...sourceLocationOf(source) }));
-  const warnings = places.map(({ text, ranges }, sourceIndex) => ({
+  const locations = found.map(({ text, source }) => ({ text, ...sourceLocationOf(source) }));
+  const warnings = locations.map(({ text, ranges }, sourceIndex) => ({
     ruleName: text,
     location: { sourceIndex, ranges },
   }));
-  const sources = places.map(({ info }) => ({ ...info, data: Buffer.from(info?.data ?? []).toString("base64") }));
+  const sources = locations.map(({ info }) => ({ ...info, data: Buffer.from(info?.data ?? []).toString("base64") }));
   const metadata = {
     "result.json": Buffer.from(JSON.stringify({ warnings, sources })),
     "result.txt": Buffer.from(found.map(({ text }) => `WARNING: ${text}\n`).join("")),

@@ -26,8 +26,10 @@ export const control: Route = (request, backend) =>
     ]),
   );
 
-async function listWorkers({ machine }: Backend): Promise<Workers> {
-  const labels = { "org.mobyproject.buildkit.worker.moby.host-gateway-ip": await machine.localNetworks.hostGateway() };
+async function listWorkers({ components }: Backend): Promise<Workers> {
+  const labels = {
+    "org.mobyproject.buildkit.worker.moby.host-gateway-ip": await components.localNetworks.hostGateway(),
+  };
   const platforms = [{ os: "linux", architecture: HOST_ARCHITECTURE }];
   return { workers: [{ id: "tsswarm", labels, platforms, version }] };
 }

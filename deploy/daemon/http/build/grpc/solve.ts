@@ -118,7 +118,7 @@ async function build(
   const requested = readSolve(request, await withLinkedImages(plan, jobs, signal), client);
   const output = job.isContext === true && requested.output.kind === "cache" ? imageOutput([]) : requested.output;
   try {
-    return await (await backend.machine.builder()).build({ ...requested, output, progress }, signal);
+    return await (await backend.components.builder()).build({ ...requested, output, progress }, signal);
   } catch (error) {
     throw withExcerpt(error);
   }

@@ -37,12 +37,12 @@ function watched(watches: readonly (readonly number[])[], { gone = false, stepMs
 async function told(messages: AsyncIterable<unknown>): Promise<readonly string[]> {
   const all: string[] = [];
   for await (const each of messages as ReturnType<typeof reconnectingWatch>)
-    all.push(`${each.message.version}${each.isSnapshot ? " anew" : ""}`);
+    all.push(`${each.message.version}${each.isSnapshot ? " snapshot" : ""}`);
   return all;
 }
 
 test("a watch continues with another manager, and signals the restart", async () => {
-  assert.deepEqual(await told(watched([[1, 2], [], [5, 6]])), ["1 anew", "2", "5 anew", "6"]);
+  assert.deepEqual(await told(watched([[1, 2], [], [5, 6]])), ["1 snapshot", "2", "5 snapshot", "6"]);
 });
 
 test("a watch ends with the reason when the service is gone, or no manager responds for a long time", async () => {

@@ -101,9 +101,9 @@ test("rejects or warns about unsupported fields by name", () => {
 });
 
 test("any value of any field is either rejected with a message, or can be stored and shown", () => {
-  const { config, asked } = read(HOST);
+  const { config, requested } = read(HOST);
   const keys = [
-    ...Object.keys(hostConfigJson(config, asked)),
+    ...Object.keys(hostConfigJson(config, requested)),
     "Cmd",
     "Env",
     "Labels",

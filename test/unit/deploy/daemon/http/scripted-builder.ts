@@ -44,8 +44,8 @@ export async function scriptedBuilder(
     await script?.(asked, signal);
     return asked.output.kind === "image" ? { ...BUILT, tags: asked.output.tags } : { imageId: "", tags: [] };
   };
-  const machine = { builder: () => Promise.resolve({ ...cache, build }), hasBuildCache: () => true };
-  const server = await served(t, BUILD_ROUTES, [], { machine, options: { stateDir: folderOf(t) } });
+  const components = { builder: () => Promise.resolve({ ...cache, build }), hasBuildCache: () => true };
+  const server = await served(t, BUILD_ROUTES, [], { components, options: { stateDir: folderOf(t) } });
   async function upgrade(path: string): Promise<Socket> {
     const headers = { Connection: "Upgrade", Upgrade: "h2c", "X-Docker-Expose-Session-Uuid": "s" };
     const sent = request({ socketPath: server.api.socketPath, method: "POST", path, headers, agent: false }).end();

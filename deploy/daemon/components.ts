@@ -26,16 +26,14 @@ export interface DaemonContext {
   readonly logger: Logger;
 }
 
-export type Machine = AgentComponents;
-
-export async function openMachine(
+export async function openComponents(
   context: DaemonContext &
     Pick<AgentComponentsOptions, "querySoleManager"> & {
       /** Undefined on a node that is not a manager. */
       readonly lookupState: () => ImageLookupState | undefined;
     },
   signal: AbortSignal,
-): Promise<Machine> {
+): Promise<AgentComponents> {
   const { options, lookupState, ...shared } = context;
   const registryLogger = shared.logger.child("registries");
   const diskPressure = new DiskPressure(() => statfs(join(options.stateDir, "images")));
