@@ -2,7 +2,7 @@
 // when the file ends, and the next run cleans up after a killed one.
 
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
+import { type SpawnOptions, spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { mkdir, rm } from "node:fs/promises";
 import { after } from "node:test";
@@ -19,7 +19,8 @@ import { TaskState } from "../../../proto/model/task/state.ts";
 import { createClient } from "../../../proto/rpc/client.ts";
 import { type RpcChannel, unixChannel } from "../../../proto/rpc/channel.ts";
 import type { Client } from "../../../proto/rpc/methods.ts";
-import { bound, eventually } from "./timeouts.ts";
+import { onInterrupt } from "../../support/interrupt.ts";
+import { BOUND_MS, bound, eventually } from "./timeouts.ts";
 import { type ClusterView, untilView } from "./cluster-view.ts";
 import { type Ran, type RunOptions, runProgram } from "./program.ts";
 
@@ -51,16 +52,21 @@ export async function openTestLab(options: TestLabOptions): Promise<TestLab> {
   // Registry credentials are private to the lab too.
   Object.assign(process.env, NO_WAY_OUT, { DOCKER_CONFIG: `${test.scratch}/docker`, SUDO_USER: "" });
   after(() => test.close());
-  for (const signal of ["SIGINT", "SIGTERM"] as const) {
-    process.once(signal, () => {
-      spawnSync(`${BIN_DIR}/tsswarm`, ["lab", "down", "--name", name], { stdio: "inherit" });
-      process.exit(1);
-    });
-  }
+  onInterrupt(() => removeLabSync(name));
   await removeStaleLabs();
   await (options.up?.(lab) ?? labUp(lab, bound()));
   await mkdir(test.scratch, { recursive: true });
   return test;
+}
+
+/**
+ * Blocks, so that the test cannot start anything else. `lab down` gets its own session, out of reach of further signals
+ * to the process group, and is retried in case one arrives before that.
+ */
+function removeLabSync(name: string): void {
+  const options: SpawnOptions = { detached: true, stdio: ["ignore", "ignore", "inherit"], timeout: BOUND_MS };
+  for (let attempt = 0; attempt < 3; attempt++)
+    if (spawnSync(`${BIN_DIR}/tsswarm`, ["lab", "down", "--name", name], options).signal === null) return;
 }
 
 async function removeStaleLabs(): Promise<void> {

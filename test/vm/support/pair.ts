@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after } from "node:test";
+import { onInterrupt } from "../../support/interrupt.ts";
 import { eventually } from "../../cluster/support/timeouts.ts";
 import { programDisk, systemDisk } from "./disks.ts";
 import { Machine, PATIENCE_MS } from "./machine.ts";
@@ -27,8 +28,7 @@ export async function bootPair(): Promise<Pair> {
     rmSync(folder, { recursive: true, force: true });
   };
   after(close);
-  for (const signal of ["SIGINT", "SIGTERM"] as const)
-    process.once(signal, () => void close().then(() => process.exit(1)));
+  onInterrupt(close);
 
   const system = await systemDisk();
   const program = await programDisk(folder);
