@@ -87,16 +87,16 @@ export class GlobalPass implements Pass {
   #place(tx: WriteTx, at: Pick<NodeSlot, "service" | "name">, run: Run): boolean {
     const node = tx.nodes.get(at.name.nodeId);
     if (node === undefined) return tx.tasks.bySlot(at.name).every((task) => removeTask(tx, task, run.limit));
-    const place = { ...at, node };
+    const slot = { ...at, node };
     const wanted = tx.tasks.bySlot(at.name).filter((task) => wantsToRun(task.desiredState));
     // An orphaned task never comes back. It is replaced when its node returns.
     const unwanted = wanted.filter(
       (task) => task.status.state === TaskState.ORPHANED || !allows(node, task.spec.placement),
     );
     if (!unwanted.every((task) => stopTask(tx, task, run.limit))) return false;
-    return unwanted.length < wanted.length || !isAvailable(node) || isServed(tx, place) || isLate(place, run.now)
+    return unwanted.length < wanted.length || !isAvailable(node) || isServed(tx, slot) || isLate(slot, run.now)
       ? true
-      : this.#start(tx, place, run);
+      : this.#start(tx, slot, run);
   }
 
   #start(tx: WriteTx, { service, name, node }: NodeSlot, { now, limit }: Run): boolean {

@@ -55,10 +55,10 @@ export function expiredTasks(
   let next: UnixMs | null = null;
   let bytes = 0;
   // Go from newest to oldest: once a task does not fit, no older one does.
-  for (const [place, task] of [...ended.entries()].reverse()) {
+  for (const [rank, task] of [...ended.entries()].reverse()) {
     bytes += Task.encode(task).finish().byteLength;
     const tooOldAt = endedAt(task) + bounds.ageMaxMs;
-    if (place < over || bytes > share || tooOldAt <= now) forgotten.push(task);
+    if (rank < over || bytes > share || tooOldAt <= now) forgotten.push(task);
     else if (next === null || tooOldAt < next) next = tooOldAt;
   }
   return { forgotten, next };

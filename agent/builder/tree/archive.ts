@@ -33,8 +33,8 @@ export async function isArchive(content: Content): Promise<boolean> {
 export async function readArchive(archive: Content, target: Target, spool: Spool): Promise<void> {
   const [first] = archive.extents;
   const isInPlace = first?.length === archive.size && detectCompression(headOf(archive, 8)) === "none";
-  const place = isInPlace ? { holder: archive.holder, start: first.offset } : { holder: spool.holder, start: 0 };
-  const tar = new TarReader(sinkOf(target, place, growthLimit(archive)));
+  const location = isInPlace ? { holder: archive.holder, start: first.offset } : { holder: spool.holder, start: 0 };
+  const tar = new TarReader(sinkOf(target, location, growthLimit(archive)));
   const grow = growthLimit(archive);
   using reader = new ContentReader();
   for await (const piece of isInPlace ? reader.read(archive) : plain(archive)) {

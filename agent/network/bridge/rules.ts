@@ -128,10 +128,10 @@ export function tableRules({ bridge, family, subnet }: TableOptions): readonly T
 
 /** DNATs a packet to the map's value for the key in the registers. */
 export function toMappedPort(family: Family, map: string): readonly Expression[] {
-  const place = family === "v4" ? { family: NF_FAMILY.IPV4, port: R.B } : { family: NF_FAMILY.IPV6, port: R.E };
+  const registers = family === "v4" ? { family: NF_FAMILY.IPV4, port: R.B } : { family: NF_FAMILY.IPV6, port: R.E };
   return [
     lookup({ name: map, from: R.A, to: R.A }),
-    statements.translate({ to: "destination", address: R.A, ...place }),
+    statements.translate({ to: "destination", address: R.A, ...registers }),
   ];
 }
 

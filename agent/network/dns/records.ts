@@ -42,10 +42,10 @@ function addEndpoint(names: ReadonlyMap<string, NetworkNames>, endpoint: Endpoin
   const { hostname, serviceId, serving, starting } = endpoint;
   const served = serving ? "most" : starting ? "starting" : "none";
   const fixed = fixedNames(endpoint);
-  for (const place of endpoint.addresses) {
-    const collector = names.get(place.networkId);
+  for (const attachment of endpoint.addresses) {
+    const collector = names.get(attachment.networkId);
     if (collector === undefined) continue;
-    const address = stripPrefixLength(place.address);
+    const address = stripPrefixLength(attachment.address);
     collector.addReverse(address, endpoint.name);
     for (const name of fixed)
       collector.add(serviceId === "" ? "container" : "task", name, { addresses: [address], lasting: false });

@@ -35,19 +35,19 @@ export class Records<T extends { readonly id: string }> {
 
   /** Writes without syncing. The record survives a daemon restart but not a power failure. */
   note(record: T): void {
-    writeAtomicBlocking(this.#place(record), JSON.stringify(record));
+    writeAtomicBlocking(this.#pathOf(record), JSON.stringify(record));
   }
 
   /** Resolves once the record is synced to disk. */
   async keep(record: T): Promise<void> {
-    await writeAtomic(this.#place(record), JSON.stringify(record), { sync: true });
+    await writeAtomic(this.#pathOf(record), JSON.stringify(record), { sync: true });
   }
 
   remove(id: string): void {
     rmSync(this.#path(id), { force: true });
   }
 
-  #place({ id }: T): string {
+  #pathOf({ id }: T): string {
     mkdirSync(this.#dir, { recursive: true, mode: 0o700 });
     return this.#path(id);
   }

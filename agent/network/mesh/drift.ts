@@ -71,13 +71,13 @@ async function deviceDrift(space: NamespaceClient, { devices, mtu, vxlan }: Desi
   const isSame =
     known !== undefined && (["vni", "mac", "local", "port"] as const).every((key) => known[key] === vxlan[key]);
   const wanted = [
-    { place: "host", name: MESH.hostDevice, index: devices.host },
-    { place: "ingress", name: MESH.ingressDevice, index: devices.ingress },
-    { place: "ingress", name: MESH.vxlan, index: devices.vxlan },
+    { namespace: "host", name: MESH.hostDevice, index: devices.host },
+    { namespace: "ingress", name: MESH.ingressDevice, index: devices.ingress },
+    { namespace: "ingress", name: MESH.vxlan, index: devices.vxlan },
   ] as const;
   return wanted
-    .filter(({ place, name, index }) => {
-      const link = links[place].find((each) => each.name === name);
+    .filter(({ namespace, name, index }) => {
+      const link = links[namespace].find((each) => each.name === name);
       return link?.index !== index || !link.up || link.mtu !== mtu || (name === MESH.vxlan && !isSame);
     })
     .map(({ name }) => `the interface ${name}`);

@@ -42,7 +42,7 @@ export class NamespaceClient {
 
   /** Writes sysctls and returns the names of those that changed. */
   set(where: NamespaceRef, settings: Settings): Promise<readonly string[]> {
-    return this.#worker.act({ kind: "set", ...this.#place(where), settings });
+    return this.#worker.act({ kind: "set", ...this.#locate(where), settings });
   }
 
   /** Creates a link from the host namespace and places it in the pinned namespace. */
@@ -53,7 +53,7 @@ export class NamespaceClient {
   async route(where: NamespaceRef, messages: readonly Message[]): Promise<void> {
     for (let at = 0; at < messages.length; at += MESSAGES_MAX) {
       const part = messages.slice(at, at + MESSAGES_MAX);
-      await this.#worker.run([{ protocol: "route", ...this.#place(where), messages: part }]);
+      await this.#worker.run([{ protocol: "route", ...this.#locate(where), messages: part }]);
     }
   }
 
@@ -70,7 +70,7 @@ export class NamespaceClient {
   /** Sends the messages as one transaction. */
   async nft(where: NamespaceRef, messages: readonly Message[]): Promise<void> {
     if (messages.length === 0) return;
-    await this.#worker.run([{ protocol: "nftables", ...this.#place(where), messages: nftables.batch(messages) }]);
+    await this.#worker.run([{ protocol: "nftables", ...this.#locate(where), messages: nftables.batch(messages) }]);
   }
 
   async nftDrop(where: NamespaceRef, messages: readonly Message[]): Promise<void> {
@@ -78,18 +78,18 @@ export class NamespaceClient {
   }
 
   async list(where: NamespaceRef, dump: Message): Promise<Answer> {
-    const [answer = []] = await this.#worker.run([{ protocol: "route", ...this.#place(where), messages: [dump] }]);
+    const [answer = []] = await this.#worker.run([{ protocol: "route", ...this.#locate(where), messages: [dump] }]);
     return answer;
   }
 
   /** Returns an empty list if the table, chain or set does not exist. */
   async nftList(where: NamespaceRef, dump: Message): Promise<Answer> {
-    const job = { protocol: "nftables", ...this.#place(where), messages: [dump] } as const;
+    const job = { protocol: "nftables", ...this.#locate(where), messages: [dump] } as const;
     const [answer = []] = (await allowing(GONE, this.#worker.run([job]))) ?? [];
     return answer;
   }
 
-  #place(where: NamespaceRef): { readonly path?: string; readonly pid?: number } {
+  #locate(where: NamespaceRef): { readonly path?: string; readonly pid?: number } {
     if (where === "host") return {};
     return where === "ingress" ? { path: this.#path } : where;
   }

@@ -73,18 +73,18 @@ export class LogShipper {
   /** Call this before removing any task container's directory. Failures are logged. */
   async rescue(dir: string): Promise<void> {
     const { redis, signal } = this.#deps;
-    const place = this.#spoolPathOf(dir);
+    const spoolPath = this.#spoolPathOf(dir);
     let running = this.#followed.get(dir);
     this.#followed.delete(dir);
     const cursor = running?.shipment.cursor ?? (await readCursor(dir));
-    const isUnsent = cursor?.isDone === false && redis.isSet && !this.#spooled.has(place);
+    const isUnsent = cursor?.isDone === false && redis.isSet && !this.#spooled.has(spoolPath);
     try {
       if (isUnsent) {
-        await mkdir(place, { recursive: true, mode: 0o700 });
-        for (const name of await logFiles(dir)) await link(join(dir, name), join(place, name));
-        running ??= this.#start(place, cursor);
-        await running.shipment.moveTo(place, signal);
-        await this.#spool(place, running);
+        await mkdir(spoolPath, { recursive: true, mode: 0o700 });
+        for (const name of await logFiles(dir)) await link(join(dir, name), join(spoolPath, name));
+        running ??= this.#start(spoolPath, cursor);
+        await running.shipment.moveTo(spoolPath, signal);
+        await this.#spool(spoolPath, running);
         return;
       }
     } catch (error) {

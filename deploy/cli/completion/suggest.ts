@@ -35,9 +35,9 @@ export async function suggest(
   surroundings: SuggestDeps,
 ): Promise<readonly Suggestion[]> {
   const typed = words.at(-1) ?? "";
-  const place = await follow(program, words.slice(0, -1), surroundings);
-  if (place === undefined) return [];
-  const all = await suggestionsAt(place, typed, surroundings);
+  const position = await follow(program, words.slice(0, -1), surroundings);
+  if (position === undefined) return [];
+  const all = await suggestionsAt(position, typed, surroundings);
   return all.filter(({ word }) => word.startsWith(typed));
 }
 

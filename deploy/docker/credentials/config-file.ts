@@ -62,8 +62,8 @@ export function parseConfig(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {
-    const place = / \(line \d+ column \d+\)$/.exec(errorText(error))?.[0] ?? "";
-    throw new SwarmError("FailedPrecondition", `invalid JSON${place}`);
+    const location = / \(line \d+ column \d+\)$/.exec(errorText(error))?.[0] ?? "";
+    throw new SwarmError("FailedPrecondition", `invalid JSON${location}`);
   }
 }
 

@@ -227,10 +227,10 @@ export class NetworkCatalog {
     return concerns;
   }
 
-  #observeTask(taskId: string, place: EndpointLocation | undefined): readonly TableInvalidation[] {
+  #observeTask(taskId: string, location: EndpointLocation | undefined): readonly TableInvalidation[] {
     const before = this.#placed.get(taskId);
-    if (before === undefined && place === undefined) return [];
-    const changed = this.#placeTask(taskId, place);
+    if (before === undefined && location === undefined) return [];
+    const changed = this.#placeTask(taskId, location);
     const after = this.#placed.get(taskId);
     const networkIds = [...(before?.networkIds ?? []), ...(after?.networkIds ?? [])];
     const concerns = this.#touch([`endpoint/${taskId}`], networkIds);
@@ -246,13 +246,13 @@ export class NetworkCatalog {
   /** Returns the nodes that joined or left a network. */
   #placeTask(
     taskId: string,
-    place: EndpointLocation | undefined,
+    location: EndpointLocation | undefined,
   ): { readonly nodeId: string; readonly networkId: string }[] {
     const turned: { readonly nodeId: string; readonly networkId: string }[] = [];
     const before = this.#placed.get(taskId);
-    const networkIds = place?.networkIds ?? [];
+    const networkIds = location?.networkIds ?? [];
     const stays =
-      before !== undefined && before.nodeId === place?.nodeId && networkIds.join() === before.networkIds.join();
+      before !== undefined && before.nodeId === location?.nodeId && networkIds.join() === before.networkIds.join();
     if (stays) return turned;
     for (const networkId of before?.networkIds ?? []) {
       const { nodes, taskIds } = this.#membersOf(networkId);
@@ -265,13 +265,13 @@ export class NetworkCatalog {
         turned.push({ nodeId, networkId });
       }
     }
-    if (place === undefined) {
+    if (location === undefined) {
       this.#placed.delete(taskId);
       this.#withdrawn.delete(taskId);
       this.#announced.delete(taskId);
       return turned;
     }
-    const { nodeId } = place;
+    const { nodeId } = location;
     this.#placed.set(taskId, { nodeId, networkIds });
     for (const networkId of networkIds) {
       const { nodes, taskIds } = this.#membersOf(networkId);

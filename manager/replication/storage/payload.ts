@@ -70,7 +70,7 @@ export function encodeBatch({ hard, entries }: Batch): Uint8Array {
   const bytes = Buffer.alloc(total);
   bytes.writeUInt8(hard === null ? 0 : 1, 0);
   const numbers = [hard?.term ?? 0, hard?.vote ?? 0, hard?.commit ?? 0, entries[0]?.index ?? 0];
-  for (const [place, number] of numbers.entries()) writeNumber(bytes, { number, at: 1 + place * 8 });
+  for (const [position, number] of numbers.entries()) writeNumber(bytes, { number, at: 1 + position * 8 });
   bytes.writeUInt32BE(entries.length, 1 + numbers.length * 8);
   let at = BATCH_FIXED_BYTES;
   for (const entry of entries) {
@@ -156,7 +156,7 @@ function readNumbers(
 ): readonly number[] | undefined {
   const numbers = Array.from(
     { length: count },
-    (_, place) => bytes.readUInt32BE(at + place * 8) * 0x1_0000_0000 + bytes.readUInt32BE(at + place * 8 + 4),
+    (_, position) => bytes.readUInt32BE(at + position * 8) * 0x1_0000_0000 + bytes.readUInt32BE(at + position * 8 + 4),
   );
   return numbers.every(Number.isSafeInteger) ? numbers : undefined;
 }

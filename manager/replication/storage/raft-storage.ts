@@ -249,19 +249,19 @@ export class RaftStorage implements LogReader {
    * such snapshot was received, and FailedPrecondition if it is corrupt.
    */
   async installSnapshot(work: StorageWork & { readonly meta: SnapshotMeta }): Promise<{ readonly bytes: Uint8Array }> {
-    const place = { index: work.meta.index, term: work.meta.term };
-    const file = this.#snapshotDir.findWaiting(place);
-    if (file === undefined) throw snapshotNotFound(place.index);
+    const position = { index: work.meta.index, term: work.meta.term };
+    const file = this.#snapshotDir.findWaiting(position);
+    if (file === undefined) throw snapshotNotFound(position.index);
     const { meta, bytes } = await this.#snapshotDir.load(file);
-    assert(place.index >= this.#memory.firstIndex(), "an installed snapshot is newer than the ones before");
-    const hard = { ...(work.hard ?? this.#hard), commit: Math.max((work.hard ?? this.#hard).commit, place.index) };
+    assert(position.index >= this.#memory.firstIndex(), "an installed snapshot is newer than the ones before");
+    const hard = { ...(work.hard ?? this.#hard), commit: Math.max((work.hard ?? this.#hard).commit, position.index) };
     const problem = hardProblem(this.#hard, hard);
     assert(problem === undefined, `a snapshot's hard state ${problem}`);
-    const limits = { payloadBytesMax: this.#payloadBytesMax, commit: place.index };
+    const limits = { payloadBytesMax: this.#payloadBytesMax, commit: position.index };
     const [head, ...rest] = splitWork({ hard, entries: work.entries }, limits);
     const batch = defined(head, "the hard state");
-    const top = Math.max(place.index, batch.entries.at(-1)?.index ?? 0);
-    const payload = encodeInstalled({ position: place, batch });
+    const top = Math.max(position.index, batch.entries.at(-1)?.index ?? 0);
+    const payload = encodeInstalled({ position, batch });
     const result = await this.#log.append({ type: RecordType.SNAPSHOT_INSTALLED, payload, top });
     if (result.kind === "full") throw new SwarmError("ResourceExhausted", result.reason);
     this.#snapshotDir.install(file);

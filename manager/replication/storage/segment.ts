@@ -53,8 +53,8 @@ export function decodeSegment(
   const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.length);
   if (bytes.length < HEADER_BYTES || bytes.readUInt32BE(0) !== MAGIC || bytes.readUInt32BE(4) !== VERSION)
     return undefined;
-  const place = { segment: Number(bytes.readBigUInt64BE(8)), firstIndex: Number(bytes.readBigUInt64BE(16)) };
-  return { position: place, head: bytes.subarray(HEADER_BYTES) };
+  const position = { segment: Number(bytes.readBigUInt64BE(8)), firstIndex: Number(bytes.readBigUInt64BE(16)) };
+  return { position, head: bytes.subarray(HEADER_BYTES) };
 }
 
 export function segmentPath(dir: string, position: SegmentPosition): string {

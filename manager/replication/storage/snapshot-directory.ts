@@ -64,8 +64,8 @@ export class SnapshotDirectory {
       .flatMap((name) => {
         const [, kind, index, term] = NAME.exec(name) ?? [];
         if (index === undefined || term === undefined) return [];
-        const place = { index: Number.parseInt(index, 16), term: Number.parseInt(term, 16) };
-        return [{ ...place, path: `${dir}/${name}`, isReceived: kind === "got" }];
+        const position = { index: Number.parseInt(index, 16), term: Number.parseInt(term, 16) };
+        return [{ ...position, path: `${dir}/${name}`, isReceived: kind === "got" }];
       })
       .sort((a, b) => a.index - b.index || a.term - b.term);
   }

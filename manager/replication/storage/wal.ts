@@ -146,10 +146,10 @@ export class Wal {
     const { disk, dir, segmentBytes, keys } = options;
     await disk.makeDir(dir);
     for (const spare of readNames(dir, await disk.list(dir)).spares) await disk.remove(spare);
-    const place = { segment: 1, firstIndex: first.head.firstIndex };
+    const position = { segment: 1, firstIndex: first.head.firstIndex };
     const chain = new Chain({ sequence: 0, crc: 0, key: await keys.current() });
     const records = [
-      chain.encode(RecordType.SEGMENT, encodeSegment({ position: place, head: first.head.payload })),
+      chain.encode(RecordType.SEGMENT, encodeSegment({ position, head: first.head.payload })),
       ...first.writes.map((write) => chain.encode(write.type, write.payload)),
     ];
     const bytes = Buffer.concat(records);
@@ -160,7 +160,7 @@ export class Wal {
     } finally {
       await spare.file.close();
     }
-    await disk.rename({ from: spare.path, to: segmentPath(dir, place) });
+    await disk.rename({ from: spare.path, to: segmentPath(dir, position) });
     await disk.syncDir(dir);
   }
 
@@ -339,8 +339,11 @@ class Chain {
   }
 
   encode(type: number, payload: Uint8Array): Uint8Array {
-    const place = { sequence: this.sequence + 1, syncedSequence: this.sequence, previousCrc: this.crc };
-    const { bytes, crc } = encodeRecord({ type, keyId: this.#key.id, ...place, payload }, recordEncryption(this.#key));
+    const position = { sequence: this.sequence + 1, syncedSequence: this.sequence, previousCrc: this.crc };
+    const { bytes, crc } = encodeRecord(
+      { type, keyId: this.#key.id, ...position, payload },
+      recordEncryption(this.#key),
+    );
     this.sequence += 1;
     this.crc = crc;
     return bytes;

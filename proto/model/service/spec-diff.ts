@@ -56,15 +56,15 @@ const ENV = "env";
  * web". Without `before`, lists every field that is set.
  */
 export function specDifferences(before: ServiceSpec | undefined, after: ServiceSpec): readonly string[] {
-  const place = { path: "", key: "" };
+  const root = { path: "", key: "" };
   const [from, to] = [before, after].map((spec) => normalizeServiceSpec(spec).task.container);
   // Show digests only if the short names are identical.
   const nameOf =
     from !== undefined && to !== undefined && shortImageName(from) === shortImageName(to)
       ? imageWithDigest
       : shortImageName;
-  if (before === undefined) return compare({ before: {}, after: withoutDefaults(comparable(after, nameOf)) }, place);
-  return compare({ before: comparable(before, nameOf), after: comparable(after, nameOf) }, place);
+  if (before === undefined) return compare({ before: {}, after: withoutDefaults(comparable(after, nameOf)) }, root);
+  return compare({ before: comparable(before, nameOf), after: comparable(after, nameOf) }, root);
 }
 
 /** Like `specDifferences`, for any other object. */

@@ -49,10 +49,10 @@ export async function openSources(context: Context, job: BuildJob): Promise<Sour
   if (files.length > 0) options["dockerfilekey"] = "dockerfile";
   dirs.set("dockerfile", inMemory(files));
 
-  for (const [name, place] of Object.entries(job.contexts)) {
-    const key = `named-${hashOf(place)}`;
-    options[`context:${name}`] = isRemoteContext(place) ? place : `local:${key}`;
-    if (!isRemoteContext(place)) dirs.set(key, localDirectory(place));
+  for (const [name, location] of Object.entries(job.contexts)) {
+    const key = `named-${hashOf(location)}`;
+    options[`context:${name}`] = isRemoteContext(location) ? location : `local:${key}`;
+    if (!isRemoteContext(location)) dirs.set(key, localDirectory(location));
   }
   return { options, dirs, archive, sharedKey: hashOf(job.context) };
 }

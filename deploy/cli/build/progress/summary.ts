@@ -20,9 +20,9 @@ export function failedStepLines({ state, vertex, lastLines }: Step): readonly st
 export function warningLines(warnings: readonly VertexWarning[]): readonly string[] {
   if (warnings.length === 0) return [];
   const title = ` ${warnings.length} warning${warnings.length === 1 ? "" : "s"} found:`;
-  const place = ([range]: VertexWarning["ranges"]): string =>
+  const location = ([range]: VertexWarning["ranges"]): string =>
     range?.start === undefined ? "" : ` (line ${range.start.line})`;
-  return [title, ...warnings.map(({ text, ranges }) => ` - ${sanitizeLine(text)}${place(ranges)}`)];
+  return [title, ...warnings.map(({ text, ranges }) => ` - ${sanitizeLine(text)}${location(ranges)}`)];
 }
 
 export function excerptLines({ name, text, firstLine, lastLine }: Excerpt): readonly string[] {

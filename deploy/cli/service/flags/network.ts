@@ -22,17 +22,17 @@ export const NETWORKS: ListFlag<NetworkAttachmentConfig> = {
 /** "web", or "name=web,alias=db,ip=10.0.0.9". Throws InvalidArgument. */
 export function parseNetwork(text: string): NetworkAttachmentConfig {
   if (!text.includes("=")) return NetworkAttachmentConfig.create({ target: text });
-  const place = { target: "", aliases: [] as string[], addresses: [] as string[] };
+  const attachment = { target: "", aliases: [] as string[], addresses: [] as string[] };
   for (const { key, value = "" } of parseCsvFields(text)) {
     switch (key) {
       case "name":
-        place.target = value;
+        attachment.target = value;
         break;
       case "alias":
-        place.aliases.push(value);
+        attachment.aliases.push(value);
         break;
       case "ip":
-        place.addresses.push(value);
+        attachment.addresses.push(value);
         break;
       default:
         throw new SwarmError(
@@ -41,12 +41,12 @@ export function parseNetwork(text: string): NetworkAttachmentConfig {
         );
     }
   }
-  if (place.target === "")
+  if (attachment.target === "")
     throw new SwarmError(
       "InvalidArgument",
       `invalid network "${text}": the name of the network is missing (name=NAME)`,
     );
-  return { ...NetworkAttachmentConfig.create(), ...place };
+  return { ...NetworkAttachmentConfig.create(), ...attachment };
 }
 
 /** Resolves the values of --network-rm to IDs, because services store IDs and users type names. */

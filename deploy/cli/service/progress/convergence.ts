@@ -41,12 +41,12 @@ export function serviceProgress(
   const unsettled = new Set(
     tasks.filter((task) => isStandby(task) || volumeErrorOf(task) !== undefined).map(slotKeyOf),
   );
-  const running = [...slots].filter(([place, there]) => there.some(isUp) && !unsettled.has(place)).length;
+  const running = [...slots].filter(([slot, inSlot]) => inSlot.some(isUp) && !unsettled.has(slot)).length;
   // A global service's tasks are all created at once. Until then the number of nodes is unknown.
   const isUnmade = replicas === undefined && wanted === 0;
   const countText = isUnmade ? "waiting for new tasks" : `${running} out of ${wanted} tasks`;
   const isBack = isUpdateInProgress(service.updateStatus) && isRollback(service.updateStatus);
-  const shown = new Map([...slots].filter(([, there]) => there.some((task) => wantsToRun(task.desiredState))));
+  const shown = new Map([...slots].filter(([, inSlot]) => inSlot.some((task) => wantsToRun(task.desiredState))));
   return {
     running,
     wanted,
@@ -95,8 +95,8 @@ function outcomeOf(info: {
 
 /** Detects a process that always exits with status 0. It restarts forever without failing or staying up. */
 function repeatedExitReason(slots: TasksBySlot, sinceMs: number): string | undefined {
-  for (const there of slots.values()) {
-    const ended = there.filter(({ status }) => status.state === TaskState.COMPLETE && status.atMs >= sinceMs);
+  for (const inSlot of slots.values()) {
+    const ended = inSlot.filter(({ status }) => status.state === TaskState.COMPLETE && status.atMs >= sinceMs);
     const [last] = ended;
     if (last !== undefined && ended.length >= EXITS_MAX)
       return `task ${taskName(last)} exits every time it is started; use --mode replicated-job for tasks that run to completion`;

@@ -20,7 +20,13 @@ export function noteLoggedTask({ line, nodeId, origin, taskId }: TaskLogLine, se
 export function loggedTask(id: string): Task | undefined {
   const known = tasks.get(id);
   if (known === undefined) return undefined;
-  const { atMs, ...place } = known;
+  const { atMs, ...identity } = known;
   const meta = { createdAtMs: atMs, updatedAtMs: atMs };
-  return Task.create({ ...place, id, meta, desiredState: TaskState.REMOVE, status: { state: TaskState.REMOVE, atMs } });
+  return Task.create({
+    ...identity,
+    id,
+    meta,
+    desiredState: TaskState.REMOVE,
+    status: { state: TaskState.REMOVE, atMs },
+  });
 }

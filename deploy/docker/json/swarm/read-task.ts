@@ -31,11 +31,11 @@ export function readTaskSpec(service: Fields): TaskSpec {
     placement: readPlacement(task.object("Placement"), { isPinned: container.imageDigest !== "" }),
     // Some tools send a timestamp here. Only a change of the value matters.
     forceUpdate: task.integer("ForceUpdate", { min: 0, max: 2 ** 64 }) % (2 ** 32 - 1),
-    networks: networks.map((place) =>
+    networks: networks.map((attachment) =>
       NetworkAttachmentConfig.create<Partial<NetworkAttachmentConfig>>({
-        target: place.string("Target"),
-        aliases: place.strings("Aliases"),
-        driverOptions: place.stringMap("DriverOpts"),
+        target: attachment.string("Target"),
+        aliases: attachment.strings("Aliases"),
+        driverOptions: attachment.stringMap("DriverOpts"),
       }),
     ),
   });
