@@ -26,7 +26,7 @@ const COPIED = [
 ];
 /** These tests may catch a mutant that survives the simulator. */
 const UNIT_TESTS = "test/unit/manager/{replication,store}/{raft-storage,replicat,append,store}*.test.ts";
-/** Catches a mutant that makes a run hang. */
+/** A timeout does not count as catching a mutant, because a passing run can take this long on a busy host. */
 const TIMEOUT_MS = 600_000;
 
 interface Verdict {
@@ -41,7 +41,7 @@ interface Verdict {
 function runIn(
   folder: string,
   args: readonly string[],
-): { readonly verdict: "passed" | "failed" | "hangs"; readonly output: string } {
+): { readonly verdict: "passed" | "failed" | "timed out"; readonly output: string } {
   const run = spawnSync(process.execPath, args, {
     cwd: folder,
     encoding: "utf8",
@@ -49,15 +49,17 @@ function runIn(
     maxBuffer: 2 ** 28,
   });
   const output = `${run.stdout}${run.stderr}`;
-  if (isTimeout(run.error)) return { verdict: "hangs", output };
+  if (isTimeout(run.error)) return { verdict: "timed out", output };
   if (run.status === null) throw run.error ?? new Error(`the run ended by ${String(run.signal)}:\n${output}`);
   return { verdict: run.status === 0 ? "passed" : "failed", output };
 }
 
 function simulateIn(folder: string, seeds: string): Verdict {
   const { verdict, output } = runIn(folder, ["test/sim/main.ts", "--seeds", seeds, "--regressions"]);
-  if (verdict === "hangs") return { isCaught: true, how: "a run that never ends" };
-  if (verdict === "passed") return unitTests(folder);
+  if (verdict !== "failed") {
+    const { isCaught, how } = unitTests(folder);
+    return { isCaught, how: `the simulator ${verdict}; ${how}` };
+  }
   const [line = output.split("\n", 8).join(" ")] = /^seed \d+ FAILED: .*$/m.exec(output) ?? [];
   return { isCaught: true, how: line.slice(0, 240) };
 }
@@ -66,10 +68,7 @@ function unitTests(folder: string): Verdict {
   const files = globSync(UNIT_TESTS, { cwd: folder });
   const { verdict, output } = runIn(folder, ["--test", "--test-isolation=none", "--test-reporter=tap", ...files]);
   const [, name = ""] = /^not ok \d+ - (.*)$/m.exec(output) ?? [];
-  return {
-    isCaught: verdict !== "passed",
-    how: `not by the simulator${name === "" ? "" : `; by the test that ${name}`}`,
-  };
+  return { isCaught: verdict === "failed", how: `the unit tests ${verdict}${name === "" ? "" : `: ${name}`}` };
 }
 
 /** `sound` is a copy of the tree from the start of the run, so that edits made in the meantime have no effect. */
