@@ -4,10 +4,13 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { test } from "node:test";
+import { fileURLToPath } from "node:url";
 import { labDir, labNodePaths, listLabs } from "../../deploy/lab/lab.ts";
 import { labDown } from "../../deploy/lab/up-down.ts";
 import { processesNaming } from "./support/processes.ts";
 import { bound, eventually } from "./support/timeouts.ts";
+
+const IDLE_LAB = fileURLToPath(new URL("./support/idle-lab.ts", import.meta.url));
 
 /** Returns false once the group has no processes. */
 function signalGroup(group: number, signal: NodeJS.Signals): boolean {
@@ -24,7 +27,7 @@ for (const [signal, isRepeated] of [
   ["SIGINT", true],
 ] as const)
   test(`${isRepeated ? "repeated" : "one"} ${signal} to a test run's process group removes its lab`, async (t) => {
-    const runner = spawn(process.execPath, ["--test", `${import.meta.dirname}/support/idle-lab.ts`], {
+    const runner = spawn(process.execPath, ["--test", IDLE_LAB], {
       detached: true,
       env: { ...process.env, NODE_TEST_CONTEXT: undefined },
       stdio: ["ignore", "pipe", "inherit"],

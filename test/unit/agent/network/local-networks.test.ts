@@ -71,7 +71,7 @@ test("subnets avoid host routes, but part of a wide route can be requested expli
 
 test("allocates every address once however it is written, except the subnet's ends and the gateway", () => {
   const config = { subnet: "10.5.0.0/29", ipRange: "10.5.0.0/29", gateway: "10.5.0.3" };
-  const question = { network: "app", asked: "", taken: new Map<string, string>() };
+  const question = { network: "app", requested: "", taken: new Map<string, string>() };
   for (const last of [1, 2, 4, 5, 6]) {
     assert.equal(chooseAddress(config, question), `10.5.0.${last}/29`);
     question.taken.set(`10.5.0.${last}`, "container web");
