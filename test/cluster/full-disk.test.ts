@@ -104,6 +104,8 @@ test("containers, images, volumes and networks are removed and pruned on a compl
     fill();
     await lab.start("m1");
     assert.deepEqual(await names("images --format {{.Repository}} --filter reference=*"), ["built", "four", "three"]);
+    // The restarted manager must accept a change before any command has freed space.
+    await onFullDisk("node update --label-add disk=full m1");
     for (const line of ["rm -f busy", "rm -v one", "DELETE /containers/two?v=1", "service rm web"])
       await onFullDisk(line);
     await eventually(async () => ((await names("ps -aq --filter name=web")).length === 0 ? true : undefined));

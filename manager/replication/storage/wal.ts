@@ -222,10 +222,21 @@ export class Wal {
   /** The log is unchanged until the new key is durable, so a failure here is reported as "full". */
   async #key(): Promise<EncryptionKey | (AppendResult & { readonly kind: "full" })> {
     try {
-      return await this.#options.keys.current();
+      return await this.#options.keys.current().catch((error: unknown) => this.#keyWithoutSpare(error));
     } catch (error) {
       return this.#full("cannot write a key for the log", error);
     }
+  }
+
+  /** Retries with the spare's space. Otherwise a manager that restarts on a full disk could not vote or be elected. */
+  async #keyWithoutSpare(error: unknown): Promise<EncryptionKey> {
+    const spare = diskErrorCode(error) === "ENOSPC" ? await this.#spare : undefined;
+    if (spare === undefined) throw error;
+    this.#spare = undefined;
+    if ("file" in spare) await discardSpare(this.#options.disk, spare);
+    const key = await this.#options.keys.current();
+    this.#beginSpare();
+    return key;
   }
 
   async #write(key: EncryptionKey, write: WalWrite): Promise<void> {

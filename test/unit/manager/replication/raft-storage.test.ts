@@ -12,6 +12,7 @@ import type { Membership } from "../../../../manager/replication/membership.ts";
 import { decodeRecord, encodeRecord } from "../../../../manager/replication/storage/record.ts";
 import { RaftStorage, type RaftStorageOptions } from "../../../../manager/replication/storage/raft-storage.ts";
 import { SimDisk } from "../../../support/sim-disk.ts";
+import { spinUntil } from "../../../support/spin-until.ts";
 
 const { signal } = new AbortController();
 const DIR = "/state/manager";
@@ -320,4 +321,26 @@ test("a log that cannot be opened on a full or failing disk gives an error with 
     disk.arm({ call: 1, kind });
     await assert.rejects(reopen(disk), { code: "Unavailable", message });
   }
+});
+
+test("a reopened log accepts a vote although its spare segment took the last free space", async (t) => {
+  const disk = new SimDisk();
+  await (await begin(disk)).close();
+  const filesMax = disk.paths.length + 1;
+  const open = disk.open.bind(disk);
+  t.mock.method(disk, "open", (...[path, mode]: Parameters<SimDisk["open"]>) =>
+    mode === "create" && disk.paths.length >= filesMax
+      ? Promise.reject(Object.assign(new Error("no free inodes"), { code: "ENOSPC" }))
+      : open(path, mode),
+  );
+  const storage = await reopen(disk);
+  await spinUntil(() => disk.paths.length === filesMax);
+  const hard = { ...ZERO, term: 2 };
+  assert.deepEqual(await storage.append({ hard, entries: [] }), { kind: "durable" });
+  await spinUntil(() => disk.paths.some((path) => path.includes("/spare-")));
+  await storage.close();
+  disk.restart("lose", random);
+  const restarted = await reopen(disk);
+  assert.deepEqual(restarted.initialState().hard, hard);
+  await restarted.close();
 });
