@@ -3,6 +3,7 @@
 
 import { assert, defined } from "../../../proto/base/assert.ts";
 import { type Disk, type DiskFile, diskErrorCode } from "../../../proto/base/disk.ts";
+import { isDiskFull } from "../../../proto/base/disk-full.ts";
 import { type SwarmError, errorText } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { RECORD_HEADER_BYTES, RecordType, encodeRecord } from "./record.ts";
@@ -230,7 +231,7 @@ export class Wal {
 
   /** Retries with the spare's space. Otherwise a manager that restarts on a full disk could not vote or be elected. */
   async #keyWithoutSpare(error: unknown): Promise<EncryptionKey> {
-    const spare = diskErrorCode(error) === "ENOSPC" ? await this.#spare : undefined;
+    const spare = isDiskFull(error) ? await this.#spare : undefined;
     if (spare === undefined) throw error;
     this.#spare = undefined;
     if ("file" in spare) await discardSpare(this.#options.disk, spare);

@@ -48,14 +48,8 @@ export type TasksBySlot = ReadonlyMap<string, readonly NormalizedTask[]>;
 const FAILURES_MAX = 3;
 
 export function groupBySlot(tasks: readonly NormalizedTask[]): TasksBySlot {
-  const slots = new Map<string, NormalizedTask[]>();
   const sorted = [...tasks].sort((a, b) => a.slot - b.slot || (a.nodeId < b.nodeId ? -1 : 1));
-  for (const task of sorted) {
-    const name = slotKeyOf(task);
-    const inSlot = slots.get(name);
-    if (inSlot === undefined) slots.set(name, [task]);
-    else inSlot.push(task);
-  }
+  const slots = Map.groupBy(sorted, slotKeyOf);
   for (const inSlot of slots.values()) inSlot.sort((a, b) => b.meta.createdAtMs - a.meta.createdAtMs);
   return slots;
 }
