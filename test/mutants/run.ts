@@ -22,7 +22,7 @@ const COPIED = [
   "test/support/test-data.ts",
   "test/support/whole-number.ts",
 ];
-/** Catches a mutant that makes a test hang. The tests normally take a small fraction of this. */
+/** A timeout does not count as catching a mutant, because it can also come from a busy host. */
 const TIMEOUT_MS = 120_000;
 const LINES_SHOWN = 8;
 const TESTS = ["test/raft/*.test.ts", "test/conformance/{interaction,quorum,membership}.test.ts"];
@@ -97,10 +97,10 @@ if (!sound.isSound) {
 const alive: Mutant[] = [];
 for (const mutant of chosen) {
   const verdict = runTests(mutant);
-  const isCaught = !verdict.isSound;
+  const isCaught = !verdict.isSound && !verdict.isHanging;
   if (!isCaught) alive.push(mutant);
   console.log(`${isCaught ? "caught" : "ALIVE "}  it ${mutant.it}`);
-  if (isCaught) console.log(describe(verdict));
+  if (!verdict.isSound) console.log(describe(verdict));
 }
 console.log(`\n${chosen.length - alive.length} of ${chosen.length} mutants caught`);
 process.exit(alive.length === 0 ? 0 : 1);
