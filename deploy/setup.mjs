@@ -44,7 +44,7 @@ const PACKAGES = {
   network: [...RUN, "wrk", "dbus-daemon", "dbus-system-bus-common", "python3-dbus", "python3-gi", "procps"],
   images: RUN,
   stateful: [...RUN, "git", ...POSTGRES_LIBRARIES],
-  vm: [...RUN, "qemu-system-x86", "qemu-system-arm", "mmdebstrap", "e2fsprogs", "kmod"],
+  vm: [...RUN, "qemu-system-x86", "qemu-system-arm", "mmdebstrap", "e2fsprogs", "kmod", ...POSTGRES_LIBRARIES],
   bench: [...RUN, "crun", "etcd-server", "iperf3", "nginx-light", "wrk"],
 };
 
@@ -78,6 +78,7 @@ const TOOLS = {
   network: ["image-peers", "firewalls"],
   images: ["registry-tools", "build-peers"],
   stateful: ["postgresql", "etcd", "rabbitmq"],
+  vm: ["postgresql"],
   bench: ["registry-tools", "build-peers", "image-peers"],
 };
 

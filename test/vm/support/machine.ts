@@ -87,6 +87,18 @@ export class Machine {
     await ended;
   }
 
+  /** Runs `reboot` in the VM and waits until it accepts commands again. QEMU exits at the reset, and is started again. */
+  async reboot(): Promise<void> {
+    // The shutdown may end the shell before it responds.
+    await this.run("reboot").catch(() => undefined);
+    await eventually(
+      () => this.#qemu?.exitCode ?? undefined,
+      () => `${this.name} shuts down:\n${this.console()}`,
+      { boundMs: PATIENCE_MS },
+    );
+    await this.powerOn();
+  }
+
   /** Runs a shell script as root in the VM. `stdout` includes stderr. */
   async run(script: string): Promise<Ran> {
     const input = `${Buffer.from(script).toString("base64")}\n`;
