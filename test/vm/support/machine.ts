@@ -18,7 +18,8 @@ const DAEMON_PORT = 1025;
 export const PATIENCE_MS = 600_000;
 const CONSOLE_TAIL = 3000;
 const HARDWARE = {
-  amd64: { qemu: ["qemu-system-x86_64", "-M", "pc", "-cpu", "max"], serial: "ttyS0" },
+  // With QEMU 7.2, Linux 6.12 can panic after cmpxchg16b. Five-level paging only slows the emulation down.
+  amd64: { qemu: ["qemu-system-x86_64", "-M", "pc", "-cpu", "max,cx16=off,la57=off"], serial: "ttyS0" },
   // Newer CPU models have pointer authentication, which is very slow to emulate.
   arm64: { qemu: ["qemu-system-aarch64", "-M", "virt", "-cpu", "cortex-a72"], serial: "ttyAMA0" },
 } as const;
