@@ -1,5 +1,5 @@
-// rtnetlink messages for neighbour entries (address to MAC) and VXLAN forwarding database (FDB) entries (MAC to remote
-// host). All entries are permanent, so nothing is resolved or learned. Pure. netlink.ts sends them.
+// rtnetlink messages for neighbour entries (address to MAC) and forwarding database (FDB) entries (MAC to remote host or
+// bridge port). No entry expires, so nothing is resolved or learned. Pure. netlink.ts sends them.
 
 import { FLAGS, type NetlinkMessage, type ReceivedMessage, decodeAttributes, mac, macText } from "./netlink-bytes.ts";
 import { AF } from "./rtnetlink.ts";
@@ -8,7 +8,9 @@ import { ipBytes, ipText } from "../../proto/base/ip.ts";
 const RTM = { NEWNEIGH: 28, DELNEIGH: 29, GETNEIGH: 30 } as const;
 const NDA = { DST: 1, LLADDR: 2 } as const;
 const PERMANENT = 0x80;
-const FLAG_SELF = 2;
+/** NUD_NOARP. On a bridge, a permanent entry would mean one of the host's own MAC addresses. */
+const STATIC = 0x40;
+const NTF = { SELF: 0x02, MASTER: 0x04, STICKY: 0x40 } as const;
 const AF_BRIDGE = 7;
 const PUT = FLAGS.ACK | FLAGS.CREATE | FLAGS.REPLACE;
 
@@ -42,6 +44,16 @@ export function deleteForward(forward: Forward): NetlinkMessage {
   return { type: RTM.DELNEIGH, flags: FLAGS.ACK, ...forwardBody(forward) };
 }
 
+/** Makes the bridge send frames for `mac` to its port `index`, even after seeing that MAC address on another port. */
+export function putStickyMac({ index, mac: link }: Pick<Forward, "index" | "mac">): NetlinkMessage {
+  return {
+    type: RTM.NEWNEIGH,
+    flags: PUT,
+    header: header({ family: AF_BRIDGE, index, flags: NTF.MASTER | NTF.STICKY }, STATIC),
+    attributes: [[NDA.LLADDR, mac(link)]],
+  };
+}
+
 function neighbourBody({ index, address, mac: link }: Neighbour): Pick<NetlinkMessage, "header" | "attributes"> {
   const bytes = ipBytes(address);
   return {
@@ -55,7 +67,7 @@ function neighbourBody({ index, address, mac: link }: Neighbour): Pick<NetlinkMe
 
 function forwardBody({ index, mac: link, underlay }: Forward): Pick<NetlinkMessage, "header" | "attributes"> {
   return {
-    header: header({ family: AF_BRIDGE, index, flags: FLAG_SELF }),
+    header: header({ family: AF_BRIDGE, index, flags: NTF.SELF }),
     attributes: [
       [NDA.LLADDR, mac(link)],
       [NDA.DST, ipBytes(underlay)],
@@ -63,11 +75,14 @@ function forwardBody({ index, mac: link, underlay }: Forward): Pick<NetlinkMessa
   };
 }
 
-function header(of: { readonly family: number; readonly index: number; readonly flags: number }): Buffer {
+function header(
+  of: { readonly family: number; readonly index: number; readonly flags: number },
+  state = PERMANENT,
+): Buffer {
   const bytes = Buffer.alloc(12);
   bytes[0] = of.family;
   bytes.writeInt32LE(of.index, 4);
-  bytes.writeUInt16LE(PERMANENT, 8);
+  bytes.writeUInt16LE(state, 8);
   bytes[10] = of.flags;
   return bytes;
 }

@@ -161,6 +161,25 @@ for (const setting of [0, 1])
         assert.equal(hostnameIn(by.sh(`curl -gsS -m 20 --noproxy '*' ${urlOf(gatewayOf(by, "v6"), port)}`)), "db");
   });
 
+test("a container that claims a task's IP or MAC address does not receive the task's traffic", async () => {
+  const { v4, v6 } = bridge.db;
+  const mac = /link\/ether (\S+)/.exec(db.sh("ip link show eth2"))?.[1] ?? assert.fail("no MAC address");
+  const paths = [v4, v6].map((to) => ({ label: `to ${to}`, by: m1, at: db, to }));
+  for (const device of ["eth1", "twin"]) {
+    if (device === "twin") plain.sh(`ip link add twin link eth1 address ${mac} up type macvlan`);
+    plain.sh(`ip address add ${v4} dev ${device}; ip address add ${v6} dev ${device} nodad
+              ip neigh flush dev ${device}; ip route add ${gateway.v4} dev ${device}; ip route add ${gateway.v6} dev ${device}`);
+    // Sending makes the container announce itself to the node.
+    for (const family of FAMILIES) await plain.send({ label: "claim", from: bridge.db[family], to: gateway[family] });
+    for (const path of paths) await m1.send({ ...path, label: `${device} ${path.label}` });
+    plain.sh(`ip address del ${v4}/32 dev ${device}; ip address del ${v6}/128 dev ${device}
+              ip route flush ${gateway.v4}; ip -6 route flush ${gateway.v6}`);
+    await arriving([]);
+    for (const { label } of paths) assert.ok((await db.labels()).includes(`${device} ${label}`), `${device} ${label}`);
+  }
+  plain.sh("ip link del twin");
+});
+
 test("a build step reaches a standalone container, but not a task", async () => {
   const reach = (address: string): string => `timeout 2 wget -qO- http://${address}/`;
   const input = `FROM ${DEMO}\nRUN ${reach(bridge.tool.v4)} && ! ${reach(bridge.db.v4)}\n`;

@@ -245,6 +245,7 @@ function tests(): void {
       "ip link delete tsswarm0",
       "ip addr flush dev tsswarm0",
       "ip link set tsswarm0 down",
+      "ip neigh flush dev tsswarm0 nud permanent",
       "for link in $(ip -o link show | sed -n 's/^[0-9]*: \\(ts0[^@]*\\)@.*/\\1/p'); do ip link set $link nomaster; done",
       "echo 0 > /proc/sys/net/ipv4/ip_forward",
       "echo 0 > /proc/sys/net/ipv4/conf/tsswarm0/route_localnet",

@@ -188,7 +188,7 @@ export class DefaultBridge {
     const name = vethName(taskId);
     await this.#kernel.unplug(name);
     const subnets = this.#subnetsOf(subnet);
-    const { v6 } = await this.#kernel.plug({ name, device, pid, address: pairOf(reserved), subnets });
+    const { v6 } = await this.#kernel.plug({ name, device, pid, address: this.#addressOf(reserved), subnets });
     if (v6 === undefined && reserved.addressV6 !== undefined) {
       this.#reserved.set(taskId, { address: reserved.address, ports: reserved.ports });
       await this.#save();
@@ -214,6 +214,7 @@ export class DefaultBridge {
     await this.#kernel.withdraw(elements);
     await this.redirectFlows(reserved.ports.map((port) => ({ port, addresses: [] })));
     await this.#kernel.unplug(vethName(taskId));
+    await this.#kernel.unbind(this.#addressOf(reserved));
     for (const port of reserved.ports) await this.claims.release(port, taskId);
     this.#reserved.delete(taskId);
     await this.#saveUnlessFull();
@@ -351,9 +352,14 @@ export class DefaultBridge {
   }
 
   #wanted(subnet: IpRange): DesiredBridge {
-    const attached = [...this.#attached];
-    const elements = attached.flatMap((taskId) => this.#elementsOf(taskId));
-    return { subnets: this.#subnetsOf(subnet), elements, veths: new Set(attached.map(vethName)) };
+    const attached = [...this.#reserved].filter(([taskId]) => this.#attached.has(taskId));
+    const elements = attached.flatMap(([taskId]) => this.#elementsOf(taskId));
+    const veths = new Map(attached.map(([taskId, reserved]) => [vethName(taskId), this.#addressOf(reserved)]));
+    return { subnets: this.#subnetsOf(subnet), elements, veths };
+  }
+
+  #addressOf({ address: v4, addressV6: v6 }: Reserved): AddressPair {
+    return v6 === undefined || this.#subnetV6 === undefined ? { v4 } : { v4, v6 };
   }
 
   #subnetsOf(subnet: IpRange): Subnets {
@@ -363,9 +369,7 @@ export class DefaultBridge {
   #elementsOf(taskId: string): readonly PortElement[] {
     const reserved = this.#reserved.get(taskId);
     if (reserved === undefined) return [];
-    const { v4, v6 } = pairOf(reserved);
-    const address = v6 === undefined || this.#subnetV6 === undefined ? { v4 } : { v4, v6 };
-    return reserved.ports.flatMap((port) => portElements(port, address));
+    return reserved.ports.flatMap((port) => portElements(port, this.#addressOf(reserved)));
   }
 
   /** Updates the port counters and the [::1] relay. */
@@ -404,10 +408,6 @@ export class DefaultBridge {
       reserved: this.#reserved,
     });
   }
-}
-
-function pairOf({ address, addressV6: v6 }: Reserved): AddressPair {
-  return v6 === undefined ? { v4: address } : { v4: address, v6 };
 }
 
 /** Names the host end of a container's veth. Interface names are limited to 15 characters. */

@@ -1,11 +1,18 @@
 // The kernel state of the default bridge: the bridge device, the veths to containers and the published ports table.
 // Each method reaches the desired state from any starting state.
 
-import { type MapElement, type NetworkWorker, nftables, rtnetlink } from "../../../native/index.ts";
+import {
+  type MapElement,
+  type NetworkWorker,
+  nftables,
+  rtnetlink,
+  rtnetlinkNeighbours,
+} from "../../../native/index.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { bridgeAddresses, containerAddressAndRoute } from "./addresses.ts";
 import { HostFirewall } from "./host-firewall.ts";
+import { bindingMessages, neighbourText, taskNeighbours } from "./neighbours.ts";
 import { type AddressPair, macOf } from "../mesh/plan.ts";
 import {
   type Family,
@@ -21,7 +28,7 @@ import {
   tableMessages,
   tableRules,
 } from "./rules.ts";
-import { ruleText, sameTexts } from "../rule-helpers.ts";
+import { type Message, ruleText, sameTexts } from "../rule-helpers.ts";
 import { readSysctl, writeSysctl } from "../sysctl.ts";
 
 const MTU = 1_500;
@@ -41,8 +48,8 @@ export interface DesiredBridge {
   readonly subnets: Subnets;
   /** Published ports. */
   readonly elements: readonly PortElement[];
-  /** The host ends of the containers' veths. */
-  readonly veths: ReadonlySet<string>;
+  /** The containers' addresses, by the name of the host end of their veth. */
+  readonly veths: ReadonlyMap<string, AddressPair>;
 }
 
 export class BridgeKernel {
@@ -78,6 +85,7 @@ export class BridgeKernel {
         { protocol: "route" as const, messages: [rtnetlink.dumpAddresses(FAMILY[family])] },
         { protocol: "nftables" as const, messages: [nftables.dumpRules(TABLES[family])] },
         { protocol: "nftables" as const, messages: [nftables.dumpElements(PORTS[family])] },
+        { protocol: "route" as const, messages: [rtnetlinkNeighbours.dumpNeighbours(FAMILY[family])] },
       ]),
     ]);
     let lists;
@@ -94,8 +102,10 @@ export class BridgeKernel {
     // A missing veth was deleted with its container, which will be detached soon.
     const plugged = links.filter((link) => veths.has(link.name));
     if (plugged.some((link) => !this.#isConnected(link))) found.push("a container's veth");
+    const bound = new Set<string>();
     for (const [at, [family, subnet]] of families.entries()) {
-      const [addresses = [], rules = [], ports = []] = lists.slice(1 + 3 * at);
+      const [addresses = [], rules = [], ports = [], neighbours = []] = lists.slice(1 + 4 * at);
+      for (const each of rtnetlinkNeighbours.neighboursOf(neighbours)) bound.add(neighbourText(each));
       const known = rtnetlink.addressesOf(addresses).filter((each) => each.index === bridge?.index);
       const own = bridgeAddresses(subnet);
       if (!own.every(({ address }) => known.some((each) => each.address === address)))
@@ -107,6 +117,11 @@ export class BridgeKernel {
       if (!sameTexts(nftables.elementsOf(ports).map(elementText), wantedPorts.map(elementText)))
         found.push(`the published ports, ${family}`);
     }
+    const tasks = plugged.flatMap(({ name }) => veths.get(name) ?? []);
+    if (
+      tasks.flatMap((task) => taskNeighbours(this.#bridgeIndex, task)).some((each) => !bound.has(neighbourText(each)))
+    )
+      found.push("a container's neighbour entry");
     for (const [name, value] of this.#sysctls(subnets)) if ((await readSysctl(name)) !== value) found.push(name);
     if ((await this.#withoutHairpin(plugged.map((link) => link.name))).length > 0) found.push("hairpin mode");
     return found;
@@ -126,7 +141,7 @@ export class BridgeKernel {
   }): Promise<AddressPair> {
     const { name, device, pid, address, subnets } = veth;
     const peer = { name: device, mac: macOf(address.v4), pid };
-    const [, list = []] = await this.#worker.run([
+    const [, list = [], ports = []] = await this.#worker.run([
       {
         protocol: "route",
         messages: [
@@ -135,6 +150,7 @@ export class BridgeKernel {
         ],
       },
       { protocol: "route", pid, messages: [rtnetlink.dumpLinks()] },
+      { protocol: "route", messages: [rtnetlink.getLink(name)] },
     ]);
     // The index varies, because legacy tunnel modules add their own interfaces to every new namespace.
     const { index } = defined(
@@ -149,7 +165,11 @@ export class BridgeKernel {
       rtnetlink.setUp(index),
       ...containerAddressAndRoute({ index, address: address.v4, subnet: subnets.v4 }),
     ];
-    await this.#worker.run([{ protocol: "route", pid, messages }]);
+    const port = defined(rtnetlink.linksOf(ports)[0], "the new bridge port").index;
+    await this.#worker.run([
+      { protocol: "route", messages: bindingMessages({ bridge: this.#bridgeIndex, port, address }) },
+      { protocol: "route", pid, messages },
+    ]);
     await this.#setHairpins([name]);
     if (address.v6 === undefined || subnets.v6 === undefined) return { v4: address.v4 };
     const messagesV6 = containerAddressAndRoute({ index, address: address.v6, subnet: subnets.v6 });
@@ -165,11 +185,13 @@ export class BridgeKernel {
   /** Ignores a missing veth, since a veth is deleted with its peer's namespace. */
   async unplug(name: string): Promise<void> {
     this.#hairpins.delete(name);
-    try {
-      await this.#worker.run([{ protocol: "route", messages: [rtnetlink.deleteLink(name)] }]);
-    } catch (error) {
-      if (!isErrno(error, "ENODEV")) throw error;
-    }
+    await this.#runIgnoring([rtnetlink.deleteLink(name)], "ENODEV");
+  }
+
+  /** Deletes a container's neighbour entries, because a standalone container may get its address with another MAC. */
+  async unbind(address: AddressPair): Promise<void> {
+    for (const each of taskNeighbours(this.#bridgeIndex, address))
+      await this.#runIgnoring([rtnetlinkNeighbours.deleteNeighbour(each)], "ENOENT", "ENODEV");
   }
 
   async publish(elements: readonly PortElement[]): Promise<void> {
@@ -204,7 +226,8 @@ export class BridgeKernel {
 
   async #ensureBridge({ v4 }: Subnets): Promise<void> {
     const name = this.#bridge;
-    await this.#unlessThere([rtnetlink.makeBridge({ name, mtu: MTU, mac: macOf(bridgeAddresses(v4)[0].address) })]);
+    const mac = macOf(bridgeAddresses(v4)[0].address);
+    await this.#runIgnoring([rtnetlink.makeBridge({ name, mtu: MTU, mac })], "EEXIST");
     const bridge = (await this.#links()).find((link) => link.name === name);
     if (bridge?.kind !== "bridge") {
       throw new SwarmError("FailedPrecondition", `network interface ${name} is not a bridge; rename or remove it`);
@@ -223,7 +246,7 @@ export class BridgeKernel {
       .addressesOf(list)
       .filter((each) => each.index === index && !each.address.startsWith("fe80:"))
       .filter((each) => !wanted.some(({ address }) => address === each.address));
-    for (const each of wanted) await this.#unlessThere([rtnetlink.addAddress({ index, ...each })]);
+    for (const each of wanted) await this.#runIgnoring([rtnetlink.addAddress({ index, ...each })], "EEXIST");
     for (const each of stale)
       await this.#worker.run([{ protocol: "route", messages: [rtnetlink.deleteAddress(each)] }]);
   }
@@ -232,19 +255,21 @@ export class BridgeKernel {
     return master === this.#bridgeIndex && up && group === TASK_GROUP;
   }
 
-  /** Reconnects veths whose bridge was deleted, and groups those of releases before 0.3.0. */
-  async #connectVeths(veths: ReadonlySet<string>): Promise<void> {
-    const loose = (await this.#links()).filter((link) => veths.has(link.name) && !this.#isConnected(link));
-    for (const { index, name } of loose) {
-      const messages = [
-        rtnetlink.setGroup({ name, group: TASK_GROUP }),
-        rtnetlink.setMaster({ index, master: this.#bridgeIndex }),
-      ];
-      await this.#worker.run([{ protocol: "route", messages }]);
+  /** Reconnects veths whose bridge was deleted, and groups and binds those of releases before 0.3.0. */
+  async #connectVeths(veths: DesiredBridge["veths"]): Promise<void> {
+    const bridge = this.#bridgeIndex;
+    for (const link of await this.#links()) {
+      const { index, name } = link;
+      const address = veths.get(name);
+      if (address === undefined) continue;
+      const connect = [rtnetlink.setGroup({ name, group: TASK_GROUP }), rtnetlink.setMaster({ index, master: bridge })];
+      const bind = bindingMessages({ bridge, port: index, address });
+      // The container may exit meanwhile.
+      await this.#runIgnoring(this.#isConnected(link) ? bind : [...connect, ...bind], "ENODEV");
     }
     this.#hairpins.clear();
     const all = new Set(await this.veths());
-    await this.#setHairpins([...veths].filter((name) => all.has(name)));
+    await this.#setHairpins([...veths.keys()].filter((name) => all.has(name)));
   }
 
   async #setHairpins(veths: Iterable<string>): Promise<void> {
@@ -264,11 +289,11 @@ export class BridgeKernel {
     return [...veths].filter((name) => !this.#hairpins.has(name));
   }
 
-  async #unlessThere(messages: Parameters<typeof nftables.batch>[0]): Promise<void> {
+  async #runIgnoring(messages: readonly Message[], ...errnos: readonly string[]): Promise<void> {
     try {
       await this.#worker.run([{ protocol: "route", messages }]);
     } catch (error) {
-      if (!isErrno(error, "EEXIST")) throw error;
+      if (!errnos.some((errno) => isErrno(error, errno))) throw error;
     }
   }
 
@@ -277,7 +302,7 @@ export class BridgeKernel {
     return rtnetlink.linksOf(list);
   }
 
-  async #nft(messages: Parameters<typeof nftables.batch>[0]): Promise<void> {
+  async #nft(messages: readonly Message[]): Promise<void> {
     await this.#worker.run([{ protocol: "nftables", messages: nftables.batch(messages) }]);
   }
 
