@@ -9,6 +9,8 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { type NetworkWorker, type OpenedSockets, nftables } from "../../../native/index.ts";
+import { PROTOCOL_NUMBER } from "../../../proto/model/network/port.ts";
+import { deleteFlows } from "../flows/flow-table.ts";
 import { RCODE, answer, encoded, response } from "./answer.ts";
 import { type QueryOrigin, Forwarder } from "./forwarder.ts";
 import { DNS_ADDRESS, type DnsPorts, DNS_TABLE, dnsRuleMessages, hasRules, udpPortOf } from "./rules.ts";
@@ -126,7 +128,14 @@ export class Resolvers {
 
   /** Like `close`, but first answers the queries that were already read. */
   async drain(containerId: string): Promise<void> {
-    await this.#forget(containerId)?.drain();
+    const served = this.#served.get(containerId);
+    this.#forget(containerId);
+    if (served === undefined) return;
+    await this.#deleteOldFlows(served).catch((error: unknown) => {
+      if (!hasProcessExited(served.resolver.pid))
+        this.#options.logger.warn("failed to delete conntrack entries of DNS queries", { error: errorText(error) });
+    });
+    await served.server.drain();
   }
 
   /** Whether the container's queries are redirected to this process's sockets. */
@@ -209,6 +218,17 @@ export class Resolvers {
     const servers = await this.#options.hostServers();
     if (servers.length === 0 || isEnclosed) return encode(response(query, RCODE.NO_NAME));
     return this.#forwarder.query(bytes, { servers, udp });
+  }
+
+  /** After the redirect has changed, conntrack still sends queries from recently used source ports to the old socket. */
+  async #deleteOldFlows(served: Served): Promise<void> {
+    if (await this.#isRedirected(served)) return;
+    const { ports, resolver } = served;
+    const run: NetworkWorker["run"] = (jobs) =>
+      this.#options.worker.run(jobs.map((job) => ({ ...job, pid: resolver.pid })));
+    await deleteFlows({ run }, [PROTOCOL_NUMBER.udp], (flows) =>
+      flows.filter(({ reply }) => reply.source === DNS_ADDRESS && reply.sourcePort === ports.udp),
+    );
   }
 
   /** Returns whether anything was repaired. */

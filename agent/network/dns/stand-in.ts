@@ -10,11 +10,8 @@ import { type SavedNamesOptions, loadSavedNames } from "./saved-names.ts";
 import { SocketRecords } from "./socket-records.ts";
 
 const CHECK_MS = 200;
-/**
- * A daemon of an earlier release opens its own sockets and only changes the redirect. Conntrack then sends some queries
- * to the old sockets for another 30 seconds, so they are closed after two such checks in a row.
- */
-const REDIRECT_CHECK_MS = 30_000;
+/** A daemon of an earlier release deletes no record. It opens its own sockets and changes the redirect. */
+const REDIRECT_CHECK_MS = 5_000;
 
 export interface StandInOptions extends Omit<SavedNamesOptions, "nodeId" | "isOurs"> {
   readonly generation: number;
@@ -45,15 +42,12 @@ export async function runStandIn(options: StandInOptions, signal: AbortSignal): 
     served.delete(id);
     draining.push(resolvers.drain(id));
   };
-  const bypassed = new Set<string>();
   for (let waitedMs = CHECK_MS; served.size > 0 && !signal.aborted; waitedMs += CHECK_MS) {
     await new Promise<void>((resolve) => clock.after(CHECK_MS, resolve));
     for (const [id, { pid }] of served) if (hasProcessExited(pid) || !records.has(id)) letGo(id);
     for (const id of waitedMs % REDIRECT_CHECK_MS === 0 ? served.keys() : []) {
       // The check fails if the container has just exited, which the next round notices.
-      if (await resolvers.isReached(id).catch(() => true)) bypassed.delete(id);
-      else if (bypassed.has(id)) letGo(id);
-      else bypassed.add(id);
+      if (!(await resolvers.isReached(id).catch(() => true))) letGo(id);
     }
   }
   handover.close();

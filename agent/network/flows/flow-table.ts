@@ -18,7 +18,7 @@ type ChooseFlows = (
 
 /** Deletes the chosen entries of these protocols. */
 export async function deleteFlows(
-  worker: NetworkWorker,
+  worker: Pick<NetworkWorker, "run">,
   protocols: readonly number[],
   choose: ChooseFlows,
 ): Promise<void> {
@@ -60,7 +60,7 @@ export async function redirectFlows(
   }
 }
 
-async function ownAddresses(worker: NetworkWorker): Promise<ReadonlySet<string>> {
+async function ownAddresses(worker: Pick<NetworkWorker, "run">): Promise<ReadonlySet<string>> {
   const lists = await worker.run(
     FAMILIES.map((family) => ({ protocol: "route", messages: [rtnetlink.dumpAddresses(family)] })),
   );

@@ -45,6 +45,8 @@ test("an adopted container resolves names while the upgraded daemon is down", as
   execFileSync("gcc", ["-static", "-o", `${lab.scratch}/loop`, source], { stdio: "pipe" });
   await mixed.earlier("m1", "network", "create", "-d", "overlay", "app");
   const flags = ["--name", "client", "--network", "app", "--mount", `type=bind,src=${lab.scratch},dst=/probe`];
+  // With few source ports, queries keep using conntrack entries that lead to an earlier process's socket.
+  flags.push("--sysctl", "net.ipv4.ip_local_port_range=20000 20099");
   await mixed.earlier(
     "m1",
     "service",
