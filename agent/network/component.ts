@@ -103,6 +103,12 @@ export interface NetworkComponent {
   resolver?(wiring: NetworkSandbox): Resolver;
   /** Returns the published ports that host processes have bound, such as "22/tcp". */
   programPorts?(): readonly string[];
-  /** `remove` deletes all kernel state. Without it, traffic keeps flowing. */
-  stop(options: { readonly remove: boolean }, signal: AbortSignal): Promise<void>;
+  stop(options: StopOptions, signal: AbortSignal): Promise<void>;
+}
+
+export interface StopOptions {
+  /** Deletes all kernel state. Without it, traffic keeps flowing. */
+  readonly remove: boolean;
+  /** New components start next, so rules that protect containers must stay. */
+  readonly isReplaced?: boolean;
 }

@@ -4,7 +4,7 @@
 import { errorText, isSwarmError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { NodeEntry } from "../../proto/gen/networks.ts";
-import type { NetworkComponent, NetworkTable, TableChanges, NetworkSandbox } from "./component.ts";
+import type { NetworkComponent, NetworkTable, StopOptions, TableChanges, NetworkSandbox } from "./component.ts";
 
 export interface NetworkComponentsOptions {
   readonly make: (self: NodeEntry) => readonly NetworkComponent[];
@@ -52,7 +52,7 @@ export class NetworkComponents {
     for (const part of this.#parts.toReversed()) await part.detach(containerId, signal);
   }
 
-  async stop(options: { readonly remove: boolean }, signal: AbortSignal): Promise<void> {
+  async stop(options: StopOptions, signal: AbortSignal): Promise<void> {
     for (const part of this.#parts.toReversed()) await part.stop(options, signal);
     this.#parts = [];
     this.#self = undefined;
@@ -62,7 +62,7 @@ export class NetworkComponents {
   async follow(self: NodeEntry | undefined, changes: TableChanges, signal: AbortSignal): Promise<boolean> {
     if (self === undefined || self.dataPathAddr === "") return false;
     const isNew = this.#self === undefined || !sameNode(this.#self, self);
-    if (isNew) await this.stop({ remove: true }, signal);
+    if (isNew) await this.stop({ remove: true, isReplaced: true }, signal);
     let followed = true;
     for (const part of isNew ? this.#make(self) : this.#parts) {
       try {

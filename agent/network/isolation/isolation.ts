@@ -4,7 +4,7 @@
 import { type NetworkWorker, nftables } from "../../../native/index.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Subnets } from "../bridge/rules.ts";
-import type { NetworkComponent, NetworkTable, TableChanges } from "../component.ts";
+import type { NetworkComponent, NetworkTable, StopOptions, TableChanges } from "../component.ts";
 import { isDirectEntry } from "../direct/plan.ts";
 import { NamespaceClient } from "../mesh/namespace-client.ts";
 import { pairOf } from "../mesh/plan.ts";
@@ -66,8 +66,8 @@ export class Isolation implements NetworkComponent {
     return hasChanged ? ["the network isolation rules"] : [];
   }
 
-  async stop({ remove }: { readonly remove: boolean }, _signal: AbortSignal): Promise<void> {
-    if (remove) await this.#follow({ isIsolated: false, directSubnets: [] });
+  async stop({ isReplaced = false, remove }: StopOptions, _signal: AbortSignal): Promise<void> {
+    if (remove && !isReplaced) await this.#follow({ isIsolated: false, directSubnets: [] });
   }
 
   /** Returns whether the kernel differed from the plan. */

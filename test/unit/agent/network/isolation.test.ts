@@ -7,6 +7,7 @@ import { ClusterNetworks } from "../../../../agent/network/cluster-networks.ts";
 import type { NetworkComponent } from "../../../../agent/network/component.ts";
 import { Isolation } from "../../../../agent/network/isolation/isolation.ts";
 import { type NetworkJob, NetworkWorker } from "../../../../native/index.ts";
+import { encodeMessage } from "../../../../native/network/netlink-bytes.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { NetworkTableChange_Action, NetworkTableMessage } from "../../../../proto/gen/networks.ts";
@@ -66,4 +67,18 @@ test("running tasks are adopted, and the other components are repaired", async (
   await node.resume(request(APP), signal);
   await clock.advance(10_000);
   assert.deepEqual(calls, ["overlay", "repair"]);
+});
+
+test("the rules stay while the components are replaced for a new data path address", async () => {
+  const sent: Buffer[] = [];
+  const worker = new Kernel();
+  worker.run = (jobs) => {
+    sent.push(...jobs.flatMap(({ messages }) => messages.map((message) => encodeMessage(message, 1))));
+    return Promise.resolve([]);
+  };
+  const isolation = new Isolation({ worker, nodeId: "n1", bridgeSubnets: { v4: "10.57.240.0/20", v6: undefined } });
+  await isolation.stop({ remove: true, isReplaced: true }, signal);
+  assert.equal(sent.length, 0);
+  await isolation.stop({ remove: true }, signal);
+  assert.ok(sent.some((message) => message.includes("tsswarm-isolation")));
 });
