@@ -5,6 +5,7 @@ import type { ImagePeers, NodeIdentity } from "../../agent/index.ts";
 import { errorText, isSwarmError } from "../../proto/base/errors.ts";
 import { Group } from "../../proto/base/task-group.ts";
 import { BlobsService } from "../../proto/gen/blobs.ts";
+import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { BULK_BLOBS } from "../../proto/rpc/bulk-blobs.ts";
 import { createClient } from "../../proto/rpc/client.ts";
 import { tlsChannel } from "../../proto/rpc/channel.ts";
@@ -42,7 +43,8 @@ export async function openImageListener(options: ImageListenerOptions): Promise<
   server.add(BULK_BLOBS, peers.handlers, { read: ["worker", "manager"] });
   const forget = identity.onChange(() => credentials.reload());
   const { host } = splitHostPort(listenAddr, { flag: "--listen-addr" });
-  const ports = flags.isImagePortSet ? [port] : [port, port + 1];
+  // Firewalls that follow the manual allow no port after that of hosts with dockerd.
+  const ports = flags.isImagePortSet || port === DEFAULTS.imagePortBesideDocker ? [port] : [port, port + 1];
   let problem = "";
   const listen = async (): Promise<boolean> => {
     const gate = await listenOnFirst(ports, (each) =>
