@@ -12,7 +12,17 @@ import { errnoName, lastErrno, libc } from "./ffi.ts";
 import { inTempNetworkNamespace, probeLink, probeTables } from "./kernel-probe-net.ts";
 import { NETLINK_NETFILTER, NetlinkSocket } from "./network/netlink.ts";
 import { NO_EGRESS_HOOK, egressHookProbe, isEgressHookError } from "./network/egress-hook.ts";
-import { HOOK, baseChainsOf, dumpChains, dumpTables, ownedTablesOf } from "./network/nftables.ts";
+import {
+  FAMILY,
+  HOOK,
+  addBaseChain,
+  addTable,
+  baseChainsOf,
+  batch,
+  dumpChains,
+  dumpTables,
+  ownedTablesOf,
+} from "./network/nftables.ts";
 
 export interface KernelCheck {
   /** For example, "overlayfs". */
@@ -48,6 +58,7 @@ export async function checkKernel(
   checks.push(
     { ...runCheck("macvlan", macvlan), optional: true },
     { ...runCheck("firewall", firewall), optional: true },
+    { ...runCheck("bridge filter", bridgeFilter), optional: true },
   );
   return checks;
 }
@@ -162,6 +173,24 @@ function tables(): string {
   throw missing(
     `cannot create nf_tables NAT rules (${errnoName(errno)}); load the modules with: modprobe nf_tables nft_chain_nat`,
   );
+}
+
+function bridgeFilter(): string {
+  return inTempNetworkNamespace(() => {
+    const socket = new NetlinkSocket(NETLINK_NETFILTER);
+    const table = { family: FAMILY.BRIDGE, table: "probe" };
+    const chain = addBaseChain({ ...table, chain: "forward" }, { type: "filter", hook: HOOK.FORWARD, priority: 0 });
+    try {
+      socket.run(batch([addTable(table), chain]));
+      return "nf_tables can filter bridged traffic";
+    } catch (error) {
+      throw missing(
+        `cannot filter bridged traffic (${errorText(error)}), so tasks are rejected in a cluster with network isolation; use a kernel with CONFIG_NF_TABLES_BRIDGE`,
+      );
+    } finally {
+      socket.close();
+    }
+  });
 }
 
 /** A host firewall that filters forwarded traffic must allow rules to be added for containers. */

@@ -38,6 +38,7 @@ test("finds every feature on this host and leaves nothing behind", { timeout: 30
       "seccomp",
       "macvlan",
       "firewall",
+      "bridge filter",
     ],
   );
   assert.deepEqual(seen(), before);

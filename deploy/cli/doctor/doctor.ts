@@ -23,16 +23,18 @@ export function addDoctor(command: Command, context: Context): void {
     .option("--state-dir <dir>", `State directory of the daemon (default: from daemon.json, or ${DEFAULT_STATE_DIR})`)
     .option("--format <format>", "Set to 'json' to print the checks as JSON")
     .action(async (options: { stateDir?: string; format?: string }) => {
-      const stateDir = options.stateDir ?? configuredStateDir(context.env);
+      const configured = readStateDir(context);
+      const stateDir = options.stateDir ?? configured.stateDir;
       const checks = [
         ...(await checkKernel(context.signal)),
         ...(await checkIsolation(context)),
         ...checkPorts({
           holders: portHolders(),
           hasDockerd: isInstalled("dockerd", context.env),
-          clusterPort: storedClusterPort(stateDir),
+          clusterPort: await storedClusterPort(stateDir),
         }),
         checkStateDir(stateDir),
+        ...configured.failures,
       ];
       if (options.format === "json") print(context, JSON.stringify(checks));
       else {
@@ -43,6 +45,15 @@ export function addDoctor(command: Command, context: Context): void {
       if (checks.every((check) => check.ok || check.optional)) return;
       context.exit(1);
     });
+}
+
+/** An unreadable daemon.json is reported as a failed check, so that the other checks still run. */
+function readStateDir({ env }: Context): { readonly stateDir: string; readonly failures: readonly KernelCheck[] } {
+  try {
+    return { stateDir: configuredStateDir(env), failures: [] };
+  } catch (error) {
+    return { stateDir: DEFAULT_STATE_DIR, failures: [{ name: "daemon.json", ok: false, detail: errorText(error) }] };
+  }
 }
 
 function verdict({ ok, optional }: KernelCheck): string {
