@@ -5,10 +5,14 @@ case $(systemctl is-active tsswarmd 2> /dev/null) in
   active | activating | reloading) ;;
   *) exit 0 ;;
 esac
-if [ -d /var/lib/tsswarm/node ]; then
+# The daemon is asked, because its settings can move its state and its sockets.
+export TSSWARM_HOST=/run/tsswarm/service.sock
+if ! found=$(timeout 120 "$(dirname "$0")/deploy/bin/tsswarm" info --format '{{.Swarm.LocalNodeState}} {{.ContainersRunning}} {{.ContainersPaused}}'); then
+  echo "tsswarm: the daemon did not respond, so containers may be running on this host." >&2
+elif [ "${found%% *}" != inactive ]; then
   echo "tsswarm: this host is part of a cluster, and its containers would keep running unmanaged." >&2
   echo "Leave the cluster first: tsswarm swarm leave" >&2
-elif [ -n "$(find /run/tsswarm/s -type s 2> /dev/null)" ]; then
+elif [ "$found" != "inactive 0 0" ]; then
   echo "tsswarm: containers are running on this host, and would keep running unmanaged." >&2
   echo 'Stop them first: tsswarm stop $(tsswarm ps -q)' >&2
 else
