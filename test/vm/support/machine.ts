@@ -18,10 +18,10 @@ const DAEMON_PORT = 1025;
 export const PATIENCE_MS = 600_000;
 const CONSOLE_TAIL = 3000;
 const HARDWARE = {
-  // With QEMU 7.2, Linux 6.12 can panic after cmpxchg16b. Five-level paging only slows the emulation down.
-  amd64: { qemu: ["qemu-system-x86_64", "-M", "pc", "-cpu", "max,cx16=off,la57=off"], serial: "ttyS0" },
+  // QEMU 7.2 can hang a guest with two CPUs, and crash Linux 6.12 in cmpxchg16b. Five-level paging is only slower.
+  amd64: { qemu: ["qemu-system-x86_64", "-M", "pc", "-cpu", "max,cx16=off,la57=off", "-smp", "1"], serial: "ttyS0" },
   // Newer CPU models have pointer authentication, which is very slow to emulate.
-  arm64: { qemu: ["qemu-system-aarch64", "-M", "virt", "-cpu", "cortex-a72"], serial: "ttyAMA0" },
+  arm64: { qemu: ["qemu-system-aarch64", "-M", "virt", "-cpu", "cortex-a72", "-smp", "2"], serial: "ttyAMA0" },
 } as const;
 
 export interface MachineOptions {
@@ -172,7 +172,7 @@ export class Machine {
       ...["-device", `virtio-blk-pci,drive=d${index}`],
     ]);
     return [
-      ...[...qemu, "-accel", "tcg,thread=multi", "-smp", "2", "-m", "1024"],
+      ...[...qemu, "-accel", "tcg,thread=multi", "-m", "1024"],
       ...["-nodefaults", "-no-user-config", "-no-reboot", "-display", "none", "-serial", `file:${this.#console}`],
       ...["-kernel", system.kernel, "-initrd", system.initrd, "-append", kernel.join(" ")],
       ...disks,
