@@ -32,7 +32,7 @@ import { validateOptions } from "./validate.ts";
 /** Time for local calls to finish on shutdown. */
 const CLOSE_GRACE_MS = 1_000;
 
-async function serve(options: DaemonOptions): Promise<void> {
+async function serve(options: DaemonOptions, settings: object): Promise<void> {
   disableCoreDumps();
   const logger = createLogger({
     component: "tsswarmd",
@@ -54,7 +54,7 @@ async function serve(options: DaemonOptions): Promise<void> {
   logger.info("starting", { version: VERSION, pid: process.pid, state: options.stateDir });
   // A daemon that `tsswarm system shutdown` starts only stops the containers, and serves no API.
   const isShutdown = process.env[SHUTDOWN_VARIABLE] === "1";
-  if (!isShutdown) recordArguments(context);
+  if (!isShutdown) recordArguments(context, settings);
   const api = isShutdown ? undefined : await openEngineApi(context);
   const metricsAddr = isShutdown ? undefined : options.metricsAddr;
   const metrics =
@@ -127,9 +127,9 @@ async function serveApis(daemon: Daemon, signal: AbortSignal): Promise<void> {
   await server.close(CLOSE_GRACE_MS);
 }
 
-function recordArguments({ logger, options }: DaemonContext): void {
+function recordArguments({ logger, options }: DaemonContext, settings: object): void {
   try {
-    saveDaemonArguments(options.socket, process);
+    saveDaemonArguments(options.socket, process, settings);
   } catch (error) {
     logger.warn("failed to record the daemon's arguments; a host shutdown may not stop containers", {
       error: errorText(error),
@@ -138,11 +138,11 @@ function recordArguments({ logger, options }: DaemonContext): void {
 }
 
 try {
-  const { options, validateOnly } = loadDaemonOptions(process.argv.slice(2));
+  const { options, settings, validateOnly } = loadDaemonOptions(process.argv.slice(2));
   if (validateOnly) {
     await validateOptions(options);
     process.stderr.write("configuration OK\n");
-  } else await serve(options);
+  } else await serve(options, settings);
   process.exit();
 } catch (error) {
   if (error instanceof CommanderError) process.exit(error.exitCode);

@@ -70,13 +70,15 @@ export function parseDaemonOptions(argv: readonly string[]): DaemonOptions {
 export function loadDaemonOptions(argv: readonly string[]): {
   readonly options: DaemonOptions;
   readonly validateOnly: boolean;
+  /** The content of the configuration file. */
+  readonly settings: object;
 } {
   const command = daemonCommand().parse(argv, { from: "user" });
   const { configFile, validate = false } = command.opts<{ configFile: string; validate?: boolean }>();
   const file = readConfigFile(configFile);
   applyConfigFile(command, file);
   try {
-    return { options: optionsOf(command), validateOnly: validate };
+    return { options: optionsOf(command), validateOnly: validate, settings: file.settings };
   } catch (error) {
     if (!isSwarmError(error) || Object.keys(file.settings).length === 0) throw error;
     throw invalid(`${error.message} (check the flags and ${file.path})`);

@@ -22,12 +22,21 @@ export interface DaemonArguments {
   readonly commandLine: string;
 }
 
-export function saveDaemonArguments(socket: string, daemon: NodeJS.Process): void {
+/** `settings` is the content of daemon.json, which may be edited or broken by the time of the shutdown. */
+export function saveDaemonArguments(socket: string, daemon: NodeJS.Process, settings: object): void {
   const alias = daemon.env[ALIAS_VARIABLE] ?? "";
   if (alias !== "") linkAlias({ rpc: socket, alias });
   const env = Object.fromEntries(Object.entries(daemon.env).filter(([name]) => name.startsWith("TSSWARM")));
   const { argv, pid } = daemon;
-  const saved: DaemonArguments = { args: argv.slice(2), cwd: daemon.cwd(), env, pid, commandLine: commandLineOf(pid) };
+  const copy = `${socket}.json`;
+  writeAtomicBlocking(copy, JSON.stringify(settings));
+  const saved: DaemonArguments = {
+    args: [...argv.slice(2), "--config-file", copy],
+    cwd: daemon.cwd(),
+    env,
+    pid,
+    commandLine: commandLineOf(pid),
+  };
   writeAtomicBlocking(`${socket}.args`, JSON.stringify(saved));
 }
 

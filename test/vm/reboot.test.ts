@@ -134,10 +134,11 @@ test("a reboot of the only manager, which has all replicas, loses no request, an
   assert.doesNotMatch(log, /interrupted|not properly shut down/);
 });
 
-test("containers get their stop signal although the daemon was stopped before the reboot", async () => {
+test("containers get their stop signal although the daemon is stopped and daemon.json is broken", async () => {
   await manager.until("tsswarm node ls", (nodes) => nodes?.match(/ Ready +Active /g)?.length === 2);
-  await worker.must("systemctl stop tsswarmd");
+  await worker.must("systemctl stop tsswarmd && mkdir -p /etc/tsswarm && echo { > /etc/tsswarm/daemon.json");
   await worker.reboot();
+  await worker.must("rm /etc/tsswarm/daemon.json && systemctl restart tsswarmd");
   await assertStoppedBefore(worker, ["network.target", "remote-fs.target"]);
   await untilLogged("start stop start stop start");
 });

@@ -49,18 +49,29 @@ test("the shutdown unit finds a daemon whose socket was moved, and its arguments
   const host = environmentOf("tsswarm-shutdown.service").TSSWARM_HOST ?? assert.fail("the unit names no daemon");
   for (const name of ["before.sock", "moved.sock"]) {
     const env = environmentOf("tsswarmd.service");
-    saveDaemonArguments(join(dir, name), { env, argv: ["node", "main", name], cwd: () => "/", pid: process.pid });
+    saveDaemonArguments(
+      join(dir, name),
+      { env, argv: ["node", "main", name], cwd: () => "/", pid: process.pid },
+      { labels: [name] },
+    );
   }
   const requests = await listen(t, join(dir, "moved.sock"));
   await shutDown(t, host);
   assert.equal(requests.length, 1);
-  assert.deepEqual((await openClient({ host, env: {} }, t.signal).client.daemonArguments())?.args, ["moved.sock"]);
+  const copy = join(dir, "moved.sock.json");
+  const saved = await openClient({ host, env: {} }, t.signal).client.daemonArguments();
+  assert.deepEqual(saved?.args, ["moved.sock", "--config-file", copy]);
+  assert.deepEqual(JSON.parse(readFileSync(copy, "utf8")), { labels: ["moved.sock"] });
 });
 
 test("a daemon that is still starting is awaited, because a second one could not lock the state", async (t) => {
   const socket = join(dir, "starting.sock");
   // If the command ran a daemon with these arguments, it would fail.
-  saveDaemonArguments(socket, { env: {}, argv: ["node", "main", "--no-such-flag"], cwd: () => "/", pid: process.pid });
+  saveDaemonArguments(
+    socket,
+    { env: {}, argv: ["node", "main", "--no-such-flag"], cwd: () => "/", pid: process.pid },
+    {},
+  );
   const [requests] = await Promise.all([setTimeout(500).then(() => listen(t, socket)), shutDown(t, socket)]);
   assert.equal(requests.length, 1);
 });
@@ -68,7 +79,7 @@ test("a daemon that is still starting is awaited, because a second one could not
 test("a daemon that has exited is not awaited, even if another process has its PID", async () => {
   const socket = join(dir, "exited.sock");
   const child = spawn("sleep", ["60"]);
-  saveDaemonArguments(socket, { env: {}, argv: [], cwd: () => "/", pid: child.pid });
+  saveDaemonArguments(socket, { env: {}, argv: [], cwd: () => "/", pid: child.pid }, {});
   const saved = readDaemonArguments(socket);
   const before = isStillRunning(saved);
   child.kill();
