@@ -180,6 +180,10 @@ test("a container that claims a task's IP or MAC address does not receive the ta
   plain.sh("ip link del twin");
 });
 
+test("a node reaches its own tasks on a direct network", () => {
+  assert.equal(hostnameIn(m1.sh(`curl -sS -m 20 --noproxy '*' ${urlOf(on(fast, "eth0").v4, 80)}`)), "fast");
+});
+
 test("a build step reaches a standalone container, but not a task", async () => {
   const reach = (address: string): string => `timeout 2 wget -qO- http://${address}/`;
   const input = `FROM ${DEMO}\nRUN ${reach(bridge.tool.v4)} && ! ${reach(bridge.db.v4)}\n`;
@@ -192,6 +196,7 @@ test("without the setting every path is open, doctor says so, and new tasks have
   await setIsolation(false);
   assert.match(await doctor(), /^without .* "tsswarm swarm update --network-isolation"$/);
   assert.match(await lab.run("info"), /Network Isolation: false/);
+  assert.equal(hostnameIn(w1.sh(`curl -sS -m 20 --noproxy '*' ${urlOf(on(fast, "eth0").v4, 80)}`)), "fast");
   assert.equal(namesOf(await task("old", "m1", "--network red -p 8006:80")), "eth0,eth1,ingress0");
 });
 

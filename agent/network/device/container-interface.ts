@@ -132,3 +132,8 @@ async function addressesIn(space: NamespaceClient, pid: number): Promise<readonl
   const lists = families.map((family) => space.list({ pid }, rtnetlink.dumpAddresses(family)));
   return (await Promise.all(lists)).flatMap(rtnetlink.addressesOf);
 }
+
+/** Inside a container, the number of an interface's own routing table, which is also the priority of its rule. */
+export function interfaceTable(index: number): number {
+  return 1_000 + index;
+}

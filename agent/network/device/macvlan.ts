@@ -16,15 +16,13 @@ import {
   type NetworkSandbox,
   hasProcessExited,
 } from "../component.ts";
-import { deviceIn, ensureInterface, isFamilySupported } from "./container-interface.ts";
+import { deviceIn, ensureInterface, isFamilySupported, interfaceTable } from "./container-interface.ts";
 
 export interface MacvlansOptions {
   readonly worker: NetworkWorker;
 }
 
 const EVERYWHERE = { v4: "0.0.0.0/0", v6: "::/0" } as const;
-/** Inside a container, each interface's routing table number and rule priority is this plus the interface index. */
-const FIRST_TABLE = 1_000;
 
 export function isMacvlan(network: NetworkEntry): boolean {
   return network.driver === MACVLAN_DRIVER;
@@ -122,7 +120,7 @@ export class Macvlans implements NetworkComponent {
     const link = await deviceIn(this.#space, { pid, mac: device.mac });
     if (link === undefined) return;
     const { index } = link;
-    const table = FIRST_TABLE + index;
+    const table = interfaceTable(index);
     for (const { address } of device.addresses.filter((each) => isFamilySupported(each.address))) {
       const isV6 = address.includes(":");
       const via = network.gateways.find((each) => each.includes(":") === isV6);

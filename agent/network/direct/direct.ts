@@ -135,7 +135,8 @@ export class DirectNetworks implements NetworkComponent {
     const { interfaceName, network } = attachment;
     const subnet = pairOf(network.subnets)?.v4 ?? "";
     const mtu = network.mtu > 0 ? Math.min(network.mtu, uplink.mtu) : uplink.mtu;
-    return this.#kernel.plug({ address: addressOf(attachment), subnet, mtu, interfaceName, pid });
+    const veth = { address: addressOf(attachment), subnet, mtu, interfaceName, pid };
+    return this.#kernel.plug({ ...veth, uplink: uplink.address, isInternal: network.internal });
   }
 
   async #repairAttachment(

@@ -12,7 +12,8 @@ import { defined } from "../../../proto/base/assert.ts";
 import { ipBytes } from "../../../proto/base/ip.ts";
 import type { DirectPlan, Uplink } from "./plan.ts";
 import { HostFirewall } from "../bridge/host-firewall.ts";
-import { nextInterfaceName } from "../device/container-interface.ts";
+import { interfaceTable, nextInterfaceName } from "../device/container-interface.ts";
+import { stripPrefixLength } from "../dns/records.ts";
 import { subnetOf } from "../mesh/static-config.ts";
 import { MESH } from "../mesh/constants.ts";
 import { macOf } from "../mesh/plan.ts";
@@ -34,6 +35,9 @@ export interface DirectVeth {
   /** In CIDR notation. */
   readonly subnet: string;
   readonly mtu: number;
+  /** The node's address on the nodes' subnet, in CIDR notation. */
+  readonly uplink: string;
+  readonly isInternal: boolean;
   /** The name of the container's end. Defaults to the next free one. */
   readonly interfaceName: string | undefined;
   /** A process in the container's namespace. */
@@ -65,7 +69,7 @@ export class DirectKernel {
 
   /** Creates or repairs the veth. Returns a description of each repair. */
   async plug(veth: DirectVeth): Promise<readonly string[]> {
-    const { address, subnet, mtu, pid } = veth;
+    const { address, subnet, mtu, pid, uplink } = veth;
     const name = nameOf(address);
     const mac = macOf(address);
     const found: string[] = [];
@@ -95,11 +99,25 @@ export class DirectKernel {
       rtnetlinkNeighbours.putNeighbour({ index, address: hop, mac: MESH.gateway.mac }),
       rtnetlinkRouting.putRoute({ to: subnetOf(subnet), via: hop, index, onlink: true, source: address }),
     ]);
+    if (!veth.isInternal) {
+      // Replies to the nodes must not take the default route, where their source address counts as forged.
+      const table = interfaceTable(index);
+      const rule = { family: rtnetlink.AF.INET, priority: table, table, from: `${address}/32` };
+      await this.#space.route({ pid }, [
+        rtnetlinkRouting.putRoute({ to: subnetOf(uplink), via: hop, index, onlink: true, table }),
+      ]);
+      await this.#space.ensure({ pid }, [rtnetlinkRouting.addRule(rule)]);
+    }
     // Containers must not act as routers, even if the host accepts advertisements on other interfaces.
     await this.#space.set("host", [[`net/ipv6/conf/${name}/accept_ra`, "0"]]);
     await this.#space.route("host", [
       rtnetlink.setUp(here.index),
-      rtnetlinkRouting.putRoute({ to: `${address}/32`, index: here.index, table: TABLE }),
+      rtnetlinkRouting.putRoute({
+        to: `${address}/32`,
+        index: here.index,
+        table: TABLE,
+        source: stripPrefixLength(uplink),
+      }),
       rtnetlinkNeighbours.putNeighbour({ index: here.index, address, mac }),
     ]);
     return found;
