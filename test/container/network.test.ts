@@ -236,6 +236,20 @@ function tests(): void {
     assert.match(check?.detail ?? "", /table firewalld is owned by the host's firewall .*: set NftablesTableOwner=no/);
   });
 
+  test("only existing tasks have permanent neighbour entries", async (t) => {
+    const entries = (): string => sh("ip neigh show dev tsswarm0 nud permanent");
+    await lab.container(t);
+    const own = entries();
+    assert.equal(own.trim().split("\n").length, 2, own);
+    sh("ip neigh add 192.0.2.9 lladdr 02:42:c0:00:02:09 dev tsswarm0");
+    await lab.network.stop({ remove: false }, bound());
+    lab.renew();
+    await lab.network.start(bound());
+    assert.equal(entries(), own);
+    await lab.network.reconcile(new Set(), bound());
+    assert.equal(entries(), "");
+  });
+
   test("restores the ruleset, the bridge and forwarding after external removal", async (t) => {
     const { id, peer } = await lab.container(t, "8084:80");
     const breakings = [

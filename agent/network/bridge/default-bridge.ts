@@ -354,8 +354,9 @@ export class DefaultBridge {
   #wanted(subnet: IpRange): DesiredBridge {
     const attached = [...this.#reserved].filter(([taskId]) => this.#attached.has(taskId));
     const elements = attached.flatMap(([taskId]) => this.#elementsOf(taskId));
-    const veths = new Map(attached.map(([taskId, reserved]) => [vethName(taskId), this.#addressOf(reserved)]));
-    return { subnets: this.#subnetsOf(subnet), elements, veths };
+    const veths = new Map(attached.map(([taskId, each]) => [vethName(taskId), this.#addressOf(each)]));
+    const reserved = new Set(this.#reserved.values().map(({ address }) => address));
+    return { subnets: this.#subnetsOf(subnet), elements, veths, reserved };
   }
 
   #addressOf({ address: v4, addressV6: v6 }: Reserved): AddressPair {

@@ -50,6 +50,8 @@ export interface DesiredBridge {
   readonly elements: readonly PortElement[];
   /** The containers' addresses, by the name of the host end of their veth. */
   readonly veths: ReadonlyMap<string, AddressPair>;
+  /** The IPv4 addresses of all tasks, including those that are about to be attached. */
+  readonly reserved: ReadonlySet<string>;
 }
 
 export class BridgeKernel {
@@ -72,6 +74,7 @@ export class BridgeKernel {
     for (const [name, value] of this.#sysctls(subnets)) await writeSysctl(name, value);
     for (const [family, subnet] of familiesOf(subnets)) await this.#ensureAddresses(family, subnet);
     await this.#connectVeths(wanted().veths);
+    await this.#unbindOthers(wanted);
     await this.#nft(tableMessages({ bridge: this.#bridge, subnets }, wanted().elements));
     await this.firewall.pass();
   }
@@ -190,6 +193,7 @@ export class BridgeKernel {
 
   /** Deletes a container's neighbour entries, because a standalone container may get its address with another MAC. */
   async unbind(address: AddressPair): Promise<void> {
+    if (this.#bridgeIndex === 0) return;
     for (const each of taskNeighbours(this.#bridgeIndex, address))
       await this.#runIgnoring([rtnetlinkNeighbours.deleteNeighbour(each)], "ENOENT", "ENODEV");
   }
@@ -270,6 +274,16 @@ export class BridgeKernel {
     this.#hairpins.clear();
     const all = new Set(await this.veths());
     await this.#setHairpins([...veths.keys()].filter((name) => all.has(name)));
+  }
+
+  /** Releases before 0.3.0 leave the neighbour entries of the tasks that they remove. Standalone containers have no IPv6. */
+  async #unbindOthers(wanted: () => DesiredBridge): Promise<void> {
+    const messages = [rtnetlinkNeighbours.dumpNeighbours(FAMILY.v4)];
+    const [list = []] = await this.#worker.run([{ protocol: "route", messages }]);
+    const { reserved } = wanted();
+    for (const { address, index, mac } of rtnetlinkNeighbours.neighboursOf(list))
+      if (index === this.#bridgeIndex && mac === macOf(address) && !reserved.has(address))
+        await this.unbind({ v4: address });
   }
 
   async #setHairpins(veths: Iterable<string>): Promise<void> {
