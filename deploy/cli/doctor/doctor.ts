@@ -31,7 +31,7 @@ export function addDoctor(command: Command, context: Context): void {
         ...checkPorts({
           holders: portHolders(),
           hasDockerd: isInstalled("dockerd", context.env),
-          clusterPort: await storedClusterPort(stateDir),
+          clusterPort: storedClusterPort(stateDir),
         }),
         checkStateDir(stateDir),
         ...configured.failures,

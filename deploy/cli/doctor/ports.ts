@@ -1,11 +1,10 @@
 // The checks of `tsswarm doctor` for the cluster's ports, all of which Docker Swarm uses too. A conflict is a warning,
 // because flags can move each port.
 
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { KernelCheck } from "../../../native/index.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
-import { splitHostPort } from "../../daemon/addresses.ts";
-import { readAddresses } from "../../daemon/config.ts";
 import type { PortHolder } from "./port-holders.ts";
 
 const DAEMON = "tsswarmd";
@@ -22,12 +21,13 @@ export function checkPorts(host: PortsHost): readonly KernelCheck[] {
 }
 
 /** Returns the port of the listen address that the node stored when it joined its cluster. */
-export async function storedClusterPort(stateDir: string): Promise<number | undefined> {
+export function storedClusterPort(stateDir: string): number | undefined {
   try {
-    const addresses = await readAddresses(join(stateDir, "node"));
-    return addresses === null ? undefined : splitHostPort(addresses.listenAddr, { flag: "--listen-addr" }).port;
+    const text = readFileSync(join(stateDir, "node", "addresses.json"), "utf8");
+    const port = /"listenAddr":\s*"[^"]*:(\d+)"/.exec(text)?.[1];
+    return port === undefined ? undefined : Number(port);
   } catch {
-    // The caller is not root, which another check reports.
+    // The node is not in a cluster, or the caller is not root, which another check reports.
     return undefined;
   }
 }

@@ -41,9 +41,9 @@ test("free ports, our own, and a resolved conflict give no warning", () => {
 test("the cluster port is read from the file that the daemon writes", async (t) => {
   const dir = mkdtempSync(join(tmpdir(), "doctor-"));
   t.after(() => rmSync(dir, { recursive: true }));
-  assert.equal(await storedClusterPort(dir), undefined);
+  assert.equal(storedClusterPort(dir), undefined);
   await writeAddresses(join(dir, "node"), { listenAddr: "[::]:2378", advertiseAddr: "[fd00::1]:1", dataPathAddr: "" });
-  assert.equal(await storedClusterPort(dir), 2378);
+  assert.equal(storedClusterPort(dir), 2378);
 });
 
 test("listeners are found with their process", async (t) => {
