@@ -88,8 +88,8 @@ export class BridgeKernel {
         { protocol: "route" as const, messages: [rtnetlink.dumpAddresses(FAMILY[family])] },
         { protocol: "nftables" as const, messages: [nftables.dumpRules(TABLES[family])] },
         { protocol: "nftables" as const, messages: [nftables.dumpElements(PORTS[family])] },
-        { protocol: "route" as const, messages: [rtnetlinkNeighbours.dumpNeighbours(FAMILY[family])] },
       ]),
+      { protocol: "route", messages: [rtnetlinkNeighbours.dumpNeighbours(0)] },
     ]);
     let lists;
     try {
@@ -105,10 +105,8 @@ export class BridgeKernel {
     // A missing veth was deleted with its container, which will be detached soon.
     const plugged = links.filter((link) => veths.has(link.name));
     if (plugged.some((link) => !this.#isConnected(link))) found.push("a container's veth");
-    const bound = new Set<string>();
     for (const [at, [family, subnet]] of families.entries()) {
-      const [addresses = [], rules = [], ports = [], neighbours = []] = lists.slice(1 + 4 * at);
-      for (const each of rtnetlinkNeighbours.neighboursOf(neighbours)) bound.add(neighbourText(each));
+      const [addresses = [], rules = [], ports = []] = lists.slice(1 + 3 * at);
       const known = rtnetlink.addressesOf(addresses).filter((each) => each.index === bridge?.index);
       const own = bridgeAddresses(subnet);
       if (!own.every(({ address }) => known.some((each) => each.address === address)))
@@ -120,11 +118,10 @@ export class BridgeKernel {
       if (!sameTexts(nftables.elementsOf(ports).map(elementText), wantedPorts.map(elementText)))
         found.push(`the published ports, ${family}`);
     }
+    const bound = new Set(rtnetlinkNeighbours.neighboursOf(lists.at(-1) ?? []).map(neighbourText));
     const tasks = plugged.flatMap(({ name }) => veths.get(name) ?? []);
-    if (
-      tasks.flatMap((task) => taskNeighbours(this.#bridgeIndex, task)).some((each) => !bound.has(neighbourText(each)))
-    )
-      found.push("a container's neighbour entry");
+    const neighbours = tasks.flatMap((task) => taskNeighbours(this.#bridgeIndex, task));
+    if (!neighbours.every((each) => bound.has(neighbourText(each)))) found.push("a container's neighbour entry");
     for (const [name, value] of this.#sysctls(subnets)) if ((await readSysctl(name)) !== value) found.push(name);
     if ((await this.#withoutHairpin(plugged.map((link) => link.name))).length > 0) found.push("hairpin mode");
     return found;

@@ -123,13 +123,12 @@ export class Resolvers {
   }
 
   close(containerId: string): void {
-    this.#forget(containerId)?.close();
+    this.#forget(containerId)?.server.close();
   }
 
   /** Like `close`, but first answers the queries that were already read. */
   async drain(containerId: string): Promise<void> {
-    const served = this.#served.get(containerId);
-    this.#forget(containerId);
+    const served = this.#forget(containerId);
     if (served === undefined) return;
     await this.#deleteOldFlows(served).catch((error: unknown) => {
       if (!hasProcessExited(served.resolver.pid))
@@ -157,13 +156,13 @@ export class Resolvers {
     for (const containerId of [...this.#served.keys(), ...this.#starting.keys()]) this.close(containerId);
   }
 
-  #forget(containerId: string): DnsServer | undefined {
+  #forget(containerId: string): Served | undefined {
     const served = this.#served.get(containerId);
     this.#starting.get(containerId)?.();
     this.#starting.delete(containerId);
     this.#served.delete(containerId);
     if (served !== undefined) this.#options.handover?.release(containerId);
-    return served?.server;
+    return served;
   }
 
   #serveLater(resolver: Resolver, waitedMs: number): void {
