@@ -151,7 +151,7 @@ export class Dispatcher {
   /** Runs until the signal aborts. Nodes that were ready become unknown until they register again. */
   async run(signal: AbortSignal): Promise<void> {
     const group = new Group(signal);
-    const feed = new NetworkFeed(this.#options);
+    const feed = new NetworkFeed({ ...this.#options, signal: group.signal });
     this.#networks = feed;
     const unsubscribe = this.#options.store.subscribe((commit) => {
       this.#observe(commit);

@@ -18,8 +18,9 @@ const HEALTH = [
 ];
 /** Clients by name use port 8000 in every version. */
 const SERVER = ["tsswarm/demo:1", "sh", "-c", "/httpd 8000 & exec /httpd"];
-/** Just under the keepalive timeout, which would end the node's connection. */
-const STALL_MS = 4_800;
+/** Longer than the wait for a node when no other task of the service runs. */
+const STALL_MS = 4_000;
+const DISCONNECTED_MS = 800;
 const NEXT = [
   ...["--image=tsswarm/demo:2", "--env-add=PORT=81", "--publish-rm=80", "--publish-add=8080:81"],
   ...["--network-rm=old", "--network-add=name=new,alias=www"],
@@ -56,7 +57,7 @@ test("a new target port and another network lose no request in a canary, a rollb
   assert.deepEqual(await versions([byPort, byName, byAlias]), ["2", "2", "2"]);
 });
 
-test("a task serves until a node whose daemon stalls has stopped sending to it", async (t) => {
+test("a task serves until a node that stalls and then reconnects has stopped sending to it", async (t) => {
   const placed = ["--replicas=2", "--constraint=node.hostname==m1", "--env=PORT=80", "--publish=8090:80"];
   await lab.create("steady", ...placed, ...HEALTH, ...SERVER);
   await untilUpdated(lab, "steady");
@@ -68,6 +69,9 @@ test("a task serves until a node whose daemon stalls has stopped sending to it",
   process.kill(pid, "SIGSTOP");
   try {
     await Promise.all([lab.run("service", "scale", "-d", "steady=1"), setTimeout(STALL_MS)]);
+    const ended = await lab.on("m1", ["ss", "-Ht", "--kill", "dst", lab.address("w1"), "sport", "=", ":2377"]);
+    assert.match(ended.stdout, /:2377/);
+    await setTimeout(DISCONNECTED_MS);
   } finally {
     process.kill(pid, "SIGCONT");
   }

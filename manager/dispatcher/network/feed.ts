@@ -24,6 +24,8 @@ const CONFIRM_MS_MAX = 3_000;
  * that those tasks could serve.
  */
 const HANDOVER_MS_MAX = 20_000;
+/** How long stops still wait for a node whose stream ended. Its kernel keeps routing while it reconnects. */
+const RECONNECT_MS = 3_000;
 
 /** Limit on task ids in one log line. */
 const NAMED_MAX = 5;
@@ -32,12 +34,15 @@ export interface NetworkFeedOptions {
   readonly store: Store;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** Aborts when this manager stops leading. */
+  readonly signal: AbortSignal;
 }
 
 interface Subscriber {
   readonly subscription: NetworkSubscription;
   /** Notified when there is something to send. */
   readonly changed: Notifier;
+  isConnected: boolean;
   /** Set when a wait for this node timed out. It is not waited for again until it acknowledges something. */
   isLate: boolean;
   /** Set when the node missed a full handover. Stops wait only briefly for it until it acknowledges something. */
@@ -72,10 +77,11 @@ export class NetworkFeed {
 
   /** Streams one node's table until the signal aborts. A new stream for the same node replaces the old one. */
   async *table(nodeId: string, signal: AbortSignal): AsyncGenerator<NetworkTableMessage, void, undefined> {
-    const subscription = new NetworkSubscription(nodeId, this.#kept);
+    const subscription = new NetworkSubscription(nodeId, this.#kept, this.#subscribers.get(nodeId)?.subscription);
     const subscriber: Subscriber = {
       subscription,
       changed: new Notifier(),
+      isConnected: true,
       isLate: false,
       isStuck: false,
       programPorts: [],
@@ -96,9 +102,19 @@ export class NetworkFeed {
         else this.#wake();
       }
     } finally {
+      this.#disconnect(nodeId, subscriber);
+    }
+  }
+
+  #disconnect(nodeId: string, subscriber: Subscriber): void {
+    subscriber.isConnected = false;
+    subscriber.programPorts = [];
+    this.#wake();
+    const forget = (): void => {
       if (this.#subscribers.get(nodeId) === subscriber) this.#subscribers.delete(nodeId);
       this.#wake();
-    }
+    };
+    void this.#options.clock.sleep(RECONNECT_MS, this.#options.signal).then(forget, forget);
   }
 
   /** Returns the published ports that other processes occupy, by node id. */
@@ -142,7 +158,8 @@ export class NetworkFeed {
    */
   async untilKnown(keys: readonly EntryKey[], signal: AbortSignal): Promise<readonly string[]> {
     const late = await this.#confirmed(
-      ({ subscription, isLate }) => isLate || keys.every((key) => subscription.hasConfirmed(key)),
+      ({ subscription, isConnected, isLate }) =>
+        !isConnected || isLate || keys.every((key) => subscription.hasConfirmed(key)),
       { ms: CONFIRM_MS_MAX, signal },
     );
     for (const nodeId of late) {
@@ -153,8 +170,8 @@ export class NetworkFeed {
   }
 
   /**
-   * Withdraws the task from every table and waits until all connected nodes acknowledge or the timeout expires. Returns
-   * the ids of nodes that have not acknowledged.
+   * Withdraws the task from every table and waits until all connected and reconnecting nodes acknowledge or the timeout
+   * expires. Returns the ids of nodes that have not acknowledged.
    */
   async withdraw(taskId: string, signal: AbortSignal): Promise<readonly string[]> {
     this.#invalidate(this.#catalog.withdraw(taskId));

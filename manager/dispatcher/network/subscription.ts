@@ -33,10 +33,17 @@ export class NetworkSubscription {
   /** True until the initial table has been sent in full. */
   #first = true;
 
-  constructor(nodeId: string, catalog: EntrySource) {
+  /** `previous` is the node's last subscription, whose routes stay in its kernel until it applies the initial table. */
+  constructor(nodeId: string, catalog: EntrySource, previous?: NetworkSubscription) {
     this.#nodeId = nodeId;
     this.#catalog = catalog;
     this.#dirty = new Set(catalog.keysFor(nodeId));
+    if (previous === undefined) return;
+    const served = [...previous.#sent.keys()]
+      .filter((key) => previous.#serves(key))
+      .map((key) => parseEntryKey(key).id);
+    // A node acknowledges nothing before the whole initial table.
+    for (const taskId of [...previous.#leaving.keys(), ...served]) this.#leaving.set(taskId, 1);
   }
 
   get hasChanges(): boolean {

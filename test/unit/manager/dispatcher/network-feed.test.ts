@@ -154,8 +154,8 @@ test("a task is withdrawn once every connected node confirms, and a node that ha
   const networks = [{ networkId: "front", addresses: ["10.0.0.2/24"] }];
   await addTask(store, "t1", { nodeId: "n1", networks });
   await addTask(store, "t2", { nodeId: "n2", networks });
-  const feed = new NetworkFeed({ store, clock, logger: silentLogger });
   const stop = new AbortController();
+  const feed = new NetworkFeed({ store, clock, logger: silentLogger, signal: stop.signal });
   const heard = new Map<string, NetworkTableMessage[]>();
   const readers = ["n1", "n2"].map(async (id) => {
     for await (const message of feed.table(id, stop.signal)) heard.set(id, [...(heard.get(id) ?? []), message]);
@@ -190,8 +190,8 @@ test("a stop waits 20 s for a slow node while other tasks run, but not twice, an
   const networks = [{ networkId: "front", addresses: ["10.0.0.2/24"] }];
   for (const id of ["t1", "t2", "t3", "t4"]) await addTask(store, id, { nodeId: "n1", networks });
   await addTask(store, "only", { nodeId: "n1", serviceId: "s2", networks });
-  const feed = new NetworkFeed({ store, clock, logger: silentLogger });
   const stop = new AbortController();
+  const feed = new NetworkFeed({ store, clock, logger: silentLogger, signal: stop.signal });
   let sequence = 0;
   const reader = (async () => {
     for await (const message of feed.table("n1", stop.signal)) sequence = message.resultsIn;
@@ -217,13 +217,53 @@ test("a stop waits 20 s for a slow node while other tasks run, but not twice, an
   await Promise.allSettled([reader]);
 });
 
+test("a stop waits for a node that reconnects, and 3 s for one that does not", async () => {
+  const { store, clock } = await prepared();
+  const networks = [{ networkId: "front", addresses: ["10.0.0.2/24"] }];
+  for (const id of ["t1", "t2", "t3", "t4"]) await addTask(store, id, { nodeId: "n1", networks });
+  const stop = new AbortController();
+  const feed = new NetworkFeed({ store, clock, logger: silentLogger, signal: stop.signal });
+  const connect = async () => {
+    const stream = feed.table("n1", stop.signal);
+    const { value } = await stream.next();
+    return { confirm: () => feed.acknowledge("n1", value?.resultsIn ?? 0), end: () => stream.return() };
+  };
+  const stopped: string[] = [];
+  const withdraw = (id: string) => void feed.withdraw(id, stop.signal).then(() => stopped.push(id));
+  const stoppedAfter = async (ms: number) => {
+    await settled(8);
+    await clock.advance(ms);
+    await settled(8);
+    return stopped;
+  };
+
+  const first = await connect();
+  first.confirm();
+  withdraw("t1");
+  await first.end();
+  withdraw("t2");
+  assert.deepEqual(await stoppedAfter(2_000), []);
+  await (await connect()).end();
+  const third = await connect();
+  assert.deepEqual(await stoppedAfter(5_000), [], "the new table is sent, but not applied");
+  third.confirm();
+  assert.deepEqual(await stoppedAfter(0), ["t1", "t2"]);
+
+  withdraw("t3");
+  assert.deepEqual(await stoppedAfter(4_000), ["t1", "t2"]);
+  await third.end();
+  assert.deepEqual(await stoppedAfter(2_900), ["t1", "t2"]);
+  assert.deepEqual(await stoppedAfter(100), ["t1", "t2", "t3"]);
+  assert.equal(clock.pending, 0);
+});
+
 test("a task counts as running once every responsive node confirms that it routes to the task", async () => {
   const { store, clock } = await prepared();
   const networks = [{ networkId: "front", addresses: ["10.0.0.2/24"] }];
   for (const [index, id] of NODES.entries())
     await addTask(store, `t${index + 1}`, { nodeId: id, networks, state: TaskState.STARTING });
-  const feed = new NetworkFeed({ store, clock, logger: silentLogger });
   const stop = new AbortController();
+  const feed = new NetworkFeed({ store, clock, logger: silentLogger, signal: stop.signal });
   const heard = new Map<string, NetworkTableMessage>();
   const readers = ["n1", "n2"].map(async (id) => {
     for await (const message of feed.table(id, stop.signal)) heard.set(id, message);
