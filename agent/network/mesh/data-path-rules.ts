@@ -60,8 +60,8 @@ export function dataPathRules(options: DataPathOptions, ofCluster: readonly Expr
       comment: "the data path port, by incoming interface",
       expressions: [...toPort, statements.jump(target)],
     })),
-    ...fromContainers,
-    // Routes can be asymmetric, as when one node uses its public address and another its private one.
+    // The usual case comes first. Routes can be asymmetric, as when one node uses its public address and another its
+    // private one.
     {
       chain: DATA_PATH_CHAINS.guard,
       comment: "to the data path address, on its own interface",
@@ -72,6 +72,7 @@ export function dataPathRules(options: DataPathOptions, ofCluster: readonly Expr
         statements.returned(),
       ],
     },
+    ...fromContainers,
     {
       chain: DATA_PATH_CHAINS.guard,
       comment: "from an interface that has no route to the sender",

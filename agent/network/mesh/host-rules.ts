@@ -94,12 +94,10 @@ export function vxlanRules(options: DataPathOptions): readonly TableRule[] {
   });
   // Once masqueraded to the node's address, such packets would be accepted as overlay traffic.
   const fromWithin = (family: keyof AddressPair): TableRule => ({
-    chain: "forward",
+    chain: DATA_PATH_CHAINS.forward,
     comment: `no container speaks to the data path of nodes, ${family}`,
     expressions: [
       ...ofFamily(family),
-      ...[meta(META.L4PROTO, R.A), compare(R.A, Buffer.from([PROTOCOL_NUMBER.udp]))],
-      ...[payload(UDP_PORT, R.A), compare(R.A, u16be(dataPathPort))],
       payload({ base: 1, offset: DESTINATION[family], length: lengthOf(family) }, R.A),
       statements.inSet({ name: PEERS[family].set, from: R.A }),
       payload({ base: 1, offset: SOURCE[family], length: lengthOf(family) }, R.A),

@@ -153,6 +153,18 @@ export function ingressRules({ plan, devices }: IngressOptions): readonly TableR
       expressions: [...isGone(family), statements.reject("tcpReset")],
     })),
     { chain: FROM_HOST, ...untracked },
+    // Most packets leave the chain at one of its first two rules.
+    { chain: "marks", comment: "from the host", expressions: [...cameBy(devices.ingress), verdict(VERDICT.ACCEPT)] },
+    {
+      chain: "marks",
+      comment: "replies return through the node where the client connected",
+      expressions: [
+        ...[conntrack(CT.DIRECTION, R.A), compare(R.A, Buffer.from([DIRECTION.REPLY]))],
+        conntrack(CT.MARK, R.A),
+        statements.setMeta(META.MARK, R.A),
+        verdict(VERDICT.ACCEPT),
+      ],
+    },
     {
       chain: "marks",
       comment: "which node the client came in by",
@@ -167,7 +179,6 @@ export function ingressRules({ plan, devices }: IngressOptions): readonly TableR
       chain: "marks",
       comment: `tasks of internal networks have no way out, ${family}`,
       expressions: [
-        ...[meta(META.IIF, R.A), compare(R.A, hostU32(devices.ingress), COMPARE.NEQ)],
         ...[meta(META.IIF, R.A), compare(R.A, hostU32(devices.vxlan), COMPARE.NEQ)],
         ...[conntrack(CT.DIRECTION, R.A), compare(R.A, Buffer.from([DIRECTION.ORIGINAL]))],
         ...ofFamily(family),
@@ -176,16 +187,6 @@ export function ingressRules({ plan, devices }: IngressOptions): readonly TableR
         statements.reject("unreachable"),
       ],
     })),
-    {
-      chain: "marks",
-      comment: "answers go back that way",
-      expressions: [
-        ...[meta(META.IIF, R.A), compare(R.A, hostU32(devices.ingress), COMPARE.NEQ)],
-        ...[conntrack(CT.DIRECTION, R.A), compare(R.A, Buffer.from([DIRECTION.REPLY]))],
-        conntrack(CT.MARK, R.A),
-        statements.setMeta(META.MARK, R.A),
-      ],
-    },
   ];
 }
 
