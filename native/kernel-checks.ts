@@ -21,7 +21,7 @@ import {
   batch,
   dumpChains,
   dumpTables,
-  ownedTablesOf,
+  tablesOf,
 } from "./network/nftables.ts";
 
 export interface KernelCheck {
@@ -197,7 +197,7 @@ function bridgeFilter(): string {
 function firewall(): string {
   const socket = new NetlinkSocket(NETLINK_NETFILTER);
   try {
-    const owned = ownedTablesOf(socket.run([dumpTables()]));
+    const owned = tablesOf(socket.run([dumpTables()])).filter(({ isOwned }) => isOwned);
     const chains = baseChainsOf(socket.run([dumpChains(0)])).filter(({ hook }) => hook === HOOK.FORWARD);
     const closed = owned.find((each) =>
       chains.some(({ family, table }) => family === each.family && table === each.table),

@@ -3,7 +3,6 @@
 
 import { type NetworkWorker, nftables } from "../../native/index.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { isSwarmError } from "../../proto/base/errors.ts";
 import { HOST_TABLE } from "./mesh/host-rules.ts";
 import { TABLES } from "./bridge/rules.ts";
 import type { TableName } from "./rule-helpers.ts";
@@ -26,8 +25,13 @@ export function watchRules({ clock, repair, tables, worker }: RulesWatchOptions)
   let cancel = (): void => undefined;
   let ended = false;
   const check = async (): Promise<void> => {
-    const found = new Set<TableName>();
-    for (const table of tables ?? WATCHED) if (await isThere(worker, table)) found.add(table);
+    const [answer = []] = await worker.run([{ protocol: "nftables", messages: [nftables.dumpTables()] }]);
+    const all = nftables.tablesOf(answer);
+    const found = new Set(
+      (tables ?? WATCHED).filter(({ family, table }) =>
+        all.some((each) => each.family === family && each.table === table),
+      ),
+    );
     const isGone = [...there].some((table) => !found.has(table));
     there = found;
     if (isGone && !ended) await repair();
@@ -46,14 +50,4 @@ export function watchRules({ clock, repair, tables, worker }: RulesWatchOptions)
     ended = true;
     cancel();
   };
-}
-
-async function isThere(worker: NetworkWorker, table: TableName): Promise<boolean> {
-  try {
-    await worker.run([{ protocol: "nftables", messages: [nftables.getTable(table)] }]);
-    return true;
-  } catch (error) {
-    if (isSwarmError(error) && error.details["errno"] === "ENOENT") return false;
-    throw error;
-  }
 }

@@ -77,24 +77,19 @@ export function addTable({ family, table }: TableName): NetlinkMessage {
   });
 }
 
-/** Fails with ENOENT if the table does not exist. */
-export function getTable({ family, table }: TableName): NetlinkMessage {
-  return message(MESSAGE.GETTABLE, { family, flags: FLAGS.ACK, attributes: [[1, table]] });
-}
-
 /** Lists the tables of all families. */
 export function dumpTables(): NetlinkMessage {
   return message(MESSAGE.GETTABLE, { family: 0, flags: FLAGS.DUMP, attributes: [] });
 }
 
-/** Parses a dumpTables reply for tables with the owner flag. Other processes get EPERM when they change those. */
-export function ownedTablesOf(messages: readonly ReceivedMessage[]): readonly TableName[] {
+/** Parses a dumpTables reply. Other processes get EPERM when they change a table that is owned. */
+export function tablesOf(messages: readonly ReceivedMessage[]): readonly (TableName & { readonly isOwned: boolean })[] {
   const FLAG_OWNER = 2;
   return messages.flatMap(({ type, payload }) => {
     if (type !== ((SUBSYSTEM << 8) | MESSAGE.NEWTABLE)) return [];
     const attributes = decodeAttributes(payload.subarray(4));
     const isOwned = ((attributes.get(2)?.readUInt32BE(0) ?? 0) & FLAG_OWNER) !== 0;
-    return isOwned ? [{ family: payload[0] ?? 0, table: text(attributes.get(1)) }] : [];
+    return { family: payload[0] ?? 0, table: text(attributes.get(1)), isOwned };
   });
 }
 
