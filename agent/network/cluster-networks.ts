@@ -171,10 +171,12 @@ export class ClusterNetworks {
     return this.#turn.run(async () => {
       const changes = this.#table.take(message);
       if (changes === undefined) return undefined;
-      if (message.resultsIn > 0) this.#file.note(() => this.#table.encode(), this.#table.encodeChanges(changes));
       if (changes.nodes.size > 0) this.#survey.measureSoon();
       const self = this.#table.nodes.get(this.#nodeId ?? "");
-      const followed = await this.#components.follow(self, changes, signal);
+      // The kernel comes first, because task starts and stops wait for it.
+      const followed = await this.#components.follow(self, changes, signal).finally(() => {
+        if (message.resultsIn > 0) this.#file.note(() => this.#table.encode(), this.#table.encodeChanges(changes));
+      });
       if (message.complete) this.#listener?.onTable();
       for (const notice of this.#newer) notice.raise();
       return followed ? this.#table.sequence : undefined;

@@ -307,6 +307,8 @@ function sameFrame(a: MeshPlan, b: MeshPlan): boolean {
 }
 
 function setMessages(from: MeshPlan, to: MeshPlan): readonly Message[] {
+  const samePeers = from.peers.length === to.peers.length && from.peers.every((peer, at) => peer === to.peers[at]);
+  if (samePeers && from.vnis.join() === to.vnis.join()) return [];
   const before = hostSets(from);
   return [...hostSets(to)].flatMap(([set, keys]) => {
     const had = before.get(set) ?? [];

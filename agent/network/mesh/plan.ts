@@ -63,6 +63,9 @@ export interface MeshPlan {
 
 /** The last two bytes of a node's address are its conntrack zone, so the network can be no larger than a /16. */
 const PREFIX_MIN = 16;
+/** Parsed addresses. A table replaces an entry when it changes, and most entries are the same in the next plan. */
+const PEERS = new WeakMap<NodeEntry, OrderedPeer | undefined>();
+const PLACED = new WeakMap<NetworkEntry, WeakMap<EndpointEntry, Placed | undefined>>();
 
 /** Returns undefined if there is no ingress network or this node has no address on it yet. */
 export function planMesh(table: NetworkTable, nodeId: string): MeshPlan | undefined {
@@ -72,17 +75,17 @@ export function planMesh(table: NetworkTable, nodeId: string): MeshPlan | undefi
   const subnets = pairOf(network.subnets);
   const address = addressOf(own);
   if (subnets === undefined || address === undefined || parseSubnet(subnets.v4).prefix < PREFIX_MIN) return undefined;
-  const peers = new Map<string, MeshPeer>();
+  const peers = new Map<string, OrderedPeer>();
   for (const node of table.nodes.values()) {
-    const peer = node.id === nodeId ? undefined : peerOf(node);
+    const peer = node.id === nodeId ? undefined : cached(PEERS, node, peerOf);
     if (peer !== undefined) peers.set(node.id, peer);
   }
+  const placed = cached(PLACED, network, () => new WeakMap());
   const endpoints = [...table.endpoints.values()]
-    .map((entry) => ({ entry, address: pairOf(addressesOn(entry, network)) }))
-    .filter((each): each is Placed => each.address !== undefined)
-    .sort((a, b) => compareNumbers(toNumber(a.address.v4), toNumber(b.address.v4)));
+    .flatMap((entry) => cached(placed, entry, () => place(entry, network)) ?? [])
+    .sort((a, b) => a.order - b.order);
   const remotes = endpoints.flatMap((each) => {
-    const peer = peers.get(each.entry.nodeId);
+    const peer = peers.get(each.entry.nodeId)?.peer;
     return peer === undefined ? [] : [{ address: each.address, peer, serving: each.entry.serving }];
   });
   const turn = toNumber(address.v4);
@@ -91,7 +94,7 @@ export function planMesh(table: NetworkTable, nodeId: string): MeshPlan | undefi
     subnets,
     mtu: network.mtu,
     vni: network.vni,
-    peers: [...peers.values()].sort((a, b) => compareNumbers(toNumber(a.address), toNumber(b.address))),
+    peers: [...peers.values()].sort((a, b) => a.order - b.order).map(({ peer }) => peer),
     remotes,
     isIsolated: own.networkIsolation,
     addresses: endpoints.map((each) => each.address),
@@ -126,6 +129,24 @@ export function addressTexts(plan: MeshPlan): readonly string[] {
 interface Placed {
   readonly entry: EndpointEntry;
   readonly address: AddressPair;
+  /** The IPv4 address as a number. */
+  readonly order: number;
+}
+
+interface OrderedPeer {
+  readonly peer: MeshPeer;
+  readonly order: number;
+}
+
+function cached<K extends object, V>(cache: WeakMap<K, V>, key: K, compute: (key: K) => V): V {
+  const value = cache.get(key) ?? compute(key);
+  cache.set(key, value);
+  return value;
+}
+
+function place(entry: EndpointEntry, network: NetworkEntry): Placed | undefined {
+  const address = pairOf(addressesOn(entry, network));
+  return address && { entry, address, order: toNumber(address.v4) };
 }
 
 type Backend = MeshPort["backends"][number];
@@ -196,17 +217,18 @@ export function stripPrefixLength(address: string): string {
   return address.replace(/\/.*$/, "");
 }
 
-function peerOf(node: NodeEntry): MeshPeer | undefined {
+function peerOf(node: NodeEntry): OrderedPeer | undefined {
   const address = addressOf(node)?.v4;
   const underlay = parseAddress(node.dataPathAddr);
   if (address === undefined || underlay === undefined) return undefined;
-  return {
+  const peer = {
     id: node.id,
     address,
     linkLocal: linkLocalOf(address),
     mac: macOf(address),
     underlay: printAddress(underlay),
   };
+  return { peer, order: toNumber(address) };
 }
 
 /** Follows Docker's convention of 02:42 plus the four address bytes. The mesh derives the return path from it. */
