@@ -10,6 +10,7 @@ import { DEMO, NetworkProbes, urlOf } from "../cluster/support/network-probes.ts
 import { openTestLab } from "../cluster/support/test-lab.ts";
 import { eventually } from "../cluster/support/timeouts.ts";
 import { toolPath } from "../support/registry/tools.ts";
+import { cachePath } from "../support/setup-cache.ts";
 import { HostPrograms } from "./support/host-programs.ts";
 import { publishPorts, restrictions, shareImage, untilOpenTo } from "./support/restricted-ports.ts";
 
@@ -17,8 +18,9 @@ const DOCKER_PORT = 8090;
 /** The daemon repairs its rules every ten seconds, and Docker's gossip takes about as long. */
 const SOON = { boundMs: 45_000, stepMs: 500 };
 
-// The lab's daemons inherit this, and so find dockerd installed.
-process.env["PATH"] = [process.env["PATH"], dirname(toolPath("dockerd"))].join(delimiter);
+// The lab's daemons inherit this, and so find dockerd and iptables installed.
+const installed = [dirname(toolPath("dockerd")), `${cachePath("firewalls")}/usr/sbin`];
+process.env["PATH"] = [process.env["PATH"], ...installed].join(delimiter);
 const lab = await openTestLab({ name: "beside", workers: 1 });
 const probes = await NetworkProbes.open(lab, "app");
 await publishPorts(lab);
