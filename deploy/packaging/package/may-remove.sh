@@ -5,6 +5,8 @@ case $(systemctl is-active tsswarmd 2> /dev/null) in
   active | activating | reloading) ;;
   *) exit 0 ;;
 esac
+# Waits for a start that is in progress. If it fails, so does the query below.
+timeout 120 systemctl start tsswarmd 2> /dev/null
 # The daemon is asked, because its settings can move its state and its sockets.
 export TSSWARM_HOST=/run/tsswarm/service.sock
 if ! found=$(timeout 120 "$(dirname "$0")/deploy/bin/tsswarm" info --format '{{.Swarm.LocalNodeState}} {{.ContainersRunning}} {{.ContainersPaused}}'); then
