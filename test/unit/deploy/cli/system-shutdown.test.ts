@@ -78,7 +78,10 @@ test("a daemon that is still starting is awaited, because a second one could not
 
 test("a daemon that has exited is not awaited, even if another process has its PID", async () => {
   const socket = join(dir, "exited.sock");
-  const child = spawn("sleep", ["60"]);
+  const child = spawn("cat");
+  // `spawn` can return before the kernel has set the child's command line.
+  child.stdin.write("started");
+  await once(child.stdout, "data");
   saveDaemonArguments(socket, { env: {}, argv: [], cwd: () => "/", pid: child.pid }, {});
   const saved = readDaemonArguments(socket);
   const before = isStillRunning(saved);
