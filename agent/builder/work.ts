@@ -2,6 +2,7 @@
 // all tasks have finished.
 
 import { setMaxListeners } from "node:events";
+import { cached } from "../../proto/base/cached.ts";
 import { Group } from "../../proto/base/task-group.ts";
 
 export interface WorkGroup {
@@ -24,16 +25,11 @@ export async function withWorkGroup<T>(parent: AbortSignal, main: (work: WorkGro
     group.spawn(() => promise.then(() => undefined));
     return promise;
   };
-  const result = spawn(() => main({ signal, spawn, once: (make) => memoized((key) => spawn(() => make(key))) }));
+  const once = <Key, Value>(make: (key: Key) => Promise<Value>): ((key: Key) => Promise<Value>) => {
+    const started = new Map<Key, Promise<Value>>();
+    return (key) => cached(started, key, () => spawn(() => make(key)));
+  };
+  const result = spawn(() => main({ signal, spawn, once }));
   await group.join();
   return result;
-}
-
-function memoized<Key, Value extends object>(make: (key: Key) => Value): (key: Key) => Value {
-  const known = new Map<Key, Value>();
-  return (key) => {
-    const value = known.get(key) ?? make(key);
-    known.set(key, value);
-    return value;
-  };
 }

@@ -1,6 +1,7 @@
 // Computes this node's desired routing mesh from the network table: the other nodes, the location of each task on the
 // ingress network, and the backends of each published port. Pure.
 
+import { cached } from "../../../proto/base/cached.ts";
 import { ipBytes, ipText, parseAddress, printAddress, toIpRange } from "../../../proto/base/ip.ts";
 import { type EndpointEntry, type NetworkEntry, type NodeEntry } from "../../../proto/gen/networks.ts";
 import { type PortConfig, PortConfig_PublishMode } from "../../../proto/gen/specs.ts";
@@ -136,12 +137,6 @@ interface Placed {
 interface OrderedPeer {
   readonly peer: MeshPeer;
   readonly order: number;
-}
-
-function cached<K extends object, V>(cache: WeakMap<K, V>, key: K, compute: (key: K) => V): V {
-  const value = cache.get(key) ?? compute(key);
-  cache.set(key, value);
-  return value;
 }
 
 function place(entry: EndpointEntry, network: NetworkEntry): Placed | undefined {

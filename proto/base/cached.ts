@@ -1,0 +1,13 @@
+// Looks up a value in a Map or WeakMap, and computes it on first use.
+
+interface Cache<Key, Value> {
+  get(key: Key): Value | undefined;
+  set(key: Key, value: Value): unknown;
+}
+
+/** An undefined result is computed again the next time. */
+export function cached<Key, Value>(cache: Cache<Key, Value>, key: Key, compute: (key: Key) => Value): Value {
+  const value = cache.get(key) ?? compute(key);
+  cache.set(key, value);
+  return value;
+}
