@@ -220,14 +220,33 @@ function filterTable(plan: MeshPlan): readonly Message[] {
   ];
 }
 
+type SetMembers = Pick<MeshPlan, "peers" | "vnis">;
+
 /** Returns the elements of the host table's sets, by set name. */
-export function hostSets(plan: MeshPlan): ReadonlyMap<string, readonly Buffer[]> {
+export function hostSets(plan: SetMembers): ReadonlyMap<string, readonly Buffer[]> {
   const underlays = [...new Set(plan.peers.map(({ underlay }) => underlay))];
   return new Map([
     [PEERS.v4.set, underlays.filter((each) => !each.includes(":")).map(ipBytes)],
     [PEERS.v6.set, underlays.filter((each) => each.includes(":")).map(ipBytes)],
     [VNIS.set, plan.vnis.map((vni) => Buffer.from([(vni >> 16) & 255, (vni >> 8) & 255, vni & 255, 0]))],
   ]);
+}
+
+/** Returns one transaction that updates the sets from one plan to another. */
+export function setMessages(from: SetMembers, to: SetMembers): readonly Message[] {
+  const name = (set: string): SetName => ({ ...HOST_TABLE, set });
+  return [
+    ...[...hostSets(without(from, to))].flatMap(([set, keys]) => nftablesSets.deleteKeys(name(set), keys)),
+    ...[...hostSets(without(to, from))].flatMap(([set, keys]) => nftablesSets.addKeys(name(set), keys)),
+  ];
+}
+
+function without(members: SetMembers, others: SetMembers): SetMembers {
+  const [underlays, vnis] = [new Set(others.peers.map(({ underlay }) => underlay)), new Set(others.vnis)];
+  return {
+    peers: members.peers.filter(({ underlay }) => !underlays.has(underlay)),
+    vnis: members.vnis.filter((vni) => !vnis.has(vni)),
+  };
 }
 
 /** Returns one transaction that updates the port chains from one list of ports to another. */

@@ -5,7 +5,6 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import {
   type NetworkWorker,
-  nftablesSets,
   rtnetlink,
   rtnetlinkLinks,
   rtnetlinkNeighbours,
@@ -22,7 +21,7 @@ import { deleteFlows } from "../flows/flow-table.ts";
 import { changedProtocols, staleFlows } from "./flows.ts";
 import { MESH } from "./constants.ts";
 import { type MeshPlan, type AddressPair } from "./plan.ts";
-import { HOST_TABLE, type HostOptions, hostMessages, hostSets, portMessages } from "./host-rules.ts";
+import { HOST_TABLE, type HostOptions, hostMessages, portMessages, setMessages } from "./host-rules.ts";
 import { type Message, dropTable } from "../rule-helpers.ts";
 import { NamespaceClient } from "./namespace-client.ts";
 import { disableGroOnVethUplink } from "../overlay/vxlan-gro.ts";
@@ -304,27 +303,6 @@ function sameFrame(a: MeshPlan, b: MeshPlan): boolean {
   const frame = ({ self, subnets, mtu, vni, isIsolated }: MeshPlan): string =>
     JSON.stringify([self, subnets, mtu, vni, isIsolated]);
   return frame(a) === frame(b);
-}
-
-function setMessages(from: MeshPlan, to: MeshPlan): readonly Message[] {
-  const samePeers = from.peers.length === to.peers.length && from.peers.every((peer, at) => peer === to.peers[at]);
-  if (samePeers && from.vnis.join() === to.vnis.join()) return [];
-  const before = hostSets(from);
-  return [...hostSets(to)].flatMap(([set, keys]) => {
-    const had = before.get(set) ?? [];
-    const lacks = (list: readonly Buffer[], key: Buffer): boolean => !list.some((each) => each.equals(key));
-    const name = { ...HOST_TABLE, set };
-    return [
-      ...nftablesSets.deleteKeys(
-        name,
-        had.filter((key) => lacks(keys, key)),
-      ),
-      ...nftablesSets.addKeys(
-        name,
-        keys.filter((key) => lacks(had, key)),
-      ),
-    ];
-  });
 }
 
 function adding(entry: MeshEntry, index: number): Message {
