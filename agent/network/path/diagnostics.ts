@@ -2,6 +2,7 @@
 
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
 import { parseAddress } from "../../../proto/base/ip.ts";
+import type { Semaphore } from "../../../proto/base/semaphore.ts";
 import type { NodeEntry } from "../../../proto/gen/networks.ts";
 import type { DataPath } from "../../../proto/gen/objects.ts";
 import { isDirect } from "../../../proto/model/network/driver.ts";
@@ -28,6 +29,8 @@ export interface DiagnosedNode {
 
 export interface NetworkDiagnosticsOptions extends PathMtuMeterOptions {
   readonly node: () => DiagnosedNode;
+  /** Held while the node's networks change. */
+  readonly lock: Semaphore;
 }
 
 export class NetworkDiagnostics {
@@ -43,7 +46,7 @@ export class NetworkDiagnostics {
   constructor(options: NetworkDiagnosticsOptions) {
     this.#options = options;
     this.#paths = new DataPaths(options);
-    this.prober = new Prober({ ...options, info: () => this.#probeInfo() });
+    this.prober = new Prober({ ...options, info: (signal) => this.#probeInfo(signal) });
     this.watch = new TunnelWatch({
       ...options,
       view: () => {
@@ -87,9 +90,14 @@ export class NetworkDiagnostics {
     });
   }
 
-  async #probeInfo(): Promise<ProbeNodeInfo> {
-    const { components, self, table } = this.#options.node();
+  /** Waits for a change in progress, because a tunnel that is being rebuilt looks like a missing one. */
+  async #probeInfo(signal: AbortSignal): Promise<ProbeNodeInfo> {
     const path = await this.dataPath();
+    return this.#options.lock.run(() => Promise.resolve(this.#describe(path)), signal);
+  }
+
+  #describe(path: DataPath | undefined): ProbeNodeInfo {
+    const { components, self, table } = this.#options.node();
     if (self === undefined || path === undefined)
       throw new SwarmError("Unavailable", "this node has not received the network table yet; try again in a moment");
     const tunnel = tunnelOf(components);

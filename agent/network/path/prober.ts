@@ -16,7 +16,7 @@ export interface ProberOptions {
   readonly worker: NetworkWorker;
   readonly clock: Clock;
   /** Returns this node's current network state. `tunnel` is undefined while there is none. */
-  readonly info: () => Promise<ProbeNodeInfo>;
+  readonly info: (signal: AbortSignal) => Promise<ProbeNodeInfo>;
 }
 
 export interface ProbeNodeInfo {
@@ -69,7 +69,7 @@ export class Prober {
     this.#runs += 1;
     const opened: ProbeSocket[] = [];
     try {
-      const info = await this.#options.info();
+      const info = await this.#options.info(signal);
       const { tunnel } = info;
       const run: Run = {
         info,
