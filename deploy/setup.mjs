@@ -43,6 +43,7 @@ const PACKAGES = {
   cluster: [...TEST, "python3-docker", "musl-tools", ...POSTGRES_LIBRARIES],
   network: [...RUN, "wrk", "dbus-daemon", "dbus-system-bus-common", "python3-dbus", "python3-gi", "procps"],
   images: RUN,
+  docker: TEST,
   stateful: [...RUN, "git", ...POSTGRES_LIBRARIES],
   vm: [...RUN, "qemu-system-x86", "qemu-system-arm", "mmdebstrap", "e2fsprogs", "kmod", ...POSTGRES_LIBRARIES],
   bench: [...RUN, "crun", "etcd-server", "iperf3", "nginx-light", "wrk"],
@@ -62,6 +63,8 @@ const UNPACKED = {
     ...["iptables", "libip4tc2", "libip6tc2", "libnfnetlink0", "libnetfilter-conntrack3", "ufw", "firewalld"],
     ...["firewall", "nftables", "jsonschema", "pyrsistent", "attr"].map((name) => `python3-${name}`),
   ],
+  dockerd: ["docker.io", "docker-cli", "containerd"],
+  runc: ["runc"],
   prometheus: ["prometheus"],
   postgresql: ["postgresql-15", "postgresql-client-15"],
   etcd: ["etcd-server", "etcd-client"],
@@ -72,11 +75,15 @@ const UNPACKED = {
   ],
 };
 
+/** The keys of UNPACKED that come from a newer Debian suite than the host's. */
+const SUITES = { dockerd: "forky" };
+
 /** The keys of UNPACKED that each profile needs. */
 const TOOLS = {
   cluster: ["prometheus", "postgresql"],
   network: ["image-peers", "firewalls"],
   images: ["registry-tools", "build-peers"],
+  docker: ["dockerd", "runc"],
   stateful: ["postgresql", "etcd", "rabbitmq"],
   vm: ["postgresql"],
   bench: ["registry-tools", "build-peers", "image-peers"],
@@ -183,15 +190,30 @@ function missingInKernel() {
   return undefined;
 }
 
+/** Returns options that make apt use only the suite, with its state in `dir`, so that the host's apt is unaffected. */
+function aptOptionsFor(suite, dir) {
+  const keyring = "/usr/share/keyrings/debian-archive-keyring.gpg";
+  mkdirSync(join(dir, "lists/partial"), { recursive: true });
+  writeFileSync(join(dir, "sources.list"), `deb [signed-by=${keyring}] http://deb.debian.org/debian ${suite} main\n`);
+  return [
+    `Dir::Etc::SourceList=${dir}/sources.list`,
+    "Dir::Etc::SourceParts=-",
+    `Dir::State::Lists=${dir}/lists`,
+    `Dir::Cache=${dir}`,
+  ].flatMap((option) => ["-o", option]);
+}
+
 /** Unpacks programs for tests and benchmarks. test/support/setup-cache.ts locates them. */
 async function unpackTools(name) {
   const dir = join(STAMPS, name);
   if (existsSync(dir)) return;
   log(`unpacking ${UNPACKED[name].join(" ")}`);
   const draft = mkdtempSync(`${dir}.`);
-  await run("apt-get", ["-q", "update"]);
-  await run("apt-get", ["-q", "download", ...UNPACKED[name]], { cwd: draft });
-  for (const deb of readdirSync(draft)) await run("dpkg-deb", ["-x", deb, "root"], { cwd: draft });
+  const options = ["-q", ...(name in SUITES ? aptOptionsFor(SUITES[name], join(draft, "apt")) : [])];
+  await run("apt-get", [...options, "update"]);
+  await run("apt-get", [...options, "download", ...UNPACKED[name]], { cwd: draft });
+  const debs = readdirSync(draft).filter((file) => file.endsWith(".deb"));
+  for (const deb of debs) await run("dpkg-deb", ["-x", deb, "root"], { cwd: draft });
   renameSync(join(draft, "root"), dir);
   rmSync(draft, { recursive: true });
 }

@@ -225,6 +225,14 @@ export const PARTS: readonly Part[] = [
   },
   {
     kind: "files",
+    name: "docker",
+    patterns: ["test/docker/**/*.test.ts"],
+    flags: oneByOne(900_000),
+    quick: NONE,
+    onDemand: true,
+  },
+  {
+    kind: "files",
     name: "streams",
     patterns: ["test/streams/**/*.test.ts"],
     flags: oneByOne(1_800_000),

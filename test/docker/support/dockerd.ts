@@ -1,0 +1,87 @@
+// Runs a current dockerd as the reference for Docker's behavior: a one-node swarm in private network, mount and PID
+// namespaces. `node deploy/setup.mjs docker` unpacks it.
+
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, delimiter, join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { openCgroups } from "../../../native/index.ts";
+import { type Ran, type RunOptions, runProgram } from "../../cluster/support/program.ts";
+import { cachePath } from "../../support/setup-cache.ts";
+
+export const DOCKER_CLI: string = cachePath("dockerd/usr/bin/docker");
+const PROGRAMS = ["dockerd/usr/bin", "dockerd/usr/sbin", "runc/usr/sbin"].map(cachePath);
+const DEMO_IMAGE = join(import.meta.dirname, "../../../dist/demo-image.tar");
+const ADDRESS = "192.168.200.1";
+const TIMEOUT_MS = 60_000;
+
+/** Runs as PID 1 until its standard input closes, so that nothing outlives the test process. */
+const INIT = `
+  set -e
+  mount -t tmpfs run /run
+  ip link add eth0 type veth peer name eth1
+  ip address add ${ADDRESS}/24 dev eth0
+  for device in lo eth0 eth1; do ip link set $device up; done
+  dockerd --config-file "$1/daemon.json" >"$1/log" 2>&1 &
+  read -r _`;
+
+export interface Dockerd {
+  /** The path of its API socket. */
+  readonly socket: string;
+  /** Runs the Docker CLI against it. */
+  docker(args: readonly string[], options?: RunOptions): Promise<Ran>;
+  stop(): Promise<void>;
+}
+
+/** Resolves once the swarm exists and has the image `tsswarm/demo:1`. */
+export async function startDockerd(): Promise<Dockerd> {
+  const dir = mkdtempSync(join(tmpdir(), "tsswarm-dockerd-"));
+  const socket = join(dir, "sock");
+  const cgroup = `/${basename(dir)}`;
+  const config = {
+    "data-root": join(dir, "data"),
+    hosts: [`unix://${socket}`],
+    "cgroup-parent": cgroup,
+    "exec-opts": ["native.cgroupdriver=cgroupfs"],
+    iptables: false,
+    ip6tables: false,
+  };
+  writeFileSync(join(dir, "daemon.json"), JSON.stringify(config));
+  const init = spawn("unshare", ["--net", "--pid", "--mount-proc", "--kill-child", "sh", "-c", INIT, "sh", dir], {
+    env: { ...process.env, PATH: [...PROGRAMS, process.env["PATH"]].join(delimiter) },
+    stdio: ["pipe", "ignore", "inherit"],
+  });
+  const exited = once(init, "exit");
+  const dockerd: Dockerd = {
+    socket,
+    docker: (args, options) => runProgram([DOCKER_CLI, "-H", `unix://${socket}`, ...args], options),
+    async stop() {
+      init.stdin.destroy();
+      await exited;
+      await openCgroups().removeTree(cgroup, AbortSignal.timeout(TIMEOUT_MS));
+      rmSync(dir, { recursive: true, force: true });
+    },
+  };
+  try {
+    await prepare(dockerd);
+  } catch (cause) {
+    const log = readFileSync(join(dir, "log"), { encoding: "utf8", flag: "a+" });
+    await dockerd.stop();
+    throw new Error(`dockerd did not start:\n${log.slice(-2000)}`, { cause });
+  }
+  return dockerd;
+}
+
+async function prepare(dockerd: Dockerd): Promise<void> {
+  const deadlineMs = performance.now() + TIMEOUT_MS;
+  while ((await dockerd.docker(["version"])).code !== 0 && performance.now() < deadlineMs) await sleep(200);
+  for (const args of [
+    ["swarm", "init", "--advertise-addr", ADDRESS],
+    ["load", "-i", DEMO_IMAGE],
+  ]) {
+    const { code, stderr } = await dockerd.docker(args);
+    if (code !== 0) throw new Error(`docker ${args.join(" ")}: ${stderr}`);
+  }
+}
