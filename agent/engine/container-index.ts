@@ -5,6 +5,7 @@ import { SwarmError, invalid } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { randomName } from "../../proto/model/random-name.ts";
 import { noSuchContainer } from "./errors.ts";
+import { legacyLinks } from "./links.ts";
 import type { EngineContainer } from "./types.ts";
 
 const NAME_LENGTH_MAX = 255;
@@ -75,8 +76,11 @@ export class ContainerIndex {
 
   find(ref: string): EngineContainer {
     if (ref === "") throw invalid('invalid name or ID supplied: ""');
-    const exact = this.#containers.get(ref) ?? this.#containers.get(this.#names.get(ref.replace(/^\//, "")) ?? "");
+    const name = ref.replace(/^\//, "");
+    const exact = this.#containers.get(ref) ?? this.#containers.get(this.#names.get(name) ?? "");
     if (exact !== undefined) return exact.container;
+    const linked = this.#linked(name);
+    if (linked !== undefined) return linked;
     const [first, second] = this.#containers.values().filter(({ container }) => container.id.startsWith(ref));
     if (second !== undefined) throw invalid(`multiple IDs found with provided prefix: ${ref}`);
     if (first === undefined) throw noSuchContainer(ref);
@@ -87,6 +91,14 @@ export class ContainerIndex {
   list(): readonly EngineContainer[] {
     const all = [...this.#containers.values()].sort((a, b) => a.createdAtMs - b.createdAtMs);
     return all.map(({ container }) => container).reverse();
+  }
+
+  /** "app/store" is the container that "app" links to under the alias "store". */
+  #linked(name: string): EngineContainer | undefined {
+    const named = (text = ""): EngineContainer | undefined =>
+      this.#containers.get(this.#names.get(text) ?? "")?.container;
+    const parent = named(/^([^/]+)\//.exec(name)?.[1]);
+    return parent && named(legacyLinks(parent.view()).find((link) => link.name === name)?.target);
   }
 }
 

@@ -15,7 +15,7 @@ export interface Engine {
   readonly events: EventBus;
   /** The image must be local. Otherwise it rejects with NotFound "No such image: x". */
   create(request: CreateRequest, signal: AbortSignal): Promise<EngineContainer>;
-  /** Finds by ID, name (with or without the slash) or ID prefix. */
+  /** Finds by ID, name (with or without the slash), link name ("app/store") or ID prefix. */
   find(ref: string): EngineContainer;
   /** Newest first, including task containers. */
   list(): readonly EngineContainer[];

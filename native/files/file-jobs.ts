@@ -10,7 +10,7 @@ import { TempFiles, removeNotedTempFile } from "./temp-files.ts";
 import { Extractor } from "./extractor.ts";
 import { type FileChange, changesOf, runtimeStubs } from "./layer-changes.ts";
 import { mountStubs } from "./mount-stubs.ts";
-import { ownerOf } from "./root-owner.ts";
+import { type Owner, ownerOf } from "./root-owner.ts";
 import { type PathInfo, statPath, requireDirectory, locatePath, rootAt, toBytes } from "./root-paths.ts";
 
 const STEP_BYTES = 512 * 1024;
@@ -31,6 +31,8 @@ interface WritableLayer {
 
 export interface FileJobs {
   stat(request: InRoot): Generator<PathInfo>;
+  /** Throws InvalidArgument if the user or group does not exist. */
+  owner(request: Pick<InRoot, "root"> & { readonly user: string }): Generator<Owner>;
   /** Packs the path as a tar, named after its last component. */
   pack(request: InRoot): Generator<Uint8Array>;
   /** Packs the whole root as a tar. */
@@ -57,6 +59,11 @@ export const FILE_JOBS: FileJobs = {
   *stat(request) {
     using root = rootAt(request.root);
     yield statPath(root.fd, toBytes(request.path));
+  },
+
+  *owner(request) {
+    using root = rootAt(request.root);
+    yield ownerOf(root.fd, request.user);
   },
 
   *pack(request) {

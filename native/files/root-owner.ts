@@ -2,12 +2,13 @@
 // Worker.
 
 import { readFileSync } from "node:fs";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { invalid } from "../../proto/base/errors.ts";
 import { openEntry } from "../tar/entry-handle.ts";
 import type { DirFd } from "../tar/layer-syscalls.ts";
 import { findDirectory, resolveSymlinks } from "./root-paths.ts";
 
 const FILE_BYTES_MAX = 16n * 1024n * 1024n;
+const ID = /^\d{1,10}$/;
 
 export interface Owner {
   readonly uid: number;
@@ -20,11 +21,9 @@ export function ownerOf(root: DirFd, user: string): Owner {
   const account = lineOf(root, "passwd", name || "0");
   const uid = account?.[2] ?? (name || "0");
   const gid = group === "" ? (account?.[3] ?? "0") : (lineOf(root, "group", group)?.[2] ?? group);
-  if (/^\d{1,10}:\d{1,10}$/.test(`${uid}:${gid}`)) return { uid: Number(uid), gid: Number(gid) };
-  throw new SwarmError(
-    "InvalidArgument",
-    `unable to find user ${user}: no matching entries in the container's passwd and group files`,
-  );
+  if (!ID.test(uid)) throw invalid(`unable to find user ${name}: no matching entries in passwd file`);
+  if (!ID.test(gid)) throw invalid(`unable to find group ${group || gid}: no matching entries in group file`);
+  return { uid: Number(uid), gid: Number(gid) };
 }
 
 function lineOf(root: DirFd, file: "passwd" | "group", key: string): readonly string[] | undefined {

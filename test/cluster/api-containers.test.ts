@@ -100,6 +100,57 @@ test("logs follow until exit, and exec carries stdin, both output streams and th
   await api.ok("DELETE /containers/talk?force=1");
 });
 
+test("bad requests get Docker's status and message", async () => {
+  await create("idle", "sleep 600", { HostConfig: { AutoRemove: true } });
+  await api.ok("POST /containers/idle/start");
+  const creating = (more: object) => ["POST /containers/create", { Image: IMAGE, ...more }] as const;
+  const execAs = (User: string) => ["POST /containers/idle/exec", { Cmd: ["true"], User }] as const;
+  const requests: readonly (readonly [string, object | undefined, string])[] = [
+    [...creating({ HostConfig: { VolumesFrom: ["absent"] } }), "400 No such container: absent"],
+    [...creating({ HostConfig: { PidMode: "container:absent" } }), "400 No such container: absent"],
+    [
+      ...creating({ HostConfig: { Links: ["absent"] } }),
+      "400 could not get container for absent: No such container: absent",
+    ],
+    [
+      ...creating({ HostConfig: { Annotations: { "": "x" } } }),
+      "400 invalid Annotations: the empty string is not permitted as an annotation key",
+    ],
+    [...creating({ Image: "absent:1" }), "404 No such image: absent:1"],
+    [...creating({ Env: ["=x"] }), "400 invalid environment variable: =x"],
+    [...creating({ Healthcheck: { Timeout: 5 } }), "400 Timeout in Healthcheck cannot be less than 1ms"],
+    [...creating({ Healthcheck: { Retries: -1 } }), "400 Retries in Healthcheck cannot be negative"],
+    [...execAs("absent"), "400 unable to find user absent: no matching entries in passwd file"],
+    [...execAs("0:absent"), "400 unable to find group absent: no matching entries in group file"],
+    ["POST /containers/idle/kill?signal=0", undefined, "400 invalid signal: 0"],
+    ["POST /containers/idle/resize?w=80", undefined, '400 invalid resize height "": invalid syntax'],
+    ["POST /containers/idle/resize?h=1&w=-1", undefined, '400 invalid resize width "-1": value out of range'],
+    [
+      "POST /containers/idle/update",
+      { RestartPolicy: { Name: "always" } },
+      "409 Restart policy cannot be updated because AutoRemove is enabled for the container",
+    ],
+    ["GET /networks/bridge?scope=global", undefined, "404 network bridge not found"],
+  ];
+  for (const [target, body, expected] of requests) assert.equal(await api.refusal(target, body), expected);
+  await api.ok(...execAs("root"));
+  await api.ok("DELETE /containers/idle?force=1");
+});
+
+test("a link is a further name of its target, and an exec of a stopped container cannot be resized", async () => {
+  await create("db", "sleep 600");
+  const { Id } = await api.ok<{ Id: string }>("GET /containers/db/json");
+  await create("app", "true", { HostConfig: { Links: [`${Id}:store`] } });
+  assert.partialDeepStrictEqual(await api.ok("GET /containers/app/store/json"), { Id });
+  assert.equal(await api.refusal("GET /containers/app/other/json"), "404 No such container: app/other");
+  await api.ok("POST /containers/db/start");
+  const exec = await api.ok<{ Id: string }>("POST /containers/db/exec", { Cmd: ["sleep", "600"], Tty: true });
+  await api.ok(`POST /exec/${exec.Id}/start`, { Detach: true });
+  await api.ok("POST /containers/db/kill");
+  assert.match(await api.refusal(`POST /exec/${exec.Id}/resize?w=80&h=24`), /^409 .*is not running/);
+  for (const name of ["app", "db"]) await api.ok(`DELETE /containers/${name}`);
+});
+
 test("lists are filtered and reflect each change, and prune keeps running and named objects", async () => {
   const HostConfig = { PortBindings: { "80/tcp": [{ HostPort: "8080" }] }, Binds: ["data:/data"] };
   const long = "a".repeat(60);

@@ -43,6 +43,24 @@ test("a container on a worker and a service find each other by name", async () =
   await manager.removeAll();
 });
 
+test("verbose inspect lists a service's ports as strings", async () => {
+  assert.partialDeepStrictEqual(await manager.api.ok("GET /networks/ingress?verbose=1"), {
+    Services: { web: { Ports: ["Target: 80, Publish: 8000"] } },
+  });
+});
+
+test("the endpoint that inspect reports can be used for another container", async () => {
+  const reported = { ...(await worker.settings("tool")).Networks["app"], IPAMConfig: null, Aliases: null };
+  await worker.run("copy", { on: { app: reported } });
+  await worker.reaches("copy", { tool: "tool", web: "web" });
+  await worker.reaches("tool", { copy: "copy" });
+  const again = await worker.api.refusal("POST /networks/app/connect", { Container: "copy" });
+  assert.equal(again, "409 copy is already attached to network app");
+  await worker.api.ok("DELETE /containers/copy?force=1");
+  const custom = { MacAddress: "02:42:ac:11:00:02" };
+  await assert.rejects(worker.run("custom", { on: { app: custom } }), /derived from the IP address/);
+});
+
 test("a container running on a local network can be connected and disconnected", async () => {
   await worker.network("own");
   await worker.run("db", { on: { own: {} } });

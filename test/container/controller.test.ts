@@ -312,7 +312,7 @@ test("a health check that times out is killed with its children", async () => {
   await eventually(() => controller.healthResults.length >= 3 || undefined);
   abort.abort(new Error("over"));
   await starting;
-  assert.match(controller.healthResults.at(-1)?.output ?? "", /the health check took longer than 0.1 s/);
+  assert.match(controller.healthResults.at(-1)?.output ?? "", /^Health check exceeded timeout \(100ms\)/);
   const left = await exec(controller, of, { args: ["sh", "-c", "ps | grep -c 'sleep 7[78]$'; true"] });
   assert.equal(left.out.trim(), "0");
   await controller.shutdown(live);

@@ -114,6 +114,22 @@ test("on-failure gives up after its retries, and a stop ends the restarts of alw
   assert.equal(always.view().state.status, "exited");
 });
 
+test("TERM counts as a stop only if the container has no other stop signal", async () => {
+  const script = "trap 'exit 1' TERM; touch /ready; sleep 100 & wait";
+  const restart = { condition: Condition.ALWAYS, maxRetries: 0 };
+  const [plain, quits] = [
+    await run(script, { restart }),
+    await run(script, { restart, container: { stopSignal: "QUIT" } }),
+  ];
+  for (const container of [plain, quits]) {
+    await exec(container, "sh", "-c", "until [ -e /ready ]; do sleep 0.02; done");
+    await Promise.all([container.wait("next-exit", NEVER), container.kill(15)]);
+  }
+  await spinUntil(() => quits.view().state.restarts === 1);
+  assert.equal(plain.view().state.status, "exited");
+  await quits.remove(FORCE);
+});
+
 test("an unhealthy container runs on and recovers", async () => {
   const healthcheck = HealthConfig.create({
     test: ["CMD", "cat", "/well"] as readonly string[],

@@ -4,6 +4,7 @@ import type { Container, Session } from "../../../native/index.ts";
 import { abortable, withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { printDuration } from "../../../proto/base/units.ts";
 import type { HealthCheck } from "./config.ts";
 import { HEALTH_OUTPUT_BYTES_MAX, type HealthResult } from "./log.ts";
 
@@ -34,8 +35,9 @@ export async function runHealthCheck(
     return result(code, output.text);
   } catch (error) {
     signal.throwIfAborted();
-    const late = isSwarmError(error, "DeadlineExceeded") && output.text !== "";
-    return result(-1, late ? `${errorText(error)}: ${output.text}` : errorText(error));
+    if (!isSwarmError(error, "DeadlineExceeded")) return result(-1, errorText(error));
+    const late = `Health check exceeded timeout (${printDuration(check.timeoutMs)})`;
+    return result(-1, output.text === "" ? late : `${late}: ${output.text}`);
   }
 }
 

@@ -75,6 +75,14 @@ export class ContainerFiles {
     return defined(step.done === true ? undefined : step.value, "the result of stat");
   }
 
+  /** `user` has the form name|uid[:group|gid]. Rejects with InvalidArgument if the container lacks one of the names. */
+  async checkUser(container: EngineContainer, user: string, signal: AbortSignal): Promise<void> {
+    if (/^[\d:]*$/.test(user)) return;
+    await using root = await this.#roots.open(container, signal);
+    await using job = this.#workers.run("owner", { root: root.whole, user });
+    await job.next();
+  }
+
   /** Returns a tar of a file, a link, or a directory including its mounts. "dir/." selects the directory's contents. */
   get(container: EngineContainer, path: string, signal: AbortSignal): AsyncIterable<Uint8Array> {
     checkPath(path);

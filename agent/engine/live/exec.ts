@@ -16,6 +16,8 @@ export interface ExecOptions {
   readonly config: ExecConfig;
   /** Throws if the container cannot run commands right now. */
   readonly container: () => Container;
+  /** Throws unless the container is running or paused. */
+  readonly requireRunning: () => void;
   readonly publish: EngineContainer["publish"];
 }
 
@@ -63,6 +65,7 @@ export class Exec implements EngineExec {
   }
 
   resize(size: TerminalSize): void {
+    this.#options.requireRunning();
     this.#size = size;
     this.#session?.resize(size);
   }

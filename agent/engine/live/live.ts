@@ -244,7 +244,8 @@ export class LiveContainer {
     const containerId = container().id;
     if (config.args.length === 0) throw invalid("No exec command specified");
     const id = longId(this.#deps.random);
-    const exec = new Exec({ id, containerId, config, container, publish: this.publish.bind(this) });
+    const requireRunning = (): void => void this.need();
+    const exec = new Exec({ id, containerId, config, container, requireRunning, publish: this.publish.bind(this) });
     this.#deps.execs.add(exec);
     this.publish(`exec_create: ${config.args.join(" ")}`, { execID: id });
     return exec;

@@ -90,10 +90,14 @@ export class Lifecycle {
     this.kept.live.publish("restart");
   }
 
-  /** A terminating signal counts as a stop. After any other signal, such as HUP, the restart policy still applies. */
+  /**
+   * KILL and the container's stop signal count as a stop, or TERM and INT if it has none. After any other signal, such
+   * as HUP, the restart policy still applies.
+   */
   async kill(number: number): Promise<void> {
-    const { live } = this.kept;
-    const wasStopped = [SIGKILL, SIGTERM, SIGINT, live.stopSignal].includes(number) && (await this.#markStopped());
+    const { live, stored } = this.kept;
+    const stopSignals = stored.config.container.stopSignal === "" ? [SIGTERM, SIGINT] : [live.stopSignal];
+    const wasStopped = [SIGKILL, ...stopSignals].includes(number) && (await this.#markStopped());
     if (!wasStopped || live.running !== undefined) await live.kill(number);
   }
 

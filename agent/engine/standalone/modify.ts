@@ -3,6 +3,7 @@
 
 import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import type { NetworkPlace } from "../../../proto/gen/containers.ts";
+import { OVERLAY_DRIVER } from "../../../proto/model/network/driver.ts";
 import { prepareContainer } from "../../container/create.ts";
 import { changedResources } from "../../container/spec/limits.ts";
 import type { Reservation } from "../../network/request.ts";
@@ -53,10 +54,12 @@ export async function connect(container: StandaloneContainer, attachment: Networ
     throw invalid(
       "container sharing network namespace with another container or host cannot be connected to any other network",
     );
-  const { id, name } = await deps.network.resolve(attachment.network, deps.signal);
+  const { driver, id, name } = await deps.network.resolve(attachment.network, deps.signal);
   const others = attachments.filter(({ network }) => stored.networkNames[network] !== name);
   if (others.length < attachments.length && live.running !== undefined)
-    throw new SwarmError("PermissionDenied", `endpoint with name ${stored.name} already exists in network ${name}`);
+    throw driver === OVERLAY_DRIVER
+      ? conflict(`${stored.name} is already attached to network ${name}`)
+      : new SwarmError("PermissionDenied", `endpoint with name ${stored.name} already exists in network ${name}`);
   await rewriteFiles(
     container,
     await applyNetworkChange(container, await withNetworks(deps, stored, [...others, attachment])),

@@ -72,6 +72,9 @@ export function parseNewTag(text: string): string {
   if (reference.digest !== undefined) {
     throw new SwarmError("InvalidArgument", `refusing to create a tag with a digest reference (${text})`);
   }
+  // Look-ups would take such a tag for an image ID.
+  if (familiarReference(reference).startsWith("sha256:"))
+    throw new SwarmError("InvalidArgument", "refusing to create an ambiguous tag using digest algorithm as name");
   return familiarReference(reference);
 }
 

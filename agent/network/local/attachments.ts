@@ -113,8 +113,8 @@ export class LocalAttachments {
       addresses = await this.#options.cluster.take({ ...fields, addresses, mac: "" }, signal);
     // Chosen and recorded in the same tick, so that no two containers get the same address.
     else if (old === undefined) addresses = this.#choose(found);
-    const mac =
-      addresses[0] === undefined ? "" : attachment.mac.toLowerCase() || macOf(stripPrefixLength(addresses[0]));
+    const requestedMac = scope === "swarm" ? "" : attachment.mac.toLowerCase();
+    const mac = addresses[0] === undefined ? "" : requestedMac || macOf(stripPrefixLength(addresses[0]));
     const member = { ...fields, addresses, mac: old?.mac ?? mac };
     this.#options.members.put(member);
     return member;

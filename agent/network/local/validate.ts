@@ -8,6 +8,7 @@ import type { NetworkEntry } from "../../../proto/gen/networks.ts";
 import { NetworkSpec } from "../../../proto/gen/specs.ts";
 import { ipamProblem, isHostAddress, mtuProblem } from "../../../proto/model/network/ipam.ts";
 import { ALIASES_MAX, BRIDGE_DRIVER, MTU_OPTION, isValidAlias } from "../../../proto/model/network/driver.ts";
+import { macOf } from "../mesh/plan.ts";
 import { BRIDGE, HOST, NONE, type LocalNetworkRequest, OPTION, isPredefined } from "./network.ts";
 
 export const INTERFACE_OPTION = "com.docker.network.endpoint.ifname";
@@ -98,7 +99,7 @@ function checkAttachment({ network, place: attachment, scope }: ResolvedAttachme
   for (const alias of aliases) if (!isValidAlias(alias)) throw invalid("alias", alias, "must be 1 to 255 characters");
   if (mac !== "" && !MAC.test(mac))
     throw invalid("MAC address", mac, "must be a unicast address such as 02:42:ac:11:00:02");
-  if (mac !== "" && scope === "swarm")
+  if (mac !== "" && scope === "swarm" && !isDerivedMac(mac, network))
     throw invalid("MAC address", mac, "on a cluster network it is derived from the IP address");
   const device = attachment.driverOptions[INTERFACE_OPTION];
   if (device !== undefined && !DEVICE.test(device))
@@ -117,6 +118,12 @@ function checkAttachment({ network, place: attachment, scope }: ResolvedAttachme
         `no configured subnet of network ${network.name} (${network.subnets.join(", ")}) contains the IP address ${address}`,
       );
   }
+}
+
+/** Whether `inspect` may have reported this MAC address. It is then accepted, and derived again from the new IP address. */
+function isDerivedMac(mac: string, { subnets }: NetworkEntry): boolean {
+  const address = Buffer.from(mac.replaceAll(":", ""), "hex").subarray(2).join(".");
+  return macOf(address) === mac.toLowerCase() && subnets.some((subnet) => isHostAddress({ subnet, address }));
 }
 
 function invalid(what: string, value: unknown, expected: string): SwarmError {

@@ -5,7 +5,7 @@ import { parseIpRange } from "../../../proto/base/ip.ts";
 import type { NetworkDetails, NetworkTask } from "../../../proto/gen/control.ts";
 import type { VirtualAddress } from "../../../proto/gen/networks.ts";
 import { type Endpoint, Network, type NetworkAttachment } from "../../../proto/gen/objects.ts";
-import type { EndpointSpec } from "../../../proto/gen/specs.ts";
+import type { EndpointSpec, PortConfig } from "../../../proto/gen/specs.ts";
 import { isHostAddress } from "../../../proto/model/network/ipam.ts";
 import { networkScope } from "../../../proto/model/network/driver.ts";
 import { type NormalizedNetwork, normalizeNetwork, normalizeService } from "../../../proto/model/objects.ts";
@@ -33,7 +33,7 @@ export function networkJson(details: NetworkDetails, options: { readonly verbose
     ...networkMetadataJson(network),
     Containers: Object.fromEntries(details.tasks.map((task) => [task.id, containerJson(task)])),
     Use: details.use.map(({ subnet, total, used }) => ({ Subnet: subnet, Addresses: total, InUse: used })),
-    ...(options.verbose ? { Services: networkServicesJson(details, network.id) } : {}),
+    ...(options.verbose ? { Services: networkServicesJson(details, portJson) } : {}),
   };
 }
 
@@ -112,14 +112,18 @@ function macOf(addresses: readonly string[]): string {
   return ["02", "42", ...(hex.match(/../g) ?? [])].join(":");
 }
 
-export function networkServicesJson({ services, tasks }: NetworkDetails, networkId: string): Json {
+/** Docker's clients expect each port as a string. */
+export function networkServicesJson(
+  { network, services, tasks }: NetworkDetails,
+  portOf: (port: PortConfig) => Json,
+): Json {
   return Object.fromEntries(
     services.map((service) => {
       const { endpoint, id, spec } = normalizeService(service);
-      const mine = (at: VirtualAddress): boolean => at.networkId === networkId;
+      const mine = (at: VirtualAddress): boolean => at.networkId === network?.id;
       const json = {
         VIP: (endpoint?.virtualAddresses ?? []).find(mine)?.address.replace(/\/\d+$/, "") ?? "",
-        Ports: (endpoint?.ports ?? []).map(portJson),
+        Ports: (endpoint?.ports ?? []).map(portOf),
         Tasks: tasks
           .filter((task) => task.serviceId === id)
           .map((task) => ({

@@ -1,13 +1,15 @@
 // POST /containers/{ref}/attach: streams a container's past and live output, and forwards its input.
 
 import type { TerminalSize } from "../../../../agent/index.ts";
+import { invalid } from "../../../../proto/base/errors.ts";
 import { DetachKeys } from "../../../docker/json/detach-keys.ts";
-import { Fields } from "../../../docker/json/fields.ts";
 import { type Output, framed, outputType } from "../server/response.ts";
 import type { Query } from "../server/query.ts";
 import type { Route } from "../route.ts";
 import { AttachSession } from "./attach-session.ts";
 import { logOutput } from "./logs.ts";
+
+const TERMINAL_CELLS_MAX = 65_535;
 
 export const attach: Route = async (request, { clock, components }) => {
   const { query, ref, signal } = request;
@@ -36,7 +38,11 @@ export const attach: Route = async (request, { clock, components }) => {
 };
 
 export function terminalSize(query: Query): TerminalSize {
-  const given = Fields.of({ h: query.integer("h"), w: query.integer("w") });
-  const range = { min: 0, max: 65_535 };
-  return { rows: given.integer("h", range), columns: given.integer("w", range) };
+  const read = (key: "h" | "w"): number => {
+    const text = query.string(key);
+    if (/^\d+$/.test(text) && Number(text) < 2 ** 32) return Math.min(Number(text), TERMINAL_CELLS_MAX);
+    const reason = /^-?\d+$/.test(text) ? "value out of range" : "invalid syntax";
+    throw invalid(`invalid resize ${key === "h" ? "height" : "width"} ${JSON.stringify(text.slice(0, 80))}: ${reason}`);
+  };
+  return { rows: read("h"), columns: read("w") };
 }

@@ -1,7 +1,7 @@
 // POST /containers/create: resolves the request against this node's images and networks, and passes it to the engine.
 
 import { type AgentComponents, MASKED_PATHS, READ_ONLY_PATHS } from "../../../../agent/index.ts";
-import { SwarmError, isSwarmError } from "../../../../proto/base/errors.ts";
+import { SwarmError, invalid, isSwarmError } from "../../../../proto/base/errors.ts";
 import { type ContainerConfig, NetworkPlace, type PublishedPort } from "../../../../proto/gen/containers.ts";
 import { normalizeArchitecture } from "../../../../proto/model/image/architecture.ts";
 import { portKey } from "../../../docker/json/container/host-config.ts";
@@ -10,20 +10,27 @@ import { HOST_GATEWAY, exposedPorts, linkOf, publishedAt } from "../../../docker
 import { discarded } from "../../../docker/json/container/unsupported.ts";
 import type { Fields } from "../../../docker/json/fields.ts";
 import { json } from "../server/response.ts";
-import type { CheckedRoute } from "../route.ts";
+import type { ApiRequest } from "../server/request.ts";
+import type { CheckedRoute, RouteResponse } from "../route.ts";
 
-export const create: CheckedRoute<"POST /containers/create"> = async (request, { components }) => {
+/** Clients treat 404 as a missing image and try to pull it, so any other missing object is a bad request. */
+export const create: CheckedRoute<"POST /containers/create"> = (request, { components }) =>
+  createContainer(request, components).catch((error: unknown) => {
+    const isOtherObject = isSwarmError(error, "NotFound") && /^(network |No such container: )/.test(error.message);
+    throw isOtherObject ? new SwarmError("InvalidArgument", error.message, { cause: error }) : error;
+  });
+
+async function createContainer(
+  request: ApiRequest,
+  components: AgentComponents,
+): Promise<RouteResponse<"POST /containers/create">> {
   const { query, signal } = request;
   const body = await request.json();
   const creation = readCreateRequest(body);
   const { container } = creation.config;
   const warnings = [...creation.warnings, ...pathWarnings(body.object("HostConfig"))];
   await checkPlatform(components, { image: container.image, platform: query.string("platform") });
-  const network = await networkOf(creation, components, signal).catch((error: unknown) => {
-    // Clients treat 404 as a missing image and would try to pull it.
-    const isMissing = isSwarmError(error, "NotFound") && error.message.startsWith("network ");
-    throw isMissing ? new SwarmError("InvalidArgument", error.message, { cause: error }) : error;
-  });
+  const network = await networkOf(creation, components, signal);
   if (network.ports.length < creation.config.ports.length)
     warnings.push(`Published ports are discarded when using ${network.networkMode} network mode`);
   const hosts = await withGateway(container.hosts, components);
@@ -31,7 +38,7 @@ export const create: CheckedRoute<"POST /containers/create"> = async (request, {
   const { volumesFrom } = creation.requested;
   const { id } = await components.engine.create({ name: query.string("name"), config, volumesFrom }, signal);
   return json({ Id: id, Warnings: warnings }, 201);
-};
+}
 
 /** NotFound makes clients pull the image for that platform. */
 async function checkPlatform(
@@ -63,16 +70,32 @@ async function networkOf(
   const { id, name } = await networks.resolve(config.networkMode, signal);
   const named = await networks.check(config.places, signal);
   const given = named.find((attachment) => attachment.network === id) ?? NetworkPlace.create({ network: id });
+  if (name === "host" && requested.links.length > 0)
+    throw invalid(
+      "conflicting options: host type networking can't be used with links. This would result in undefined behavior",
+    );
+  const links = requested.links.map(linkOf).map((link) => (name === "bridge" ? resolveLink(link, components) : link));
   const first = {
     ...given,
     mac: given.mac || mac,
-    links: [...new Set([...given.links, ...requested.links.map(linkOf)])],
+    links: [...new Set([...given.links, ...links])],
   };
   return {
     networkMode: ["bridge", "host", "none"].includes(name) ? name : id,
     places: await networks.check([first, ...named.filter((attachment) => attachment !== given)], signal),
     ports: name === "host" || name === "none" ? [] : await portsOf(creation, components),
   };
+}
+
+/** A link on the default bridge needs an existing container, and may refer to it by ID. */
+function resolveLink(link: string, { engine }: AgentComponents): string {
+  const [ref = "", alias = ""] = link.split(":");
+  try {
+    return `${engine.find(ref).view().name}:${alias}`;
+  } catch (error) {
+    if (!isSwarmError(error)) throw error;
+    throw new SwarmError("InvalidArgument", `could not get container for ${ref}: ${error.message}`, { cause: error });
+  }
 }
 
 async function portsOf(

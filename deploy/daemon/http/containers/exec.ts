@@ -30,7 +30,11 @@ const create: CheckedRoute<"POST /containers/{ref}/exec"> = async (request, { co
   };
   if (config.args.length === 0) throw new SwarmError("InvalidArgument", "No exec command specified");
   DetachKeys.of(config.detachKeys);
-  return json({ Id: components.engine.find(request.ref).createExec(config).id }, 201);
+  const container = components.engine.find(request.ref);
+  // Once the exec has started, the error could be reported only as its output.
+  if (container.view().state.status === "running")
+    await components.files.checkUser(container, config.user, request.signal);
+  return json({ Id: container.createExec(config).id }, 201);
 };
 
 const start: Route = async (request, { components }) => {

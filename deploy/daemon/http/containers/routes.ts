@@ -2,11 +2,10 @@
 
 import type { EngineContainer, StopOptions, WaitCondition } from "../../../../agent/index.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
-import { parseSignal } from "../../../../proto/base/signals.ts";
 import { requestedConfigOf } from "../../../docker/json/container/requested.ts";
 import { listOrNull } from "../../../docker/json/container/host-config.ts";
 import { withLimits } from "../../../docker/json/container/read-limits.ts";
-import { graceMsOf } from "../../../docker/json/container/read-process.ts";
+import { graceMsOf, readSignal } from "../../../docker/json/container/read-process.ts";
 import { checkUnsupported, discarded } from "../../../docker/json/container/unsupported.ts";
 import { Fields } from "../../../docker/json/fields.ts";
 import type { Responses } from "../../../docker/json/responses.ts";
@@ -36,7 +35,7 @@ function actionRoute(act: (container: EngineContainer, query: Query) => Promise<
 function stopOptions(query: Query): StopOptions {
   const [signal, seconds] = [query.string("signal"), query.integer("t")];
   return {
-    signalNumber: signal === "" ? undefined : parseSignal(signal),
+    signalNumber: signal === "" ? undefined : readSignal(signal),
     graceMs: seconds === undefined ? undefined : graceMsOf(seconds),
   };
 }
@@ -85,7 +84,7 @@ export const CONTAINER_ROUTES: Routes = {
   "POST /containers/{ref}/stop": actionRoute((container, query) => container.stop(stopOptions(query))),
   "POST /containers/{ref}/restart": actionRoute((container, query) => container.restart(stopOptions(query))),
   "POST /containers/{ref}/kill": actionRoute((container, query) =>
-    container.kill(parseSignal(query.string("signal") || "KILL")),
+    container.kill(readSignal(query.string("signal") || "KILL")),
   ),
   "POST /containers/{ref}/pause": actionRoute((container) => container.pause()),
   "POST /containers/{ref}/unpause": actionRoute((container) => container.unpause()),

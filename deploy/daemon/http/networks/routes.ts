@@ -1,5 +1,7 @@
 // The routes for local and cluster networks.
 
+import { SwarmError } from "../../../../proto/base/errors.ts";
+import type { PortConfig } from "../../../../proto/gen/specs.ts";
 import { type JsonObject, listOrNull } from "../../../docker/json/container/host-config.ts";
 import { readAttachment } from "../../../docker/json/container/read-network.ts";
 import { type ListedNetwork, networkMetadataJson, networkServicesJson } from "../../../docker/json/network.ts";
@@ -31,9 +33,8 @@ export const NETWORK_ROUTES: Routes = {
     if (!request.query.boolean("verbose") || network.scope === "local" || backend.role() !== "manager")
       return json(shown);
     const details = await backend.control.getNetwork({ ref: network.id }, request);
-    return json(
-      details.services.length === 0 ? shown : { ...shown, Services: networkServicesJson(details, network.id) },
-    );
+    if (details.services.length === 0) return json(shown);
+    return json({ ...shown, Services: networkServicesJson(details, portText) });
   },
   "POST /networks/create": async (request, backend) => {
     const { auxiliary, scope, spec } = readNetwork(await request.json());
@@ -64,8 +65,14 @@ export const NETWORK_ROUTES: Routes = {
   },
 };
 
+function portText({ publishedPort, targetPort }: PortConfig): string {
+  return `Target: ${targetPort}, Publish: ${publishedPort}`;
+}
+
 function lookupOf({ query, ref }: ApiRequest): { readonly ref: string; readonly scope: string } {
-  return { ref, scope: query.string("scope") };
+  const scope = query.string("scope");
+  if (!["", "local", "swarm"].includes(scope)) throw new SwarmError("NotFound", `network ${ref} not found`);
+  return { ref, scope };
 }
 
 function scopedJson(network: KnownNetwork, containers: JsonObject): ListedNetwork & JsonObject {

@@ -1,5 +1,6 @@
 // Reads a container's isolation settings: namespaces, devices and security options.
 
+import { invalid } from "../../../../proto/base/errors.ts";
 import type { DeviceMapping, MachineOptions } from "../../../../proto/gen/containers.ts";
 import type { Fields } from "../fields.ts";
 
@@ -12,6 +13,8 @@ export function readIsolation(host: Fields): Partial<MachineOptions> {
   const deviceRules = host.strings("DeviceCgroupRules");
   const bad = deviceRules.find((rule) => !/^[abc] (\d+|\*):(\d+|\*) [rwm]{1,3}$/.test(rule));
   if (bad !== undefined) throw host.invalid("DeviceCgroupRules", `"${bad}" is not a rule such as "c 189:* rwm"`);
+  if ("" in host.stringMap("Annotations"))
+    throw invalid("invalid Annotations: the empty string is not permitted as an annotation key");
   return {
     privileged: host.boolean("Privileged"),
     devices: host.objects("Devices").map(readDevice),

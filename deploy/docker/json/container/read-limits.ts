@@ -10,7 +10,6 @@ export interface UpdatableConfig {
   readonly limits: Resources;
   readonly options: MachineOptions;
   readonly restart: RestartRule;
-  readonly autoRemove: boolean;
 }
 
 export const RESTART_POLICIES: Readonly<Record<string, RestartRule_Condition>> = {
@@ -83,13 +82,11 @@ function memoryConflict({ limits, options }: UpdatableConfig): string | undefine
   return undefined;
 }
 
-function otherConflict({ limits, options, restart, autoRemove }: UpdatableConfig): string | undefined {
+function otherConflict({ limits, options }: UpdatableConfig): string | undefined {
   const times = [options.cpuPeriodUs, options.cpuQuotaUs].filter((us) => us > 0);
   if (times.some((us) => us < 1_000)) return "CPU cfs period and quota can not be less than 1ms (i.e. 1000)";
   if (limits.nanoCpus > 0 && times.length > 0)
     return "Conflicting options: Nano CPUs and CPU Period or CPU Quota cannot both be set";
   if (limits.nanoCpus > 0 && limits.nanoCpus < 10_000_000) return "Minimum CPU limit allowed is 0.01";
-  if (autoRemove && restart.condition !== RestartRule_Condition.NO)
-    return "a container with AutoRemove (--rm) cannot have a restart policy";
   return undefined;
 }

@@ -1,7 +1,8 @@
 // Reads the process settings of a container or an exec from Docker's JSON: command, user, environment and so on.
 
 import { capabilityName } from "../../../../proto/base/capabilities.ts";
-import { parseSignal } from "../../../../proto/base/signals.ts";
+import { invalid } from "../../../../proto/base/errors.ts";
+import { signalNumber } from "../../../../proto/base/signals.ts";
 import { NS_PER_MS } from "../../../../proto/base/units.ts";
 import type { ContainerSpec, HealthConfig, Ulimit } from "../../../../proto/gen/specs.ts";
 import { checkUlimit } from "../../../../proto/model/task/ulimit.ts";
@@ -13,7 +14,7 @@ const WAIT_MS_MAX = 2 ** 31 - 1;
 export function readProcess(body: Fields): Partial<ContainerSpec> {
   const host = body.object("HostConfig");
   const stopSignal = body.string("StopSignal");
-  if (stopSignal !== "") parseSignal(stopSignal);
+  if (stopSignal !== "") readSignal(stopSignal);
   const command = readArguments(body, "Entrypoint");
   return {
     // An empty list clears the image's entrypoint, but an absent one does not.
@@ -35,6 +36,12 @@ export function readProcess(body: Fields): Partial<ContainerSpec> {
   };
 }
 
+export function readSignal(text: string): number {
+  const number = signalNumber(text);
+  if (number === undefined) throw invalid(`invalid signal: ${text.slice(0, 40)}`);
+  return number;
+}
+
 /** A negative value means no timeout. */
 export function graceMsOf(seconds: number): number {
   return seconds < 0 || seconds * 1_000 > WAIT_MS_MAX ? -1_000 : seconds * 1_000;
@@ -50,15 +57,17 @@ export function readArguments(body: Fields, key: string): string[] {
 /** A name without "=" unsets the image's variable. */
 export function readEnv(body: Fields): string[] {
   const env = body.strings("Env");
-  const bad = env.findIndex((entry) => entry === "" || entry.startsWith("=") || entry.includes("\0"));
-  if (bad >= 0) throw body.invalid(`Env[${bad}]`, "it must be NAME=VALUE, without a NUL character");
+  const nameless = env.find((entry) => entry === "" || entry.startsWith("="));
+  if (nameless !== undefined) throw invalid(`invalid environment variable: ${nameless.slice(0, 80)}`);
+  const bad = env.findIndex((entry) => entry.includes("\0"));
+  if (bad >= 0) throw body.invalid(`Env[${bad}]`, "it must not contain a NUL character");
   return env;
 }
 
 export function readWorkingDir(body: Fields): string {
   const dir = body.string("WorkingDir");
   if (dir === "" || dir.startsWith("/")) return dir;
-  throw body.invalid("WorkingDir", `the working directory '${dir}' is invalid, it needs to be an absolute path`);
+  throw invalid(`the working directory '${dir}' is invalid, it needs to be an absolute path`);
 }
 
 /** Reads [rows, columns]. Returns undefined if it is not set. */
@@ -74,17 +83,18 @@ export function readHealthcheck(given: Fields): HealthConfig {
   if (kind !== "NONE" && !(["CMD", "CMD-SHELL"].includes(kind) && test.length > 1))
     throw given.invalid("Test", "it must be NONE, or CMD or CMD-SHELL followed by a command");
   const ms = (key: string): number | undefined => {
-    if (given.number(key) > 0 && given.number(key) < NS_PER_MS)
-      throw given.invalid(key, "it is in nanoseconds, and cannot be less than 1ms");
+    if (given.number(key) !== 0 && given.number(key) < NS_PER_MS)
+      throw invalid(`${key} in Healthcheck cannot be less than 1ms`);
     return Math.min(given.durationMs(key), WAIT_MS_MAX) || undefined;
   };
+  if (given.integer("Retries") < 0) throw invalid("Retries in Healthcheck cannot be negative");
   return {
     test,
     intervalMs: ms("Interval"),
     timeoutMs: ms("Timeout"),
     startPeriodMs: ms("StartPeriod"),
     startIntervalMs: ms("StartInterval"),
-    retries: given.integer("Retries", { min: 0, max: 2 ** 31 }) || undefined,
+    retries: given.integer("Retries", { max: 2 ** 31 }) || undefined,
   };
 }
 

@@ -63,6 +63,7 @@ test("moving a tag leaves the old image untagged", () => {
   assert.deepEqual(images.get(web.id)?.tags, ["registry.example/web:1", "web:1"], "what was given stays as it was");
   assert.equal(parseNewTag("docker.io/library/a"), "a:latest");
   assert.throws(() => parseNewTag(`a@${web.id}`), /digest reference/);
+  assert.throws(() => parseNewTag("sha256:abc"), /ambiguous tag/);
 });
 
 test("removing a name keeps the image under its other names", () => {
