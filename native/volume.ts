@@ -21,6 +21,8 @@ export interface FillTarget {
   readonly data: string;
   /** A staging directory on the same file system. It may be `data` itself. */
   readonly beside: string;
+  /** Populate this directory in `data` instead, and stage in it. Nothing happens if there is no such directory. */
+  readonly subpath?: string;
   /** Sync the copy, so that it survives a power failure. */
   readonly lasting: boolean;
   /** A temporary path on a file system that supports overlayfs. */
@@ -52,11 +54,13 @@ export class VolumeTool {
    * the next call restarts an interrupted one. Without an image, it only completes or cleans up an earlier attempt.
    */
   async fill(dir: FillTarget, image: ImageDirectory | undefined, signal: AbortSignal): Promise<void> {
-    const { beside, data, lasting, scratch } = dir;
+    const { beside, data, lasting, scratch, subpath } = dir;
+    const command =
+      subpath === undefined ? (["fill", data, beside] as const) : (["fill-subpath", data, subpath] as const);
     const { layers, path } = image ?? { layers: [], path: "" };
     try {
       for (const part of ["root", "upper", "work"]) await mkdir(join(scratch, part), { recursive: true });
-      await this.#run(["fill", data, beside, lasting ? "1" : "0", scratch, path, ...layers], signal);
+      await this.#run([...command, lasting ? "1" : "0", scratch, path, ...layers], signal);
     } finally {
       await removeTree(scratch);
     }

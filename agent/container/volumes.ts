@@ -56,14 +56,14 @@ export function imageVolumes(requested: readonly Mount[], paths: readonly string
 
 function useOf(mount: Mount, { layers }: ContainerImage): VolumeUse {
   const { source: name, target, volumeDriver: driver, volumeLabels: labels, volumeOptions: options } = mount;
-  const isFilled = !mount.volumeNoCopy && mount.volumeSubpath === "";
   return {
     name,
     target,
     driver,
     labels,
     options,
-    image: isFilled ? { layers, path: posix.resolve(target) } : undefined,
+    subpath: mount.volumeSubpath,
+    image: mount.volumeNoCopy ? undefined : { layers, path: posix.resolve(target) },
   };
 }
 

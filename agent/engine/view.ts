@@ -6,6 +6,7 @@ import { ContainerStatus_Health as Health } from "../../proto/gen/objects.ts";
 import { Mount_Type } from "../../proto/gen/specs.ts";
 import { LOG_FILE } from "../container/files.ts";
 import type { HealthState } from "../container/health/state.ts";
+import { withDefaultPropagation } from "../container/spec/mounts.ts";
 import type { EngineDeps } from "./deps.ts";
 import type { ContainerView, HealthView } from "./types.ts";
 
@@ -39,7 +40,8 @@ export function viewOf(
     networks: [...connected, ...others],
     ports,
     mounts: config.container.mounts.map((mount) => {
-      return { mount, path: mount.type === Mount_Type.VOLUME ? volumes.dirOf(mount.source) : mount.source };
+      const path = mount.type === Mount_Type.VOLUME ? volumes.dirOf(mount.source) : mount.source;
+      return { mount: withDefaultPropagation(mount, dir), path };
     }),
     execIds: info.state.pid === 0 ? [] : execs.idsOf(id),
     logPath: config.container.logDriver === "none" ? "" : join(dir, LOG_FILE),

@@ -19,6 +19,15 @@ const FILLED = ".tsswarm-filled";
 
 type Tool = Pick<VolumeTool, "fill" | "mount" | "unmount">;
 
+interface FillRequest {
+  /** The volume's directory. */
+  readonly path: string;
+  /** The directory in the volume to populate. Empty means its root. */
+  readonly subpath: string;
+  readonly scratch: string;
+  readonly image: ImageDirectory | undefined;
+}
+
 export class VolumeContent {
   readonly #tool: Tool;
   readonly #clock: Clock;
@@ -52,25 +61,32 @@ export class VolumeContent {
   }
 
   /**
-   * Populates an empty, writable volume from the image. Without an image, it only finishes a copy that a crash
-   * interrupted.
+   * Populates an empty, writable volume, or an empty directory in it, from the image. Without an image, it only finishes
+   * a copy that a crash interrupted.
    */
-  async fill(
-    record: VolumeRecord,
-    from: { readonly path: string; readonly scratch: string; readonly image: ImageDirectory | undefined },
-    signal: AbortSignal,
-  ): Promise<void> {
-    const { image, path, scratch } = from;
+  async fill(record: VolumeRecord, request: FillRequest, signal: AbortSignal): Promise<void> {
+    const { image, path, scratch, subpath } = request;
+    if (subpath === "") return this.#fillRoot(record, request, signal);
+    await this.#fillRoot(record, { ...request, image: undefined }, signal);
+    if (image === undefined || isReadOnly(record)) return;
     const data = join(path, DATA);
-    const mount = volumeMount(record.options);
-    const isMounted = mount !== undefined;
-    if (isMounted && (mount.flags & MS_RDONLY) !== 0) return;
+    await this.#tool.fill({ data, beside: data, subpath, scratch, lasting: record.containerId === "" }, image, signal);
+  }
+
+  async #fillRoot(record: VolumeRecord, { image, path, scratch }: FillRequest, signal: AbortSignal): Promise<void> {
+    const data = join(path, DATA);
+    const isMounted = volumeMount(record.options) !== undefined;
+    if (isReadOnly(record)) return;
     // Skip these checks for a mounted volume, because an unresponsive file server would block one of the daemon's
     // threads.
     if (!isMounted && !(await exists(join(path, FILLED))) && (image === undefined || !(await isEmpty(data)))) return;
     const beside = isMounted ? data : path;
     await this.#tool.fill({ data, beside, scratch, lasting: record.containerId === "" }, image, signal);
   }
+}
+
+function isReadOnly({ options }: VolumeRecord): boolean {
+  return ((volumeMount(options)?.flags ?? 0) & MS_RDONLY) !== 0;
 }
 
 /**

@@ -44,7 +44,9 @@ export interface VolumeRequest {
 export interface VolumeUse extends VolumeRequest {
   /** The path in the container. */
   readonly target: string;
-  /** The image directory from which an empty volume is populated. */
+  /** The directory in the volume that is mounted. Empty or absent for all of it. */
+  readonly subpath?: string;
+  /** The image directory from which that directory is populated if it is empty. */
   readonly image: ImageDirectory | undefined;
 }
 
@@ -300,7 +302,8 @@ export class LocalVolumes {
     const record = await this.#ensure(use, owner);
     const path = this.#path(use.name);
     await this.#content.mount(record, path, signal);
-    await this.#content.fill(record, { path, scratch: this.#temporary(), image: use.image }, signal);
+    const { image, subpath = "" } = use;
+    await this.#content.fill(record, { path, scratch: this.#temporary(), image, subpath }, signal);
   }
 
   /**

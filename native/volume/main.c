@@ -3,6 +3,8 @@
  * message on stdout.
  *   fill DATA BESIDE LASTING SCRATCH PATH LAYER...
  *     See fill.h. LASTING is 0 or 1.
+ *   fill-subpath DATA SUBPATH LASTING SCRATCH PATH LAYER...
+ *     The same for a directory in DATA. Does nothing if SUBPATH cannot be opened as one: the shim mounts it or reports why.
  *   mount SOURCE TARGET TYPE FLAGS
  *     Does nothing if TARGET is already a mount point. File system options are passed in $MOUNT_DATA, because they can
  *     contain passwords and other users can see arguments.
@@ -22,6 +24,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "../shim/kernel.h"
 #include "../shim/util.h"
 #include "fill.h"
 
@@ -38,6 +41,25 @@ static int fill(char **args, struct error *err) {
         .layers = args + 5,
     };
     return beside < 0 && !(fill.shared && err->status == EACCES) ? -1 : fill_volume(&fill, err);
+}
+
+/* The volume's contents are untrusted, so symlinks must not escape it. */
+static int fill_subpath(char **args, struct error *err) {
+    cleanup_close int volume = open(args[0], O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (volume < 0)
+        return error_make(err, errno, "directory %s", args[0]);
+    cleanup_close int data =
+        sys_openat2(volume, args[1], O_RDONLY | O_DIRECTORY | O_CLOEXEC, RESOLVE_BENEATH | RESOLVE_NO_MAGICLINKS);
+    const struct fill fill = {
+        .data = data,
+        .beside = data,
+        .shared = true,
+        .lasting = args[2][0] == '1',
+        .scratch = args[3],
+        .path = args[4],
+        .layers = args + 5,
+    };
+    return data < 0 ? 0 : fill_volume(&fill, err);
 }
 
 /* Returns -1 on error. */
@@ -83,6 +105,7 @@ static const struct command {
     int (*run)(char **args, struct error *err);
 } COMMANDS[] = {
     {"fill", 5, fill},
+    {"fill-subpath", 5, fill_subpath},
     {"mount", 4, mount_on},
     {"unmount", 1, unmount},
 };
@@ -105,6 +128,6 @@ int main(int argc, char **argv) {
         printf("%s\n", result < 0 ? err.text : "ok");
         return result < 0;
     }
-    fprintf(stderr, "usage: tsswarm-volume fill|mount|unmount ...\n");
+    fprintf(stderr, "usage: tsswarm-volume fill|fill-subpath|mount|unmount ...\n");
     return 2;
 }

@@ -31,10 +31,17 @@ export function specMounts(
     const options = ["rbind", "rprivate", ...(container.readOnly ? ["ro"] : [])];
     return { destination: target, type: "bind", source, options };
   });
-  const provided = [...systemMounts(request), ...etc].filter((mount) => !requested.has(mount.destination));
-  const own = [...requested.values()].map((mount) => withoutHostPropagation(mount, provided));
+  const standard = [...systemMounts(request), ...etc].filter((mount) => !requested.has(mount.destination));
+  const own = [...requested.values()].map((mount) => withoutHostPropagation(mount, standard));
+  const hasOwnDev = requested.get("/dev")?.type === "bind";
+  const provided = hasOwnDev ? standard.filter((mount) => !isNewInDev(mount)) : standard;
   // sort() is stable, so mounts of equal depth keep their order.
   return [...provided, ...own].sort((a, b) => depth(a.destination) - depth(b.destination));
+}
+
+/** A bind on /dev brings its own pts, shm and mqueue. The shared memory of another container is still mounted. */
+function isNewInDev({ destination, type }: SpecMount): boolean {
+  return destination.startsWith("/dev/") && type !== "borrowed";
 }
 
 /** The mounts that still hold files while the container is stopped. */
@@ -52,6 +59,15 @@ export function persistentMounts(mounts: readonly Mount[]): readonly SpecMount[]
 function withoutHostPropagation(mount: SpecMount, provided: readonly SpecMount[]): SpecMount {
   if (!provided.some(({ destination }) => destination.startsWith(`${mount.destination}/`))) return mount;
   return { ...mount, options: (mount.options ?? []).map((option) => option.replace(/^(r?)shared$/, "$1slave")) };
+}
+
+/**
+ * As in Docker, a bind that contains the daemon's state is a slave by default. A private one would keep volumes mounted
+ * after the host has unmounted them. `dir` is the container's directory.
+ */
+export function withDefaultPropagation(mount: Mount, dir: string): Mount {
+  if (mount.type !== Mount_Type.BIND || mount.bindPropagation !== "") return mount;
+  return dir.startsWith(posix.join(mount.source, "/")) ? { ...mount, bindPropagation: "rslave" } : mount;
 }
 
 /** A shared or slave mount propagates only if the container's root is shared or a slave too. */

@@ -16,7 +16,7 @@ import type { Ulimit } from "../../../proto/gen/specs.ts";
 import type { ContainerRequest, JoinedContainer } from "../request.ts";
 import { type HostDevice, specDeviceRules, specDevices } from "./devices.ts";
 import { cgroupParentOf, specResources, specSysctls } from "./limits.ts";
-import { specMounts, specPropagation } from "./mounts.ts";
+import { specMounts, specPropagation, withDefaultPropagation } from "./mounts.ts";
 import { type ImageConfig, specProcess } from "./process.ts";
 
 export interface RuntimeSpecRequest {
@@ -68,7 +68,9 @@ export const READ_ONLY_PATHS: readonly string[] = [
 ];
 
 /** Throws InvalidArgument with a user-facing message if the request is invalid. */
-export function runtimeSpec(input: RuntimeSpecRequest): RuntimeSpec {
+export function runtimeSpec(written: RuntimeSpecRequest): RuntimeSpec {
+  const mounts = written.request.spec.mounts.map((mount) => withDefaultPropagation(mount, written.dir));
+  const input = { ...written, request: { ...written.request, spec: { ...written.request.spec, mounts } } };
   const { defaultUlimits, dir, hostname, request } = input;
   const { annotations, joins, options, size, spec: container } = request;
   const capabilities = containerCapabilities(

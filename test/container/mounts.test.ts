@@ -1,0 +1,78 @@
+// Bind, tmpfs and volume options on the real kernel.
+
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { mkdirSync, readdirSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { openCgroups } from "../../native/index.ts";
+import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
+import { NEVER, exec, logOf, openEngine } from "./support/engine.ts";
+import { makeTestBed } from "./support/tiny-root.ts";
+
+const bed = makeTestBed();
+const { close, engine, run, volumes } = await openEngine(bed, "state");
+/** A shared mount of the host. */
+const media = join(bed.base, "media");
+mountTmpfs(media);
+execFileSync("mount", ["--make-shared", media]);
+
+after(async () => {
+  await Promise.all(engine.list().map((container) => container.remove({ force: true, volumes: true })));
+  close();
+  execFileSync("umount", ["--recursive", media]);
+  await openCgroups().removeTree(bed.cgroupParent, NEVER);
+  bed.remove();
+});
+
+function mountTmpfs(dir: string): void {
+  mkdirSync(dir);
+  execFileSync("mount", ["-t", "tmpfs", "tmpfs", dir]);
+}
+
+async function outputOf(script: string, ...mounts: Partial<Mount>[]): Promise<string> {
+  const container = await run(`exec 2>&1; ${script}`, {
+    container: { mounts: mounts.map((each) => Mount.create(each)) },
+  });
+  return (await logOf(container)).join("\n");
+}
+
+test("nothing is mounted below a bind on /dev, so the container sees the host's terminals", async () => {
+  const dev = { source: "/dev", target: "/dev", readOnly: true };
+  assert.equal(await outputOf("stat -c %d /dev/pts", dev), String(statSync("/dev/pts").dev));
+  assert.notEqual(await outputOf("stat -c %d /dev/pts"), String(statSync("/dev/pts").dev));
+  const terminal = await run("test -t 0 && echo terminal", { container: { tty: true, mounts: [Mount.create(dev)] } });
+  assert.match((await logOf(terminal)).join(), /^terminal/);
+});
+
+test("a bind that contains the daemon's state follows the host's mounts, unless it is private", async () => {
+  const mounts = [
+    Mount.create({ source: bed.base, target: "/host", readOnly: true }),
+    Mount.create({ source: bed.base, target: "/private", bindPropagation: "rprivate" }),
+    Mount.create({ source: media, target: "/media" }),
+  ];
+  const container = await run("exec sleep 600", { container: { mounts } });
+  mountTmpfs(join(media, "disk"));
+  writeFileSync(join(media, "disk/file"), "");
+  assert.equal(
+    await exec(container, "sh", "-c", "ls /*/media/disk/* /media/disk"),
+    "0 /host/media/disk/file\n\n/media/disk:",
+  );
+  assert.deepEqual(
+    container.view().mounts.map(({ mount }) => mount.bindPropagation),
+    ["rslave", "rprivate", ""],
+  );
+});
+
+test("an empty volume subpath is populated from the image, unless it is nocopy or outside the volume", async () => {
+  const { mountpoint } = await volumes.create({ name: "parts", driver: "", labels: {}, options: {} }, NEVER);
+  const outside = join(bed.base, "outside");
+  for (const dir of [join(mountpoint, "filled"), join(mountpoint, "bare"), outside]) mkdirSync(dir);
+  symlinkSync(outside, join(mountpoint, "link"));
+  const part = { type: Mount_Type.VOLUME, source: "parts", target: "/etc" };
+  assert.equal(await outputOf("ls /etc/passwd", { ...part, volumeSubpath: "filled" }), "/etc/passwd");
+  assert.match(await outputOf("ls /etc/passwd", { ...part, volumeSubpath: "bare", volumeNoCopy: true }), /No such/);
+  await assert.rejects(outputOf("true", { ...part, volumeSubpath: "link" }), /link is outside the volume/);
+  assert.deepEqual(readdirSync(outside), []);
+  assert.deepEqual(readdirSync(mountpoint).sort(), ["bare", "filled", "link"]);
+});
