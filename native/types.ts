@@ -30,6 +30,8 @@ export interface LogOptions {
   readonly path: string;
   readonly maxBytes: number;
   readonly maxFiles: number;
+  /** Selects Docker's JSON lines instead of the text format. Every line carries the attributes. */
+  readonly json?: { readonly attrs: Readonly<Record<string, string>> } | undefined;
 }
 
 /** How a container exited. It is stored durably as `exit.json` in the container's directory. */

@@ -2,11 +2,11 @@
 
 import { type FileHandle, open, stat } from "node:fs/promises";
 
-import { parseLogLine } from "./log-line.ts";
+import { HEAD_BYTES, LOG_ATTRS_BYTES_MAX, firstNumber } from "./log-line.ts";
 
 const CHUNK_BYTES = 64 * 1024;
-/** Longer than any line the shim writes. */
-const LINE_BYTES_MAX = 32 * 1024;
+/** Longer than any line the shim writes: 16 KiB of output with every byte escaped, and the attributes. */
+const LINE_BYTES_MAX = 100 * 1024 + LOG_ATTRS_BYTES_MAX;
 const ROTATED_MAX = 1000;
 const NEWLINE = 0x0a;
 
@@ -51,11 +51,16 @@ export class LogFile {
 
   /** Yields the complete lines that the file had when it was opened, last first. */
   async *readBackward(): AsyncGenerator<StoredLine[], void, undefined> {
-    for (let to = this.sizeBytes; to > 0;) {
-      const from = Math.max(0, to - CHUNK_BYTES);
+    for (let to = this.sizeBytes, size = CHUNK_BYTES; to > 0;) {
+      const from = Math.max(0, to - size);
       const { lines } = split(await this.#chunk({ from, to }), from);
       // The first line may start before this chunk, so the next chunk includes it.
       if (from > 0) lines.shift();
+      if (from > 0 && lines.length === 0 && size === CHUNK_BYTES) {
+        // The chunk is within one line, which may be followed by an incomplete one.
+        size = 2 * LINE_BYTES_MAX;
+        continue;
+      }
       to = lines[0]?.offset ?? from;
       yield lines.reverse();
     }
@@ -100,12 +105,11 @@ async function openOne(path: string): Promise<LogFile | "missing" | "empty"> {
     if (isMissing(error)) return "missing";
     throw error;
   }
-  const head = Buffer.alloc(32);
+  const head = Buffer.alloc(HEAD_BYTES);
   const { bytesRead } = await handle.read(head, 0, head.length, 0);
   const { ino, size } = await handle.stat();
-  const end = head.subarray(0, bytesRead).indexOf(NEWLINE);
-  const line = end < 0 ? undefined : parseLogLine(head.subarray(0, end));
-  if (line?.kind === "number") return new LogFile({ handle, inode: ino, first: line.next, sizeBytes: size });
+  const first = firstNumber(head.subarray(0, bytesRead));
+  if (first !== undefined) return new LogFile({ handle, inode: ino, first, sizeBytes: size });
   await handle.close();
   return "empty";
 }

@@ -1,5 +1,4 @@
-// Parses the log format defined in native/shim/log.h: `<unix us> <o|e> <F|P> <data>` for output, and `# N` for the
-// number of the next line.
+// Parses the two log formats defined in native/shim/log.h. The first byte of a line tells them apart.
 
 /** A full or partial line of container output. */
 export interface LogLine {
@@ -7,24 +6,46 @@ export interface LogLine {
   /** Unix time in microseconds. */
   readonly atUs: number;
   readonly stderr: boolean;
-  /** Excludes the newline. At most 16 KiB. */
+  /** Excludes the newline. At most 16 KiB of output, in which JSON replaces each invalid byte with three. */
   readonly data: Buffer;
   /** The line had no newline. It continues in the stream's next record, unless the process exited. */
   readonly partial: boolean;
 }
 
-export type LogFileLine = LogLine | { readonly kind: "number"; readonly next: number };
+/** The most bytes of a line that `statedNumber` reads. */
+export const HEAD_BYTES = 32;
+/** The limit for the attributes in each JSON line, once encoded. */
+export const LOG_ATTRS_BYTES_MAX = 65_536;
 
+const HASH = 0x23;
+const BRACE = 0x7b;
+const LOWER_T = 0x74;
+const NUMBER = /^(?:# (\d{1,15})(?:\n|$)|\{"tsswarmLine":(\d{1,15}),)/;
+
+/** A "# N" line, which holds no output and is not counted. */
 export function isNumberLine(bytes: Buffer): boolean {
-  return bytes[0] === 0x23;
+  return bytes[0] === HASH;
 }
 
-/** Parses a line without its newline. Returns undefined for a malformed line, which a host crash can leave behind. */
-export function parseLogLine(bytes: Buffer): LogFileLine | undefined {
-  if (isNumberLine(bytes)) {
-    const number = /^# (\d{1,15})$/.exec(bytes.toString("latin1", 0, 20));
-    return number === null ? undefined : { kind: "number", next: Number(number[1]) };
-  }
+/** The number that the line at `start` states: its own or, for a "# N" line, that of the next. */
+export function statedNumber(bytes: Buffer, start = 0): number | undefined {
+  if (bytes[start] !== HASH && (bytes[start] !== BRACE || bytes[start + 2] !== LOWER_T)) return undefined;
+  const match = NUMBER.exec(bytes.toString("latin1", start, start + HEAD_BYTES));
+  return match === null ? undefined : Number(match[1] ?? match[2]);
+}
+
+/** The number of a file's first record, given the file's first bytes. Undefined until they are written. */
+export function firstNumber(head: Buffer): number | undefined {
+  if (isNumberLine(head) && !head.includes("\n")) return undefined;
+  return statedNumber(head) ?? (head.toString("latin1", 0, 7) === '{"log":' ? 1 : undefined);
+}
+
+/** Parses a line without its newline. Returns undefined for "# N", and for the remains of a host crash. */
+export function parseLogLine(bytes: Buffer): LogLine | undefined {
+  return bytes[0] === BRACE ? parseJson(bytes) : parseText(bytes);
+}
+
+function parseText(bytes: Buffer): LogLine | undefined {
   const space = bytes.indexOf(0x20);
   if (space < 1 || space > 17 || bytes.length < space + 5) return undefined;
   const atUs = Number(bytes.toString("latin1", 0, space));
@@ -37,4 +58,31 @@ export function parseLogLine(bytes: Buffer): LogFileLine | undefined {
     partial: head[3] === "P",
     data: Buffer.from(bytes.subarray(space + 5)),
   };
+}
+
+function parseJson(bytes: Buffer): LogLine | undefined {
+  let record: Readonly<Record<string, unknown>>;
+  try {
+    record = JSON.parse(bytes.toString()) as typeof record;
+  } catch {
+    // A host crash cut the line short.
+    return undefined;
+  }
+  const { log, stream, time } = record;
+  if (typeof log !== "string" || typeof time !== "string") return undefined;
+  const atUs = microsecondsOf(time);
+  if (!Number.isSafeInteger(atUs)) return undefined;
+  const partial = !log.endsWith("\n");
+  const data = Buffer.from(partial ? log : log.slice(0, -1));
+  return { kind: "line", atUs, stderr: stream === "stderr", partial, data };
+}
+
+/** Consecutive lines mostly share their second, and parsing a date costs as much as the rest of a line. */
+let second = { text: "-", atUs: NaN };
+
+/** `time` is like 2026-01-02T03:04:05.123456789Z. */
+function microsecondsOf(time: string): number {
+  const text = time.slice(0, 19);
+  if (text !== second.text) second = { text, atUs: Date.parse(`${text}Z`) * 1000 };
+  return second.atUs + Number(time.slice(20, 26));
 }

@@ -4,7 +4,7 @@
 import type { Clock } from "../../proto/base/clock.ts";
 import { LogWatcher } from "./log-watcher.ts";
 import { type LogFile, type StoredLine, closeAll, openAll, openFrom } from "./log-file.ts";
-import { type LogLine, isNumberLine, parseLogLine } from "./log-line.ts";
+import { type LogLine, isNumberLine, parseLogLine, statedNumber } from "./log-line.ts";
 import { type Tail, findTail, isBefore } from "./log-tail.ts";
 
 /** Lines are numbered from 1 across all files of the log. */
@@ -130,18 +130,18 @@ export class LogReader {
     for (const { bytes, offset } of lines) {
       const position = { file: file.first, offset };
       const isSkipped = tail !== undefined && isBefore(position, tail.start);
-      if (isSkipped && !isNumberLine(bytes)) {
-        this.#expected++;
-        continue;
+      const stated = offset === 0 ? file.first : statedNumber(bytes);
+      if (stated !== undefined) {
+        const lost = stated - this.#expected;
+        // A gap before the first line of a tail is not part of it.
+        const isInside = tail === undefined || isBefore(tail.start, position);
+        if (this.#expected > 0 && lost > 0 && (isInside || !isBefore(position, tail.end)))
+          records.push({ kind: "lost", lines: lost });
+        this.#expected = stated;
       }
-      const line = parseLogLine(bytes);
-      if (line?.kind === "number") {
-        const lost = line.next - this.#expected;
-        if (this.#expected > 0 && lost > 0 && !isSkipped) records.push({ kind: "lost", lines: lost });
-        this.#expected = line.next;
-        continue;
-      }
+      if (isNumberLine(bytes)) continue;
       const number = this.#expected++;
+      const line = isSkipped ? undefined : parseLogLine(bytes);
       if (line === undefined || !this.#matches(line)) continue;
       if (tail !== undefined && isBefore(position, line.stderr ? tail.stderr : tail.stdout)) continue;
       if (!this.#isLate(line)) records.push(Object.assign(line, { number }));

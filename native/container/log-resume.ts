@@ -1,16 +1,13 @@
 // Prepares a log for another run of its container. Line numbering must continue, because readers use it to order files
-// and detect gaps. The search runs backward to the last "# N" line, so it reads no more than the last run wrote.
+// and detect gaps. The search runs backward to the last stated number, so it reads no more than the last run wrote.
 
 import { existsSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 
-import { parseLogLine } from "./log-line.ts";
+import { HEAD_BYTES, firstNumber, isNumberLine, statedNumber } from "./log-line.ts";
 
 const CHUNK_BYTES = 256 * 1024;
-/** Longer than any "# N" line. */
-const OVERLAP_BYTES = 32;
 const NEWLINE = 0x0a;
-const HASH = 0x23;
 
 /** Returns the number of the next line, and truncates any partial line left by a power failure. */
 export async function resumeLog(path: string): Promise<number> {
@@ -29,9 +26,9 @@ export async function resumeLog(path: string): Promise<number> {
   return 1;
 }
 
-/** Returns undefined if the file has no "# N" line. Readers ignore such a file. */
+/** Returns undefined if the file states no number. Readers ignore such a file. */
 async function findEnd(handle: FileHandle, size: number): Promise<{ next: number; completeBytes: number } | undefined> {
-  const buffer = Buffer.allocUnsafe(Math.min(size, CHUNK_BYTES + OVERLAP_BYTES));
+  const buffer = Buffer.allocUnsafe(Math.min(size, CHUNK_BYTES + HEAD_BYTES));
   let completeBytes = 0;
   let newlines = 0;
   for (let to = size; to > 0; to -= CHUNK_BYTES) {
@@ -40,16 +37,11 @@ async function findEnd(handle: FileHandle, size: number): Promise<{ next: number
     for (let at = to - from; at >= 0;) {
       at = at === 0 ? -1 : chunk.lastIndexOf(NEWLINE, at - 1);
       if (at < 0 && from > 0) break;
-      const number = newlines > 0 ? numberAt(chunk, at + 1) : undefined;
-      if (number !== undefined) return { next: number + newlines - 1, completeBytes };
+      const number = newlines === 0 ? undefined : at < 0 ? firstNumber(chunk) : statedNumber(chunk, at + 1);
+      if (number !== undefined)
+        return { next: number + newlines - (isNumberLine(chunk.subarray(at + 1)) ? 1 : 0), completeBytes };
       if (newlines++ === 0) completeBytes = from + at + 1;
     }
   }
   return undefined;
-}
-
-function numberAt(chunk: Buffer, start: number): number | undefined {
-  if (chunk[start] !== HASH) return undefined;
-  const line = parseLogLine(chunk.subarray(start, chunk.indexOf(NEWLINE, start)));
-  return line?.kind === "number" ? line.next : undefined;
 }

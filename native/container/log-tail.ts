@@ -18,6 +18,8 @@ export interface Tail {
   readonly stderr: LogPosition;
   /** The last record of the tail. */
   readonly last: LogPosition;
+  /** Where the next record will be written. */
+  readonly end: LogPosition;
 }
 
 export function isBefore(position: LogPosition, other: LogPosition): boolean {
@@ -41,7 +43,7 @@ export async function findTail(
         tail ??= emptyAt({ file: file.first, offset: offset + bytes.length + 1 });
         if (lastLines.isComplete) return tail;
         const line = parseLogLine(bytes);
-        if (line?.kind !== "line" || !matches(line) || !lastLines.take(line)) continue;
+        if (line === undefined || !matches(line) || !lastLines.take(line)) continue;
         const start = { file: file.first, offset };
         last ??= start;
         tail = { ...tail, start, last, [line.stderr ? "stderr" : "stdout"]: start };
@@ -52,5 +54,5 @@ export async function findTail(
 }
 
 function emptyAt(end: LogPosition): Tail {
-  return { start: end, stdout: end, stderr: end, last: end };
+  return { start: end, stdout: end, stderr: end, last: end, end };
 }

@@ -3,6 +3,7 @@
 import { SwarmError } from "../../proto/base/errors.ts";
 import { capabilityBit } from "./capabilities.ts";
 import type { Cgroup } from "../cgroup/types.ts";
+import { jsonFields } from "./log-attrs.ts";
 import { addMounts, rootPropagation } from "./plan-mounts.ts";
 import { PlanWriter } from "./plan-records.ts";
 import type { NamespaceType, RuntimeSpec, SpecMount, SpecProcess } from "./runtime-spec.ts";
@@ -90,7 +91,7 @@ function addShimSettings(plan: PlanWriter, options: PlanOptions): void {
   for (const path of cgroup.joinPaths) plan.add("CGROUP_PROCS", path);
   if (cgroup.oom?.kind === "v1") plan.add("OOM_V1", cgroup.oom.controlPath, cgroup.oom.eventControlPath);
   if (cgroup.oom?.kind === "v2") plan.add("OOM_V2", cgroup.oom.eventsPath);
-  plan.add("LOG", log.path, log.maxBytes, log.maxFiles, options.firstLine ?? 1);
+  plan.add("LOG", log.path, log.maxBytes, log.maxFiles, options.firstLine ?? 1, ...jsonFields(log));
   if (options.isDurable === true) plan.add("DURABLE");
   plan.add("EXIT_FILE", options.exitPath);
   plan.add("SOCKET", options.socketPath);

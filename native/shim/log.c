@@ -22,6 +22,7 @@ static int open_file(struct log *log, int flags) {
 int log_open(struct log *log, const char *path, uint64_t bytes_max, unsigned int files_max, struct error *err) {
     struct stat st;
     log->path = path;
+    log->json.attrs_length = log->json.attrs == NULL ? 0 : strlen(log->json.attrs);
     log->bytes_max = bytes_max;
     log->files_max = files_max == 0 ? 1 : files_max;
     if (open_file(log, 0) < 0 || fstat(log->fd, &st) < 0)
@@ -30,7 +31,7 @@ int log_open(struct log *log, const char *path, uint64_t bytes_max, unsigned int
     return 0;
 }
 
-/* Writes the batch. A failed write is truncated so that no partial line remains, and a "# N" line is written next. */
+/* Writes the batch. A failed write is truncated so that no partial line remains, and the next line states its number. */
 static void flush_batch(struct log *log) {
     if (log->batch_length == 0 || log->fd < 0)
         return;
@@ -68,38 +69,69 @@ static void rotate(struct log *log) {
     log->size = 0;
 }
 
-static void put(struct log *log, const char *data, size_t length) {
-    memcpy(log->batch + log->batch_length, data, length);
-    log->batch_length += length;
+/* Makes room in the batch. Only a long line with many escapes needs more than LOG_BATCH_MAX. */
+static bool reserve(struct log *log, size_t length) {
+    if (log->batch_length + length <= log->batch_capacity)
+        return true;
+    flush_batch(log);
+    if (length <= log->batch_capacity)
+        return true;
+    size_t capacity = length > LOG_BATCH_MAX ? length : LOG_BATCH_MAX;
+    free(log->batch);
+    log->batch = malloc(capacity);
+    log->batch_capacity = log->batch == NULL ? 0 : capacity;
+    return log->batch != NULL;
 }
 
-static void emit(struct log *log, int stream, char ending, const char *data, size_t length, int64_t at_us) {
-    char stamp[STAMP_MAX];
-    if (log->batch == NULL && (log->batch = malloc(LOG_BATCH_MAX)) == NULL) {
-        log->next_line++;
+static size_t format_text(char *out, const struct log_record *record) {
+    char *at = out;
+    if (record->number != 0)
+        at += snprintf(at, STAMP_MAX, "# %llu\n", (unsigned long long)record->number);
+    at += snprintf(at, STAMP_MAX, "%lld %c %c ", (long long)record->at_us, record->stream == 1 ? 'o' : 'e',
+                   record->partial ? 'P' : 'F');
+    at = mempcpy(at, record->data, record->length);
+    *at++ = '\n';
+    return (size_t)(at - out);
+}
+
+static void emit(struct log *log, struct log_record record) {
+    bool json = log->json.attrs != NULL;
+    uint64_t number = log->next_line++;
+    if (!reserve(log, json ? log_json_bytes_max(&log->json, record.length) : record.length + 2 * STAMP_MAX)) {
         log->renumber = true;
         return;
     }
-    if (log->batch_length + length + 2 * STAMP_MAX > LOG_BATCH_MAX)
-        flush_batch(log);
     if (log->bytes_max != 0 && log->size + log->batch_length >= log->bytes_max)
         rotate(log);
-    if (log->renumber) {
-        put(log, stamp, (size_t)snprintf(stamp, sizeof stamp, "# %llu\n", (unsigned long long)log->next_line));
-        log->renumber = false;
-    }
-    int head = snprintf(stamp, sizeof stamp, "%lld %c %c ", (long long)at_us, stream == 1 ? 'o' : 'e', ending);
-    put(log, stamp, (size_t)head);
-    put(log, data, length);
-    put(log, "\n", 1);
-    log->next_line++;
+    record.number = log->renumber ? number : 0;
+    log->renumber = false;
+    char *out = log->batch + log->batch_length;
+    log->batch_length += json ? log_json_format(&log->json, out, &record) : format_text(out, &record);
 }
 
-/* Emits the buffered partial line. */
-static void emit_partial(struct log *log, int stream, char ending) {
+/* Emits the buffered line, except for its last `held` bytes, which stay buffered. */
+static void emit_buffered(struct log *log, int stream, bool partial, size_t held) {
     struct log_line *line = &log->lines[stream - 1];
-    emit(log, stream, ending, line->data, line->length, line->at_us);
-    line->length = 0;
+    size_t length = line->length - held;
+    emit(log, (struct log_record){stream, partial, line->data, length, line->at_us, 0});
+    memmove(line->data, line->data + length, held);
+    line->length = held;
+}
+
+/* Splits a line that is too long. JSON cannot hold half a character, so that moves to the next part. */
+static void emit_part(struct log *log, int stream, int64_t at_us) {
+    struct log_line *line = &log->lines[stream - 1];
+    emit_buffered(log, stream, true, log->json.attrs == NULL ? 0 : log_json_open_character(line->data, line->length));
+    line->at_us = at_us;
+}
+
+/* Operators truncate Docker's log files to free space. The next line then starts the file and needs its number. */
+static void notice_truncation(struct log *log) {
+    off_t end = log->json.attrs == NULL ? -1 : lseek(log->fd, 0, SEEK_END);
+    if (end < 0 || (uint64_t)end >= log->size)
+        return;
+    log->size = (uint64_t)end;
+    log->renumber = true;
 }
 
 /* Appends to the buffered partial line. Returns the number of bytes that fit. */
@@ -120,21 +152,22 @@ void log_write(struct log *log, int stream, const char *data, size_t length) {
         return;
     struct log_line *line = &log->lines[stream - 1];
     int64_t at_us = now_us();
+    notice_truncation(log);
     while (length > 0) {
         const char *newline = memchr(data, '\n', length);
         size_t part = newline == NULL ? length : (size_t)(newline - data);
         if (line->length == 0 && newline != NULL && part <= LOG_LINE_MAX) {
-            emit(log, stream, 'F', data, part, at_us);
+            emit(log, (struct log_record){stream, false, data, part, at_us, 0});
         } else {
             size_t taken = part == 0 ? 0 : begin(line, data, part, at_us);
             if (taken < part || (newline == NULL && line->length == LOG_LINE_MAX)) {
-                emit_partial(log, stream, 'P');
+                emit_part(log, stream, at_us);
                 data += taken;
                 length -= taken;
                 continue;
             }
             if (newline != NULL)
-                emit_partial(log, stream, 'F');
+                emit_buffered(log, stream, false, 0);
         }
         size_t used = part + (newline != NULL);
         data += used;
@@ -147,11 +180,12 @@ void log_write(struct log *log, int stream, const char *data, size_t length) {
     }
     free(log->batch);
     log->batch = NULL;
+    log->batch_capacity = 0;
 }
 
 void log_finish(struct log *log) {
     for (int stream = 1; stream <= 2; stream++)
         if (log->lines[stream - 1].length > 0)
-            emit_partial(log, stream, 'P');
+            emit_buffered(log, stream, true, 0);
     flush_batch(log);
 }

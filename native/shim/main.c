@@ -57,6 +57,7 @@ static int open_log(struct shim *shim, struct error *err) {
     if (!plan_find(&shim->plan, PLAN_LOG, &record))
         return 0;
     shim->log.next_line = record_number(&record, 3);
+    shim->log.json.attrs = record_field(&record, 4);
     return log_open(&shim->log, record_text(&record, 0), record_number(&record, 1),
                     (unsigned int)record_number(&record, 2), err);
 }

@@ -21,7 +21,7 @@ enum plan_op {
     PLAN_CGROUP_PROCS = 4,   /* v1: a cgroup.procs file */
     PLAN_OOM_V1 = 5,         /* memory.oom_control, cgroup.event_control */
     PLAN_OOM_V2 = 6,         /* memory.events */
-    PLAN_LOG = 7,            /* path, bytes per file, files, number of the next line */
+    PLAN_LOG = 7,            /* path, bytes per file, files, number of the next line, for JSON the attributes or "" */
     PLAN_EXIT_FILE = 8,      /* path */
     PLAN_SOCKET = 9,         /* path */
     PLAN_STDIN = 10,         /* (empty): keep standard input open */

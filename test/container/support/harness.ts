@@ -2,7 +2,13 @@
 
 import { join } from "node:path";
 
-import { type LogLineRecord, defaultShimPath, openContainerRuntime, readLogs } from "../../../native/index.ts";
+import {
+  type LogLineRecord,
+  type LogOptions,
+  defaultShimPath,
+  openContainerRuntime,
+  readLogs,
+} from "../../../native/index.ts";
 import type { Container, ContainerRuntime, ExecOptions, ExitRecord } from "../../../native/index.ts";
 import { openCgroups } from "../../../native/cgroup/cgroup.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
@@ -24,7 +30,7 @@ export interface Made {
 
 export interface MakeChange extends SpecChange {
   readonly layers?: readonly string[];
-  readonly log?: { readonly maxBytes: number; readonly maxFiles: number };
+  readonly log?: Omit<LogOptions, "path">;
 }
 
 export class Harness {
@@ -41,7 +47,7 @@ export class Harness {
     const dir = this.bed.dirOf(id);
     const logPath = join(dir, "log");
     const spec = tinySpec({ id, dir, cgroupParent: this.bed.cgroupParent }, change);
-    const { maxBytes, maxFiles } = change.log ?? { maxBytes: 1_000_000, maxFiles: 3 };
+    const log = change.log ?? { maxBytes: 1_000_000, maxFiles: 3 };
     const container = await this.runtime.create(
       {
         id,
@@ -49,7 +55,7 @@ export class Harness {
         runDir: this.bed.runDir,
         spec,
         layers: change.layers ?? [this.bed.layer],
-        log: { path: logPath, maxBytes, maxFiles },
+        log: { path: logPath, ...log },
       },
       bound(),
     );

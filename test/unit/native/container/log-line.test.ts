@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 
 import { readExitFile } from "../../../../native/container/exit-file.ts";
-import { parseLogLine } from "../../../../native/container/log-line.ts";
+import { parseLogLine, statedNumber } from "../../../../native/container/log-line.ts";
 
 test("a log line has a time, a stream, data and whether it is complete", () => {
   assert.deepEqual(parseLogLine(Buffer.from("1795399876797550 o F hello world")), {
@@ -19,7 +19,7 @@ test("a log line has a time, a stream, data and whether it is complete", () => {
   });
   const part = parseLogLine(Buffer.from("5 e P "));
   assert.deepEqual(part, { kind: "line", atUs: 5, stderr: true, partial: true, data: Buffer.alloc(0) });
-  assert.deepEqual(parseLogLine(Buffer.from("# 42")), { kind: "number", next: 42 });
+  assert.equal(statedNumber(Buffer.from("# 42")), 42);
 });
 
 test("an invalid log line yields nothing", () => {
@@ -34,8 +34,11 @@ test("an invalid log line yields nothing", () => {
     "12 o X data",
     " o F data",
     "\0\0\0\0\0\0\0\0",
+    '{"log":"cut',
+    '{"log":"x","stream":"stdout","time":"soon"}',
   ]) {
     assert.equal(parseLogLine(Buffer.from(text)), undefined, JSON.stringify(text));
+    assert.equal(statedNumber(Buffer.from(text)), undefined, JSON.stringify(text));
   }
 });
 
