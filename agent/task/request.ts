@@ -2,13 +2,13 @@
 // to its process.
 
 import { containerIdOf } from "../../proto/base/container-id.ts";
-import { MachineOptions } from "../../proto/gen/containers.ts";
 import { resourceVariables } from "../../proto/model/service/generic-resource.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import { taskName } from "../../proto/model/task/name.ts";
 import type { ContainerRequest } from "../container/request.ts";
 import type { TemplateNode } from "../../proto/model/task/template-context.ts";
+import { optionsOf } from "./options.ts";
 import { expandTask } from "./templates.ts";
 
 /** Throws InvalidArgument if a template expands to an invalid value. */
@@ -21,7 +21,7 @@ export function requestOf(requested: NormalizedTask, node: TemplateNode): Contai
     title: `${name} (${task.id})`,
     spec: container,
     limits,
-    options: MachineOptions.create(),
+    options: optionsOf(task),
     variables: {
       TSSWARM_TASK_ID: task.id,
       TSSWARM_TASK_NAME: `${name}.${task.id}`,

@@ -1,9 +1,21 @@
 // Checks that the local daemon knows a setting, because an older one would drop it without an error.
 
 import { SwarmError } from "../../proto/base/errors.ts";
-import type { Feature } from "../../proto/model/features.ts";
+import type { ServiceSpec } from "../../proto/gen/specs.ts";
+import { type Feature, ISOLATION_SETTINGS, features } from "../../proto/model/features.ts";
 import { firstReleaseOfLevel, levelOfVersion } from "../../proto/model/levels.ts";
 import type { Context } from "./context.ts";
+
+/** Throws FailedPrecondition if a spec has privileges, devices or the like, and the daemon is too old for them. */
+export async function checkIsolationKnown(
+  context: Context,
+  specs: readonly (ServiceSpec | undefined)[],
+): Promise<void> {
+  const used = specs
+    .flatMap((spec) => features.in("service", { spec }))
+    .find((each) => ISOLATION_SETTINGS.includes(each));
+  if (used !== undefined) await checkDaemonSupports(context, used);
+}
 
 /** Throws FailedPrecondition if the daemon is too old. */
 export async function checkDaemonSupports(context: Context, feature: Feature): Promise<void> {

@@ -7,6 +7,7 @@ import {
   CronSchedule_Concurrency as Concurrency,
   type DisconnectPolicy,
   EndpointSpec_Mode as EndpointMode,
+  NamespaceMode,
   Placement_Strategy as Strategy,
   type Platform,
   type RebalancePolicy,
@@ -42,6 +43,8 @@ interface Values {
   rebalancePolicy: RebalancePolicy;
   concurrency: Concurrency;
   endpointMode: EndpointMode;
+  pidMode: NamespaceMode;
+  ipcMode: NamespaceMode;
   restartCondition: Condition;
   strategy: Strategy;
   updateAction: Action;
@@ -136,6 +139,8 @@ const TYPES: {
   },
   concurrency: enumeration({ forbid: Concurrency.FORBID, replace: Concurrency.REPLACE, allow: Concurrency.ALLOW }),
   endpointMode: enumeration({ vip: EndpointMode.VIP, dnsrr: EndpointMode.DNSRR }),
+  pidMode: enumeration<NamespaceMode>({ private: NamespaceMode.PRIVATE, host: NamespaceMode.HOST }),
+  ipcMode: enumeration({ private: NamespaceMode.PRIVATE, host: NamespaceMode.HOST, none: NamespaceMode.NONE }),
   restartCondition: enumeration({ any: Condition.ANY, "on-failure": Condition.ON_FAILURE, none: Condition.NONE }),
   strategy: enumeration({ spread: Strategy.SPREAD, binpack: Strategy.BINPACK }),
   updateAction: enumeration({ pause: Action.PAUSE, continue: Action.CONTINUE, rollback: Action.ROLLBACK }),

@@ -187,6 +187,26 @@ const WORKING_SPEC: Feature = {
   otherwise: "leave out at first",
 };
 
+/** Older nodes would run the task without them. */
+export const ISOLATION_SETTINGS: readonly Feature[] = Object.entries({
+  privileged: "--privileged",
+  devices: "--device",
+  shmBytes: "--shm-size",
+  pidMode: "--pid",
+  ipcMode: "--ipc",
+  seccomp: "a seccomp profile for a service",
+}).map(([field, what]) => ({
+  level: 3,
+  what,
+  fields: [
+    `TaskSpec.container.${field}`,
+    `DeploymentStep.service.task.container.${field}`,
+    `DeploymentStep.specBefore.task.container.${field}`,
+  ],
+  otherwise: "refuse",
+  onNodes: true,
+}));
+
 /** A feature that code refers to (`tx.allows`, `tx.require`) is exported above and must be listed here too. */
 export const FEATURES: readonly Feature[] = [
   IMAGE_DIGEST,
@@ -209,6 +229,7 @@ export const FEATURES: readonly Feature[] = [
   LOCAL_IMAGE,
   STANDBYS,
   WORKING_SPEC,
+  ...ISOLATION_SETTINGS,
 ];
 
 /** The paths at which specs occur in stored objects, each starting with the object's kind. */

@@ -7,6 +7,7 @@ import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto
 import { randomName } from "../../../proto/model/random-name.ts";
 import { withPinnedImage } from "../../../proto/model/image/service-image.ts";
 import { type Context, print, warn } from "../context.ts";
+import { checkIsolationKnown } from "../daemon-feature.ts";
 import { credentialsToSend } from "../registry/cluster-credentials.ts";
 import { checkVolumePolicyKnown } from "../volume-policy.ts";
 import type { FlagValues } from "./flags/types.ts";
@@ -47,6 +48,7 @@ export async function createService(
   const { spec: bare, warnings: ignored } = withSupportedLogs(createSpec({ ...request, shell: context.env }), given);
   for (const warning of ignored) warn(context, warning);
   await checkVolumePolicyKnown(context, [bare]);
+  await checkIsolationKnown(context, [bare]);
   const pinned = await pinnedImage(context, { image: request.image, given });
   const spec = withPinnedImage(bare, pinned);
   const imageVolumes = await imageVolumesOf(context, spec, pinned);

@@ -10,6 +10,7 @@ import { imageWithDigest, withPinnedImage } from "../../../proto/model/image/ser
 import { VOLUME_POLICIES } from "../../../proto/model/volume/policy.ts";
 import { splitWords } from "../../../proto/parse/words.ts";
 import { type Context, print, warn } from "../context.ts";
+import { checkIsolationKnown } from "../daemon-feature.ts";
 import { parseIntegerFlag } from "../options.ts";
 import { credentialsToSend } from "../registry/cluster-credentials.ts";
 import { storedCredentials } from "../registry/stored-credentials.ts";
@@ -100,6 +101,7 @@ async function requestFor(
 ): Promise<Pick<PlanServiceRequest, "spec" | "imageVolumes">> {
   const { spec: updated, warnings } = withSupportedLogs(updatedSpec(before, given, context.env), given);
   for (const warning of warnings) warn(context, warning);
+  await checkIsolationKnown(context, [updated]);
   const spec = pinned === undefined ? updated : withPinnedImage(updated, pinned);
   const { container } = before.task;
   const domain = registryOfImage(container.image);

@@ -3,6 +3,7 @@
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { parseDuration } from "../../../proto/base/units.ts";
+import { ALLOWANCES, type Allowance } from "../../../proto/model/service/privileges.ts";
 import type { Context } from "../context.ts";
 import type { DeployFlags } from "./deploy-options.ts";
 import { addFileOptions } from "./files.ts";
@@ -34,10 +35,20 @@ function addPlanOptions(command: Command): Command {
   const resolveHelp =
     'Query the registry to resolve image digest and supported platforms ("always", "changed", "never")';
   return addFileOptions(command)
+    .option("--allow <list>", `Apply keys that are otherwise ignored ("${ALLOWANCES.join('", "')}")`, allowancesOf)
     .option("--build", "Build the images of services that have a build section before deploying")
     .option("--prune", "Prune services that are no longer referenced")
     .option("--resolve-image <string>", resolveHelp, resolveModeOf, "always")
     .argument("<stack>");
+}
+
+function allowancesOf(text: string, previous: readonly Allowance[] = []): readonly Allowance[] {
+  const names = text.split(",").map((word) => {
+    const name = ALLOWANCES.find((each) => each === word);
+    if (name === undefined) throw new SwarmError("InvalidArgument", `it must be one of ${ALLOWANCES.join(", ")}`);
+    return name;
+  });
+  return [...previous, ...names];
 }
 
 function resolveModeOf(text: string): string {

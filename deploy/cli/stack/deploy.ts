@@ -8,8 +8,10 @@ import { Action } from "../../../proto/model/service/stack.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { stackMessages } from "../../../proto/rpc/stack-messages.ts";
 import { type Context, print, warn } from "../context.ts";
+import { checkIsolationKnown } from "../daemon-feature.ts";
 import { credentialsToSend } from "../registry/cluster-credentials.ts";
 import { checkVolumePolicyKnown } from "../volume-policy.ts";
+import { allowedStack } from "./allow.ts";
 import type { DeployFlags } from "./deploy-options.ts";
 import { readStack } from "./files.ts";
 import { followDeployment } from "./follow.ts";
@@ -45,11 +47,12 @@ async function plan(context: Context, name: string, flags: DeployFlags): Promise
 }
 
 async function prepare(context: Context, name: string, flags: DeployFlags): Promise<PinnedStack> {
-  const { spec, builds } = await readStack(context, name, flags);
-  await checkVolumePolicyKnown(
-    context,
-    spec.services.map((service) => service.spec),
-  );
+  const converted = await readStack(context, name, flags);
+  const { builds } = converted;
+  const spec = await allowedStack(context, converted, flags.allow);
+  const services = spec.services.map((service) => service.spec);
+  await checkVolumePolicyKnown(context, services);
+  await checkIsolationKnown(context, services);
   const built =
     builds.length === 0 ? undefined : await (await import("./build.ts")).buildImages(context, builds, flags);
   return withDigests(context, spec, flags.resolveImage, built);

@@ -4,9 +4,9 @@
 import { resolve } from "node:path";
 import { addAbortSignal } from "node:stream";
 import type { Command } from "commander";
-import type { StackSpec } from "../../../proto/gen/stacks.ts";
+import type { Allowance } from "../../../proto/model/service/privileges.ts";
 import type { Project } from "../../docker/compose/load.ts";
-import type { ServiceBuild } from "../../docker/compose/stack/builds.ts";
+import type { ConvertedStack } from "../../docker/compose/stack/stack.ts";
 import { type Context, warn } from "../context.ts";
 import { keepOutOfCoreFiles } from "../core-files.ts";
 import { collect } from "../options.ts";
@@ -48,14 +48,14 @@ export async function readProject(context: Context, options: FileOptions, name?:
 export async function readStack(
   context: Context,
   name: string,
-  options: FileOptions & { readonly build?: boolean },
-): Promise<{ readonly spec: StackSpec; readonly builds: readonly ServiceBuild[] }> {
+  options: FileOptions & { readonly build?: boolean; readonly allow?: readonly Allowance[] },
+): Promise<ConvertedStack> {
   keepOutOfCoreFiles();
   const project = await readProject(context, options, name);
   // Print these first, because an unset variable is often the cause of a later error.
   for (const line of [...project.reading.warnings.lines(), ...project.reading.hints.lines()]) warn(context, line);
   const { stackOf } = await import("../../docker/compose/stack/stack.ts");
-  const { spec, builds, notes } = stackOf(project, name, options);
-  for (const note of notes) warn(context, note);
-  return { spec, builds };
+  const stack = stackOf(project, name, options);
+  for (const note of stack.notes) warn(context, note);
+  return stack;
 }

@@ -34,6 +34,10 @@ export type Service = Mapping<
       "x-tsswarm": Extension;
       build: Build;
       provider: unknown;
+      privileged: boolean;
+      devices: readonly unknown[];
+      pid: string | null;
+      ipc: string;
       command: Texts | null;
       entrypoint: Texts | null;
       /** A list in the stack dialect, a mapping in the Compose dialect. */

@@ -37,6 +37,7 @@ import { referencesJson } from "./file-references.ts";
 import { healthcheckJson } from "./health.ts";
 import { type Json, type JsonEntries, compact } from "./value.ts";
 import { modeJson } from "./mode.ts";
+import { seccompJson } from "./swarm/seccomp.ts";
 
 export function portJson(port: PortConfig): Json {
   return compact({
@@ -139,6 +140,7 @@ function containerJson(container: ContainerSpec): Json {
     secrets: { Secrets: referencesJson(container.secrets, "Secret") },
     configs: { Configs: referencesJson(container.configs, "Config") },
     healthcheck: { Healthcheck: healthcheckJson(container.healthcheck) },
+    seccomp: seccompJson(container.seccomp),
     ulimits: { Ulimits: container.ulimits.map((limit) => ({ Name: limit.name, Hard: limit.hard, Soft: limit.soft })) },
   });
   return compact(json);

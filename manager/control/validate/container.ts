@@ -14,6 +14,7 @@ import { ULIMIT_NAMES } from "../../../proto/model/task/ulimit.ts";
 import { ARG_LENGTH_MAX, checkArguments } from "./arguments.ts";
 import { validateReferences } from "../secrets/validate.ts";
 import { checkHealth } from "./health.ts";
+import { checkIsolation } from "./isolation.ts";
 import { checkMounts } from "./mounts.ts";
 import { checkLabels } from "./names.ts";
 import { checkTemplateField } from "./template.ts";
@@ -83,6 +84,7 @@ export function checkContainer({ path, value: spec }: Field<ContainerSpec>): voi
   checkList(at("capabilityDrop", "capability_drop"), 64, checkCapability);
   checkList(at("ulimits", "ulimits"), ULIMIT_NAMES.length, checkUlimit);
   checkUnique(at("ulimits", "ulimits"), nameOf, (name) => `ulimit ${name} is set twice`);
+  checkIsolation({ path, value: spec });
   checkSysctls(at("sysctls", "sysctls"));
   checkLabels(at("labels", "labels"));
 }

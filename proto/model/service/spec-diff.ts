@@ -7,6 +7,7 @@ import {
   DisconnectPolicy_Action,
   EndpointSpec_Mode,
   Mount_Type,
+  NamespaceMode,
   Placement_Strategy,
   PortConfig_Protocol,
   PortConfig_PublishMode,
@@ -18,6 +19,7 @@ import {
 } from "../../gen/specs.ts";
 import { describeFileReferences } from "../secrets/files.ts";
 import { imageWithDigest, shortImageName } from "../image/service-image.ts";
+import { describeSeccomp } from "../task/seccomp.ts";
 import { modeOf } from "./mode.ts";
 import { normalizeServiceSpec } from "../objects.ts";
 
@@ -41,15 +43,18 @@ const ENUMS: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   concurrency: CronSchedule_Concurrency,
   condition: RestartPolicy_Condition,
   failureAction: UpdateConfig_FailureAction,
+  ipcMode: NamespaceMode,
   mode: EndpointSpec_Mode,
   onVolumeUnavailable: VolumePolicy,
   order: UpdateConfig_Order,
+  pidMode: NamespaceMode,
   protocol: PortConfig_Protocol,
   publishMode: PortConfig_PublishMode,
   strategy: Placement_Strategy,
   type: Mount_Type,
 };
 const ENV = "env";
+const SECCOMP = "task.container.seccomp";
 
 /**
  * Returns lines such as "~ task.container.image: web:1 -> web:2", "+ task.container.env[A]: 1" and "- labels[tier]:
@@ -172,11 +177,12 @@ function without(list: readonly string[], other: readonly string[]): readonly st
 
 function line({ before, after }: Pair, { path, key }: FieldPath): string {
   const isMap = path.endsWith("]");
+  const text = (value: unknown): string => (path === SECCOMP ? describeSeccomp(String(value)) : textOf(value, key));
   const hadNone = before === undefined || (before === "" && !isMap);
   const hasNone = after === undefined || (after === "" && !isMap);
-  if (hadNone) return `+ ${path}: ${textOf(after, key)}`;
-  if (hasNone) return `- ${path}: ${textOf(before, key)}`;
-  return `~ ${path}: ${textOf(before, key)} -> ${textOf(after, key)}`;
+  if (hadNone) return `+ ${path}: ${text(after)}`;
+  if (hasNone) return `- ${path}: ${text(before)}`;
+  return `~ ${path}: ${text(before)} -> ${text(after)}`;
 }
 
 function inner({ path, key }: FieldPath, name: string): string {

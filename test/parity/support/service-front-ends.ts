@@ -33,6 +33,8 @@ export interface Requests {
   readonly cliArgs?: readonly string[];
   readonly cliUpdate?: readonly string[];
   readonly stackName?: string;
+  /** Flags of `stack deploy`. */
+  readonly stackFlags?: readonly string[];
 }
 
 export const FRONT_ENDS = ["cli", "api", "stack"] as const;
@@ -102,14 +104,17 @@ export class ServiceCluster extends StackCluster {
   }
 
   /** Sends a whole spec, as Docker's clients do. */
-  async updateThroughApi(requests: Requests): Promise<void> {
+  async updateThroughApi(requests: Requests, apiVersion = 51): Promise<void> {
     const { version } = this.service("shop_web").meta;
     const Labels = this.service("shop_web").spec.labels;
-    await this.#post("POST /services/{ref}/update", combined({ api: { Labels } }, BASE, requests).api, version);
+    await this.#post("POST /services/{ref}/update", combined({ api: { Labels } }, BASE, requests).api, {
+      version,
+      apiVersion,
+    });
   }
 
   async submitStack(requests: Requests): Promise<void> {
-    const { stack, stackName = "shop" } = combined(BASE, requests);
+    const { stack, stackName = "shop", stackFlags = [] } = combined(BASE, requests);
     const external = { external: true };
     const resources = {
       networks: { front: external, inner: external },
@@ -117,7 +122,7 @@ export class ServiceCluster extends StackCluster {
       configs: { key: external },
     };
     const file = stringify({ services: { web: stack }, ...resources }, { aliasDuplicateObjects: false });
-    await this.run(["stack", "deploy", "-d", "-c", "-", stackName], file);
+    await this.run(["stack", "deploy", "-d", ...stackFlags, "-c", "-", stackName], file);
   }
 
   async run(words: readonly string[], input = ""): Promise<void> {
@@ -127,11 +132,12 @@ export class ServiceCluster extends StackCluster {
     this.warnings += err;
   }
 
-  async #post(route: keyof typeof SERVICE_ROUTES, body: unknown, version = 0): Promise<void> {
+  async #post(route: keyof typeof SERVICE_ROUTES, body: unknown, { version = 0, apiVersion = 51 } = {}): Promise<void> {
     const query = new Query(`version=${version}`);
     const request = {
       ...LOCAL,
       ref: "shop_web",
+      version: apiVersion,
       query,
       header: () => "",
       json: () => Promise.resolve(Fields.of(body)),

@@ -35,6 +35,10 @@ function sample(names: string, good: Value, bad?: Value): Sample {
   return { good: requests(names, good), bad: bad === undefined ? undefined : requests(names, bad) };
 }
 
+function allowed(name: string, { good, bad }: Sample): Sample {
+  return { good, bad, needs: { stackFlags: ["--allow", name] } };
+}
+
 export const seconds = (count: number): Value => ({ cli: `${count}s`, api: count * 1e9, stack: `${count}s` });
 const mebibytes = (count: number): Value => ({ cli: `${count}m`, api: count * 2 ** 20, stack: `${count}m` });
 const cpus = (count: number): Value => ({ cli: String(count), api: count * 1e9, stack: String(count) });
@@ -202,6 +206,29 @@ export const SAMPLES: Readonly<Record<string, Sample>> = {
     api: true,
     stack: ["no-new-privileges"],
   }),
+  "container.seccomp": allowed(
+    "seccomp",
+    sample(`--security-opt ${CONTAINER}.Privileges.Seccomp.Mode security_opt`, {
+      cli: "seccomp=unconfined",
+      api: "unconfined",
+      stack: ["seccomp:unconfined"],
+    }),
+  ),
+  "container.privileged": allowed("privileged", sample("--privileged - privileged", true)),
+  "container.devices": allowed(
+    "devices",
+    sample(
+      "--device - devices",
+      {
+        cli: ["/dev/a", "/dev/b:/dev/c:r"],
+        stack: ["/dev/a:/dev/a:rwm", { source: "/dev/b", target: "/dev/c", permissions: "r" }],
+      },
+      ["dev/a"],
+    ),
+  ),
+  "container.pidMode": allowed("pid", sample("--pid - pid", "host", { cli: "none", stack: ["host"] })),
+  "container.ipcMode": allowed("ipc", sample("--ipc - ipc", "host", { cli: "guest", stack: ["host"] })),
+  "container.shmBytes": sample("--shm-size - shm_size", mebibytes(128), "much"),
   "container.logDriver": sample("--log-driver TaskTemplate.LogDriver.Name logging.driver", "local"),
   "container.logOptions": sample(
     "--log-opt TaskTemplate.LogDriver.Options logging.options",

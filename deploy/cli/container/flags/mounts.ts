@@ -2,13 +2,11 @@
 // working directory.
 
 import { resolve } from "node:path";
-import { invalid } from "../../../../proto/base/errors.ts";
 import { Mount_Type } from "../../../../proto/gen/specs.ts";
+import { parseDeviceMapping } from "../../../../proto/model/task/device.ts";
 import type { Json } from "../../../docker/json/value.ts";
 import { mountJson } from "../../../docker/json/spec.ts";
 import { parseMount } from "../../service/flags/parse-mount.ts";
-
-const ACCESS = /^[rwm]{1,3}$/;
 
 /** A bare path is an anonymous volume. The daemon parses all other forms. */
 export function volumes(texts: readonly string[]): { readonly anonymous: object; readonly binds: readonly string[] } {
@@ -29,11 +27,7 @@ export function tmpfs(texts: readonly string[]): object {
 }
 
 export function device(text: string): object {
-  const [source = "", ...rest] = text.split(":");
-  const access = ACCESS.test(rest.at(-1) ?? "") ? rest.pop() : "rwm";
-  const [target = source, ...surplus] = rest;
-  if (!source.startsWith("/") || !target.startsWith("/") || surplus.length > 0)
-    throw invalid("it must be /HOST/PATH[:/CONTAINER/PATH][:rwm]");
+  const { source, target, access } = parseDeviceMapping(text);
   return { PathOnHost: source, PathInContainer: target, CgroupPermissions: access };
 }
 

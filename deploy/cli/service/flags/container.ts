@@ -1,4 +1,4 @@
-// The container flags that need their own code (security options, health checks, memory and logs), and Docker's flags that tsswarm
+// The container flags that need their own code (health checks, memory and logs), and Docker's flags that tsswarm
 // rejects.
 
 import { type Command, Option } from "commander";
@@ -14,19 +14,6 @@ import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { withMemoryLimit } from "../../../../proto/model/task/swap.ts";
 import { addUnsupportedFlags } from "../../options.ts";
 import type { Flag, FlagValues } from "./types.ts";
-
-export const SECURITY_OPT: Flag = {
-  flag: "--security-opt <string>",
-  help: "Security options (no-new-privileges)",
-  set: (spec, option) => CONTAINER.set(spec, { noNewPrivileges: noNewPrivileges(option) }),
-};
-
-function noNewPrivileges(option: string): boolean {
-  const match = /^no-new-privileges(?:[:=](true|false))?$/.exec(option);
-  if (match === null)
-    throw new SwarmError("InvalidArgument", `invalid --security-opt "${option}": only no-new-privileges is supported`);
-  return match[1] !== "false";
-}
 
 export const HEALTH_CMD: Flag = {
   flag: "--health-cmd <string>",

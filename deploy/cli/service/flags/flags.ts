@@ -9,7 +9,7 @@ import type { CustomKey } from "../../../../proto/fields/table.ts";
 import { ContainerSpec, ServiceSpec, TaskSpec } from "../../../../proto/gen/specs.ts";
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import { splitWords } from "../../../../proto/parse/words.ts";
-import { addSwitch } from "../../options.ts";
+import { addSwitch, collect } from "../../options.ts";
 import type { Flag, FlagValues, ListFlag, FlagCommand } from "./types.ts";
 import {
   HEALTH_CMD,
@@ -17,11 +17,11 @@ import {
   LIMIT_PIDS,
   MEMORY_SWAP,
   MEMORY_SWAPPINESS,
-  SECURITY_OPT,
   addContainerFlags,
   withoutHealth,
 } from "./container.ts";
 import { fileFlag } from "./files.ts";
+import { DEVICES, SECURITY_OPT } from "./isolation.ts";
 import { ENV, HOSTS, MOUNTS, PORTS, ULIMITS } from "./lists.ts";
 import { REPLICAS, parseServiceMode } from "./mode.ts";
 import { NETWORKS } from "./network.ts";
@@ -55,6 +55,8 @@ const CUSTOM_FLAGS: {
     capabilityDrop: "command",
     ulimits: ULIMITS,
     noNewPrivileges: SECURITY_OPT,
+    seccomp: SECURITY_OPT,
+    devices: DEVICES,
   },
   health: { test: HEALTH_CMD },
   limits: {
@@ -72,20 +74,29 @@ const CUSTOM_FLAGS: {
 };
 
 const FLAGS = [
-  ...Object.values(CUSTOM_FLAGS).flatMap((section) => Object.values<Flag | ListFlag | string>(section)),
+  ...new Set(Object.values(CUSTOM_FLAGS).flatMap((section) => Object.values<Flag | ListFlag | string>(section))),
   ...PLAIN_FLAGS,
 ].filter((flag) => typeof flag !== "string");
 const VALUE_FLAGS = FLAGS.filter((flag) => "flag" in flag);
 export const LIST_FLAGS: readonly ListFlag[] = FLAGS.filter((flag) => "parse" in flag);
 
 export function addFlags(command: Command, subcommand: FlagCommand): Command {
-  for (const { choices, flag, help, isCheckedLate = false, set } of VALUE_FLAGS) {
+  for (const each of VALUE_FLAGS) {
+    const { choices, flag, help } = each;
     const option = new Option(flag, subcommand === "create" ? help : withoutDefault(help));
     if (choices !== undefined) option.choices(choices);
     if (option.isBoolean()) addSwitch(command, { flag, help });
-    else command.addOption(option.argParser((value) => (isCheckedLate ? value : checked(value, set))));
+    else command.addOption(option.argParser(parserOf(each)));
   }
   return addContainerFlags(command);
+}
+
+function parserOf({ check, isCheckedLate = false, isRepeatable = false, set }: Flag) {
+  return (value: string, previous: unknown): unknown => {
+    if (check !== undefined) check(value);
+    else if (!isCheckedLate) checkOnSample(value, set);
+    return isRepeatable ? collect(value, previous as string[] | undefined) : value;
+  };
 }
 
 /** Defaults do not apply to an update, which changes only the fields whose flags are given. */
@@ -101,22 +112,21 @@ const SAMPLE_SPEC = normalizeServiceSpec(
 );
 
 /** Validates a value against a sample spec, so that errors are reported before any request. Throws InvalidArgument. */
-function checked(value: string, set: Flag["set"]): string {
+function checkOnSample(value: string, set: Flag["set"]): void {
   try {
     set(SAMPLE_SPEC, value);
   } catch (error) {
     // FailedPrecondition depends on the actual service, so it is checked later.
     if (!isSwarmError(error, "FailedPrecondition")) throw error;
   }
-  return value;
 }
 
 /** Applies the single-value flags to the spec. Throws InvalidArgument, naming the value. */
 export function applyFlags(spec: NormalizedServiceSpec, given: FlagValues): NormalizedServiceSpec {
   let changed = spec;
   for (const { flag, set } of VALUE_FLAGS) {
-    const value = given[new Option(flag).attributeName()];
-    if (typeof value === "string" || typeof value === "boolean") changed = set(changed, String(value));
+    for (const value of [given[new Option(flag).attributeName()]].flat())
+      if (typeof value === "string" || typeof value === "boolean") changed = set(changed, String(value));
   }
   return withoutHealth(changed, given);
 }

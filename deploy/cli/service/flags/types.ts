@@ -18,6 +18,10 @@ export interface Flag {
   readonly choices?: readonly string[] | undefined;
   /** A bad value fails the command (exit status 1) instead of the flag parser (125). */
   readonly isCheckedLate?: boolean;
+  /** Every occurrence is applied, instead of only the last. */
+  readonly isRepeatable?: boolean;
+  /** Checks a value while the flags are parsed. By default, `set` is tried on a sample spec. */
+  readonly check?: (value: string) => void;
   readonly set: (spec: NormalizedServiceSpec, value: string) => NormalizedServiceSpec;
 }
 

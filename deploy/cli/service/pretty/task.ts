@@ -15,6 +15,7 @@ import { printResource } from "../../../../proto/model/service/generic-resource.
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { imageWithDigest } from "../../../../proto/model/image/service-image.ts";
 import { restartPolicyOf } from "../../../../proto/model/service/mode.ts";
+import { describeSeccomp } from "../../../../proto/model/task/seccomp.ts";
 import { swapOf } from "../../../../proto/model/task/swap.ts";
 import { labelTexts } from "../../format/labels.ts";
 import type { Section } from "../../format/pretty.ts";
@@ -57,6 +58,7 @@ function containerSections(container: ContainerSpec): readonly Section[] {
     mounts: [["Mounts", container.mounts.map(mountText)]],
     secrets: [["Secrets", describeFileReferences(container, "secret")]],
     configs: [["Configs", describeFileReferences(container, "config")]],
+    seccomp: [["Seccomp", describeSeccomp(container.seccomp)]],
     healthcheck: [["Healthcheck", ordered(health)]],
     logDriver: [["Log driver", [logDriver, ...labelTexts(logOptions)].filter((word) => word !== "").join(" ")]],
   });

@@ -15,6 +15,7 @@ import type { Json } from "../../../docker/json/value.ts";
 import { apiServiceJson, mergeJson } from "../../../docker/json/swarm/api-json.ts";
 import { serviceWarnings } from "../../../docker/json/swarm/read-container.ts";
 import { readServiceSpec } from "../../../docker/json/swarm/read-service.ts";
+import { withKnownSeccomp } from "../../../docker/json/swarm/seccomp.ts";
 import { type ApiResponse, empty, json } from "../server/response.ts";
 import { jsonList } from "../server/json-list.ts";
 import type { ApiRequest } from "../server/request.ts";
@@ -78,11 +79,8 @@ async function update(request: ApiRequest, backend: Backend): Promise<ApiRespons
   const requested = await withNetworkIds(readServiceSpec(body), request, backend);
   const before = normalizeService(await control.getService({ ref: request.ref }, request));
   const { id, spec: stored } = before;
-  const { spec, warnings: ofImage } = await withImagePinned(changedSpec({ stored, requested }), {
-    request,
-    backend,
-    before,
-  });
+  const changed = changedSpec({ stored, requested: withKnownSeccomp(requested, { stored, version: request.version }) });
+  const { spec, warnings: ofImage } = await withImagePinned(changed, { request, backend, before });
   const isKept = imageWithDigest(spec.task.container) === imageWithDigest(stored.task.container);
   const offered = await offerRequestCredentials(spec, request, backend);
   const isChanged = !isKept || !isDeepStrictEqual(spec.task.container.mounts, stored.task.container.mounts);

@@ -12,6 +12,7 @@ import type { Service } from "../types.ts";
 import { messageOf } from "./field-values.ts";
 import { fileReferences } from "./files.ts";
 import { mountsOf } from "./mounts.ts";
+import { privilegesOf } from "./privileges.ts";
 import { type StackScope, stackLabels } from "./scope.ts";
 import { hasNoNewPrivileges } from "./unsupported.ts";
 
@@ -23,6 +24,7 @@ export function containerOf(key: string, service: Service, scope: StackScope): C
     env: variables.map(([name, value]) => (value === null ? name : `${name}=${value}`)).sort(),
     labels: stackLabels(scope, service.labels),
     noNewPrivileges: hasNoNewPrivileges(service),
+    ...privilegesOf(service, scope),
     ...capabilitiesOf(service),
     mounts: mountsOf(service, scope),
     secrets: fileReferences("secret", service, scope),

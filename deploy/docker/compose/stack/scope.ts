@@ -1,6 +1,7 @@
 // The context and helpers shared by all parts of the stack conversion, including Docker's naming rules for the objects
 // of a stack.
 
+import type { Allowance } from "../../../../proto/model/service/privileges.ts";
 import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
 import type { Project } from "../load.ts";
 import type { Notes } from "../notes.ts";
@@ -11,6 +12,7 @@ export interface StackScope extends Project {
   readonly stack: string;
   /** Warnings about ignored settings. */
   readonly notes: Notes;
+  readonly allowed: readonly Allowance[];
 }
 
 type Labels = Readonly<Record<string, string>>;

@@ -5,6 +5,7 @@ import { SERVICE, TASK } from "../../../../proto/fields/service.ts";
 import { type ServiceSpec, VolumePolicy } from "../../../../proto/gen/specs.ts";
 import { StackSpec } from "../../../../proto/gen/stacks.ts";
 import { normalizeServiceSpec } from "../../../../proto/model/objects.ts";
+import type { Allowance, Privilege } from "../../../../proto/model/service/privileges.ts";
 import type { Project } from "../load.ts";
 import { Notes } from "../notes.ts";
 import { sortedBy } from "../location.ts";
@@ -18,20 +19,30 @@ import { stackFiles } from "./files.ts";
 import { networkSpecs, attachmentsOf } from "./networks.ts";
 import { awaitedServices, dependencies } from "./order.ts";
 import { modeOf, placementOf, resourcesOf, restartOf, updatesOf } from "./policies.ts";
+import { withheldPrivileges } from "./privileges.ts";
 import { type StackScope, fullName, warnIgnored, createMessage, stackLabels } from "./scope.ts";
 import { warnUnsupported } from "./unsupported.ts";
 import { withExtension } from "./x-tsswarm.ts";
 
 const IMAGE_LABEL = "com.docker.stack.image";
 
-/** `notes` lists the ignored settings. Throws SwarmError, naming the file and the line. */
+export interface ConvertedStack {
+  readonly spec: StackSpec;
+  readonly builds: readonly ServiceBuild[];
+  /** The ignored settings. */
+  readonly notes: readonly string[];
+  /** By service name, the privileges that are ignored because they are not allowed. */
+  readonly withheld: ReadonlyMap<string, readonly Privilege[]>;
+}
+
+/** Throws SwarmError, naming the file and the line. */
 export function stackOf(
   project: Project,
   name: string,
-  { build = false }: { readonly build?: boolean } = {},
-): { readonly spec: StackSpec; readonly builds: readonly ServiceBuild[]; readonly notes: readonly string[] } {
+  { build = false, allow = [] }: { readonly build?: boolean; readonly allow?: readonly Allowance[] } = {},
+): ConvertedStack {
   const { model } = project;
-  const scope = { ...project, stack: name, notes: new Notes() };
+  const scope = { ...project, stack: name, notes: new Notes(), allowed: allow };
   checkReferences(model);
   const awaited = awaitedServices(model);
   const waits = dependencies(scope);
@@ -47,7 +58,14 @@ export function stackOf(
   const networks = networkSpecs(used, scope);
   const files = { secrets: stackFiles("secret", scope), configs: stackFiles("config", scope) };
   const builds = build ? buildsOf(scope) : [];
-  return { spec: createMessage(StackSpec, { name, services, networks, ...files }), builds, notes: scope.notes.lines() };
+  const withheld = new Map(
+    Object.entries(model.services ?? {}).map(([key, service]) => [
+      fullName(scope, key),
+      withheldPrivileges(service, allow),
+    ]),
+  );
+  const spec = createMessage(StackSpec, { name, services, networks, ...files });
+  return { spec, builds, notes: scope.notes.lines(), withheld };
 }
 
 function serviceSpec(

@@ -1,13 +1,14 @@
 // The service keys that tsswarm does not support. Most cause a warning. Those that would confine the container or
 // preserve its data are rejected.
 
+import { seccompProfileOf } from "../../../../proto/model/task/seccomp.ts";
 import { locationOf, errorAt } from "../location.ts";
 import type { Service } from "../types.ts";
 import { type StackScope, warnIgnored, isSet } from "./scope.ts";
 
 const NOT_FOR_SERVICES = "services do not support this setting";
 const CPU = "use deploy.resources.limits.cpus";
-const DEVICES = "services cannot use host devices";
+const GPUS = "reserve GPUs with generic_resources, or list their CDI names in devices";
 const NAMESPACE = "each task has its own namespace";
 const LINKS = "services on the same network resolve each other by name and alias";
 const HOOK = "hooks are not supported; use a job with x-pre-deploy to run a command before the services start";
@@ -31,27 +32,22 @@ const IGNORED: Readonly<Record<string, string>> = {
   cpuset: CPU,
   credential_spec: "it is only for Windows",
   develop: "files are not watched",
-  device_cgroup_rules: DEVICES,
-  devices: DEVICES,
+  device_cgroup_rules: "list the devices in devices",
   domainname: "set the sysctl kernel.domainname",
   expose: "services on the same network can reach each other on every port",
   external_links: LINKS,
-  gpus: DEVICES,
-  ipc: NAMESPACE,
+  gpus: GPUS,
   isolation: "it is only for Windows",
   links: LINKS,
   mac_address: NOT_FOR_SERVICES,
   models: NOT_FOR_SERVICES,
   oom_kill_disable: "use oom_score_adj",
-  pid: NAMESPACE,
   post_start: HOOK,
   pre_start: HOOK,
   pre_stop: HOOK,
-  privileged: "services are never privileged; use cap_add",
   provider: NOT_FOR_SERVICES,
   pull_policy: PULL,
   pull_refresh_after: PULL,
-  shm_size: "mount a tmpfs of that size at /dev/shm",
   stdin_open: "tasks have no standard input",
   storage_opt: NOT_FOR_SERVICES,
   use_api_socket: "bind mount /var/run/docker.sock instead",
@@ -62,7 +58,7 @@ const IGNORED: Readonly<Record<string, string>> = {
 /** Runtimes that isolate no more than tsswarm's own. */
 const PLAIN_RUNTIME = /^(|runc|crun|nvidia|io\.containerd\.runc\.v\d)$/;
 const NO_NEW_PRIVILEGES = /^no-new-privileges(?:[:=](true|false|1|0))?$/;
-const LOOSENING = /^((seccomp|apparmor|systempaths)[:=] ?unconfined|label[:=]disable|seccomp[:=]builtin)$/;
+const LOOSENING = /^((apparmor|systempaths)[:=] ?unconfined|label[:=]disable)$/;
 
 /** Throws InvalidArgument for settings that are unsafe to ignore. */
 export function warnUnsupported(service: Service, scope: StackScope): void {
@@ -78,13 +74,15 @@ export function warnUnsupported(service: Service, scope: StackScope): void {
       `runtime ${runtime} is not supported: remove it to run without that sandbox`,
     );
   const at = locationOf(service, "security_opt");
-  for (const option of options.filter((each) => !NO_NEW_PRIVILEGES.test(each))) {
+  for (const option of options.filter(
+    (each) => !NO_NEW_PRIVILEGES.test(each) && seccompProfileOf(each) === undefined,
+  )) {
     if (!LOOSENING.test(option))
       throw errorAt(at, `security_opt ${option} is not supported: remove it to run with the default confinement`);
     scope.notes.add(at, `security_opt ${option} is ignored: services run with the default confinement`);
   }
   warnIgnored(scope, service, { ...IGNORED, runtime: "tsswarm uses its own runtime" });
-  warnIgnored(scope, service.deploy?.resources?.reservations, { devices: DEVICES });
+  warnIgnored(scope, service.deploy?.resources?.reservations, { devices: GPUS });
 }
 
 export function hasNoNewPrivileges({ security_opt: options = [] }: Service): boolean {

@@ -9,6 +9,7 @@ import { readHealthcheck } from "../container/read-process.ts";
 import { readMessage } from "../field-json.ts";
 import type { Fields } from "../fields.ts";
 import { readReferences } from "../file-references.ts";
+import { readSeccomp } from "./seccomp.ts";
 
 export function readTaskContainer(task: Fields): ContainerSpec {
   const container = task.object("ContainerSpec");
@@ -22,6 +23,7 @@ export function readTaskContainer(task: Fields): ContainerSpec {
     ulimits: container
       .objects("Ulimits")
       .map((limit) => ({ name: limit.string("Name"), soft: limit.integer("Soft"), hard: limit.integer("Hard") })),
+    seccomp: readSeccomp(container),
     ...readLogs(task).config,
   });
 }
@@ -57,6 +59,4 @@ function rejectUnsupported(container: Fields): void {
     throw privileges.invalid("CredentialSpec", "credential specs are only for Windows");
   if (["User", "Role", "Type", "Level"].some((key) => privileges.object("SELinuxContext").string(key) !== ""))
     throw privileges.invalid("SELinuxContext", "SELinux labels are not supported");
-  if (!["", "default"].includes(privileges.object("Seccomp").string("Mode")))
-    throw privileges.invalid("Seccomp", "tasks always use the default profile; omit this setting");
 }

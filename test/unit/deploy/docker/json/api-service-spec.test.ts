@@ -191,7 +191,7 @@ test("rejects unsupported settings", () => {
   assert.throws(() => read({ Mode: { Global: {}, Replicated: {} } }), /one mode/);
   assert.throws(() => read({ TaskTemplate: { Runtime: "plugin" } }), /Runtime/);
   assert.throws(
-    () => read({ TaskTemplate: { ContainerSpec: { Privileges: { Seccomp: { Mode: "custom" } } } } }),
-    /default profile/,
+    () => read({ TaskTemplate: { ContainerSpec: { Privileges: { Seccomp: { Mode: "custom", Profile: "{}" } } } } }),
+    /Profile.*base64/,
   );
 });

@@ -1,0 +1,57 @@
+// The service keys that weaken a container's isolation. `docker stack deploy` ignores them, so many files have them
+// without effect. Each applies only if the deploy allows it.
+
+import { type ContainerSpec, NamespaceMode } from "../../../../proto/gen/specs.ts";
+import { type Allowance, PRIVILEGES, type Privilege } from "../../../../proto/model/service/privileges.ts";
+import { normalizeDevice } from "../../../../proto/model/task/device.ts";
+import { seccompProfileOf, seccompSetting } from "../../../../proto/model/task/seccomp.ts";
+import { isMapping, locationOf, own, withErrorContext } from "../location.ts";
+import { absolutePath } from "../read-context.ts";
+import type { Service } from "../types.ts";
+import { type StackScope, isSet } from "./scope.ts";
+
+type Privileges = Pick<ContainerSpec, (typeof PRIVILEGES)[Privilege]>;
+
+const IPC_MODES: Readonly<Record<string, NamespaceMode>> = { host: NamespaceMode.HOST, none: NamespaceMode.NONE };
+
+/** The privileges that the service requests and the deploy does not allow. */
+export function withheldPrivileges(service: Service, allowed: readonly Allowance[]): readonly Privilege[] {
+  const requested: Readonly<Record<Privilege, boolean>> = {
+    privileged: service.privileged === true,
+    devices: isSet(service.devices),
+    pid: service.pid === "host",
+    ipc: own(IPC_MODES, service.ipc ?? "") !== undefined,
+    seccomp: profileOf(service) !== "builtin",
+  };
+  return (Object.keys(requested) as Privilege[]).filter((name) => requested[name] && !allowed.includes(name));
+}
+
+/** The values of keys that are not allowed are neither read nor checked. Throws InvalidArgument. */
+export function privilegesOf(service: Service, { allowed, notes, reading }: StackScope): Privileges {
+  const at = (name: Privilege) => locationOf(service, name === "seccomp" ? "security_opt" : name);
+  for (const name of withheldPrivileges(service, allowed))
+    notes.add(at(name), `${name} is ignored: deploy with --allow ${name} to apply it`);
+  for (const name of ["pid", "ipc"] as const)
+    if (!["", "host", "private", ...(name === "ipc" ? ["none", "shareable"] : [])].includes(service[name] ?? ""))
+      notes.add(at(name), `${name} is ignored: a task can share only the host's namespace`);
+  const read = <T>(name: Privilege, value: () => T): T | undefined =>
+    allowed.includes(name) ? withErrorContext(at(name), name, value) : undefined;
+  const readFile = (path: string): string => reading.files.text(absolutePath(path, reading));
+  return {
+    privileged: read("privileged", () => service.privileged) ?? false,
+    devices: read("devices", () => service.devices?.map(deviceOf)) ?? [],
+    pidMode: read("pid", () => service.pid) === "host" ? NamespaceMode.HOST : NamespaceMode.PRIVATE,
+    ipcMode: read("ipc", () => own(IPC_MODES, service.ipc ?? "")) ?? NamespaceMode.PRIVATE,
+    seccomp: read("seccomp", () => seccompSetting(profileOf(service), readFile)) ?? "",
+  };
+}
+
+function profileOf({ security_opt: options = [] }: Service): string {
+  return options.map(seccompProfileOf).findLast((profile) => profile !== undefined) ?? "builtin";
+}
+
+function deviceOf(device: unknown): string {
+  if (!isMapping(device)) return normalizeDevice(String(device));
+  const parts = [device["source"], device["target"], device["permissions"]];
+  return normalizeDevice(parts.filter((part) => typeof part === "string").join(":"));
+}

@@ -1,0 +1,31 @@
+// The seccomp setting of a service: empty for the default profile, "unconfined", or a custom profile as JSON.
+
+import { errorText, invalid } from "../../base/errors.ts";
+
+export const UNCONFINED = "unconfined";
+
+/** The PROFILE of the security option "seccomp=PROFILE": "builtin", "unconfined" or a path. Undefined for other options. */
+export function seccompProfileOf(option: string): string | undefined {
+  return /^seccomp[=:] ?(.+)$/s.exec(option)?.[1];
+}
+
+/** A file is stored without whitespace, so that reformatting it replaces no tasks. Throws InvalidArgument. */
+export function seccompSetting(profile: string, readFile: (path: string) => string): string {
+  if (profile === "builtin") return "";
+  if (profile === UNCONFINED) return profile;
+  const text = readFile(profile);
+  let json: { readonly defaultAction?: unknown } | null;
+  try {
+    json = JSON.parse(text.trim()) as typeof json;
+  } catch (error) {
+    throw invalid(`invalid seccomp profile ${profile}: not valid JSON: ${errorText(error)}`);
+  }
+  if (typeof json?.defaultAction !== "string")
+    throw invalid(`invalid seccomp profile ${profile}: it has no defaultAction`);
+  return JSON.stringify(json);
+}
+
+/** A profile is too long to print. */
+export function describeSeccomp(setting: string): string {
+  return setting === "" || setting === UNCONFINED ? setting : `custom (${setting.length} characters)`;
+}

@@ -1,0 +1,115 @@
+// A service gains or loses privileges only when the user says so: in stack files, in updates through Docker's API and
+// with the CLI's flags.
+
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { NamespaceMode } from "../../proto/gen/specs.ts";
+import { levelForTask } from "../../proto/model/features.ts";
+import { specDifferences } from "../../proto/model/service/spec-diff.ts";
+import { type Requests, ServiceCluster, created } from "./support/service-front-ends.ts";
+
+const PROFILE = { defaultAction: "SCMP_ACT_ALLOW", syscalls: [{ names: ["mkdir"], action: "SCMP_ACT_ERRNO" }] };
+const directory = mkdtempSync(join(tmpdir(), "tsswarm-privileges-"));
+const profilePath = join(directory, "profile.json");
+writeFileSync(profilePath, JSON.stringify(PROFILE, null, 2));
+after(() => rmSync(directory, { recursive: true }));
+
+const KEYS = {
+  privileged: true,
+  devices: ["/dev/fuse"],
+  pid: "host",
+  ipc: "host",
+  security_opt: ["seccomp=unconfined"],
+};
+const NAMES = ["privileged", "devices", "pid", "ipc", "seccomp"];
+const FLAGS = ["--privileged", "--device=/dev/fuse", "--pid=host", "--ipc=host", "--shm-size=1g"];
+
+async function redeploy(cluster: ServiceCluster, requests: Requests) {
+  cluster.finish();
+  await cluster.submitStack(requests);
+  cluster.finish();
+  return cluster.spec.task.container;
+}
+
+test("without --allow, privileged keys are ignored unread, each with a note that names the flag", async () => {
+  const cluster = await ServiceCluster.start();
+  const stack = { ...KEYS, devices: ["not a device"], security_opt: ["seccomp=missing.json"] };
+  assert.deepEqual(await cluster.create("stack", { stack }), await created("stack", {}));
+  for (const name of NAMES)
+    assert.match(cluster.warnings, new RegExp(`${name} is ignored: deploy with --allow ${name} `));
+});
+
+test("--allow applies only the keys that it names", async () => {
+  const stackFlags = ["--allow", "pid,devices"];
+  const spec = await created("stack", { stack: KEYS, stackFlags });
+  assert.deepEqual(spec, await created("cli", { cli: ["--pid=host", "--device=/dev/fuse"] }));
+  await assert.rejects(created("stack", { stackFlags: ["--allow", "all"] }), /it must be one of privileged, devices/);
+});
+
+test("a later deploy without --allow fails, and one without the keys removes the privileges", async () => {
+  const cluster = await ServiceCluster.start();
+  const spec = await cluster.create("stack", { stack: KEYS, stackFlags: NAMES.map((name) => `--allow=${name}`) });
+  await assert.rejects(
+    redeploy(cluster, { stack: KEYS, stackFlags: ["--allow=pid,ipc"] }),
+    /service shop_web would lose privileged, devices, seccomp: add --allow privileged,devices,seccomp/,
+  );
+  assert.deepEqual(cluster.spec, spec);
+  assert.deepEqual(await redeploy(cluster, {}), (await created("stack", {})).task.container);
+});
+
+test("shm_size replaces the tasks of a service that runs without it only once that is allowed", async () => {
+  const cluster = await ServiceCluster.start();
+  await cluster.create("stack", {});
+  assert.equal((await redeploy(cluster, { stack: { shm_size: "1m" } })).shmBytes, 0);
+  assert.match(cluster.warnings, /shm_size is ignored: service shop_web runs without it; .* --allow shm_size/);
+  const stackFlags = ["--allow=shm_size"];
+  assert.equal((await redeploy(cluster, { stack: { shm_size: "1m" }, stackFlags })).shmBytes, 2 ** 20);
+  assert.equal((await redeploy(cluster, { stack: { shm_size: "2m" } })).shmBytes, 2 ** 21);
+});
+
+test("a seccomp profile is stored as the same text by all front ends, and plans abbreviate it", async () => {
+  const Seccomp = { Mode: "custom", Profile: Buffer.from(JSON.stringify(PROFILE)).toString("base64") };
+  const requests = {
+    cli: [`--security-opt=seccomp=${profilePath}`, "--security-opt=no-new-privileges"],
+    api: { TaskTemplate: { ContainerSpec: { Privileges: { Seccomp, NoNewPrivileges: true } } } },
+    stack: { security_opt: [`seccomp:${profilePath}`, "no-new-privileges"] },
+    stackFlags: ["--allow=seccomp"],
+  };
+  const spec = await created("cli", requests);
+  assert.deepEqual(JSON.parse(spec.task.container.seccomp), PROFILE);
+  assert.deepEqual(await created("api", requests), spec);
+  assert.deepEqual(await created("stack", requests), spec);
+  assert.ok(specDifferences(undefined, spec).includes("+ task.container.seccomp: custom (93 characters)"));
+  await assert.rejects(created("cli", { cli: [`--security-opt=seccomp=${import.meta.filename}`] }), /not valid JSON/);
+});
+
+test("an update through Docker's API keeps the settings that its version does not have", async () => {
+  const cluster = await ServiceCluster.start();
+  const { container } = (await cluster.create("cli", { cli: [...FLAGS, "--security-opt=seccomp=unconfined"] })).task;
+  const api = { TaskTemplate: { ContainerSpec: { Env: ["A=1"] } } };
+  await cluster.updateThroughApi({ api }, 43);
+  assert.deepEqual(cluster.spec.task.container, { ...container, env: ["A=1"] });
+  await cluster.updateThroughApi({ api }, 44);
+  assert.deepEqual(cluster.spec.task.container, { ...container, env: ["A=1"], seccomp: "" });
+});
+
+test("service update changes and removes each setting", async () => {
+  const cli = [...FLAGS, "--device=/dev/a:/dev/b", "--security-opt=seccomp=unconfined"];
+  const changed = await created("cli", { cli, cliUpdate: ["--device-add=/dev/c:/dev/b:r", "--ipc=none"] });
+  assert.deepEqual(changed.task.container.devices, ["/dev/fuse:/dev/fuse:rwm", "/dev/c:/dev/b:r"]);
+  assert.equal(changed.task.container.ipcMode, NamespaceMode.NONE);
+  const cliUpdate = [
+    ...["--privileged=false", "--pid=private", "--ipc=private", "--shm-size=0"],
+    ...["--device-rm=/dev/fuse", "--device-rm=/dev/b", "--security-opt=seccomp=builtin"],
+  ];
+  assert.deepEqual(await created("cli", { cli, cliUpdate }), await created("cli", {}));
+});
+
+test("each setting keeps tasks off nodes of earlier releases", async () => {
+  assert.ok(levelForTask((await created("cli", {})).task) < 3);
+  for (const flag of [...FLAGS, "--security-opt=seccomp=unconfined"])
+    assert.equal(levelForTask((await created("cli", { cli: [flag] })).task), 3, flag);
+});
