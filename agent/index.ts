@@ -20,6 +20,7 @@ export { ImagePeers } from "./image/peers/peers.ts";
 export { receiveImage } from "./image/peers/receive.ts";
 export { RegistryClient, type RegistryClientOptions } from "./image/registry/client.ts";
 export { type Environment, proxyFor } from "./image/registry/proxy.ts";
+export { httpAgent } from "./image/registry/http-agent.ts";
 export { systemAuthorities } from "./image/registry/certificates.ts";
 export { UNKNOWN_AUTHORITY } from "./image/registry/connection-error.ts";
 export { retryAfter } from "./image/registry/registry-error.ts";

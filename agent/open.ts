@@ -217,6 +217,7 @@ export async function openAgentComponents(
   });
   const registries: RegistryClient = new RegistryClient({
     ...options.registries,
+    mirrorLogins: hostCredentials,
     clock,
     random,
     logger: logger.child("registries"),

@@ -51,7 +51,9 @@ export function parseManifest(
   if (document["manifests"] !== undefined) return { kind: "index", entries: entriesOf(document["manifests"], sizeOf) };
   const config = descriptorOf(document["config"], sizeOf);
   const layers = list(document["layers"], '"layers" in its manifest').map((layer) => descriptorOf(layer, sizeOf));
-  if (config.mediaType !== "" && !/\.(?:image\.config|container\.image)\./.test(config.mediaType)) {
+  // Old Docker releases pushed configurations without a specific type.
+  const isUntyped = config.mediaType === "" || config.mediaType === "application/octet-stream";
+  if (!isUntyped && !/\.(?:image\.config|container\.image)\./.test(config.mediaType)) {
     return { kind: "other", what: config.mediaType, parts: [config, ...layers] };
   }
   const strange = layers.find(({ mediaType }) => mediaType !== "" && !/\.tar\b/.test(mediaType));

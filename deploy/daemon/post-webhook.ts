@@ -2,10 +2,17 @@
 // read. Errors are reported by code, because their messages and the response body may contain the URL or a proxy
 // password.
 
-import { Agent, type IncomingMessage, request as httpRequest } from "node:http";
-import { Agent as TlsAgent, request as httpsRequest } from "node:https";
+import { type IncomingMessage, request as httpRequest } from "node:http";
+import { request as httpsRequest } from "node:https";
 import { unescape } from "node:querystring";
-import { type Environment, UNKNOWN_AUTHORITY, proxyFor, retryAfter, systemAuthorities } from "../../agent/index.ts";
+import {
+  type Environment,
+  UNKNOWN_AUTHORITY,
+  httpAgent,
+  proxyFor,
+  retryAfter,
+  systemAuthorities,
+} from "../../agent/index.ts";
 import type { PostWebhook } from "../../manager/index.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -32,14 +39,13 @@ export function webhookPoster(clock: Clock, environment: () => Promise<Environme
     const authorization = login.length > 1 && { authorization: `Basic ${login.toString("base64")}` };
     [url.username, url.password] = ["", ""];
     const proxy = proxyFor(url, await environment());
-    const agentOptions =
-      proxy === undefined ? {} : { timeout: TUNNEL_MS, proxyEnv: { HTTP_PROXY: proxy, HTTPS_PROXY: proxy } };
+    const tunnel = proxy === undefined ? {} : { timeout: TUNNEL_MS };
     const ca = url.protocol === "https:" ? [await systemAuthorities(), caPem] : undefined;
     try {
       const answer = await new Promise<IncomingMessage>((resolve, reject) => {
         (ca === undefined ? httpRequest : httpsRequest)(url, {
           method: "POST",
-          agent: ca === undefined ? new Agent(agentOptions) : new TlsAgent({ ...agentOptions, ca }),
+          agent: httpAgent({ url, proxy, clock }, { ...tunnel, ca }),
           headers: { "content-type": "application/json", "user-agent": "tsswarm", ...authorization, ...headers },
           signal,
         })

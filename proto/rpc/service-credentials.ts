@@ -9,6 +9,7 @@ import type {
 } from "../gen/control.ts";
 import { NodeRole, type RegistryLogin } from "../gen/specs.ts";
 import { SERVICE_CREDENTIALS } from "../model/features.ts";
+import { expiryWarning } from "../model/image/credential-expiry.ts";
 import { levelOfVersion, firstReleaseOfLevel } from "../model/levels.ts";
 import { collectPages } from "./pages.ts";
 
@@ -40,9 +41,9 @@ export async function offerCredentials<Call>(
     ({ description, role }) =>
       role === NodeRole.MANAGER && levelOfVersion(description?.engineVersion ?? "") < SERVICE_CREDENTIALS.level,
   );
-  if (older === undefined) return { logins, warnings: [] };
+  const warnings = logins.flatMap((login) => expiryWarning(login) ?? []);
+  if (older === undefined) return { logins, warnings };
   const { credentials } = await collectPages(control.listRegistryLogins({ filters: [] }, call));
-  const warnings: string[] = [];
   for (const login of logins) {
     if (credentials.some(({ spec }) => spec?.registry === login.registry))
       warnings.push(

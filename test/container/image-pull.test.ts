@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { Descriptor } from "../../agent/index.ts";
 import { digestOf, FakeOrigin, OCI } from "../support/fake-origin.ts";
+import { sampleImage } from "../support/registry/sample-image.ts";
 import { assertClean, layerDirs, load, openStore, pull, refused, signal } from "./support/image-archives.ts";
 import { base, dockerArchive, layerOf, upper, webOne } from "./support/image-recipes.ts";
 
@@ -112,6 +113,16 @@ test("selects the host's platform from an index and skips non-image entries", as
     pull(store, { root: registry.add(chart, OCI.manifest), origins: [registry] }),
     /not a runnable image.*helm/,
   );
+});
+
+test("pulls an image whose configuration has the media type of old Docker releases", async () => {
+  const { store } = await openStore();
+  const registry = new FakeOrigin();
+  const { blobs } = sampleImage();
+  const [config, ...layers] = blobs.map(({ bytes, mediaType }) => registry.add(bytes, mediaType));
+  const manifest = { schemaVersion: 2, config: { ...config, mediaType: "application/octet-stream" }, layers };
+  await pull(store, { root: registry.add(manifest, OCI.manifest), origins: [registry] });
+  assert.equal((await store.inspect("registry.example/web:1")).os, "linux");
 });
 
 test("skips layers that are present, and fetches a repeated layer once", async () => {

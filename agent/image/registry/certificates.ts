@@ -60,7 +60,8 @@ export class Certificates {
     const ca = [system, ...authorities];
     return this.#remember(["verified", ...authorities], pairs, (own) => ({
       isVerified: true,
-      context: createSecureContext({ ca, ...own }),
+      // As with Docker, a file may hold an intermediate CA or the server's own certificate.
+      context: createSecureContext({ ca, allowPartialTrustChain: true, ...own }),
     }));
   }
 

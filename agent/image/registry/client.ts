@@ -30,6 +30,8 @@ export interface RegistryClientOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  /** Returns this host's credentials for a mirror. Without it, mirrors are accessed anonymously. */
+  readonly mirrorLogins?: (mirror: string, signal: AbortSignal) => Promise<readonly RegistryLogin[]>;
   /** Defaults to Docker's, /etc/docker/certs.d. */
   readonly certificatesDir?: string;
   /** Docker Hub's registry. Defaults to https://registry-1.docker.io/. */
@@ -57,7 +59,8 @@ export class RegistryClient implements Registries {
     this.#certificates = new Certificates(certificatesDir);
     this.#endpoints = new Endpoints({ ...options, certificates: this.#certificates, hub });
     this.#transport = new Transport(options);
-    this.#tokens = new Tokens({ transport: this.#transport, clock: options.clock });
+    const isListed = (server: URL): Promise<boolean> => this.#endpoints.isListed(server);
+    this.#tokens = new Tokens({ transport: this.#transport, clock: options.clock, isListed });
   }
 
   resolve(reference: ImageReference, login: RegistryLogin | undefined, signal: AbortSignal): Promise<Descriptor> {
@@ -157,9 +160,15 @@ export class RegistryClient implements Registries {
       const endpoints = await this.#endpoints.sources(domain);
       return endpoints.map((endpoint) => this.#line(endpoint, endpoint.isMirror ? undefined : login));
     };
+    const authenticated = async (mirror: Endpoint, signal: AbortSignal): Promise<readonly EndpointClient[]> => {
+      if (!(await abortable(this.#endpoints.acceptsCredentials(mirror), signal))) return [];
+      const logins = (await this.options.mirrorLogins?.(mirror.name, signal)) ?? [];
+      return logins.map((own) => this.#line(mirror, own));
+    };
+    const onWarning = (text: string): void => this.#warn(text);
     return new Repository({
       path,
-      sources: new Sources({ lines, trying: this.options, troubles: this.#troubles }),
+      sources: new Sources({ lines, trying: this.options, troubles: this.#troubles, authenticated, onWarning }),
       transport: this.#transport,
       publicTls: () => this.#certificates.verified(),
     });

@@ -7,6 +7,7 @@ import type { HttpResponse } from "./response.ts";
 import { type Challenge, chosenChallenge, parseChallenges } from "./challenge.ts";
 import { PLAIN_ANSWER } from "./connection-error.ts";
 import type { Endpoint } from "./endpoints.ts";
+import { REDIRECTS_MAX, isRedirect, locationOf, tooManyRedirects } from "./redirects.ts";
 import { RegistryError, errorOfResponse } from "./registry-error.ts";
 import type { TokenRequest, Tokens } from "./tokens.ts";
 import type { HttpRequest, Transport } from "./transport.ts";
@@ -39,7 +40,6 @@ export interface EndpointClientDeps {
 /** The errors that a TLS connection gets from a server without TLS. Any other error means that the server has TLS. */
 const WITHOUT_TLS: ReadonlySet<string> = new Set([PLAIN_ANSWER, "ECONNREFUSED", "ECONNRESET", "ETIMEDOUT"]);
 const ERROR_BYTES_MAX = 65_536;
-const REDIRECTS_MAX = 10;
 const PING_TTL_MS = 600_000;
 const PINGS_MAX = 1_000;
 
@@ -106,24 +106,11 @@ export class EndpointClient {
     throw await this.#fault(next, ping);
   }
 
-  /** Resolves a URL from one of the endpoint's responses. */
-  given(location: string | undefined, { url }: HttpResponse): URL {
-    if (location === undefined || !URL.canParse(location, url.href)) {
-      const message = `${url.host} responded without a valid location`;
-      throw new RegistryError(message, { status: 0, code: "LOCATION", isTransient: false });
-    }
-    const found = new URL(location, url);
-    // Behind a TLS-terminating proxy, registries return http URLs for themselves.
-    return url.protocol === "https:" && found.protocol === "http:" && found.hostname === url.hostname
-      ? new URL(found.href.replace(/^http:\/\/[^/]*/, url.origin))
-      : found;
-  }
-
   /** Returns the URL of a list's next page. */
   next(answer: HttpResponse): URL | undefined {
     const { link } = answer.headers;
     const next = /<([^>]*)>\s*;\s*rel="?next"?/.exec(Array.isArray(link) ? link.join() : (link ?? ""))?.[1];
-    return next === undefined ? undefined : this.given(next, answer);
+    return next === undefined ? undefined : locationOf(next, answer);
   }
 
   /** Pings the endpoint to determine its scheme and auth challenge. */
@@ -180,20 +167,44 @@ export class EndpointClient {
     const { method, headers, body } = call;
     let { url } = options;
     for (let redirects = 0; ; redirects += 1) {
-      const own = authorization !== undefined && url.origin === ping.base.origin ? { authorization } : {};
+      const isOwn = url.origin === ping.base.origin;
+      const own = authorization !== undefined && isOwn ? { authorization } : {};
       const sent = { method, url, headers: { ...headers, ...own }, tls: this.endpoint.tls };
-      const answer = await this.#deps.transport.send(body === undefined ? sent : { ...sent, body }, signal);
+      let answer = await this.#deps.transport.send(body === undefined ? sent : { ...sent, body }, signal);
+      if (!isOwn) answer = await this.#anonymously({ sent, answer, scopes: call.scopes }, signal);
       this.#warn(answer);
-      const isRead = method === "GET" || method === "HEAD";
-      const isRedirect = [307, 308, ...(isRead ? [301, 302, 303] : [])].includes(answer.status);
-      if (!isRedirect) return answer;
+      if (!isRedirect(answer, method)) return answer;
       await answer.drop();
-      if (redirects === REDIRECTS_MAX) {
-        const message = `too many redirects from ${ping.base.host}`;
-        throw new RegistryError(message, { status: 0, code: "REDIRECTS", isTransient: false });
-      }
-      url = this.given(answer.headers.location, answer);
+      if (redirects === REDIRECTS_MAX) throw tooManyRedirects(ping.base);
+      url = locationOf(answer.headers.location, answer);
     }
+  }
+
+  /**
+   * Repeats a read that was redirected to another registry, with an anonymous token from that one: first a cached
+   * token, then a new one. A login has no scopes, and must not succeed anonymously.
+   */
+  async #anonymously(
+    first: { readonly sent: HttpRequest; readonly answer: HttpResponse; readonly scopes: readonly string[] },
+    signal: AbortSignal,
+  ): Promise<HttpResponse> {
+    const { sent } = first;
+    let { answer } = first;
+    if ((sent.method !== "GET" && sent.method !== "HEAD") || first.scopes.length === 0) return answer;
+    for (const afterMs of [-Infinity, this.#deps.clock.monotonicMs()]) {
+      const challenge = chosenChallenge(parseChallenges(answer.headers["www-authenticate"]));
+      if (answer.status !== 401 || challenge?.scheme !== "bearer") break;
+      await answer.drop();
+      // The repository may have another name there.
+      const scopes = challenge.parameters["scope"]?.split(" ") ?? first.scopes;
+      const request = { challenge, login: undefined, scopes, registry: sent.url, tls: sent.tls };
+      const authorization = await this.#deps.tokens.authorization(request, afterMs, signal).catch((error: unknown) => {
+        throw error instanceof RegistryError ? this.#redirected(error, sent.url) : error;
+      });
+      const headers = { ...sent.headers, ...(authorization === undefined ? {} : { authorization }) };
+      answer = await this.#deps.transport.send({ ...sent, headers }, signal);
+    }
+    return answer;
   }
 
   #warn({ headers }: HttpResponse): void {
@@ -209,9 +220,16 @@ export class EndpointClient {
       throw error;
     });
     const fault = errorOfResponse({ status, headers, body }, this.#deps.clock.now());
-    if (url.origin === ping.base.origin) return fault;
-    // An error from the storage backend says nothing about the registry's permissions. The URL may have expired.
-    const message = `${url.host} (redirected from ${ping.base.host}): ${fault.message}`;
-    return new RegistryError(message, { status: 0, code: "STORAGE", isTransient: fault.isTransient || status === 403 });
+    return url.origin === ping.base.origin ? fault : this.#redirected(fault, url);
+  }
+
+  /** An error from another server says nothing about the registry's permissions. A storage URL may have expired. */
+  #redirected({ message, status, isTransient }: RegistryError, { host }: URL): RegistryError {
+    const fix = status === 401 ? `. Credentials do not follow redirects: use ${host} in the image name` : "";
+    return new RegistryError(`${host} (redirected from ${this.endpoint.bases[0].host}): ${message}${fix}`, {
+      status: 0,
+      code: "STORAGE",
+      isTransient: isTransient || status === 403,
+    });
   }
 }

@@ -66,6 +66,19 @@ export class Endpoints {
     };
   }
 
+  /** Whether the operator has listed a server as insecure, by its name or by all its addresses. */
+  async isListed(url: URL): Promise<boolean> {
+    const { insecure } = this.#options.settings;
+    if (insecure.includes(url.host) || (url.port === "" && insecure.includes(`${url.host}:80`))) return true;
+    const addresses = await this.#addresses(url);
+    return addresses.length > 0 && addresses.every((address) => insecure.some((block) => isInCidr(address, block)));
+  }
+
+  /** Whether a mirror may be sent its own credentials. An http URL alone does not allow that. */
+  async acceptsCredentials({ bases: [url] }: Endpoint): Promise<boolean> {
+    return url.protocol === "https:" || isLoopback(bareHost(url.hostname)) || (await this.isListed(url));
+  }
+
   async #mirror(url: URL): Promise<Endpoint> {
     const { certificates } = this.#options;
     const isUnverified = url.protocol === "http:" || (await this.#isInsecure(url));
@@ -75,15 +88,18 @@ export class Endpoints {
 
   /** Matches by name, or by an address in an insecure CIDR range. `domain` includes the port as the user wrote it. */
   async #isInsecure(url: URL, domain = url.host): Promise<boolean> {
-    const { settings, environment } = this.#options;
-    if (settings.insecure.includes(domain.toLowerCase())) return true;
+    const { insecure } = this.#options.settings;
+    if (insecure.includes(domain.toLowerCase())) return true;
+    const addresses = await this.#addresses(url);
+    return addresses.some((address) => isLoopback(address) || insecure.some((block) => isInCidr(address, block)));
+  }
+
+  async #addresses(url: URL): Promise<readonly string[]> {
     const host = bareHost(url.hostname);
-    const isInsecureAddress = (address: string): boolean =>
-      isLoopback(address) || settings.insecure.some((block) => isInCidr(address, block));
-    if (isIP(host) !== 0) return isInsecureAddress(host);
+    if (isIP(host) !== 0) return [host];
     // Behind a proxy, the name may not resolve correctly on this host.
-    if (proxyFor(url, environment) !== undefined) return false;
+    if (proxyFor(url, this.#options.environment) !== undefined) return [];
     const addresses = await lookup(host, { all: true }).catch(() => []);
-    return addresses.some(({ address }) => isInsecureAddress(address));
+    return addresses.map(({ address }) => address);
   }
 }

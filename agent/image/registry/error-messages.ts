@@ -1,6 +1,7 @@
 // The user-facing messages for registry errors: Docker's text, the registry's own message and a suggested fix.
 
 import { type ErrorCode, SwarmError } from "../../../proto/base/errors.ts";
+import { expiryAdvice } from "../../../proto/model/image/credential-expiry.ts";
 import { type ImageReference, familiarReference, familiarRepository } from "../../../proto/model/image/reference.ts";
 import { RegistryError } from "./registry-error.ts";
 
@@ -26,7 +27,12 @@ function messageOf(
   const repository = familiarRepository(reference);
   const { domain } = reference;
   const logIn = `tsswarm login${domain === "docker.io" ? "" : ` ${domain}`}`;
-  if (status === 401 && username !== undefined) {
+  const expiry = username === undefined ? undefined : expiryAdvice({ registry: domain, username });
+  if (expiry !== undefined && (status === 401 || status === 403) && /expired|^unauthorized/.test(message)) {
+    const text = `${what} access denied for ${repository}: ${message}. Run '${logIn}' again; ${expiry}`;
+    return { code: "PermissionDenied", text };
+  }
+  if (status === 401 && code !== "DENIED" && username !== undefined) {
     const text = `${what} access denied for ${repository}: ${domain} rejected the credentials of ${username || "a token"}: ${message}. Run '${logIn}' again`;
     return { code: "PermissionDenied", text };
   }

@@ -15,10 +15,10 @@ export function proxyFor(url: URL, environment: Environment): string | undefined
   const proxy = given(variable);
   if (proxy === "" || isExcepted(url, given("NO_PROXY"))) return undefined;
   const full = proxy.includes("://") ? proxy : `http://${proxy}`;
-  if (!URL.canParse(full) || !/^https?:/.test(full)) {
+  if (!URL.canParse(full) || !/^(?:https?|socks5h?):/.test(full)) {
     throw new SwarmError(
       "FailedPrecondition",
-      `invalid ${variable} in tsswarmd's environment: expected the URL of an HTTP proxy`,
+      `invalid ${variable} in tsswarmd's environment: expected the URL of an HTTP or SOCKS5 proxy`,
     );
   }
   return full;

@@ -5,6 +5,7 @@ import { Group } from "../../../proto/base/task-group.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
 import type { BlobProgress, Descriptor, OutgoingImage, OutgoingBlob } from "../content.ts";
 import type { HttpResponse } from "./response.ts";
+import { locationOf } from "./redirects.ts";
 import { RegistryError } from "./registry-error.ts";
 import type { EndpointClient, EndpointRequest } from "./endpoint-client.ts";
 import { isForeign } from "./manifest-types.ts";
@@ -80,7 +81,7 @@ export class Push {
       this.#report(descriptor, `Mounted from ${source ?? this.#options.path}`, descriptor.sizeBytes);
       return;
     }
-    const location = this.#options.line.given(begun.headers.location, begun).href;
+    const location = locationOf(begun.headers.location, begun).href;
     const to = new URL(
       `${location}${location.includes("?") ? "&" : "?"}digest=${encodeURIComponent(descriptor.digest)}`,
     );

@@ -2,6 +2,7 @@
 // connection error. Distinguishes transient failures from permanent ones.
 
 import type { IncomingHttpHeaders } from "node:http";
+import { parseChallenges } from "./challenge.ts";
 
 export interface RegistryErrorOptions {
   /** 0 if the registry did not respond. */
@@ -59,6 +60,10 @@ export function errorOfResponse(
   const { status, headers, body } = answer;
   const errors = errorsIn(body);
   const [first] = errors;
+  // The registry accepted the token, but it does not cover the repository.
+  const isDenied = parseChallenges(headers["www-authenticate"]).some(
+    ({ parameters }) => parameters["error"] === "insufficient_scope",
+  );
   const code = first?.code ?? DEFAULT_CODES[status] ?? "";
   const detail = first === undefined ? plainMessage(headers, body) : first.message;
   const text = [
@@ -69,7 +74,7 @@ export function errorOfResponse(
   const isSpent = /^0\b/.test(String(headers["ratelimit-remaining"] ?? ""));
   return new RegistryError(text.join(": "), {
     status,
-    code,
+    code: isDenied ? "DENIED" : code,
     isTransient: TRANSIENT_STATUSES.has(status) && !isSpent,
     ...retryAfter(headers["retry-after"], nowMs),
     digests: errors.flatMap(({ digest }) => (digest === undefined ? [] : [digest])),

@@ -5,6 +5,7 @@ import { abortable, withDeadline } from "../../../proto/base/abort.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { RegistryError } from "./registry-error.ts";
 import type { EndpointClient } from "./endpoint-client.ts";
+import type { Endpoint } from "./endpoints.ts";
 import { type RetryOptions, withRetries } from "./retries.ts";
 
 /** The monotonic time until which each recently unreachable endpoint is tried last. */
@@ -21,6 +22,9 @@ export interface SourcesOptions {
   readonly lines: () => Promise<readonly EndpointClient[]>;
   readonly trying: Omit<RetryOptions, "signal">;
   readonly troubles: UnreachableEndpoints;
+  /** Returns a client for each of a mirror's own credentials. */
+  readonly authenticated: (mirror: Endpoint, signal: AbortSignal) => Promise<readonly EndpointClient[]>;
+  readonly onWarning: (text: string) => void;
 }
 
 export class Sources {
@@ -51,9 +55,9 @@ export class Sources {
         // Do not retry while other endpoints remain.
         const isLast = line === (well.at(-1) ?? all.at(-1)) || queue.length > all.length;
         const attempt = { ...trying, signal, ...(isLast ? {} : { tries: 1 }) };
-        if (!isBrief) return await withRetries(attempt, () => action(line, signal));
+        if (!isBrief) return await withRetries(attempt, () => this.#run(line, signal, action));
         return await this.#briefly(line, signal, (until) =>
-          withRetries({ ...attempt, signal: until }, () => action(line, until)),
+          withRetries({ ...attempt, signal: until }, () => this.#run(line, until, action)),
         );
       } catch (error) {
         // The errors collected so far are more useful than the timeout.
@@ -71,6 +75,28 @@ export class Sources {
     const mirrorErrors = mirrors.map(({ line, fault }) => `; mirror ${line.endpoint.name}: ${fault.message}`);
     const { message, status, code, isTransient } = own.fault;
     throw new RegistryError(message + mirrorErrors.join(""), { status, code, isTransient, cause: own.fault });
+  }
+
+  /** A mirror's credentials are looked up only if it denies anonymous access, because that may run a helper. */
+  async #run<T>(
+    line: EndpointClient,
+    signal: AbortSignal,
+    action: Action<T>,
+    untried?: readonly EndpointClient[],
+  ): Promise<T> {
+    const { endpoint } = line;
+    try {
+      return await action(line, signal);
+    } catch (error) {
+      const isDenied = error instanceof RegistryError && (error.status === 401 || error.status === 403);
+      if (!endpoint.isMirror || !isDenied) throw error;
+      const [next, ...rest] = untried ?? (await this.#options.authenticated(endpoint, signal));
+      if (next !== undefined) return this.#run(next, signal, action, rest);
+      const insecure = endpoint.bases[0].protocol === "http:" ? ", and list it as an insecure registry" : "";
+      const fix = `if it needs credentials, run 'tsswarm login ${endpoint.name}' as root on this node${insecure}`;
+      this.#options.onWarning(`mirror ${endpoint.name} denied access and was skipped: ${fix}`);
+      throw error;
+    }
   }
 
   /** Resolved once for all requests. A failure is not cached. */

@@ -5,12 +5,13 @@ import { createHash } from "node:crypto";
 import { abortable } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { RegistryLogin } from "../../../proto/gen/specs.ts";
+import { REDIRECTS_MAX, isRedirect, locationOf, tooManyRedirects } from "./redirects.ts";
 import type { HttpResponse } from "./response.ts";
 import type { TlsSettings } from "./certificates.ts";
 import type { Challenge } from "./challenge.ts";
 import { RegistryError, errorOfResponse } from "./registry-error.ts";
-import { checkRealm } from "./realm.ts";
-import type { Transport } from "./transport.ts";
+import { type RealmContext, checkRealm } from "./realm.ts";
+import type { HttpRequest, Transport } from "./transport.ts";
 
 export interface TokenRequest {
   readonly challenge: Challenge;
@@ -39,7 +40,13 @@ const CLIENT = "tsswarm";
 /** The statuses returned by token servers that do not support the OAuth2 POST request. */
 const OLD_FORM: ReadonlySet<number> = new Set([400, 401, 404, 405]);
 
+export interface TokensOptions extends Pick<RealmContext, "isListed"> {
+  readonly transport: Transport;
+  readonly clock: Clock;
+}
+
 export class Tokens {
+  readonly #isListed: RealmContext["isListed"];
   readonly #transport: Transport;
   readonly #clock: Clock;
   /**
@@ -49,7 +56,8 @@ export class Tokens {
   /** Token requests in flight. An image's layers all need the same token at the same time. */
   readonly #inFlight = new Map<string, Promise<void>>();
 
-  constructor(options: { readonly transport: Transport; readonly clock: Clock }) {
+  constructor(options: TokensOptions) {
+    this.#isListed = options.isListed;
     this.#transport = options.transport;
     this.#clock = options.clock;
   }
@@ -99,7 +107,7 @@ export class Tokens {
   /** Requests a token. With `isLogin`, also requests a refresh token to replace the password. Throws RegistryError. */
   async request(request: TokenRequest, isLogin: boolean, signal: AbortSignal): Promise<IssuedToken> {
     const { login } = request;
-    const realm = checkRealm(request.challenge.parameters["realm"] ?? "", request.registry);
+    const realm = await this.#check(request.challenge.parameters["realm"] ?? "", request);
     if (login !== undefined && login.identityToken !== "") {
       try {
         return await this.#post(realm, request, login.identityToken, signal);
@@ -122,7 +130,7 @@ export class Tokens {
     const bytes = Buffer.from(form.toString());
     const body = { sizeBytes: bytes.length, read: () => [bytes] };
     const headers = { "content-type": "application/x-www-form-urlencoded" };
-    return this.#given(await this.#transport.send({ method: "POST", url: realm, headers, body, tls }, signal));
+    return this.#send({ method: "POST", url: realm, headers, body, tls }, request, signal);
   }
 
   async #get(realm: URL, request: TokenRequest, isLogin: boolean, signal: AbortSignal): Promise<IssuedToken> {
@@ -138,7 +146,28 @@ export class Tokens {
       url.searchParams.set("client_id", CLIENT);
     }
     const headers = authorization === undefined ? {} : { authorization };
-    return this.#given(await this.#transport.send({ method: "GET", url, headers, tls }, signal));
+    return this.#send({ method: "GET", url, headers, tls }, request, signal);
+  }
+
+  #check(realm: string, { login, registry }: TokenRequest): Promise<URL> {
+    return checkRealm(realm, { registry, hasCredentials: login !== undefined, isListed: this.#isListed });
+  }
+
+  /** Follows redirects, each to a valid token server. Credentials stay on the host that the registry named. */
+  async #send(first: HttpRequest, request: TokenRequest, signal: AbortSignal): Promise<IssuedToken> {
+    let call = first;
+    for (let redirects = 0; redirects <= REDIRECTS_MAX; redirects += 1) {
+      const answer = await this.#transport.send(call, signal);
+      if (!isRedirect(answer, call.method)) return this.#given(answer);
+      await answer.drop();
+      const location = locationOf(answer.headers.location, answer);
+      if (request.login !== undefined && location.hostname !== first.url.hostname) {
+        const message = `token server ${first.url.host} redirects to ${location.host}, which is not sent credentials`;
+        throw new RegistryError(message, { status: 401, code: "UNAUTHORIZED", isTransient: false });
+      }
+      call = { ...call, url: await this.#check(location.href, request) };
+    }
+    throw tooManyRedirects(first.url);
   }
 
   async #given(answer: HttpResponse): Promise<IssuedToken> {

@@ -1,8 +1,8 @@
 // Sends one HTTP request over pooled connections, with connect and idle timeouts but no limit on the total transfer
 // time. Independent of registries and credentials.
 
-import { Agent, type ClientRequest, type IncomingMessage, request as httpRequest } from "node:http";
-import { Agent as TlsAgent, request as httpsRequest } from "node:https";
+import { type Agent, type ClientRequest, type IncomingMessage, request as httpRequest } from "node:http";
+import { request as httpsRequest } from "node:https";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { HttpResponse } from "./response.ts";
@@ -10,6 +10,7 @@ import type { TlsSettings } from "./certificates.ts";
 import { connectionError } from "./connection-error.ts";
 import { RegistryError } from "./registry-error.ts";
 import { type Environment, proxyFor } from "./proxy.ts";
+import { httpAgent } from "./http-agent.ts";
 import { IdleTimeout } from "./idle-timeout.ts";
 
 export interface HttpRequestBody {
@@ -81,8 +82,13 @@ export class Transport {
       agent: this.#agent(call),
       headers: { "user-agent": "tsswarm", "accept-encoding": "identity", ...length, ...call.headers },
     });
-    const idleTimeout = new IdleTimeout(this.#clock, (fault) => request.destroy(fault));
-    const abort = (): void => void request.destroy();
+    const stop = (error: Error): void => {
+      request.destroy(error);
+      // A request that waits for a proxy's tunnel has no socket, and would report the error only once it gets one.
+      if (request.socket === null) request.emit("error", error);
+    };
+    const idleTimeout = new IdleTimeout(this.#clock, stop);
+    const abort = (): void => stop(new Error("aborted"));
     signal.addEventListener("abort", abort, { once: true });
     const release = (): void => {
       idleTimeout.end();
@@ -140,16 +146,14 @@ export class Transport {
     const key = JSON.stringify([isTls ? tls.id : "", proxy]);
     const known = this.#agents.get(key);
     if (known !== undefined) return known;
-    const options = {
+    const route = { url, proxy, clock: this.#clock };
+    const agent = httpAgent(route, {
       keepAlive: true,
       maxFreeSockets: IDLE_CONNECTIONS_MAX,
       timeout: IDLE_MS,
       autoSelectFamilyAttemptTimeout: ADDRESS_MS,
-      ...(proxy === undefined ? {} : { proxyEnv: { HTTP_PROXY: proxy, HTTPS_PROXY: proxy } }),
-    };
-    const agent = isTls
-      ? new TlsAgent({ ...options, secureContext: tls.context, rejectUnauthorized: tls.isVerified })
-      : new Agent(options);
+      ...(isTls ? { secureContext: tls.context, rejectUnauthorized: tls.isVerified } : {}),
+    });
     const [oldest] = this.#agents;
     if (this.#agents.size >= AGENTS_MAX && oldest !== undefined) {
       this.#agents.delete(oldest[0]);

@@ -4,6 +4,7 @@
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { humanDuration } from "../../../proto/base/units.ts";
 import type { RegistryLogin } from "../../../proto/gen/specs.ts";
+import { expiryWarning } from "../../../proto/model/image/credential-expiry.ts";
 import { registryOfImage } from "../../../proto/model/image/reference.ts";
 import { normalizeRegistryCredential } from "../../../proto/model/objects.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
@@ -21,6 +22,8 @@ const COLUMNS: Columns = [
 export async function storeClusterCredentials(context: Context, login: RegistryLogin): Promise<void> {
   const control = await context.control();
   await control.setRegistryLogin({ login }, { signal: context.signal });
+  const warning = expiryWarning(login);
+  if (warning !== undefined) warn(context, warning);
 }
 
 export async function removeClusterCredentials(context: Context, registry: string): Promise<void> {

@@ -2,7 +2,8 @@
 
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import { checkRealm } from "../../../../agent/image/registry/realm.ts";
+import { toUserError } from "../../../../agent/image/registry/error-messages.ts";
+import { RegistryError } from "../../../../agent/image/registry/registry-error.ts";
 import { chosenChallenge, parseChallenges } from "../../../../agent/image/registry/challenge.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
 import { type ErrorCode, isSwarmError } from "../../../../proto/base/errors.ts";
@@ -161,36 +162,21 @@ test("does not send a password or token after a redirect to another host", async
   assert.equal(storage.requests[0]?.headers["range"], "bytes=5-");
 });
 
-test("never contacts a token server on another port", async () => {
-  const other = await startMockRegistry();
-  registries.push(other);
-  const { reference, login } = await guarded({ realm: `${other.url}/token` });
-  for (const as of [login, undefined]) {
-    await refused(
-      testClient().client.resolve(reference, as, signal),
-      "FailedPrecondition",
-      /credentials are not sent to it without TLS/,
-    );
-  }
-  assert.deepEqual(other.requests, []);
+test("a token that does not cover the repository is not reported as wrong credentials", async () => {
+  const { registry, reference, login } = await guarded();
+  const headers = { "www-authenticate": `Bearer realm="${registry.url}/token",error="insufficient_scope"` };
+  registry.change(/manifests/, () => ({ ...errorReply(401, "UNAUTHORIZED", "authentication required"), headers }), 4);
+  await refused(testClient().client.resolve(reference, login, signal), "PermissionDenied", /repository does not exist/);
 });
 
-test("a token server may be the registry itself, or any https server that is not on this host", () => {
-  const registry = new URL("https://registry.example:5000/");
-  for (const realm of ["https://auth.example/token", "https://10.0.0.7/token", "https://registry.example/token"]) {
-    assert.equal(checkRealm(realm, registry).href, realm);
-  }
-  assert.ok(checkRealm("http://10.0.0.7:5000/token", new URL("http://10.0.0.7:5000/")));
-  assert.ok(checkRealm("https://127.0.0.1:5001/token", new URL("https://127.0.0.1:5000/")));
-  for (const realm of [
-    "http://auth.example/token",
-    "https://127.0.0.1/",
-    "https://[::1]/",
-    "https://169.254.1.1/",
-    "/token",
-  ]) {
-    assert.throws(() => checkRealm(realm, registry), /invalid token server .* for /, realm);
-  }
+test("an expired ECR password is reported with the lasting fix", () => {
+  const reference = parseImageReference("1.dkr.ecr.eu-west-1.amazonaws.com/web");
+  const messageOf = (message: string): string => {
+    const error = new RegistryError(message, { status: 403, code: "DENIED", isTransient: false });
+    return String(toUserError(error, { what: "pull", reference, username: "AWS" }));
+  };
+  assert.match(messageOf("denied: Your authorization token has expired"), /expire after 12 hours.*credential helper/);
+  assert.doesNotMatch(messageOf("denied: User is not authorized to perform: ecr:BatchGetImage"), /expire/);
 });
 
 test("chooses a supported challenge among several", () => {

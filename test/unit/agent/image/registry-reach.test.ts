@@ -11,6 +11,7 @@ import { proxyFor } from "../../../../agent/image/registry/proxy.ts";
 import { checkInsecure, checkMirror } from "../../../../agent/image/registry/settings.ts";
 import { type ErrorCode, isSwarmError } from "../../../../proto/base/errors.ts";
 import { parseImageReference } from "../../../../proto/model/image/reference.ts";
+import { startSocksProxy } from "../../../support/socks-proxy.ts";
 import { spinUntil } from "../../../support/spin-until.ts";
 import { ManualClock } from "../../../support/manual-clock.ts";
 import { type TestCertificates, makeCertificates } from "../../../support/registry/certificates.ts";
@@ -135,6 +136,57 @@ test("trusts a registry behind a proxy through certs.d alone, and distinguishes 
   const insecure = testClient({ ...options, settings: { mirrors: [], insecure: ["third.test"] } }).client;
   const third = await insecure.resolve(parseImageReference("third.test/team/web:1"), undefined, signal);
   assert.equal(third.digest, image.root.digest);
+});
+
+test("trusts a certificate in ca.crt that is not a root, and only that one", async () => {
+  const { url } = await proxyTo(await serve({ tls: certificates.server }));
+  const { client } = testClient({ environment: { https_proxy: url }, certificatesDir: folder });
+  const resolve = () => client.resolve(parseImageReference("registry.test:5001/team/web:1"), undefined, signal);
+  mkdirSync(join(folder, "registry.test:5001"));
+  writeFileSync(join(folder, "registry.test:5001", "ca.crt"), certificates.client.certPem);
+  await refused(resolve(), "Unavailable", /unknown authority/);
+  writeFileSync(join(folder, "registry.test:5001", "ca.crt"), certificates.server.certPem);
+  assert.equal((await resolve()).digest, image.root.digest);
+});
+
+test("connects through a SOCKS5 proxy with a password, and still verifies the registry", async (t) => {
+  const registry = await serve({ tls: certificates.server });
+  const proxy = await startSocksProxy(t, Number(new URL(registry.url).port), "me:p@ss");
+  const resolve = (login: string, host = "registry.test:5002") => {
+    const environment = { HTTPS_PROXY: `socks5://${login}${proxy.host}` };
+    const { client } = testClient({ environment, certificatesDir: folder });
+    return client.resolve(parseImageReference(`${host}/team/web:1`), undefined, signal);
+  };
+  for (const host of ["registry.test:5002", "192.0.2.1"]) {
+    mkdirSync(join(folder, host));
+    writeFileSync(join(folder, host, "ca.crt"), certificates.caPem);
+  }
+  assert.equal((await resolve("me:p%40ss@")).digest, image.root.digest);
+  await refused(resolve("me:p%40ss@", "192.0.2.1"), "Unavailable", /certificate is not valid for 192.0.2.1/);
+  assert.deepEqual(proxy.targets, ["registry.test:5002", "192.0.2.1:443"]);
+  await refused(resolve("me:hush@"), "Unavailable", /^(?!.*hush).*SOCKS proxy 127.*: wrong user or password/);
+  await refused(resolve(""), "Unavailable", /SOCKS proxy 127.*: authentication required/);
+});
+
+test("a request that waits for a silent proxy can be canceled", async () => {
+  for (const scheme of ["http", "socks5"]) {
+    const canceling = new AbortController();
+    const ended: PromiseWithResolvers<void> = Promise.withResolvers();
+    const proxy = createServer((socket) => {
+      canceling.abort(new Error("canceled"));
+      void ended.promise.then(() => socket.destroy());
+    });
+    proxies.push(proxy);
+    await new Promise<void>((resolve) => proxy.listen(0, "127.0.0.1", resolve));
+    const environment = { HTTPS_PROXY: `${scheme}://127.0.0.1:${(proxy.address() as AddressInfo).port}` };
+    const { client } = testClient({ environment });
+    let isSettled = false;
+    const result = client.resolve(parseImageReference("registry.test/web"), undefined, canceling.signal);
+    const rejected = assert.rejects(result, /canceled/).finally(() => (isSettled = true));
+    await spinUntil(() => isSettled);
+    ended.resolve();
+    await rejected;
+  }
 });
 
 test("an incomplete client key pair is an error that names the missing file", async () => {
@@ -280,8 +332,8 @@ test("NO_PROXY supports names, suffixes, ports and CIDR blocks, and loopback is 
   assert.ok(isDirect("http://other.example/"));
   assert.equal(proxyFor(new URL("https://a.example/"), { ...environment, no_proxy: "*" }), undefined);
   assert.throws(
-    () => proxyFor(new URL("https://a.example/"), { HTTPS_PROXY: "socks5://a" }),
-    /invalid HTTPS_PROXY .* expected the URL of an HTTP proxy/,
+    () => proxyFor(new URL("https://a.example/"), { HTTPS_PROXY: "socks4://a" }),
+    /invalid HTTPS_PROXY .* expected the URL of an HTTP or SOCKS5 proxy/,
   );
 });
 

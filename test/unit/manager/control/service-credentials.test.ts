@@ -244,6 +244,13 @@ test("with an older manager, credentials are stored only for a registry that has
   assert.match(warnings.join(), /were not stored.*tsswarm login --cluster registry\.example/);
 });
 
+test("credentials that expire are offered with a warning", async () => {
+  const login = { ...loginOf("AWS"), registry: "1.dkr.ecr.eu-west-1.amazonaws.com" };
+  const { logins, warnings } = await offerCredentials(new Logins().control, [login, loginOf("AWS")], LOCAL);
+  assert.deepEqual([logins.length, warnings.length], [2, 1]);
+  assert.match(warnings.join(), /amazonaws.com expire after 12 hours/);
+});
+
 test("services, events, history and watches do not reveal these credentials", async () => {
   const cluster = new Logins();
   const said: unknown[] = [];

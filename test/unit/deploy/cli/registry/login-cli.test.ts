@@ -132,6 +132,13 @@ test("--cluster sends the accepted credentials to the managers, and logout remov
   assert.deepEqual([again.code, again.err], [0, "The cluster has no credentials for r.example\n"]);
 });
 
+test("--cluster warns about credentials that expire", async () => {
+  const control: CommandSetup["control"] = { setRegistryLogin: () => Promise.resolve(RegistryCredential.create()) };
+  const logIn = (registry: string) => run(["login", "--cluster", "-u", "AWS", "-p", "good", registry], { control });
+  assert.match((await logIn("1.dkr.ecr.eu-west-1.amazonaws.com")).err, /expire after 12 hours.*credential helper/);
+  assert.doesNotMatch((await logIn("r.example")).err, /expire/);
+});
+
 test("does not store credentials locally if no manager accepts them", async () => {
   const control: CommandSetup["control"] = {
     setRegistryLogin: () => Promise.reject(new SwarmError("FailedPrecondition", "this node is not a swarm manager")),
