@@ -1,11 +1,11 @@
 // Expands the templates in a task's environment, hostname and mounts, which can refer to the service, the task and the
 // node.
 
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
 import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { type TemplateNode, templateContextOf, hostnameOf } from "../../proto/model/task/template-context.ts";
-import { type TemplateContext, renderTemplate, isTemplate } from "../../proto/model/task/template.ts";
+import { type TemplateContext, checkTemplate, renderTemplate, isTemplate } from "../../proto/model/task/template.ts";
 
 /** Returns the task with its templates expanded. Throws InvalidArgument if a result is invalid. */
 export function expandTask(task: NormalizedTask, node: TemplateNode): NormalizedTask {
@@ -13,7 +13,12 @@ export function expandTask(task: NormalizedTask, node: TemplateNode): Normalized
   const texts = [
     container.hostname,
     ...container.env,
-    ...container.mounts.flatMap((each) => [each.source, each.target]),
+    ...container.mounts.flatMap((each) => [
+      each.source,
+      each.target,
+      ...Object.values(each.volumeLabels),
+      ...Object.values(each.volumeOptions),
+    ]),
   ];
   if (!texts.some(isTemplate)) return task;
   const info = templateContextOf(task, node);
@@ -28,7 +33,28 @@ export function expandTask(task: NormalizedTask, node: TemplateNode): Normalized
 
 function mountOf(mount: Mount, info: TemplateContext): Mount {
   const source = mount.type === Mount_Type.VOLUME ? renderTemplate(mount.source, info) : pathOf(mount.source, info);
-  return { ...mount, source, target: pathOf(mount.target, info) };
+  return {
+    ...mount,
+    source,
+    target: pathOf(mount.target, info),
+    volumeLabels: valuesOf(mount.volumeLabels, info),
+    volumeOptions: valuesOf(mount.volumeOptions, info),
+  };
+}
+
+function valuesOf(map: Readonly<Record<string, string>>, info: TemplateContext): Record<string, string> {
+  return Object.fromEntries(Object.entries(map).map(([key, text]) => [key, renderIfValid(text, info)]));
+}
+
+/** Managers do not validate these values, and stored services may have braces in a CIFS password, for example. */
+function renderIfValid(text: string, info: TemplateContext): string {
+  try {
+    checkTemplate(text);
+  } catch (error) {
+    if (isSwarmError(error, "InvalidArgument")) return text;
+    throw error;
+  }
+  return renderTemplate(text, info);
 }
 
 function pathOf(text: string, info: TemplateContext): string {

@@ -104,7 +104,9 @@ function candidatesOf(
 
 /** Mounts that share a key may access the same files. */
 function keysOf(mount: Mount, task: NormalizedTask): readonly string[] {
-  return [mountSourceForSlot(mount, task), mount.volumeOptions["device"] ?? ""].filter((key) => key !== "");
+  return [mount.source, mount.volumeOptions["device"] ?? ""]
+    .filter((source) => source !== "")
+    .map((source) => mountSourceForSlot({ ...mount, source }, task));
 }
 
 /** A volume is also shared storage if it was created with a `device` on the node and the service only names it. */

@@ -1,8 +1,8 @@
 // Templates in a service's environment, hostname and mounts, with Docker's field names. Managers validate them and
 // nodes render them.
 
-import { SwarmError } from "../../base/errors.ts";
-import { type Template, compileTemplate } from "../../base/template.ts";
+import { SwarmError, isSwarmError } from "../../base/errors.ts";
+import { type Template, compileFileTemplateText } from "../../base/template.ts";
 
 /** The data available to a template. */
 export interface TemplateContext {
@@ -41,14 +41,13 @@ export function isTemplate(text: string): boolean {
 
 /** Throws InvalidArgument for bad syntax or an unknown field. */
 export function checkTemplate(text: string): void {
-  if (isTemplate(text)) checkTemplateFields(compileTemplate(text));
+  if (isTemplate(text)) checkTemplateFields(compile(text));
 }
 
 export function checkTemplateFields({ fields }: Template): void {
   for (const path of fields) {
     const name = path.join(".");
-    // An empty name is the bare dot inside a range.
-    if (name === "" || FIELDS.includes(name) || name.startsWith(LABELS)) continue;
+    if (name.startsWith(LABELS) || FIELDS.some((field) => isWithin(field, name))) continue;
     throw new SwarmError(
       "InvalidArgument",
       `template parsing error: unknown field .${name}; valid fields are ${FIELDS.map((field) => `.${field}`).join(", ")}`,
@@ -56,10 +55,29 @@ export function checkTemplateFields({ fields }: Template): void {
   }
 }
 
+/** Lists the fields that the text reads, such as "Task.Slot". An invalid template reads none. */
+export function templateFieldsOf(text: string): readonly string[] {
+  try {
+    return isTemplate(text) ? compile(text).fields.map((path) => path.join(".")) : [];
+  } catch (error) {
+    if (isSwarmError(error, "InvalidArgument")) return [];
+    throw error;
+  }
+}
+
+/** Whether `field` is `parent` or below it. The empty name stands for the entire context. */
+export function isWithin(field: string, parent: string): boolean {
+  return parent === "" || field === parent || field.startsWith(`${parent}.`);
+}
+
+function compile(text: string): Template {
+  return compileFileTemplateText(text, {});
+}
+
 /** Throws InvalidArgument if rendering fails or the result is too long. */
 export function renderTemplate(text: string, info: TemplateContext): string {
   if (!isTemplate(text)) return text;
-  const filled = compileTemplate(text)(info, STEPS_MAX);
+  const filled = compile(text)(info, STEPS_MAX);
   if (Buffer.byteLength(filled) > TEXT_BYTES_MAX)
     throw new SwarmError("InvalidArgument", `a template expands to more than ${TEXT_BYTES_MAX} bytes`);
   return filled;

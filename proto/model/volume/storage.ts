@@ -5,7 +5,7 @@ import { isSwarmError } from "../../base/errors.ts";
 import { type Mount, Mount_Type, VolumePolicy } from "../../gen/specs.ts";
 import type { NormalizedCluster, NormalizedServiceSpec } from "../objects.ts";
 import { isGlobal, replicasOf } from "../service/mode.ts";
-import { type TemplateContext, renderTemplate, isTemplate } from "../task/template.ts";
+import { type TemplateContext, renderTemplate, isTemplate, isWithin, templateFieldsOf } from "../task/template.ts";
 
 /**
  * - local: a named volume in a directory of the node.
@@ -17,15 +17,12 @@ export type StorageKind = "local" | "shared" | "none";
 /** Managers cannot inspect a node's files, so sockets are recognized by name. */
 const NOT_DATA = /(^|[/._-])sock(et)?$|^\/(dev\/log|etc\/localtime|etc\/timezone)$/;
 const FILE_SERVER_TYPES = /^(nfs4?|cifs|smb3)$/;
-const PER_TASK = /\{\{[^}]*\.Task\.(ID|Name)\b/;
-const PER_SLOT = /\{\{[^}]*\.Task\.Slot\b/;
-const PER_NODE = /\{\{[^}]*\.Node\./;
 
 export function storageKindOf({ source, type, volumeOptions }: Mount): StorageKind {
   if (type === Mount_Type.TMPFS) return "none";
-  if (type === Mount_Type.BIND) return NOT_DATA.test(source) || PER_TASK.test(source) ? "none" : "shared";
+  if (type === Mount_Type.BIND) return NOT_DATA.test(source) || isPerTask(source) ? "none" : "shared";
   if (volumeOptions["device"] !== undefined) return volumeOptions["type"] === "tmpfs" ? "none" : "shared";
-  return source === "" || PER_TASK.test(source) ? "none" : "local";
+  return source === "" || isPerTask(source) ? "none" : "local";
 }
 
 /** The writable mounts that hold data. */
@@ -39,12 +36,17 @@ export function isOnFileServer({ type, volumeOptions }: Mount): boolean {
 }
 
 export function isPerSlot({ source }: Mount): boolean {
-  return PER_SLOT.test(source);
+  return templateFieldsOf(source).some((field) => isWithin("Task.Slot", field));
 }
 
 /** Whether the source name differs per node. */
 export function isPerNode({ source }: Mount): boolean {
-  return PER_NODE.test(source);
+  return templateFieldsOf(source).some((field) => isWithin(field, "Node"));
+}
+
+/** Only these exact fields count, because such a mount is assumed to hold no data. */
+function isPerTask(source: string): boolean {
+  return templateFieldsOf(source).some((field) => field === "Task.ID" || field === "Task.Name");
 }
 
 /** Includes a service scaled to 0, which is usually scaled back to 1. */
@@ -96,7 +98,7 @@ export function mountSourceForSlot(
   { serviceId, serviceLabels, serviceName, slot }: SlotOfService,
 ): string {
   const { source } = mount;
-  if (!isTemplate(source) || isPerNode(mount) || PER_TASK.test(source)) return source;
+  if (!isTemplate(source) || isPerNode(mount) || isPerTask(source)) return source;
   const info: TemplateContext = {
     Service: { ID: serviceId, Name: serviceName, Labels: serviceLabels },
     Node: { ID: "", Hostname: "", Platform: { OS: "", Architecture: "" } },

@@ -4,9 +4,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { expandTask } from "../../../../agent/task/templates.ts";
 import { type TemplateContext, checkTemplate, renderTemplate } from "../../../../proto/model/task/template.ts";
-import { Mount } from "../../../../proto/gen/specs.ts";
+import { Mount, Mount_Type } from "../../../../proto/gen/specs.ts";
 import type { NormalizedTask } from "../../../../proto/model/objects.ts";
 import { makeTask, taskId } from "../../../support/tasks.ts";
+import { isPerSlot, storageKindOf } from "../../../../proto/model/volume/storage.ts";
+import { INVALID_TEMPLATES, TEMPLATES } from "../../../support/templates.ts";
 
 const FACTS: TemplateContext = {
   Service: { ID: "s1", Name: "web", Labels: { tier: "front", "com.example.zone": "a" } },
@@ -37,6 +39,34 @@ test("expands the fields that Docker's templates support", () => {
   assert.equal(renderTemplate(variables, FACTS), "3 com.example.zone=a tier=front");
 });
 
+test("templates render as on Docker", () => {
+  for (const [text, expected] of TEMPLATES) {
+    checkTemplate(text);
+    assert.equal(renderTemplate(text, FACTS), expected, text);
+  }
+  for (const text of INVALID_TEMPLATES) {
+    const use = () => (checkTemplate(text), renderTemplate(text, FACTS));
+    assert.throws(use, { code: "InvalidArgument" }, text);
+  }
+});
+
+test("a volume's options and labels are expanded, unless they are not valid templates", () => {
+  const volumeOptions = { device: "//nas/db-{{.Task.Slot}}", o: "password=a{{b" };
+  const volume = { type: Mount_Type.VOLUME, volumeOptions, volumeLabels: { node: "{{.Node.Hostname}}" } };
+  const [mount] = expandTask(task("", [], volume), NODE).spec.container.mounts;
+  assert.deepEqual(mount?.volumeOptions, { device: "//nas/db-1", o: "password=a{{b" });
+  assert.deepEqual(mount.volumeLabels, { node: "m1" });
+});
+
+test("a volume's name belongs to a slot or a task however its template reads the field", () => {
+  const volume = (source: string) => Mount.create({ type: Mount_Type.VOLUME, source });
+  for (const source of ["{{.Task.Slot}}", "{{with .Task}}{{.Slot}}{{end}}", "{{$t := .Task}}{{$t.Slot}}"])
+    assert.deepEqual([isPerSlot(volume(source)), storageKindOf(volume(source))], [true, "local"], source);
+  assert.equal(storageKindOf(volume("{{with .Task}}{{.ID}}{{end}}")), "none");
+  assert.equal(storageKindOf(volume("db{{/* not .Task.ID */}}")), "local");
+  assert.equal(isPerSlot(volume("{{.Service.Name}}")), false);
+});
+
 test("rejects an unknown field by name, and an invalid template", () => {
   assert.throws(() => checkTemplate("{{.Task.Number}}"), {
     code: "InvalidArgument",
@@ -64,6 +94,10 @@ test("aborts a template that would use unbounded time or memory", () => {
   });
   const nested = "{{if .Service.Labels}}{{range .Service.Labels}}".repeat(3) + "x" + "{{end}}{{end}}".repeat(3);
   assert.throws(() => renderTemplate(nested, facts), { code: "InvalidArgument" });
+  for (const endless of ["{{range 1000000000000}}{{end}}", '{{define "a"}}{{template "a"}}{{end}}{{template "a"}}'])
+    assert.throws(() => renderTemplate(endless, FACTS), { code: "InvalidArgument" });
+  for (const deep of ["(".repeat(50_000), `1${" | not".repeat(50_000)}`, `if 1${"}}{{else if 1".repeat(50_000)}`])
+    assert.throws(() => checkTemplate(`{{${deep}}}`), { message: /nested too deeply/ });
   assert.throws(() => renderTemplate('{{pad "" 1000000000 0}}', FACTS), {
     message: /invalid width 1000000000: the maximum is/,
   });
