@@ -62,3 +62,8 @@ function quoted(text: string): string {
   const escaped = sanitizeLine(text).replaceAll("&", "&amp;").replaceAll("<", "&lt;").replaceAll(">", "&gt;");
   return `\`${escaped.replaceAll("`", "'")}\``;
 }
+
+/** Reverses the escaping of a message's text, which only Slack and Mattermost expect. */
+export function unescaped(text: string): string {
+  return text.replaceAll("&lt;", "<").replaceAll("&gt;", ">").replaceAll("&amp;", "&");
+}

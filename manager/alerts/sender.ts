@@ -12,6 +12,7 @@ import type { Random } from "../../proto/base/random.ts";
 import type { Webhook } from "../../proto/gen/alerts.ts";
 import { URL_LOST } from "../../proto/model/monitoring/webhook.ts";
 import type { Store } from "../store/store.ts";
+import { formatForReceiver } from "./chat-formats.ts";
 import { type Message, signedHeaders } from "./message.ts";
 import type { Outbox, Outcome } from "./outbox.ts";
 
@@ -87,7 +88,8 @@ export class Sender {
   async attempt({ caPem, secret, url }: Webhook, message: Message, signal: AbortSignal): Promise<Attempt> {
     const { clock, post } = this.#options;
     if (url === "") return { result: "dropped", error: URL_LOST };
-    const request = { url, caPem, body: message.body, headers: signedHeaders(message, secret, clock.now()) };
+    const delivery = formatForReceiver({ url, body: message.body });
+    const request = { ...delivery, caPem, headers: signedHeaders({ ...message, ...delivery }, secret, clock.now()) };
     try {
       const deadline = { clock, ms: TIMEOUT_MS, what: "the request", parent: signal };
       const { status, retryAfterMs = 0 } = await withDeadline(deadline, (stop) => abortable(post(request, stop), stop));
