@@ -54,6 +54,8 @@ export class TarReader {
   #at = 0;
   /** True at offsets where the archive may validly end. */
   #mayEnd = true;
+  /** The offset after the last entry's data. Docker's CLI ends archives there, without padding. */
+  #dataEnd = 0;
   #entries = 0;
 
   constructor(sink: TarSink, limits: TarLimits = TAR_LIMITS) {
@@ -103,7 +105,7 @@ export class TarReader {
 
   /** Signals the end of the input. Throws SwarmError if the archive is truncated. */
   finish(): void {
-    if (this.#want === undefined || (this.#mayEnd && this.#heldBytes === 0)) return;
+    if (this.#want === undefined || (this.#mayEnd && this.#heldBytes === 0) || this.#received === this.#dataEnd) return;
     throw tarError(this.#received, "truncated in the middle of an entry");
   }
 
@@ -229,8 +231,9 @@ export class TarReader {
       dataOffset: this.#at,
     });
     for (const piece of pieces ?? [{ position: 0, length: dataBytes }]) yield* this.#piece(piece);
-    yield* this.#skip(padded(dataBytes) - dataBytes);
     this.#sink.end();
+    this.#dataEnd = this.#at;
+    yield* this.#skip(padded(dataBytes) - dataBytes);
   }
 
   *#piece(piece: SparseRegion): Parse<void> {

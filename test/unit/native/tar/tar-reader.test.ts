@@ -263,11 +263,12 @@ test("only files carry data, and bytes after the end marker are ignored", () => 
   assert.deepEqual(read(END), []);
 });
 
-test("rejects an archive truncated anywhere but between entries, and reports the position", () => {
+test("rejects an archive truncated anywhere but after an entry or its data, and reports the position", () => {
   const first = Buffer.concat(memberBlocks({ path: "a", data: Buffer.from("x") }));
   const archive = Buffer.concat([first, ...memberBlocks({ path: "b", data: Buffer.alloc(600), pax: { uid: "1" } })]);
   for (let end = 1; end < archive.length; end++) {
-    if (end === first.length) assert.equal(read(archive.subarray(0, end)).length, 1);
+    if (end === 513 || end === first.length) assert.equal(read(archive.subarray(0, end)).length, 1);
+    else if (end === archive.length - 1024 + 600) assert.equal(read(archive.subarray(0, end)).length, 2);
     else
       assert.match(
         refusal(archive.subarray(0, end)),
