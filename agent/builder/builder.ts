@@ -123,7 +123,17 @@ export class ImageBuilder implements Builder {
 
 async function build(job: Job, tags: readonly string[]): Promise<string> {
   const definition = await loadDefinition(job);
-  const plan = await new Planner({ ...job, ...definition, work: job, image: (ref) => baseImage(job, ref) }).plan();
+  const contextDateS = (): Promise<number | undefined> =>
+    job.progress.internal("[internal] resolve main build context metadata", ({ report }) =>
+      definition.context.dateS(report, job.signal),
+    );
+  const plan = await new Planner({
+    ...job,
+    ...definition,
+    contextDateS,
+    work: job,
+    image: (ref) => baseImage(job, ref),
+  }).plan();
   if (job.request.output.kind === "check") return "";
   await prepareRuns(job, plan, definition.blame);
   const results = new Results(job, await importCaches(job));

@@ -198,6 +198,10 @@ export type ReportStatus = (status: StepStatus) => void;
 export interface BuildContext {
   /** Reads small files, even ignored ones. Missing files are omitted. */
   read(paths: readonly string[], report: ReportStatus, signal: AbortSignal): Promise<ReadonlyMap<string, Uint8Array>>;
+  /**
+   * The date of the commit, of the download, or else of the archive's newest file. A client's directory has no date.
+   */
+  dateS(report: ReportStatus, signal: AbortSignal): Promise<number | undefined>;
   /** Call once, before the context is used as a tree. */
   load(selection: Selection, report: ReportStatus, signal: AbortSignal): Promise<void>;
 }

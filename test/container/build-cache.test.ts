@@ -67,6 +67,23 @@ test("with SOURCE_DATE_EPOCH a build without any cache gives the same digest", a
   assert.equal(await digestAt(2_000), await digestAt(3_000));
 });
 
+test("SOURCE_DATE_EPOCH=context dates the image like the newest file of an archive", async () => {
+  const asked = { files: { f: { mtimeS: 5_000 }, "d/g": { mtimeS: 6_000 } } };
+  const { id } = await node.build("ARG SOURCE_DATE_EPOCH=context\nFROM scratch\nCOPY f /", asked);
+  assert.equal((await node.images.inspect(id)).createdAtMs, 6_000_000);
+});
+
+test("a build publishes a create event for a new image, even without a tag", async () => {
+  const text = `FROM ${BASE}\nLABEL made=now`;
+  const { id } = await node.build(text, { output: { kind: "image", tags: [] } });
+  await node.build(text);
+  const events = node.engine.events.recent().filter((event) => event.id === id);
+  assert.deepEqual(
+    events.map(({ action }) => action),
+    ["create", "tag"],
+  );
+});
+
 test("the cache survives image removal and a daemon restart, and lost entries are rebuilt", async () => {
   let restarted = await openBuildNode("restart");
   const restart = async (meanwhile?: () => void): Promise<void> => {
@@ -139,6 +156,11 @@ test("pulls a base image when it is missing, and again only on request", async (
   assert.equal(await said(false), "old");
   await publish("new");
   assert.deepEqual([await said(false), await said(true)], ["old", "new"]);
+  const pulls = other.engine.events.recent().filter(({ action }) => action === "pull");
+  assert.deepEqual(
+    pulls.map(({ id }) => id),
+    [name, name],
+  );
   assert.ok(other.images.digests().includes((await other.images.inspect("app")).digest));
 });
 

@@ -12,7 +12,7 @@ import { buffer } from "node:stream/consumers";
 import { after, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import type { SshAgent } from "../../agent/builder/types.ts";
-import { access, copied, copy, scratch, tarOf } from "../build/support/copying.ts";
+import { access, copied, copy, dateOf, scratch, tarOf } from "../build/support/copying.ts";
 
 const REPOSITORY = join(scratch, "r.git");
 const [HOST, OTHER] = [await serve(), await serve()];
@@ -38,7 +38,7 @@ async function answer(request: IncomingMessage, response: ServerResponse): Promi
   if (url.startsWith("/stalls")) return undefined;
   if (url.startsWith("/private") && !login.endsWith(":sesame")) return response.writeHead(403).end();
   if (url === "/login") return response.end(login);
-  if (url === "/a.tgz") return response.end(gzipSync(tarOf({ inner: "1" })));
+  if (url === "/a.tgz") return response.end(gzipSync(tarOf({ inner: { data: Buffer.from("1"), mtimeS: 9 } })));
   if (url === "/short") return response.writeHead(200, { "content-length": 9 }).write("a", () => response.destroy());
   if (!url.includes(".git/"))
     return response.writeHead(200, { "last-modified": new Date(7_000).toUTCString() }).end("text");
@@ -151,6 +151,12 @@ test("a context is an archive, a Dockerfile or a repository", async () => {
   for (const [path, files] of Object.entries({ "a.tgz": "inner=1", plain: "Dockerfile=text", "r.git#:d": "run=x" }))
     assert.equal(await copied("COPY . /", { context: { kind: "url", url: `${BASE}/${path}` } }), files);
   await assert.rejects(copy("COPY . /", { context: { kind: "url", url: REPOSITORY } }), /invalid URL/);
+});
+
+test("a context has the date of its commit, of its download, or of its newest file", async () => {
+  const dates = { "r.git#v1": Number(git(`log -1 --format=%ct ${V1}`)), plain: 7, "a.tgz": 9 };
+  for (const [path, dateS] of Object.entries(dates))
+    assert.equal(await dateOf({ kind: "url", url: `${BASE}/${path}` }), dateS);
 });
 
 test("a fetch from a stalled server can be aborted", async () => {

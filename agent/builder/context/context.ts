@@ -10,10 +10,16 @@ import { type FetchDeps, TRANSFERRING, transfer, transferDirectory } from "./tra
 
 type ContextDeps = Omit<FetchDeps, "report" | "signal">;
 
+interface FullLoad {
+  readonly tree: number;
+  /** 0 if the source does not state one. */
+  readonly dateS: number;
+}
+
 export class Context implements BuildContext {
   readonly #source: ContextSource;
   readonly #deps: ContextDeps;
-  #fullLoad: Promise<number> | undefined;
+  #fullLoad: Promise<FullLoad> | undefined;
   #loaded: number | undefined;
 
   constructor(source: ContextSource, deps: ContextDeps) {
@@ -33,6 +39,13 @@ export class Context implements BuildContext {
     return this.#deps.thread.call("read", [await this.#fetch({ paths, excludes: [] }, report, signal), paths], signal);
   }
 
+  async dateS(report: ReportStatus, signal: AbortSignal): Promise<number | undefined> {
+    const source = this.#source;
+    if (source.kind === "remote") return undefined;
+    const { dateS, tree } = await this.#loadAll(source, { ...this.#deps, report, signal });
+    return dateS > 0 ? dateS : this.#deps.thread.call("newestFileS", [tree], signal);
+  }
+
   async load(selection: Selection, report: ReportStatus, signal: AbortSignal): Promise<void> {
     const tree = await this.#fetch(selection, report, signal);
     if (selection.excludes.length > 0) await this.#deps.thread.call("exclude", [tree, selection.excludes], signal);
@@ -42,25 +55,28 @@ export class Context implements BuildContext {
   async #fetch(selection: Selection, report: ReportStatus, signal: AbortSignal): Promise<number> {
     const source = this.#source;
     const fetching = { ...this.#deps, report, signal };
-    if (source.kind === "tar") return (this.#fullLoad ??= fromTar(source.stream, fetching));
-    if (source.kind === "url") return (this.#fullLoad ??= fromUrl(source.url, fetching));
+    if (source.kind !== "remote") return (await this.#loadAll(source, fetching)).tree;
     await using dir = await source.open(selection, signal);
     return await transferDirectory(dir, fetching);
   }
+
+  #loadAll(source: ContextSource & { readonly kind: "tar" | "url" }, fetching: FetchDeps): Promise<FullLoad> {
+    return (this.#fullLoad ??=
+      source.kind === "tar" ? fromTar(source.stream, fetching) : fromUrl(source.url, fetching));
+  }
 }
 
-async function fromTar(stream: AsyncIterable<Uint8Array>, fetching: FetchDeps): Promise<number> {
+async function fromTar(stream: AsyncIterable<Uint8Array>, fetching: FetchDeps): Promise<FullLoad> {
   const id = fetching.thread.newId();
   await transfer({ id, stream, text: TRANSFERRING }, fetching);
   await fetching.thread.call("openArchive", [id, undefined], fetching.signal);
-  return id;
+  return { tree: id, dateS: 0 };
 }
 
-async function fromUrl(url: string, fetching: FetchDeps): Promise<number> {
+async function fromUrl(url: string, fetching: FetchDeps): Promise<FullLoad> {
   const repository = parseGitUrl(url);
-  if (repository !== undefined)
-    return (await checkOut({ ...repository, checksum: "", keepGitDir: false }, fetching)).tree;
-  const { id } = await download({ url, checksum: "" }, fetching);
+  if (repository !== undefined) return checkOut({ ...repository, checksum: "", keepGitDir: false }, fetching);
+  const { id, mtimeS } = await download({ url, checksum: "" }, fetching);
   await fetching.thread.call("openArchive", [id, "Dockerfile"], fetching.signal);
-  return id;
+  return { tree: id, dateS: mtimeS };
 }

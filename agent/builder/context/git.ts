@@ -19,7 +19,7 @@ type CheckoutRequest = GitRepository & { readonly checksum: string; readonly kee
 export async function checkOut(
   request: CheckoutRequest,
   fetching: FetchDeps,
-): Promise<{ readonly tree: number; readonly commit: string }> {
+): Promise<{ readonly tree: number; readonly commit: string; readonly dateS: number }> {
   const { clock, signal: parent, report, thread } = fetching;
   if (!/^[\da-f]*$/i.test(request.checksum))
     throw invalid(`invalid --checksum=${request.checksum}: for a git repository, it must be a commit ID`);
@@ -30,9 +30,10 @@ export async function checkOut(
   await mkdir(thread.dir, { recursive: true, mode: 0o700 });
   await using held = new AsyncDisposableStack();
   const env = await gitAuthEnv(request.remote, held, fetching);
-  const commit = await withDeadline({ clock, parent, ms: CHECKOUT_MS, what: "it" }, async (signal) => {
+  const checkedOut = await withDeadline({ clock, parent, ms: CHECKOUT_MS, what: "it" }, async (signal) => {
     await git(["init", "-q", "--template=", dir], { dir: thread.dir, env, signal });
-    return fill(request, { dir, env, signal });
+    const commit = await fill(request, { dir, env, signal });
+    return { commit, dateS: Number(await git(["log", "-1", "--format=%ct", commit], { dir, env, signal })) };
   }).catch((error: unknown) => {
     throw parent.aborted || !isSwarmError(error)
       ? error
@@ -41,7 +42,7 @@ export async function checkOut(
   await thread.call("openCheckout", [tree, { dir, subdir: request.subdir }], parent);
   if (!request.keepGitDir) await thread.call("exclude", [tree, ["**/.git"]], parent);
   report({ text, isDone: true });
-  return { tree, commit };
+  return { tree, ...checkedOut };
 }
 
 async function fill({ checksum, ref, remote }: CheckoutRequest, options: GitOptions): Promise<string> {

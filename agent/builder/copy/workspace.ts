@@ -13,7 +13,7 @@ import { isArchive, readArchive } from "../tree/archive.ts";
 import { ContentReader, headOf } from "../tree/content.ts";
 import { Draft } from "../tree/draft.ts";
 import { contextTarget } from "../tree/entries.ts";
-import { type Directory, ROOT_OWNER, splitPath, resolve, rootOf } from "../tree/node.ts";
+import { type Directory, ROOT_OWNER, childrenOf, splitPath, resolve, rootOf } from "../tree/node.ts";
 import { dataBytes, packLayer } from "../tree/pack.ts";
 import { filtered, hashTree } from "../tree/select.ts";
 import { Spool, requireFreeSpace } from "../tree/spool.ts";
@@ -97,6 +97,19 @@ export class Workspace {
       found.set(path, headOf(node.content, SMALL_FILE_BYTES_MAX));
     }
     return found;
+  }
+
+  /** Returns the latest modification time of the tree's regular files, if it has any. */
+  newestFileS(id: number): number | undefined {
+    let newestS: number | undefined;
+    const pending = [this.#root(id)];
+    for (let directory = pending.pop(); directory !== undefined; directory = pending.pop()) {
+      for (const [, node] of childrenOf(directory)) {
+        if (node.kind === "directory") pending.push(node);
+        else if (node.kind === "file") newestS = Math.max(newestS ?? 0, node.mtimeS);
+      }
+    }
+    return newestS;
   }
 
   sourcesKey(sources: readonly Source[]): string {

@@ -16,6 +16,8 @@ export interface Arguments {
 /** RUN receives these without an ARG. They are excluded from cache keys and history. */
 export const PROXY_ARG: RegExp = /^(?:http|https|ftp|all|no)_proxy$/i;
 
+export const EPOCH_ARG = "SOURCE_DATE_EPOCH";
+
 /** Sets the arguments in `variables` and returns them as shown in the image history. */
 export function declareArgs(
   variables: Map<string, string>,
@@ -51,8 +53,8 @@ export function requireNativePlatform(text: string, hostPlatform: Platform): Pla
 }
 
 export function epochOf({ given, globals }: Arguments): number | undefined {
-  const text = given.get("SOURCE_DATE_EPOCH") ?? globals.get("SOURCE_DATE_EPOCH") ?? "";
+  const text = given.get(EPOCH_ARG) ?? globals.get(EPOCH_ARG) ?? "";
   if (!/^\d{0,10}$/.test(text))
-    throw invalid(`invalid SOURCE_DATE_EPOCH: ${text}; expected a number of seconds since 1970`);
+    throw invalid(`invalid SOURCE_DATE_EPOCH: ${text}; expected a number of seconds since 1970, or "context"`);
   return text === "" ? undefined : Number(text);
 }

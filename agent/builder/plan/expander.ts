@@ -5,18 +5,29 @@ import { expandHeredoc, expandWord, expandWords } from "../dockerfile/expand.ts"
 import type { Scope } from "../dockerfile/types.ts";
 
 const CHARACTERS_MAX = 64 * 1024 * 1024;
+/** Enough for a Dockerfile in which every allowed instruction sets a short variable. */
+const PROCESSED_MAX = 64 * CHARACTERS_MAX;
 /** The cost of one list or map entry, in addition to its text. */
 export const ENTRY_COST = 32;
 
 /** The expansion budget of one build. */
 export class Budget {
-  spent = 0;
+  /** All characters processed so far, whether or not the plan retains them. */
+  processed = 0;
+  #retained = 0;
 
+  /** For text that the plan retains, which costs memory. */
   spend(characters: number): void {
-    this.spent += characters;
-    if (this.spent > CHARACTERS_MAX)
+    this.#retained += characters;
+    this.process(characters);
+  }
+
+  /** For temporary copies, which only cost time. */
+  process(characters: number): void {
+    this.processed += characters;
+    if (this.#retained > CHARACTERS_MAX || this.processed > PROCESSED_MAX)
       throw invalid(
-        "the Dockerfile is too large after expanding its variables, labels and ports: move long values into files",
+        "the Dockerfile is too large after expanding its variables, labels and ports: use fewer, or move long values into files",
       );
   }
 }

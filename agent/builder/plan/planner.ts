@@ -11,9 +11,9 @@ import type { Dockerfile, Instruction, Stage, SourceText } from "../dockerfile/t
 import type { Blame } from "../error.ts";
 import type { BuildRequest } from "../types.ts";
 import type { WorkGroup } from "../work.ts";
-import { type Arguments, declareArgs, epochOf, requireNativePlatform, platformArgs } from "./args.ts";
+import { type Arguments, EPOCH_ARG, declareArgs, epochOf, requireNativePlatform, platformArgs } from "./args.ts";
 import { settingsOf } from "./configure.ts";
-import { planStep } from "./steps.ts";
+import { costOf, planStep } from "./steps.ts";
 import type { BaseImage, Plan, PlannedStage, PlannedStep, Settings, Source } from "./types.ts";
 import { Budget, createExpander } from "./expander.ts";
 
@@ -25,6 +25,8 @@ export interface PlannerOptions {
   readonly request: Pick<BuildRequest, "args" | "namedContexts" | "noCache" | "platform" | "target">;
   readonly hostPlatform: Platform;
   readonly image: (ref: string) => Promise<BaseImage>;
+  /** The context's date, for SOURCE_DATE_EPOCH=context. */
+  readonly contextDateS: () => Promise<number | undefined>;
   readonly blame: Blame;
   readonly work: WorkGroup;
   readonly clock: Clock;
@@ -33,18 +35,20 @@ export interface PlannerOptions {
 export class Planner {
   readonly #options: PlannerOptions;
   readonly #globals = new Map<string, string>();
+  readonly #given: Map<string, string>;
   readonly #args: Arguments;
   readonly #planned = new Map<Stage, PlannedStage>();
   readonly #images = new Map<string, Promise<BaseImage>>();
   readonly #stage: (stage: Stage) => Promise<PlannedStage>;
-  #spentAtRest = 0;
+  #processedAtRest = 0;
   #resting: Promise<void> | undefined;
 
   constructor(options: PlannerOptions) {
     const { blame, dockerfile, request, work } = options;
     this.#options = options;
+    this.#given = new Map(request.args);
     this.#args = {
-      given: request.args ?? new Map(),
+      given: this.#given,
       globals: this.#globals,
       escape: dockerfile.escape,
       budget: new Budget(),
@@ -64,9 +68,21 @@ export class Planner {
     ];
     for (const [name, value] of known) this.#globals.set(name, this.#args.given.get(name) ?? value);
     for (const arg of dockerfile.args) await blame(arg, () => declareArgs(this.#globals, arg, this.#args));
-    const epochS = epochOf(this.#args);
+    const epochS = await this.#epoch();
     const target = await this.#stage(last);
     return { target, epochS, stages: dockerfile.stages.flatMap((stage) => this.#planned.get(stage) ?? []) };
+  }
+
+  /** Replaces the value "context" with a number, which is what the stages' ARGs see. */
+  async #epoch(): Promise<number | undefined> {
+    if ((this.#given.get(EPOCH_ARG) ?? this.#globals.get(EPOCH_ARG)) === "context") {
+      const dateS = await this.#options.contextDateS();
+      for (const values of [this.#given, this.#globals]) {
+        if (dateS === undefined) values.delete(EPOCH_ARG);
+        else if (values.has(EPOCH_ARG)) values.set(EPOCH_ARG, String(dateS));
+      }
+    }
+    return epochOf(this.#args);
   }
 
   async #planStage(stage: Stage): Promise<PlannedStage> {
@@ -88,6 +104,7 @@ export class Planner {
       { ...start.settings, config, hasCommand: false },
       instructions,
     );
+    this.#args.budget.spend(costOf(settings));
     const planned: PlannedStage = {
       ...{ from: stage, parent, image: start.image, settings },
       name: stage.name || `stage-${dockerfile.stages.indexOf(stage)}`,
@@ -107,7 +124,8 @@ export class Planner {
     const steps: PlannedStep<string>[] = [];
     let settings = first;
     for (const instruction of instructions) {
-      while (this.#args.budget.spent > this.#spentAtRest + CHARACTERS_AT_ONCE) await (this.#resting ??= this.#rest());
+      while (this.#args.budget.processed > this.#processedAtRest + CHARACTERS_AT_ONCE)
+        await (this.#resting ??= this.#rest());
       const before = settings;
       const planned = await blame(instruction, () => planStep(before, instruction, this.#args));
       steps.push(planned.step);
@@ -125,7 +143,7 @@ export class Planner {
 
   async #rest(): Promise<void> {
     await this.#options.clock.sleep(1, this.#options.work.signal);
-    this.#spentAtRest = this.#args.budget.spent;
+    this.#processedAtRest = this.#args.budget.processed;
     this.#resting = undefined;
   }
 

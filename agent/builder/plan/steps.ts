@@ -25,10 +25,16 @@ export function planStep(
 ): { readonly step: PlannedStep<string>; readonly settings: Settings } {
   const { kind, lines, text } = instruction;
   const { action, inputs, historyText, settings } = effectOf(before, instruction, args);
-  // Each step has its own copy of the variables.
-  for (const [name, value] of settings.variables) args.budget.spend(ENTRY_COST + name.length + value.length);
-  args.budget.spend(STEP_COST + text.length + JSON.stringify(settings.config).length);
+  // Each step copies the settings, but retains only what its action needs.
+  args.budget.process(costOf(settings));
+  args.budget.spend(STEP_COST + text.length + (action === undefined ? 0 : JSON.stringify(action).length));
   return { settings, step: { lines, text, action, inputs, createdBy: `${kind} ${historyText}` } };
+}
+
+export function costOf({ config, variables }: Settings): number {
+  let cost = JSON.stringify(config).length;
+  for (const [name, value] of variables) cost += ENTRY_COST + name.length + value.length;
+  return cost;
 }
 
 function effectOf(settings: Settings, instruction: Instruction, args: Arguments): Effect {

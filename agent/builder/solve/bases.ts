@@ -2,7 +2,13 @@
 
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import type { RegistryLogin } from "../../../proto/gen/specs.ts";
-import { type ImageReference, fullReference, parseImageReference } from "../../../proto/model/image/reference.ts";
+import {
+  type ImageReference,
+  familiarReference,
+  familiarRepository,
+  fullReference,
+  parseImageReference,
+} from "../../../proto/model/image/reference.ts";
 import { noSuchImage } from "../../../proto/model/image/no-such-image.ts";
 import { isSha256 } from "../../image/image-config.ts";
 import { PullProgress } from "../../image/transfer/pull-progress.ts";
@@ -41,6 +47,8 @@ async function pull(job: Job, reference: ImageReference, report: ReportStatus): 
     report({ text, ...bytes, isDone: false });
   }
   report({ text, ...bytes, isDone: true });
+  const attributes = { name: familiarRepository(reference) };
+  job.engine.events.publish({ type: "image", action: "pull", id: familiarReference(reference), attributes });
 }
 
 export async function registryOf(job: Job, reference: ImageReference): Promise<RegistryAccess> {

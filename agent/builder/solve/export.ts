@@ -54,7 +54,8 @@ async function exportImage(job: Job, built: Built, shown: StepReporter): Promise
       "other nodes cannot fetch this image from this node, which has some base layers only in unpacked form: load the base image again, or push this image",
     );
   shown.report({ text: "exporting layers", isDone: true });
-  const id = await lease.list({ config: documentOf(job, built), layers, tags }, signal);
+  const { id, isNew } = await lease.list({ config: documentOf(job, built), layers, tags }, signal);
+  if (isNew) engine.events.publish({ type: "image", action: "create", id, attributes: { name: id } });
   shown.report({ text: `exporting manifest ${(await job.images.inspect(id)).digest}`, isDone: true });
   shown.report({ text: `writing image ${id}`, isDone: true });
   for (const name of tags) {

@@ -151,7 +151,7 @@ export class LayerLease implements AsyncDisposable {
     return true;
   }
 
-  /** Adds an image to the store and returns its ID. `tags` are in familiar form. */
+  /** Adds an image to the store. `tags` are in familiar form. */
   async list(
     {
       config,
@@ -159,11 +159,11 @@ export class LayerLease implements AsyncDisposable {
       tags,
     }: { readonly config: Uint8Array; readonly layers: Layers; readonly tags: readonly string[] },
     signal: AbortSignal,
-  ): Promise<string> {
+  ): Promise<{ readonly id: string; readonly isNew: boolean }> {
     const id = sha256(config);
     const known = this.#storage.images.get(id);
     if (known !== undefined && tags.every((tag) => known.tags.includes(tag) && !known.pulledTags.includes(tag)))
-      return id;
+      return { id, isNew: false };
     const chosen = synthesizeManifest(
       { digest: id, sizeBytes: config.length },
       layers.map(({ blob }) => blob),
@@ -177,7 +177,7 @@ export class LayerLease implements AsyncDisposable {
       feed: new ProgressFeed(),
     };
     await this.#store.intake.arrive({ ...arrival, from: "here", lacksBase: true, isRepeatable: true }, signal);
-    return id;
+    return { id, isNew: known === undefined };
   }
 
   /** Returns the layer in a form that registries accept. */

@@ -73,6 +73,11 @@ export async function copy(
   return { key: prepared.key, entries: await entriesOf(prepared.layer({ layers, epochS }, signal)) };
 }
 
+export async function dateOf(source: ContextSource): Promise<number | undefined> {
+  await using files = openBuildFiles({ dir: join(scratch, "build"), workers, clock, logger });
+  return await files.context(source).dateS(() => undefined, new AbortController().signal);
+}
+
 /** Formats the result as "d/ d/file=content d/link->target d/hard=>d/file", or with `show` after each path. */
 export async function copied(
   line: string,

@@ -27,7 +27,7 @@ const image: PlannerOptions["image"] = (name) => {
   });
 };
 
-function plan(text: string, request: PlannerOptions["request"] = {}): Promise<Plan> {
+function plan(text: string, request: PlannerOptions["request"] = {}, contextDateS?: number): Promise<Plan> {
   const file = { name: "Dockerfile", bytes: Buffer.from(text) };
   return withWorkGroup(new AbortController().signal, (work) =>
     new Planner({
@@ -35,6 +35,7 @@ function plan(text: string, request: PlannerOptions["request"] = {}): Promise<Pl
       blame: blameIn(file),
       clock,
       image,
+      contextDateS: () => Promise.resolve(contextDateS),
       hostPlatform: machine,
       request,
       work,
@@ -110,4 +111,19 @@ test("rejects values that grow exponentially, but accepts a long chain of stages
     await assert.rejects(plan(large + more), /too large/);
   const chain = Array.from({ length: 500 }, (_, n) => `FROM s${n} AS s${n + 1}\nCOPY --from=s${n} f f`);
   assert.equal((await plan(chain.join("\n"))).stages.length, 500);
+});
+
+test("accepts thousands of short variables", async () => {
+  const lines = Array.from({ length: 2_000 }, (_, n) => `ENV A${n}=9000`);
+  const { target } = await plan(["FROM x", ...lines, "RUN env"].join("\n"));
+  assert.equal(target.settings.config.Env?.length, 2_001);
+});
+
+test("SOURCE_DATE_EPOCH=context becomes the context's date, or unset if it has none", async () => {
+  const seen = ({ epochS, target }: Plan): unknown => [epochS, target.steps[0]?.createdBy];
+  const stage = "FROM x\nARG SOURCE_DATE_EPOCH";
+  const args = new Map([["SOURCE_DATE_EPOCH", "context"]]);
+  assert.deepEqual(seen(await plan(stage, { args }, 7)), [7, "ARG SOURCE_DATE_EPOCH=7"]);
+  assert.deepEqual(seen(await plan(`ARG SOURCE_DATE_EPOCH=context\n${stage}`, {}, 7)), [7, "ARG SOURCE_DATE_EPOCH=7"]);
+  assert.deepEqual(seen(await plan(stage, { args })), [undefined, "ARG SOURCE_DATE_EPOCH"]);
 });
