@@ -2,6 +2,7 @@
 // Pure.
 
 import { SwarmError } from "../../proto/base/errors.ts";
+import { HOST_ARCHITECTURE } from "../../proto/base/host-architecture.ts";
 import { normalizeArchitecture } from "../../proto/model/image/architecture.ts";
 
 export interface Platform {
@@ -17,10 +18,14 @@ export interface TargetPlatform extends Platform {
   readonly isExact: boolean;
 }
 
-/** Parses "arm64", "linux/arm64" or "linux/arm/v7". Throws InvalidArgument. */
+const ARCHITECTURE =
+  /^(?:386|amd64|arm|arm64|loong64|mips(?:64)?(?:le)?|ppc(?:64(?:le)?)?|riscv64|s390x?|sparc64|wasm)$/;
+const OS = /^(?:aix|darwin|freebsd|illumos|linux|netbsd|openbsd|solaris|windows)$/;
+
+/** Parses "linux", "arm64", "linux/arm64" or "linux/arm/v7". Throws InvalidArgument. */
 export function parsePlatform(text: string): TargetPlatform {
   const parts = text.toLowerCase().split("/");
-  const [os, architecture, variant = ""] = parts.length === 1 ? ["linux", ...parts] : parts;
+  const [os, architecture, variant = ""] = parts.length === 1 ? completed(text.toLowerCase()) : parts;
   if (
     parts.length > 3 ||
     parts.some((part) => !/^[a-z0-9_.-]{1,64}$/.test(part)) ||
@@ -33,6 +38,16 @@ export function parsePlatform(text: string): TargetPlatform {
     );
   }
   return { os, architecture: normalizeArchitecture(architecture), variant, isExact: true };
+}
+
+/** A single word must be a known operating system or architecture. */
+function completed(word: string): readonly string[] {
+  if (OS.test(word)) return [word, HOST_ARCHITECTURE];
+  if (ARCHITECTURE.test(normalizeArchitecture(word))) return ["linux", word];
+  throw new SwarmError(
+    "InvalidArgument",
+    `${JSON.stringify(word.slice(0, 80))}: unknown operating system or architecture: expected a form such as linux/amd64`,
+  );
 }
 
 /** "linux/arm/v7" */

@@ -162,6 +162,7 @@ test("commit keeps the changes that diff lists, and the image can be saved and l
   assert.match(await api.refusal(`POST /commit?container=${second}&changes=RUN+x`), /^400 .*RUN is not a valid/);
   const changes = encodeURIComponent("ENV A=$A-2\r\nWORKDIR /e");
   await api.ok(`POST /commit?container=${second}&repo=made:2&comment=why&changes=${changes}`, { Env: ["B=3"] });
+  assert.equal((await api.call("GET /images/made:2/get?platform=linux/amd64&platform=linux/arm64")).status, 400);
   const saved = await api.call("GET /images/made:2/get");
   await api.ok("DELETE /images/made:2");
   assert.match((await api.call("POST /images/load", saved.bytes)).text, /Loaded image: made:2/);

@@ -5,10 +5,12 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readFileSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
 import { gzipSync, zstdCompressSync } from "node:zlib";
 import { RegistryClient, ImageLookup, Transfers, createImageHandlers, withChanges } from "../../agent/index.ts";
 import { buildDemoImage } from "../../deploy/packaging/demo-image/build.ts";
+import { type TarEntry, TarReader } from "../../native/index.ts";
 import { writeTar } from "../../deploy/packaging/demo-image/tar-writer.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { silentLogger } from "../../proto/base/log.ts";
@@ -181,7 +183,8 @@ test("a root file system is imported with its changes", async () => {
   assert.deepEqual((await store.inspect(nameless[0] ?? "")).tags, []);
   assert.equal(layerDirs(dir).length, 1, "the same file system is kept once");
   await refused(statuses(store.importTar({ ...options, reference: "A" }, pieces(base), signal)), /lowercase/);
-  await refused(statuses(store.importTar(options, pieces(Buffer.alloc(0)), signal)), /empty/);
+  await refused(statuses(store.importTar({ ...options, platform: "toaster" }, pieces(base), signal)), /unknown oper/);
+  await refused(statuses(store.importTar({ ...options, platform: "windows" }, pieces(base), signal)), /only linux/);
   await refused(statuses(store.importTar(options, pieces(Buffer.alloc(3000, "x")), signal)), /invalid tar archive/);
   assertClean(dir);
 });
@@ -262,4 +265,30 @@ test("the demo image builds reproducibly, loads, and has what its programs need"
     /nowhere.*npm run setup/,
     "FailedPrecondition",
   );
+});
+
+test("an import of nothing is an image without files, for the requested platform", async () => {
+  const { store } = await openStore();
+  const options = { reference: "empty", config: {}, message: "", platform: "linux/arm/v6" };
+  await statuses(store.importTar(options, pieces(Buffer.alloc(0)), signal));
+  const { configJson, layers } = await store.inspect("empty");
+  assert.deepEqual(layers, [`sha256:${hex(Buffer.alloc(0))}`]);
+  assert.partialDeepStrictEqual(JSON.parse(Buffer.from(configJson).toString()), { architecture: "arm", variant: "v6" });
+  const { store: other } = await openStore();
+  await load(other, await buffer(store.save(["empty"], signal)));
+  assert.deepEqual(
+    (await other.resolve("empty")).layers.flatMap((dir) => readdirSync(dir)),
+    [],
+  );
+});
+
+test("in a saved archive, the config and the layers have the image's date", async () => {
+  const { store } = await openStore();
+  await statuses(store.importTar({ reference: "app", config: {}, message: "" }, pieces(base), signal));
+  const { createdAtMs, id, layers } = await store.inspect("app");
+  const dates = new Map<string, bigint>();
+  const entry = ({ mtimeNs, path }: TarEntry): void => void dates.set(path.slice(-64), mtimeNs / 1_000_000_000n);
+  new TarReader({ entry, data: () => undefined, end: () => undefined }).push(await buffer(store.save(["app"], signal)));
+  for (const digest of [id, ...layers])
+    assert.equal(dates.get(digest.slice(-64)), BigInt(Math.floor(createdAtMs / 1000)));
 });

@@ -8,7 +8,7 @@ import type { Descriptor, OutgoingBlob } from "../content.ts";
 import { digestHex } from "../image-config.ts";
 import { contentOf } from "../store/image-metadata.ts";
 import type { Images, StoredImage } from "../store/image-index.ts";
-import { OCI_INDEX } from "../manifest.ts";
+import { OCI_INDEX, isDocument } from "../manifest.ts";
 import { requireImage } from "../store/naming.ts";
 import { blobOf } from "../transfer/outgoing.ts";
 import { sendable, type Sender } from "../transfer/sendable.ts";
@@ -18,23 +18,29 @@ interface Chosen {
   readonly tags: readonly string[];
 }
 
+interface DatedBlob extends OutgoingBlob {
+  readonly mtimeS: number;
+}
+
 export async function* saveImages(
   sender: Sender,
   refs: readonly string[],
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
-  const blobs = new Map<string, OutgoingBlob>();
+  const blobs = new Map<string, DatedBlob>();
   const index: object[] = [];
   const manifest: object[] = [];
   for (const { image, tags } of chosenOf(sender.storage.images, refs)) {
     const { root } = await sendable(sender, image, "archive", signal);
     const [top] = root.manifests;
     if (top === undefined) throw new SwarmError("Internal", "an image has no manifest");
+    const createdS = Math.max(0, Math.floor(Date.parse(image.document.created) / 1000) || 0);
     for (const descriptor of contentOf(root)) {
       const blob = blobOf(sender, root, descriptor);
       if (blob === undefined)
         throw new SwarmError("NotFound", `content ${descriptor.digest} of image ${image.id} is missing: pull it again`);
-      blobs.set(descriptor.digest, blob);
+      // As in Docker, configs and layers have the image's date, and manifests have none.
+      blobs.set(descriptor.digest, { ...blob, mtimeS: isDocument(descriptor.mediaType) ? 0 : createdS });
     }
     const layers = root.layers.map(({ digest }) => pathOf(digest));
     manifest.push({ Config: pathOf(root.config.digest), RepoTags: tags.length === 0 ? null : tags, Layers: layers });
@@ -88,9 +94,9 @@ function entryOf({ digest, mediaType, sizeBytes }: Descriptor, tag: string | und
   return { mediaType, digest, size: sizeBytes, annotations };
 }
 
-async function* member(path: string, blob: OutgoingBlob, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+async function* member(path: string, blob: DatedBlob, signal: AbortSignal): AsyncGenerator<Uint8Array> {
   const { digest, sizeBytes } = blob.descriptor;
-  yield memberHeader({ path, size: sizeBytes });
+  yield memberHeader({ path, size: sizeBytes, mtimeS: blob.mtimeS });
   let done = 0;
   for await (const piece of blob.read()) {
     signal.throwIfAborted();

@@ -18,7 +18,7 @@ import { type ImageRunConfig, sha256 } from "../image-config.ts";
 import { storedImage } from "./image-index.ts";
 import { localOrigin, withUseTracking } from "../transfer/local-origin.ts";
 import { parseNewTag, withTags } from "./naming.ts";
-import type { TargetPlatform } from "../platform.ts";
+import { type TargetPlatform, parsePlatform } from "../platform.ts";
 import { ProgressFeed } from "../transfer/progress-feed.ts";
 import { fetchRelated, type MakeRoom, fetchImage } from "../transfer/fetch-image.ts";
 
@@ -27,6 +27,8 @@ export interface ImportOptions {
   readonly reference: string;
   readonly config: ImageRunConfig;
   readonly message: string;
+  /** For example "linux/arm64". Defaults to this node's platform. */
+  readonly platform?: string | undefined;
 }
 
 /** Limit on concurrent loads and imports, because each one can fill the disk. Further ones are rejected. */
@@ -195,10 +197,13 @@ export class ImageIngester {
     if (options.message.length > MESSAGE_LENGTH_MAX) {
       throw new SwarmError("InvalidArgument", `the message is longer than ${MESSAGE_LENGTH_MAX} characters`);
     }
+    const { platform = "" } = options;
+    const { architecture, os, variant } = platform === "" ? this.#hostPlatform : parsePlatform(platform);
+    if (os !== "linux")
+      throw new SwarmError("InvalidArgument", `invalid platform "${platform}": only linux images are supported`);
     const { file } = input;
     const hash = createHash("sha256");
     const length = await spool(input.stream, { path: file, onBytes: (bytes) => void hash.update(bytes) }, signal);
-    if (length === 0) throw new SwarmError("InvalidArgument", "the root file system archive is empty");
     const digest = `sha256:${hash.digest("hex")}`;
     const id = await this.#storage.pinned(async (pins) => {
       let diffId = "";
@@ -209,8 +214,9 @@ export class ImageIngester {
       await layers.add({ file, offset: 0, length }, whenKnown, signal);
       const created = new Date(clock.now()).toISOString();
       const document = {
-        architecture: this.#hostPlatform.architecture,
-        os: "linux",
+        architecture,
+        variant: variant || undefined,
+        os,
         created,
         config: options.config,
         rootfs: { type: "layers", diff_ids: [diffId] },

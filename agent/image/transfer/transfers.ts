@@ -13,7 +13,7 @@ import {
 } from "../../../proto/model/image/reference.ts";
 import type { BlobProgress, Registries } from "../content.ts";
 import type { ImageStore } from "../store/image-store.ts";
-import { parsePlatform } from "../platform.ts";
+import { type Platform, parsePlatform, platformText } from "../platform.ts";
 import { ProgressFeed } from "./progress-feed.ts";
 import type { ImageStoreApi } from "../store/api.ts";
 
@@ -37,10 +37,12 @@ export class Transfers {
     const { images, registries } = this.#options;
     const reference = parseImageReference(text);
     const own = credentialsFor(reference, login);
+    const target = platform === "" ? undefined : parsePlatform(platform);
     const wanted = allTags
       ? (await registries.tags(reference, own, signal)).map((tag) => ({ ...reference, tag, digest: undefined }))
       : [reference];
     let isNewer = false;
+    const warnings: string[] = [];
     for (const one of wanted) {
       const root = await registries.resolve(one, own, signal);
       const name = familiarReference(one);
@@ -50,12 +52,12 @@ export class Transfers {
       const request = { reference: one, root, origins, ...(platform === "" ? {} : { platform }) };
       yield* images.pull(request, signal);
       const now = await images.find(name);
-      const warning = platform === "" ? undefined : await this.#otherPlatform(name, platform);
-      if (warning !== undefined) yield line(warning);
+      if (target !== undefined) warnings.push(...(await this.#otherPlatform(name, target)));
       isNewer ||= before?.id !== now?.id || before?.digest !== now?.digest;
     }
     const name = allTags ? familiarRepository(reference) : familiarReference(reference);
     yield line(`Status: ${isNewer ? "Downloaded newer image" : "Image is up to date"} for ${name}`);
+    yield* warnings.map(line);
   }
 
   /** Pushes an image, or every local tag of its repository. Throws NotFound if there is none. */
@@ -97,11 +99,13 @@ export class Transfers {
   }
 
   /** An image without a multi-platform index is pulled whatever platform was requested. Docker warns about this too. */
-  async #otherPlatform(name: string, wanted: string): Promise<string | undefined> {
+  async #otherPlatform(name: string, wanted: Platform): Promise<readonly string[]> {
     const { architecture, os } = await this.#options.images.inspect(name);
-    const { architecture: other, os: otherOs } = parsePlatform(wanted);
-    if (architecture === "" || (normalizeArchitecture(architecture) === other && os === otherOs)) return undefined;
-    return `WARNING: image with reference ${name} was found but does not match the specified platform: wanted ${wanted}, actual: ${os}/${architecture}`;
+    if (architecture === "" || (normalizeArchitecture(architecture) === wanted.architecture && os === wanted.os))
+      return [];
+    return [
+      `WARNING: image with reference ${name} was found but its platform (${os}/${architecture}) does not match the specified platform (${platformText(wanted)})`,
+    ];
   }
 
   async #tagsHere(repository: string): Promise<readonly string[]> {

@@ -1,5 +1,6 @@
 // Calls about the daemon as a whole: Docker's info, events, objects of any kind, and imports that the daemon downloads.
 
+import type { ImageUploadHeader } from "../../../proto/gen/local.ts";
 import { invalid } from "../../../proto/base/errors.ts";
 import type { Filter } from "../../../proto/gen/control.ts";
 import type { JsonObject } from "../../docker/json/container/host-config.ts";
@@ -56,15 +57,8 @@ export class SystemClient {
   }
 
   /** The daemon downloads the archive, with its own proxy settings. Returns the image's ID. */
-  async importImage(
-    url: string,
-    {
-      changes,
-      message,
-      reference,
-    }: { readonly reference: string; readonly changes: readonly string[]; readonly message: string },
-  ): Promise<string> {
-    const query = { fromSrc: url, repo: reference, changes, message };
+  async importImage(url: string, { changes, message, platform = "", reference }: ImageUploadHeader): Promise<string> {
+    const query = { fromSrc: url, repo: reference, changes, message, platform };
     const progress = await (await this.#transports.http()).lines("POST /images/create", { query });
     const { error, status = "" } = (await Array.fromAsync(progress)).at(-1) ?? {};
     if (error !== undefined) throw daemonError("FailedPrecondition", error);

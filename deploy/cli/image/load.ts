@@ -5,13 +5,13 @@ import { stat } from "node:fs/promises";
 import { basename } from "node:path";
 import type { Command } from "commander";
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
-import { ImageProgress, type ImageUpload } from "../../../proto/gen/local.ts";
+import { ImageProgress, type ImageUpload, type ImageUploadHeader } from "../../../proto/gen/local.ts";
 import { CHUNK_BYTES, imageUpload } from "../../../proto/rpc/image-upload.ts";
 import { DEMO_IMAGE } from "../../packaging/demo-image/path.ts";
 import { type Context, print } from "../context.ts";
-import { addUnsupportedFlags, collect } from "../options.ts";
+import { addUnsupportedFlags, collect, validatedBy } from "../options.ts";
 import { LayerScreen } from "./layer-screen.ts";
-import { ONE_PLATFORM } from "./platform.ts";
+import { ONE_PLATFORM, checkPlatform } from "./platform.ts";
 
 export function addLoad(command: Command, context: Context): void {
   const { signal } = context;
@@ -40,16 +40,24 @@ export function addLoad(command: Command, context: Context): void {
   addUnsupportedFlags(command, { "--platform <string>": ONE_PLATFORM });
 }
 
+interface ImportFlags {
+  readonly change?: readonly string[];
+  readonly message: string;
+  readonly platform?: string;
+}
+
 export function addImport(command: Command, context: Context): void {
   const { signal } = context;
   command
     .description("Import the contents from a tarball to create a filesystem image")
     .option("-c, --change <instruction>", "Apply Dockerfile instruction to the created image", collect)
     .option("-m, --message <text>", "Set commit message for imported image", "")
+    .option("--platform <string>", "Set the platform of the image", validatedBy(checkPlatform))
     .argument("<file>", "A path, a URL, or '-' for STDIN")
     .argument("[name]", "REPOSITORY[:TAG]", "")
-    .action(async (file: string, reference: string, options: { change?: readonly string[]; message: string }) => {
-      const header = { reference, changes: options.change ?? [], message: options.message };
+    .action(async (file: string, reference: string, options: ImportFlags) => {
+      const { change: changes = [], message, platform = "" } = options;
+      const header = { reference, changes, message, platform };
       if (/^https?:\/\//.test(file)) {
         print(context, await (await context.system()).importImage(file, header));
         return;
@@ -58,7 +66,6 @@ export function addImport(command: Command, context: Context): void {
       const upload = await uploadOf(context, { file: file === "-" ? undefined : file, header });
       await showProgress(new LayerScreen(context), local.importImage(upload, { signal }), false);
     });
-  addUnsupportedFlags(command, { "--platform <string>": "imported images always have this host's platform" });
 }
 
 /** Checks the file first, so that a problem with it is not reported as a daemon error. */
@@ -74,7 +81,7 @@ async function* uploadParts(
   context: Context,
   source: {
     readonly file: string | undefined;
-    readonly header: { readonly reference: string; readonly changes: readonly string[]; readonly message: string };
+    readonly header: ImageUploadHeader;
   },
 ): AsyncGenerator<ImageUpload> {
   const input =

@@ -70,6 +70,7 @@ function importImage(request: ApiRequest, { clock, local }: Backend): AsyncItera
     reference: withTag(query.string("repo"), request),
     changes: query.strings("changes"),
     message: query.string("message"),
+    platform: platformOf(request),
   };
   return local.importImage(imageUpload(header, archive), request);
 }

@@ -56,6 +56,8 @@ async function* load(request: ApiRequest, { local }: Backend): AsyncGenerator<ob
 }
 
 async function save(refs: readonly string[], request: ApiRequest, backend: Backend): Promise<ApiResponse> {
+  if (request.query.strings("platform").length > 1)
+    throw new SwarmError("InvalidArgument", "multiple platform parameters not supported");
   if (platformOf(request) !== "") for (const ref of refs) await findImage(ref, request, backend);
   async function* archive(): AsyncGenerator<Uint8Array> {
     for await (const { chunk } of backend.local.saveImages({ refs }, request)) yield chunk;

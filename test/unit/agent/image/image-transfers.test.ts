@@ -32,8 +32,10 @@ test("a pull reports whether the image is newer", async () => {
   const begin = ["1: Pulling from library/web", `Digest: ${root}`];
   assert.deepEqual(await lines(both.pull(request, signal)), [...begin, "Status: Downloaded newer image for web:1"]);
   assert.deepEqual(await lines(both.pull(request, signal)), [...begin, "Status: Image is up to date for web:1"]);
-  const [, , warning] = await lines(both.pull({ ...request, platform: "linux/arm64" }, signal));
-  assert.match(warning ?? "", /^WARNING: image .* web:1 .* wanted linux\/arm64, actual: linux\/amd64$/);
+  assert.deepEqual((await lines(both.pull({ ...request, platform: "arm64" }, signal))).slice(2), [
+    "Status: Image is up to date for web:1",
+    "WARNING: image with reference web:1 was found but its platform (linux/amd64) does not match the specified platform (linux/arm64)",
+  ]);
   const tags = { ...registry, tags: () => Promise.resolve(["1", "2"]) };
   assert.deepEqual(await lines(transfers(tags).pull({ ...request, reference: "web", allTags: true }, signal)), [
     ...begin,
@@ -41,6 +43,15 @@ test("a pull reports whether the image is newer", async () => {
     `Digest: ${root}`,
     "Status: Downloaded newer image for web",
   ]);
+});
+
+test("a pull for an unknown platform fails before the registry is contacted", async () => {
+  const registry = { ...SILENT, resolve: () => assert.fail("the registry was contacted") };
+  const request = { reference: "web:1", login: undefined, allTags: false, platform: "toaster" };
+  await assert.rejects(lines(transfers(registry).pull(request, signal)), {
+    code: "InvalidArgument",
+    message: /^"toaster": unknown operating system or architecture/,
+  });
 });
 
 test("a push reports the latest status of each layer, and ends with the digest", async () => {
