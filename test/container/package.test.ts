@@ -60,7 +60,7 @@ test("the archive can replace the Debian package, and a purge leaves the archive
   const { code, stdout, stderr } = await onMachine(`${DPKG_MACHINE}
     mkdir -p /run/systemd/system
     printf '#!/bin/sh\\necho "asked to $*"\\n' > /usr/bin/deb-systemd-invoke
-    dpkg --force-depends --install $0/*.deb
+    dpkg --force-depends --install $0/tsswarm_*.deb
     rmdir /run/systemd/system
     dpkg --remove tsswarm
     ./install.sh
@@ -79,6 +79,21 @@ test("the archive can replace the Debian package, and a purge leaves the archive
   );
 });
 
+test("tsswarm-docker provides Docker's command and socket, and removes only its own link", async () => {
+  const { code, stdout, stderr } = await onMachine(`${DPKG_MACHINE}
+    dpkg --force-depends --install $0/*.deb > /dev/null
+    PATH=/usr/sbin:/usr/bin; docker --version; docker -H unix:///var/run/docker.sock --version
+    readlink -m /var/run/docker.sock
+    DOCKER_HOST=ssh://other docker ps || docker --host=tcp://other ps || DOCKER_CONTEXT=other docker ps || echo rejected
+    dpkg --remove tsswarm-docker > /dev/null; ls /run/docker.sock /usr/bin/docker 2> /dev/null || echo gone
+    echo other > /run/docker.sock
+    dpkg --install $0/tsswarm-docker*.deb > /dev/null; dpkg --remove tsswarm-docker > /dev/null; cat /run/docker.sock`);
+  assert.equal(code, 0, stderr);
+  assert.match(stdout, /^(tsswarm version .*\n){2}\/run\/tsswarm\/docker.sock\nrejected\ngone\nother\n$/);
+  assert.equal(stderr.match(/^docker: cannot use .*other/gm)?.length, 3, stderr);
+  assert.match(stderr, /WARNING: \/run\/docker.sock already exists/);
+});
+
 test("install.sh rejects a host that cannot run containers, names what is missing, and changes nothing", async () => {
   const { code, stderr, stdout } = await onMachine(`mount --bind /bin/false /usr/bin/unshare
     ./install.sh || ls /usr/local; exit 3`);
@@ -91,7 +106,7 @@ test("both packages install on a kernel without the egress hook, and name the fi
     export TSSWARM_TEST_NO_EGRESS_HOOK=1
     ./install.sh; ./install.sh --remove
     ${DPKG_MACHINE}
-    dpkg --force-depends --install $0/*.deb`);
+    dpkg --force-depends --install $0/tsswarm_*.deb`);
   assert.equal(code, 0, stderr);
   assert.equal(stdout.match(/is installed in/g)?.length, 2);
   const warnings = stderr.match(/^.*WARNING(?=: .*no netfilter egress hook.*linux-generic-hwe-22\.04.*mode=host)/gm);
@@ -132,6 +147,6 @@ test("the same sources give the same packages", async () => {
       );
   const again = join(folder, "again");
   await must(["sh", "-c", 'umask 077; TZ=Asia/Tokyo exec "$0" "$@"', process.execPath, MAIN, "--out", again]);
-  assert.equal(sums(folder).length, 2);
+  assert.equal(sums(folder).length, 3);
   assert.deepEqual(sums(again), sums(folder));
 });

@@ -1,7 +1,8 @@
 // Sends requests to Docker's HTTP API on the daemon's Unix socket. Error responses are thrown as daemon errors.
 
+import { once } from "node:events";
 import { type ClientRequest, type IncomingMessage, request } from "node:http";
-import type { Socket } from "node:net";
+import { type Socket, connect } from "node:net";
 import { json, text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { aborted } from "../../../proto/base/abort.ts";
@@ -79,6 +80,15 @@ export class HttpTransport {
     const sent = this.#request(route, call, { Connection: "Upgrade", Upgrade: "tcp", ...headers });
     const { socket } = await this.#responseTo(sent);
     this.#signal.addEventListener("abort", () => socket.destroy(), { once: true });
+    return socket;
+  }
+
+  /** Returns a connection on which nothing has been sent. */
+  async dial(): Promise<Socket> {
+    const socket = connect({ path: this.#socketPath, signal: this.#signal });
+    await once(socket, "connect").catch((error: unknown) => {
+      throw this.#clientError(error);
+    });
     return socket;
   }
 

@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import { printBytes } from "../../../proto/base/units.ts";
 import { type Context, print } from "../context.ts";
 import { addDf } from "./df.ts";
+import { addDialStdio } from "./dial-stdio.ts";
 import { addEvents } from "./events.ts";
 import { addSystemPrune } from "./prune.ts";
 import { pipeBackup, writeBackup } from "./backup-file.ts";
@@ -38,5 +39,6 @@ export function addSystem(command: Command, context: Context): void {
     });
 
   addRestore(command.command("restore"), context);
+  addDialStdio(command.command("dial-stdio"), context);
   addShutdown(command.command("shutdown"), context);
 }

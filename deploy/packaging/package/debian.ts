@@ -6,6 +6,8 @@ import { VERSION } from "../../version.ts";
 import { LICENSES_FILE_NAME } from "./licenses.ts";
 import { type Build, writeInstallTree, writeFile } from "./tree.ts";
 
+export const MAINTAINER = "The tsswarm maintainers <maintainers@tsswarm.invalid>";
+
 const DEBIAN_PATHS = {
   programs: "/usr/lib/tsswarm",
   commands: "/usr/bin",
@@ -25,10 +27,15 @@ export function writeDebianTree(root: string, build: Build): { readonly name: st
   writeFile(join(root, "usr/share/doc/tsswarm/copyright"), terms.join("\n"));
   const { architecture } = build.target;
   writeFile(join(root, "DEBIAN/control"), control(architecture, kibibytes(root)));
-  const scripts = join(import.meta.dirname, "debian");
+  writeMaintainerScripts(root, "debian");
+  return { name: `tsswarm_${VERSION}_${architecture}.deb` };
+}
+
+/** Copies the scripts in `dir`, which is relative to this file. */
+export function writeMaintainerScripts(root: string, dir: string): void {
+  const scripts = join(import.meta.dirname, dir);
   for (const name of readdirSync(scripts))
     writeFile(join(root, "DEBIAN", name), readFileSync(join(scripts, name), "utf8"), 0o755);
-  return { name: `tsswarm_${VERSION}_${architecture}.deb` };
 }
 
 /** The dependencies are the pinned Node's libraries and the tools that the daemon and `doctor` run. */
@@ -36,7 +43,7 @@ function control(architecture: string, installedKib: number): string {
   return `Package: tsswarm
 Version: ${VERSION}
 Architecture: ${architecture}
-Maintainer: The tsswarm maintainers <maintainers@tsswarm.invalid>
+Maintainer: ${MAINTAINER}
 Installed-Size: ${installedKib}
 Depends: libc6 (>= 2.28), libgcc-s1, libstdc++6 (>= 5.2), init-system-helpers (>= 1.54), util-linux
 Recommends: iproute2, kmod, nftables

@@ -1,5 +1,5 @@
-// `npm run package`: builds a tar archive with install.sh and a Debian package, for hosts without npm. Both builds are
-// reproducible. `--arch arm64` cross-builds them.
+// `npm run package`: builds a tar archive with install.sh and the Debian packages, for hosts without npm. The builds
+// are reproducible. `--arch arm64` cross-builds them.
 
 import { execFileSync } from "node:child_process";
 import { copyFileSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
@@ -11,6 +11,7 @@ import { VERSION } from "../../version.ts";
 import { ROOT, hostTarget } from "../target.ts";
 import { buildForArm64 } from "./cross.ts";
 import { writeDebianTree } from "./debian.ts";
+import { writeDockerTree } from "./docker.ts";
 import { type Build, writeInstallTree } from "./tree.ts";
 
 /** The archive installs under /usr/local, which distributions leave to the administrator. */
@@ -70,10 +71,13 @@ function makeArchive(dir: string, { build, out, time }: PackageOptions): string 
   return archive;
 }
 
-function makeDebianPackage(dir: string, { build, out, time }: PackageOptions): string {
-  const { name } = writeDebianTree(join(dir, "debian"), build);
-  const path = join(out, name);
-  const words = ["--root-owner-group", "-Zzstd", "--build", join(dir, "debian"), path];
+function makeDebianPackage(
+  root: string,
+  writeTree: typeof writeDebianTree,
+  { build, out, time }: PackageOptions,
+): string {
+  const path = join(out, writeTree(root, build).name);
+  const words = ["--root-owner-group", "-Zzstd", "--build", root, path];
   run("dpkg-deb", words, { SOURCE_DATE_EPOCH: time });
   return path;
 }
@@ -89,7 +93,8 @@ try {
   const made = { out, time: sourceDateEpoch(), build: await buildFor(values.arch, dir) };
   mkdirSync(out, { recursive: true });
   console.log(makeArchive(dir, made));
-  console.log(makeDebianPackage(dir, made));
+  console.log(makeDebianPackage(join(dir, "debian"), writeDebianTree, made));
+  console.log(makeDebianPackage(join(dir, "docker"), writeDockerTree, made));
 } catch (error) {
   if (!isSwarmError(error)) throw error;
   console.error(error.message);

@@ -1,0 +1,31 @@
+#!/bin/sh
+# Runs tsswarm in place of Docker's CLI. A command that is meant for another host fails instead of acting on this one.
+
+fail() {
+  echo "docker: cannot use $1: this is tsswarm, which manages only this host. Use Docker's own CLI, or ssh HOST docker ..." >&2
+  exit 1
+}
+
+context=${DOCKER_CONTEXT:-default}
+host=${DOCKER_HOST-}
+while :; do
+  case ${1-} in
+    -H | --host)
+      [ $# -gt 1 ] || break
+      host=$2
+      shift
+      ;;
+    -H=* | --host=*) host=${1#*=} ;;
+    -H*) host=${1#-H} ;;
+    *) break ;;
+  esac
+  shift
+done
+
+case $host in
+  "") [ "$context" = default ] || fail "the context $context" ;;
+  unix:///var/run/docker.sock | unix:///run/docker.sock) ;;
+  unix://*) set -- --host "$host" "$@" ;;
+  *) fail "the daemon at $host" ;;
+esac
+exec tsswarm "$@"
