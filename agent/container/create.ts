@@ -11,6 +11,7 @@ import type { Reservation } from "../network/request.ts";
 import { LOG_FILE } from "./files.ts";
 import { type HealthCheck, healthCheckOf } from "./health/config.ts";
 import { writeHealth } from "./health/file.ts";
+import { withLayers } from "./image-mounts.ts";
 import type { ContainerImage, ContainerDeps } from "./deps.ts";
 import { type ContainerRecord, writeRecord } from "./record.ts";
 import type { ContainerRequest } from "./request.ts";
@@ -46,6 +47,7 @@ export async function createContainer(options: CreateContainerOptions, signal: A
     taskId: network.taskId,
     made: false,
     imageId: image.id,
+    mountedImageIds: image.mounted?.map((each) => each.id),
     stopSignal: stopSignal(spec, image),
     addresses: [],
     ports: [],
@@ -60,7 +62,8 @@ export async function createContainer(options: CreateContainerOptions, signal: A
   if (check !== undefined) await writeHealth(dir, { check, startedAtMs: 0 });
   const reservation = await deps.network.reserve({ containerId: id, network }, signal);
   await note({ addresses: reservation.addresses, ports: reservation.ports });
-  const request = await withVolumes(options.request, { image, volumes: deps.volumes }, signal);
+  const layered = { ...options.request, spec: { ...spec, mounts: withLayers(spec.mounts, { dir, image }) } };
+  const request = await withVolumes(layered, { image, volumes: deps.volumes }, signal);
   const runtimeSpec = await prepareContainer({ ...options, request }, reservation);
   const container = await deps.runtime.create(
     {

@@ -69,6 +69,8 @@ export interface ContainerImage {
   readonly config: { readonly config?: ImageConfig | undefined };
   /** Read-only directories, topmost first. */
   readonly layers: readonly string[];
+  /** For a container's own image: the images of its image mounts, in their order. */
+  readonly mounted?: readonly ContainerImage[];
 }
 
 export interface PrepareRequest {

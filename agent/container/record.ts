@@ -14,6 +14,8 @@ export interface ContainerRecord {
   /** False until every creation step has succeeded. An incomplete container is removed and recreated. */
   readonly made: boolean;
   readonly imageId: string;
+  /** The images of its image mounts, if it has any. */
+  readonly mountedImageIds?: readonly string[] | undefined;
   /** The signal number for a graceful stop. */
   readonly stopSignal: number;
   /** In CIDR notation. */

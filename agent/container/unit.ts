@@ -14,6 +14,7 @@ import { WRITABLE_LAYER_DIRS } from "./files.ts";
 import type { HealthCheck } from "./health/config.ts";
 import { createContainer } from "./create.ts";
 import type { ContainerImage, ContainerDeps } from "./deps.ts";
+import { imageIdsOf } from "./image-mounts.ts";
 import type { ContainerRecord } from "./record.ts";
 import type { ContainerRequest } from "./request.ts";
 
@@ -46,7 +47,7 @@ export class ContainerUnit {
   #existing: ContainerPhase;
   #record: ContainerRecord | undefined;
   /** Set while the container is being created. */
-  #imageId: string | undefined;
+  #imageIds: readonly string[] = [];
   #pid: number;
   /** False once all resources are released. */
   #holdsResources = true;
@@ -81,11 +82,12 @@ export class ContainerUnit {
     return this.#failed;
   }
 
-  /** The image in use. Undefined before creation and after exit. */
-  get imageId(): string | undefined {
+  /** The images in use: its own and the mounted ones. Empty before creation and after exit. */
+  get imageIds(): readonly string[] {
     const { kind } = this.#existing;
-    if (this.#imageId !== undefined) return this.#imageId;
-    return kind === "half" || kind === "created" || kind === "running" ? this.#record?.imageId : undefined;
+    const record = kind === "half" || kind === "created" || kind === "running" ? this.#record : undefined;
+    if (this.#imageIds.length > 0 || record === undefined) return this.#imageIds;
+    return [record.imageId, ...(record.mountedImageIds ?? [])];
   }
 
   /**
@@ -93,11 +95,11 @@ export class ContainerUnit {
    * cleaned up.
    */
   async make(request: ContainerRequest, image: ContainerImage, signal: AbortSignal): Promise<HealthCheck | undefined> {
-    this.#imageId = image.id;
+    this.#imageIds = imageIdsOf(image);
     try {
       return await this.#options.making.run(() => this.#create(request, image, signal), signal);
     } finally {
-      this.#imageId = undefined;
+      this.#imageIds = [];
     }
   }
 

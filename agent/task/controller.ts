@@ -15,6 +15,7 @@ import type { StreamFrame, StreamOpen } from "../../proto/gen/streams.ts";
 import { offerCapsule } from "../../proto/model/monitoring/capsules.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { REDIS_DRIVER, logLimits } from "../../proto/model/task/log-driver.ts";
+import { type ServiceImage, mountedImageOf } from "../../proto/model/image/mounted-images.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { taskName } from "../../proto/model/task/name.ts";
 import { TaskState, isTerminal } from "../../proto/model/task/state.ts";
@@ -24,6 +25,7 @@ import { LOG_FILE } from "../container/files.ts";
 import { type HealthRecord, writeHealth } from "../container/health/file.ts";
 import type { HealthResult } from "../container/health/log.ts";
 import { HealthMonitor } from "../container/health/monitor.ts";
+import { imageIdsOf, withMountedImages } from "../container/image-mounts.ts";
 import type { ContainerImage } from "../container/deps.ts";
 import { CLEANUP_TIMEOUT_MS, ContainerUnit, withoutAlreadyExists } from "../container/unit.ts";
 import type { TaskContainer } from "../engine/task-container.ts";
@@ -110,9 +112,9 @@ export class ContainerController implements Controller {
     return this.#task.spec.container;
   }
 
-  /** The image in use. Undefined before the task has one and after it has exited. */
-  get imageId(): string | undefined {
-    return this.#unit.imageId ?? this.#readyImage?.id;
+  /** The images in use. Empty before the task has them and after it has exited. */
+  get imageIds(): readonly string[] {
+    return this.#readyImage === undefined ? this.#unit.imageIds : imageIdsOf(this.#readyImage);
   }
 
   /** The latest health check results. Empty after a daemon restart, until the next check. */
@@ -280,7 +282,10 @@ export class ContainerController implements Controller {
   async #image(report: (message: string) => void, signal: AbortSignal): Promise<ContainerImage> {
     try {
       const { serviceId, spec } = this.#task;
-      const image = await this.#deps.images.provide({ ...spec.container, serviceId }, report, signal);
+      const provide = (wanted: ServiceImage): Promise<ContainerImage> =>
+        this.#deps.images.provide({ ...wanted, serviceId }, report, signal);
+      const own = await provide(spec.container);
+      const image = await withMountedImages(own, spec.container.mounts, (mount) => provide(mountedImageOf(mount)));
       report("preparing");
       return image;
     } catch (error) {

@@ -13,6 +13,7 @@ import type { NodeDescription } from "../../proto/gen/objects.ts";
 import type { Capsule, CapsulesOpen } from "../../proto/gen/streams.ts";
 import type { ImageNeed } from "../../proto/model/image/needs.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
+import { imagesOf } from "../../proto/model/image/mounted-images.ts";
 import { imageDigestOf } from "../../proto/model/image/service-image.ts";
 import type { Controller, Executor, ReadTaskFiles } from "../exec/executor.ts";
 import { findContainer } from "../container/adopt.ts";
@@ -87,25 +88,22 @@ export class ContainerExecutor implements Executor {
   /** Counts the live containers that use each image ID ("sha256:<hex>"), added to the counts in `others`. */
   imagesInUse(others?: ReadonlyMap<string, number>): ReadonlyMap<string, number> {
     const counts = new Map(others);
-    for (const { imageId } of this.#controllers) {
-      if (imageId !== undefined) counts.set(imageId, (counts.get(imageId) ?? 0) + 1);
-    }
+    for (const { imageIds } of this.#controllers)
+      for (const id of new Set(imageIds)) counts.set(id, (counts.get(id) ?? 0) + 1);
     return counts;
   }
 
   /** The image names and digests that this node's tasks refer to, including tasks that have ended. */
   imagesNamed(): ReadonlySet<string> {
-    const specs = [...this.#controllers].map(({ spec }) => spec);
+    const specs = [...this.#controllers].flatMap(({ spec }) => imagesOf(spec));
     return new Set(specs.flatMap((spec) => [spec.image, imageDigestOf(spec) ?? spec.image]));
   }
 
   /** The same images, with the service of each task. */
   taskImages(): readonly ImageNeed[] {
-    return [...this.#controllers].map(({ serviceName, spec }) => ({
-      service: serviceName,
-      container: spec,
-      forRollback: false,
-    }));
+    return [...this.#controllers].flatMap(({ serviceName, spec }) =>
+      imagesOf(spec).map((container) => ({ service: serviceName, container, forRollback: false })),
+    );
   }
 
   /** Yields the disk usage of each container, including exited ones. */

@@ -3,6 +3,7 @@
 
 import type { HeldImage, NeededImage } from "../../proto/gen/blobs.ts";
 import type { ServiceSpec } from "../../proto/gen/specs.ts";
+import { imagesOf } from "../../proto/model/image/mounted-images.ts";
 import { type ImageNeed, matchNeeds } from "../../proto/model/image/needs.ts";
 import { activeDeploymentSteps } from "./lookups.ts";
 import type { ReadTx } from "./tx.ts";
@@ -30,6 +31,7 @@ function* needsOf(specs: {
     [specs.earlier, true],
   ] as const) {
     const container = spec?.task?.container;
-    if (spec !== undefined && container !== undefined) yield { service: spec.name, container, forRollback };
+    if (spec === undefined || container === undefined) continue;
+    for (const image of imagesOf(container)) yield { service: spec.name, container: image, forRollback };
   }
 }

@@ -11,6 +11,8 @@ import type { SpecDevice, SpecMount } from "./runtime-spec.ts";
 const ATTRIBUTES: Readonly<Record<string, number>> = {
   ro: 0x1,
   rro: 0x1,
+  // Our extension, for a recursive bind whose submounts stay writable.
+  "top-ro": 0x1,
   nosuid: 0x2,
   nodev: 0x4,
   noexec: 0x8,
@@ -119,9 +121,12 @@ function addBind(plan: PlanWriter, mount: SpecMount, options: MountOptions): voi
       `the bind mount on ${mount.destination} has unknown options: ${unknown.join(", ")}`,
     );
   }
-  const recursive = options.recursive ? 1 : 0;
+  // See bind_scope in native/shim/mounts.h.
+  const scope = !options.recursive ? 0 : mount.options?.includes("top-ro") === true ? 2 : 1;
   const below = options.data.map((option) => option.slice(SUBPATH.length));
-  plan.add("BIND", mount.source, mount.destination, options.attributes, recursive, options.propagation, ...below);
+  const fields = [mount.source, mount.destination, options.attributes, scope, options.propagation];
+  if (mount.layers === undefined) plan.add("BIND", ...fields, ...below);
+  else plan.add("IMAGE", ...fields, below[0] ?? "", ...mount.layers);
 }
 
 function addFilesystem(plan: PlanWriter, mount: SpecMount, options: MountOptions): void {

@@ -32,6 +32,7 @@ export const PLAN_OP = {
   LOOPBACK: 45,
   DOMAINNAME: 46,
   BORROW: 47,
+  IMAGE: 48,
   TTY: 64,
   RLIMIT: 65,
   OOM_SCORE: 66,

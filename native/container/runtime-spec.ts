@@ -48,6 +48,8 @@ export interface SpecMount {
   readonly type?: string;
   readonly source?: string;
   readonly options?: readonly string[];
+  /** Our extension, for a bind: image layers, topmost first, that are first mounted on `source`, an empty directory. */
+  readonly layers?: readonly string[];
 }
 
 export interface SpecLinux {

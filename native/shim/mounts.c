@@ -12,6 +12,7 @@
 
 #include "devices.h"
 #include "kernel.h"
+#include "overlay.h"
 #include "resolve.h"
 #include "separate.h"
 #include "util.h"
@@ -69,22 +70,29 @@ int mount_filesystem(int root, const struct record *record, struct error *err) {
 }
 
 /* Opens a subpath of a bind source. The contents are untrusted, so symlinks must not escape the source. */
-static int open_below(const char *source, const char *below, struct error *err) {
+static int open_below(const char *source, const char *below, const char *kind, struct error *err) {
     cleanup_close int dir = open(source, O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (dir < 0)
         return error_make(err, errno, "bind source %s", source);
     int found = sys_openat2(dir, below, O_PATH | O_CLOEXEC, RESOLVE_BENEATH | RESOLVE_NO_MAGICLINKS);
     if (found < 0 && errno == EXDEV)
-        return error_make(err, 0, "%s is outside the volume", below);
-    return found < 0 ? error_make(err, errno, "%s in the volume", below) : found;
+        return error_make(err, 0, "%s is outside the %s", below, kind);
+    return found < 0 ? error_make(err, errno, "%s in the %s", below, kind) : found;
 }
 
-static unsigned int recursion_of(const struct record *bind) { return record_number(bind, 3) != 0 ? AT_RECURSIVE : 0; }
+static unsigned int recursion_of(const struct record *bind) {
+    return record_number(bind, 3) != BIND_ALONE ? AT_RECURSIVE : 0;
+}
+
+static int set_read_only(int tree, unsigned int flags) {
+    struct mount_attr attributes = {.attr_set = MOUNT_ATTR_RDONLY};
+    return mount_setattr(tree, "", AT_EMPTY_PATH | flags, &attributes, sizeof attributes);
+}
 
 int mount_bind_source(const struct record *record, struct error *err) {
     const char *source = record_text(record, 0), *below = record_text(record, 5);
     bool whole = below[0] == '\0';
-    cleanup_close int found = whole ? -1 : open_below(source, below, err);
+    cleanup_close int found = whole ? -1 : open_below(source, below, record->op == PLAN_IMAGE ? "image" : "volume", err);
     if (!whole && found < 0)
         return -1;
     const unsigned int flags = OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | recursion_of(record);
@@ -102,15 +110,27 @@ int mount_bind(int root, const struct record *record, int source, struct error *
         return -1;
     if (fstat(tree, &st) < 0)
         return error_make(err, errno, "bind source %s", record_text(record, 0));
+    bool is_top_only = record_number(record, 3) == BIND_TOP_READ_ONLY;
     struct mount_attr attributes = {
-        .attr_set = record_number(record, 2),
+        .attr_set = record_number(record, 2) & ~(uint64_t)(is_top_only ? MOUNT_ATTR_RDONLY : 0),
         .propagation = record_number(record, 4) != 0 ? record_number(record, 4) : MS_PRIVATE,
     };
-    if (mount_setattr(tree, "", AT_EMPTY_PATH | recursion_of(record), &attributes, sizeof attributes) < 0)
+    if (mount_setattr(tree, "", AT_EMPTY_PATH | recursion_of(record), &attributes, sizeof attributes) < 0 ||
+        (is_top_only && set_read_only(tree, 0) < 0))
         return error_make(err, errno, "options of the bind mount on %s", path);
     enum resolve_create create = S_ISDIR(st.st_mode) ? RESOLVE_MAKE_DIRECTORY : RESOLVE_MAKE_FILE;
     cleanup_close int target = resolve_path(root, path, create, err);
     return target < 0 ? -1 : attach(tree, target, path, err);
+}
+
+int mount_layers(int root, const struct record *record, struct error *err) {
+    const char *scratch = record_text(record, 0);
+    if (overlay_mount_read_only(scratch, record, 6, err) < 0)
+        return -1;
+    int result = mount_bind(root, record, mount_bind_source(record, err), err);
+    if (umount2(scratch, MNT_DETACH) < 0 && result == 0)
+        return error_make(err, errno, "unmounting %s", scratch);
+    return result;
 }
 
 /* A mount can be cloned only from inside its own namespace. */
@@ -130,11 +150,6 @@ int mount_borrowed(int root, const struct record *record, struct error *err) {
         return error_make(err, errno, "returning to the original mount namespace");
     cleanup_close int target = resolve_path(root, path, RESOLVE_MAKE_DIRECTORY, err);
     return target < 0 ? -1 : attach(tree, target, path, err);
-}
-
-static int set_read_only(int tree, unsigned int flags) {
-    struct mount_attr attributes = {.attr_set = MOUNT_ATTR_RDONLY};
-    return mount_setattr(tree, "", AT_EMPTY_PATH | flags, &attributes, sizeof attributes);
 }
 
 /*

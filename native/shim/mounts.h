@@ -7,6 +7,13 @@
 #include "error.h"
 #include "plan.h"
 
+/* The scope of PLAN_BIND. */
+enum bind_scope {
+    BIND_ALONE = 0,         /* without the mounts below the source */
+    BIND_RECURSIVE = 1,     /* with them, all with the attributes */
+    BIND_TOP_READ_ONLY = 2, /* with them, and only the top mount is made read-only */
+};
+
 /* PLAN_MOUNT. Mounts a new file system. */
 int mount_filesystem(int root, const struct record *record, struct error *err);
 /* PLAN_BIND. Clones a host file or directory as a detached mount. */
@@ -23,5 +30,8 @@ int mount_read_only(int root, const char *path, struct error *err);
 int mount_root_read_only(int root, struct error *err);
 /* Bind-mounts the terminal `slave` on /dev/console. */
 int mount_console(int root, int slave, struct error *err);
+
+/* Applies PLAN_IMAGE. */
+int mount_layers(int root, const struct record *record, struct error *err);
 
 #endif

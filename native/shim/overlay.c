@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <sys/mount.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "util.h"
@@ -61,4 +62,30 @@ out:
     for (size_t i = 0; i < count; i++)
         close(dirs[i]);
     return result;
+}
+
+int overlay_mount_read_only(const char *target, const struct record *record, unsigned int first, struct error *err) {
+    char options[4096];
+    int dirs[LAYERS_MAX], result = -1;
+    size_t count = 0, length = (size_t)snprintf(options, sizeof options, "ro,index=off,metacopy=off,redirect_dir=off");
+    if (mkdir(target, 0755) < 0 && errno != EEXIST)
+        return error_make(err, errno, "creating %s", target);
+    if (record_field(record, first) == NULL)
+        return mount("tmpfs", target, "tmpfs", MS_RDONLY, "mode=755") < 0 ? error_make(err, errno, "empty image") : 0;
+    /* Without an upper directory the kernel needs two layers, so the empty mount point can serve as the second. */
+    for (const char *path; (path = record_field(record, first + (unsigned int)count)) != NULL || count == 1; count++) {
+        if (count == LAYERS_MAX) {
+            error_make(err, 0, "the image has more than %d layers", LAYERS_MAX);
+            goto out;
+        }
+        if ((dirs[count] = open_directory(path == NULL ? target : path, err)) < 0)
+            goto out;
+        length += (size_t)snprintf(options + length, sizeof options - length, count == 0 ? ",lowerdir=%d" : ":%d",
+                                   dirs[count]);
+    }
+    result = mount_on(target, options, err);
+out:
+    for (size_t i = 0; i < count; i++)
+        close(dirs[i]);
+    return result < 0 ? -1 : close(result);
 }

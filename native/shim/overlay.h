@@ -8,4 +8,7 @@
 /* Mounts PLAN_OVERLAY in the current mount namespace and returns an O_PATH descriptor of its root. */
 int overlay_mount(const struct record *record, bool durable, struct error *err);
 
+/* Mounts the layers in the record's fields from `first` on `target`, a directory that is created if it is missing. */
+int overlay_mount_read_only(const char *target, const struct record *record, unsigned int first, struct error *err);
+
 #endif

@@ -33,7 +33,7 @@ enum plan_op {
     PLAN_OVERLAY = 33,          /* target, upper, work, lower... (topmost first) */
     PLAN_BIND_ROOT = 34,        /* directory */
     PLAN_MOUNT = 35,            /* type, source, target, mount attributes, option... */
-    PLAN_BIND = 36,             /* source, target, mount attributes, recursive 0|1, propagation, path in source */
+    PLAN_BIND = 36,             /* source, target, mount attributes, scope (mounts.h), propagation, path in source */
     PLAN_DEVICE = 37,           /* path, mode with type, major, minor, uid, gid */
     PLAN_SYMLINK = 38,          /* link target, path */
     PLAN_DIRECTORY = 39,        /* path, then any field to ignore failure */
@@ -45,6 +45,7 @@ enum plan_op {
     PLAN_LOOPBACK = 45,         /* (empty): bring up the loopback interface */
     PLAN_DOMAINNAME = 46,       /* name */
     PLAN_BORROW = 47,           /* path of a mount namespace, mount point in both namespaces */
+    PLAN_IMAGE = 48,            /* as PLAN_BIND, with a temporary mount point as source, then layer... (topmost first) */
     /* Process settings. In an exec's plan, they override the container's. */
     PLAN_TTY = 64,               /* rows, columns */
     PLAN_RLIMIT = 65,            /* resource, soft, hard */

@@ -89,6 +89,8 @@ static int apply(const struct record *record, int *root, struct inputs *inputs, 
         return mount_filesystem(*root, record, err);
     case PLAN_BIND:
         return mount_bind(*root, record, source_of(record, inputs, err), err);
+    case PLAN_IMAGE:
+        return mount_layers(*root, record, err);
     case PLAN_BORROW:
         return mount_borrowed(*root, record, err);
     case PLAN_DEVICE:

@@ -207,6 +207,27 @@ export const ISOLATION_SETTINGS: readonly Feature[] = Object.entries({
   onNodes: true,
 }));
 
+/** Deployment steps hold service specs, which "TaskSpec" does not cover. */
+function mountFields(...names: readonly string[]): readonly string[] {
+  return names.flatMap((name) => [`TaskSpec.container.mounts.${name}`, `ServiceSpec.task.container.mounts.${name}`]);
+}
+
+const MOUNT_OPTIONS: Feature = {
+  level: 3,
+  what: "an image mount, a tmpfs option or bind-recursive=writable",
+  fields: mountFields("image?", "tmpfsOptions", "bindReadOnlyNonRecursive"),
+  otherwise: "refuse",
+  onNodes: true,
+};
+
+/** Older nodes bind the literal path. */
+const DOCKER_PATHS: Feature = {
+  level: 3,
+  what: "mapping a bind of /var/lib/docker",
+  fields: mountFields("bindMapped"),
+  otherwise: "leave out at first",
+};
+
 /** A feature that code refers to (`tx.allows`, `tx.require`) is exported above and must be listed here too. */
 export const FEATURES: readonly Feature[] = [
   IMAGE_DIGEST,
@@ -228,6 +249,8 @@ export const FEATURES: readonly Feature[] = [
   HOST_ANSWERS,
   LOCAL_IMAGE,
   STANDBYS,
+  MOUNT_OPTIONS,
+  DOCKER_PATHS,
   WORKING_SPEC,
   ...ISOLATION_SETTINGS,
 ];

@@ -64,6 +64,21 @@ test("a bind that contains the daemon's state follows the host's mounts, unless 
   );
 });
 
+test("a read-only bind includes the mounts below it, unless they are to stay writable", async () => {
+  mountTmpfs(join(media, "below"));
+  const script = "touch /top/x; touch /top/below/x && echo written";
+  const top = { source: media, target: "/top", readOnly: true };
+  assert.match(await outputOf(script, top), /top\/x: Read-only.*\n.*below\/x: Read-only.*$/);
+  assert.match(await outputOf(script, { ...top, bindReadOnlyNonRecursive: true }), /top\/x: Read-only.*\nwritten$/);
+});
+
+test("a tmpfs has its further options", async () => {
+  const script = "cp /bin/busybox /t/echo; /t/echo ran; stat -c %u:%g /t";
+  const tmpfs = { type: Mount_Type.TMPFS, target: "/t" };
+  assert.match(await outputOf(script, tmpfs), /Permission denied\n0:0$/);
+  assert.equal(await outputOf(script, { ...tmpfs, tmpfsOptions: ["exec", "uid=7", "gid=8"] }), "ran\n7:8");
+});
+
 test("an empty volume subpath is populated from the image, unless it is nocopy or outside the volume", async () => {
   const { mountpoint } = await volumes.create({ name: "parts", driver: "", labels: {}, options: {} }, NEVER);
   const outside = join(bed.base, "outside");

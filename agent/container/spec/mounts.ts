@@ -7,6 +7,11 @@ import { type Mount, Mount_Type } from "../../../proto/gen/specs.ts";
 import type { ContainerRequest } from "../request.ts";
 import { systemMounts } from "./system-mounts.ts";
 
+/** The source of a volume is its directory. That of an image is a directory on which to mount its `layers`. */
+export interface ResolvedMount extends Mount {
+  readonly layers?: readonly string[];
+}
+
 const TMPFS_MODE = 0o1777;
 
 /** Returns all mounts, parents first. A requested mount replaces a standard one with the same target. */
@@ -24,7 +29,9 @@ export function specMounts(
     const further = tmpfsOptions[mount.target] ?? tmpfsOptions[destination] ?? "";
     requested.set(
       destination,
-      mount.type === Mount_Type.TMPFS ? tmpfs(mount, destination, further.split(",")) : bind(mount, destination),
+      mount.type === Mount_Type.TMPFS
+        ? tmpfs(mount, destination, [...mount.tmpfsOptions, ...further.split(",")])
+        : bind(mount, destination),
     );
   }
   const etc = etcFiles.map(({ target, source }): SpecMount => {
@@ -45,7 +52,7 @@ function isNewInDev({ destination, type }: SpecMount): boolean {
 }
 
 /** The mounts that still hold files while the container is stopped. */
-export function persistentMounts(mounts: readonly Mount[]): readonly SpecMount[] {
+export function persistentMounts(mounts: readonly ResolvedMount[]): readonly SpecMount[] {
   return mounts
     .filter(({ type }) => type !== Mount_Type.TMPFS)
     .map((mount) => bind({ ...mount, bindPropagation: "" }, checkTarget(mount.target)))
@@ -94,7 +101,8 @@ function checkTarget(target: string): string {
 
 const PROPAGATION: readonly string[] = ["private", "rprivate", "shared", "rshared", "slave", "rslave"];
 
-function bind(mount: Mount, destination: string): SpecMount {
+function bind(mount: ResolvedMount, destination: string): SpecMount {
+  if (mount.type === Mount_Type.IMAGE) return image(mount, destination);
   if (!mount.source.startsWith("/"))
     throw new SwarmError(
       "InvalidArgument",
@@ -108,10 +116,17 @@ function bind(mount: Mount, destination: string): SpecMount {
     );
   const isRecursive = !mount.bindNonRecursive;
   // "rro" also makes submounts read-only.
-  const readOnly = mount.readOnly ? [isRecursive ? "rro" : "ro"] : [];
+  const readOnly = mount.readOnly ? [!isRecursive ? "ro" : mount.bindReadOnlyNonRecursive ? "top-ro" : "rro"] : [];
   const below = mount.volumeSubpath === "" ? [] : [`subpath=${mount.volumeSubpath}`];
   const options = [isRecursive ? "rbind" : "bind", propagation, ...readOnly, ...below];
   return { destination, type: "bind", source: posix.resolve(mount.source), options };
+}
+
+function image(mount: ResolvedMount, destination: string): SpecMount {
+  const { layers = [], source } = mount;
+  const subpath = mount.image?.subpath ?? "";
+  const options = ["bind", "rprivate", "ro", ...(subpath === "" ? [] : [`subpath=${subpath}`])];
+  return { destination, type: "bind", source, options, layers };
 }
 
 function tmpfs(mount: Mount, destination: string, further: readonly string[]): SpecMount {

@@ -4,26 +4,31 @@
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { WRITABLE_LAYER_DIRS } from "../../container/files.ts";
+import { isImageMount, withLayers } from "../../container/image-mounts.ts";
 import { bindsDockerSocket } from "../../container/node-names.ts";
 import { withVolumes } from "../../container/volumes.ts";
 import { type EngineDeps, longId } from "../deps.ts";
+import { imagesOf } from "../standalone/images.ts";
 import type { ContainerView, HeldContainer } from "../types.ts";
 
 export async function holdFiles(
   deps: EngineDeps,
-  { config, dir, id: title, imageId }: ContainerView,
+  { config: whole, dir, id: title, imageId, owner }: ContainerView,
   signal: AbortSignal,
 ): Promise<Omit<HeldContainer, "running">> {
   const { random, volumes } = deps;
-  const image = await deps.image(imageId);
+  // A task's files are held only while it runs, and the names of its mounted images may have moved since it started.
+  const held = whole.container.mounts.filter(
+    (mount) => !bindsDockerSocket(mount) && !(owner === "task" && isImageMount(mount)),
+  );
+  const config = { ...whole, container: { ...whole.container, mounts: held } };
+  const image = await imagesOf(deps, { config, imageId });
   for (const part of WRITABLE_LAYER_DIRS) await mkdir(join(dir, part), { recursive: true, mode: 0o755 });
   const id = longId(random);
   const release = (): Promise<void> => volumes.forget(id, deps.signal);
   volumes.keep({ containerId: id, task: title, volumes: [], hasEnded: true });
   // Accessing a volume that the user has emptied must not populate it again.
-  const mounts = config.container.mounts
-    .filter((mount) => !bindsDockerSocket(mount))
-    .map((mount) => ({ ...mount, volumeNoCopy: true }));
+  const mounts = withLayers(held, { dir, image }).map((mount) => ({ ...mount, volumeNoCopy: true }));
   try {
     const { spec } = await withVolumes(
       { id, title, spec: { ...config.container, mounts } },

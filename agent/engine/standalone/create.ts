@@ -8,6 +8,7 @@ import { wrapDiskFullError } from "../../../proto/base/disk-full.ts";
 import { syncDirectory } from "../../../proto/base/durable.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { StoredState } from "../../../proto/gen/containers.ts";
+import type { Mount } from "../../../proto/gen/specs.ts";
 import { checkBindSource } from "../../container/prepare.ts";
 import { bindsDockerSocket } from "../../container/node-names.ts";
 import type { ContainerImage } from "../../container/deps.ts";
@@ -17,6 +18,7 @@ import { checkConfig, peerOf, normalizeConfig, withImage } from "../config.ts";
 import { checkName } from "../container-index.ts";
 import { type EngineDeps, longId } from "../deps.ts";
 import type { CreateRequest, EngineContainer, NormalizedConfig } from "../types.ts";
+import { countImages, withImageIds } from "./images.ts";
 import { registerContainer } from "./register.ts";
 import { withInitialNetworks } from "./networks.ts";
 import { type Stored, isPersistent, writeStored } from "./records.ts";
@@ -36,19 +38,21 @@ export async function createStandalone(
       `this node has reached the limit of ${CONTAINERS_MAX} containers; remove some with "tsswarm container prune"`,
     );
   const image = await deps.image(request.config.container?.image ?? "");
+  const own = request.config.container?.mounts ?? [];
+  const mounts = await withImageIds(deps, withMountsFrom(deps, own, request.volumesFrom ?? []));
   const id = longId(random);
   const requested: Stored = {
     id,
     name: request.name === "" ? directory.freeName(random) : checkName(request.name),
     createdAtMs: clock.now(),
     imageId: image.id,
-    config: configOf(deps, { id, image, request }),
+    config: configOf(deps, { id, image, mounts, request }),
     isOfBuild: request.owner === "build",
     networkNames: {},
   };
   checkConfig(requested.config);
   directory.claimName(requested);
-  directory.countImage(image.id, 1);
+  countImages(deps, requested, 1);
   try {
     const stored = await withInitialNetworks(deps, requested);
     await prepareMounts(deps, { stored, image }, signal);
@@ -59,7 +63,7 @@ export async function createStandalone(
     return directory.find(id);
   } catch (error) {
     directory.releaseName(requested);
-    directory.countImage(image.id, -1);
+    countImages(deps, requested, -1);
     await removeTree(join(deps.dir, id));
     await releaseVolumes(deps, requested, { remove: true });
     throw wrapDiskFullError(error, deps.dir);
@@ -68,7 +72,17 @@ export async function createStandalone(
 
 function configOf(
   deps: EngineDeps,
-  { id, image, request }: { readonly id: string; readonly image: ContainerImage; readonly request: CreateRequest },
+  {
+    id,
+    image,
+    mounts: requested,
+    request,
+  }: {
+    readonly id: string;
+    readonly image: ContainerImage;
+    readonly mounts: readonly Mount[];
+    readonly request: CreateRequest;
+  },
 ): NormalizedConfig {
   const config = normalizeConfig(request.config);
   // A build's environment may contain secrets.
@@ -77,7 +91,7 @@ function configOf(
     const ref = peerOf(mode);
     return ref === undefined ? mode : `container:${deps.directory.find(ref).id}`;
   };
-  const mounts = namedMounts(id, withMountsFrom(deps, config.container.mounts, request.volumesFrom ?? []), imageConfig);
+  const mounts = namedMounts(id, requested, imageConfig);
   const hostname = config.container.hostname || (sharedHostname(deps, config) ?? id.slice(0, 12));
   return {
     ...config,

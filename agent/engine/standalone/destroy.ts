@@ -9,6 +9,7 @@ import { errorText } from "../../../proto/base/errors.ts";
 import { logFailure } from "../errors.ts";
 import type { EngineDeps } from "../deps.ts";
 import type { StandaloneContainer } from "./container.ts";
+import { countImages } from "./images.ts";
 import { REMOVED_SUFFIX, hasRestartPolicy } from "./records.ts";
 import { releaseVolumes } from "./volumes.ts";
 
@@ -35,7 +36,7 @@ export async function destroy(
     live.notRemoved();
     throw error;
   }
-  deps.directory.countImage(stored.imageId, -1);
+  countImages(deps, stored, -1);
   live.removed();
   live.publish("destroy");
   removeInBackground(deps, `${dir}${REMOVED_SUFFIX}`);

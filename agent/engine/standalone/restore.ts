@@ -8,6 +8,7 @@ import { hasRecord } from "../../container/record.ts";
 import { conflict, logFailure } from "../errors.ts";
 import type { EngineDeps } from "../deps.ts";
 import { removeInBackground } from "./destroy.ts";
+import { countImages } from "./images.ts";
 import { registerContainer } from "./register.ts";
 import type { Lifecycle } from "./lifecycle.ts";
 import { REMOVED_SUFFIX, type Records, isWorthKeeping, readRecords } from "./records.ts";
@@ -53,7 +54,7 @@ async function restoreOne(deps: EngineDeps, { state, stored: read }: Records): P
   // A power failure can bring back a removed container whose name a newer one has taken.
   const stored = directory.isFree(read.name) ? read : { ...read, name: `${read.id}_${read.name}` };
   directory.claimName(stored);
-  directory.countImage(stored.imageId, 1);
+  countImages(deps, stored, 1);
   retainVolumes(deps, stored, { hasEnded: !state.isRunning });
   if (stored.isOfBuild) return registerContainer(deps, { stored, state }, {});
   const image = await deps

@@ -16,6 +16,7 @@ import { logFailure, execFailureCode } from "../errors.ts";
 import { LOST_EXIT_CODE } from "../live/live.ts";
 import type { TerminalSize } from "../types.ts";
 import type { StandaloneContainer } from "./container.ts";
+import { imagesOf } from "./images.ts";
 import { withNetworks } from "./networks.ts";
 import { networkRequestOf, requestOf } from "./request.ts";
 
@@ -52,7 +53,7 @@ async function launch(
   const { places: attachments } = standalone.stored.config;
   if (attachments.some((attachment) => network.nameOf(attachment.network) === undefined))
     await standalone.store(await withNetworks(deps, standalone.stored, attachments));
-  const image = await deps.image(standalone.stored.imageId);
+  const image = await imagesOf(deps, standalone.stored);
   const check = await unit.make({ ...requestOf(deps, standalone.stored), size }, image, signal);
   assert(unit.existing.kind === "created", "a created container waits at the start barrier");
   const { container } = unit.existing;

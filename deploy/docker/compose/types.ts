@@ -112,6 +112,7 @@ export type ServiceMount = Mapping<{
   bind: Mapping<{ propagation: string; create_host_path: boolean; recursive: string }>;
   volume: Mapping<{ nocopy: boolean; subpath: string; labels: Named<string> }>;
   tmpfs: Mapping<{ size: number; mode: number }>;
+  image: Mapping<{ subpath: string }>;
 }>;
 
 export type Deploy = Mapping<{

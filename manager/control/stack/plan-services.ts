@@ -110,7 +110,8 @@ function withReruns(draft: Draft, changes: readonly ServiceChange[]): readonly S
 function claimsOf(spec: NormalizedServiceSpec | undefined): ReadonlySet<string> {
   if (spec === undefined) return new Set();
   const written = spec.task.container.mounts.filter(
-    ({ readOnly, source, type }) => !readOnly && source !== "" && type !== Mount_Type.TMPFS,
+    ({ readOnly, source, type }) =>
+      !readOnly && source !== "" && type !== Mount_Type.TMPFS && type !== Mount_Type.IMAGE,
   );
   return new Set([
     ...written.map(({ source }) => source),

@@ -2,7 +2,9 @@
 
 import { errorText } from "../../../proto/base/errors.ts";
 import { Mount_Type, type Mount } from "../../../proto/gen/specs.ts";
+import { parseImageReference } from "../../../proto/model/image/reference.ts";
 import { isTemplate } from "../../../proto/model/task/template.ts";
+import { isTmpfsOption } from "../../../proto/model/volume/tmpfs.ts";
 import { checkVolumeDriver, checkVolumeName, volumeMount } from "../../../proto/model/volume/volume.ts";
 import {
   type Field,
@@ -20,6 +22,7 @@ import { checkTemplateField } from "./template.ts";
 const MOUNTS_MAX = 128;
 const PATH_LENGTH_MAX = 4_095;
 const TMPFS_BYTES_MAX = 2 ** 50;
+const TMPFS_OPTIONS_MAX = 32;
 const PROPAGATIONS: readonly string[] = ["", "private", "rprivate", "shared", "rshared", "slave", "rslave"];
 const LABELS = { max: 64, valueMax: 4_096 };
 
@@ -39,6 +42,7 @@ function checkMount({ path, value: mount }: Field<Mount>): void {
   checkOwnOptions({ path, value: mount });
   if (mount.type === Mount_Type.BIND) checkBind({ path, value: mount });
   else if (mount.type === Mount_Type.VOLUME) checkVolume({ path, value: mount });
+  else if (mount.type === Mount_Type.IMAGE) checkImage({ path, value: mount });
   else checkTmpfs({ path, value: mount });
 }
 
@@ -46,8 +50,17 @@ function checkMount({ path, value: mount }: Field<Mount>): void {
 function checkOwnOptions({ path, value: mount }: Field<Mount>): void {
   const isSet = (texts: Readonly<Record<string, string>>): boolean => Object.keys(texts).length > 0;
   const given: readonly (readonly [Mount_Type, string, boolean])[] = [
-    [Mount_Type.BIND, "bind", mount.bindPropagation !== "" || mount.bindNonRecursive || mount.bindCreateSrc],
-    [Mount_Type.TMPFS, "tmpfs", mount.tmpfsSizeBytes !== 0 || mount.tmpfsMode !== undefined],
+    [
+      Mount_Type.BIND,
+      "bind",
+      mount.bindPropagation !== "" || mount.bindNonRecursive || mount.bindCreateSrc || mount.bindReadOnlyNonRecursive,
+    ],
+    [
+      Mount_Type.TMPFS,
+      "tmpfs",
+      mount.tmpfsSizeBytes !== 0 || mount.tmpfsMode !== undefined || mount.tmpfsOptions.length > 0,
+    ],
+    [Mount_Type.IMAGE, "image", mount.image !== undefined],
     [
       Mount_Type.VOLUME,
       "volume",
@@ -75,17 +88,37 @@ function checkTmpfs({ path, value: mount }: Field<Mount>): void {
   if (mount.source !== "") throw invalidField({ path: `${path}.source`, value: mount.source }, "a tmpfs has no source");
   checkNumber({ path: `${path}.tmpfs_size_bytes`, value: mount.tmpfsSizeBytes }, { min: 0, max: TMPFS_BYTES_MAX });
   checkNumber({ path: `${path}.tmpfs_mode`, value: mount.tmpfsMode ?? 0 }, { min: 0, max: 0o7777 });
+  checkList({ path: `${path}.tmpfs_options`, value: mount.tmpfsOptions }, TMPFS_OPTIONS_MAX, (option) => {
+    if (!isTmpfsOption(option.value)) throw invalidField(option, "it must be a tmpfs option, such as exec or uid=1000");
+  });
+}
+
+function checkImage({ path, value: { image, source, target } }: Field<Mount>): void {
+  if (image === undefined) throw fieldError(`${path}.image`, `mount ${target}: an image mount needs this field`);
+  checkText({ path: `${path}.source`, value: source }, PATH_LENGTH_MAX);
+  checkSubpath({ path: `${path}.image.subpath`, value: image.subpath }, "image");
+  checkText({ path: `${path}.image.local.node`, value: image.local?.node ?? "" }, 255);
+  if (!/^(sha256:[0-9a-f]{64})?$/.test(image.digest))
+    throw invalidField({ path: `${path}.image.digest`, value: image.digest }, "it must be sha256: and 64 hex digits");
+  try {
+    parseImageReference(source);
+  } catch (error) {
+    throw fieldError(`${path}.source`, `mount ${target}: ${errorText(error)}`);
+  }
+}
+
+function checkSubpath(field: Field<string>, of: "image" | "volume"): void {
+  checkText(field, PATH_LENGTH_MAX);
+  if (field.value.startsWith("/") || field.value.split("/").includes(".."))
+    throw invalidField(field, `it must be a path in the ${of}, without ".."`);
 }
 
 function checkVolume({ path, value: mount }: Field<Mount>): void {
   const { source, target, volumeDriver, volumeOptions, volumeSubpath } = mount;
-  const subpath = { path: `${path}.volume_subpath`, value: volumeSubpath };
   checkText({ path: `${path}.source`, value: source }, PATH_LENGTH_MAX);
   checkTemplateField({ path: `${path}.source`, value: source });
   checkMap({ path: `${path}.volume_labels`, value: mount.volumeLabels }, LABELS);
-  checkText(subpath, PATH_LENGTH_MAX);
-  if (volumeSubpath.startsWith("/") || volumeSubpath.split("/").includes(".."))
-    throw invalidField(subpath, 'it must be a path in the volume, without ".."');
+  checkSubpath({ path: `${path}.volume_subpath`, value: volumeSubpath }, "volume");
   if (source === "" && mount.readOnly)
     throw fieldError(path, `mount ${target}: must not set ReadOnly mode when using anonymous volumes`);
   try {

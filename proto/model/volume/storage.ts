@@ -19,7 +19,7 @@ const NOT_DATA = /(^|[/._-])sock(et)?$|^\/(dev\/log|etc\/localtime|etc\/timezone
 const FILE_SERVER_TYPES = /^(nfs4?|cifs|smb3)$/;
 
 export function storageKindOf({ source, type, volumeOptions }: Mount): StorageKind {
-  if (type === Mount_Type.TMPFS) return "none";
+  if (type === Mount_Type.TMPFS || type === Mount_Type.IMAGE) return "none";
   if (type === Mount_Type.BIND) return NOT_DATA.test(source) || isPerTask(source) ? "none" : "shared";
   if (volumeOptions["device"] !== undefined) return volumeOptions["type"] === "tmpfs" ? "none" : "shared";
   return source === "" || isPerTask(source) ? "none" : "local";

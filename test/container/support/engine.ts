@@ -11,6 +11,7 @@ import {
   LocalVolumes,
   createPreparer,
 } from "../../../agent/index.ts";
+import type { ContainerImage } from "../../../agent/container/deps.ts";
 import { openContainerRuntime } from "../../../native/index.ts";
 import { systemClock as clock } from "../../../proto/base/clock.ts";
 import { silentLogger as logger } from "../../../proto/base/log.ts";
@@ -48,8 +49,12 @@ export interface TestEngine {
   readonly close: () => void;
 }
 
-/** Reusing `state` simulates a daemon restart. */
-export async function openEngine(bed: TestBed, state: string): Promise<TestEngine> {
+/** Reusing `state` simulates a daemon restart. `find` returns further images by name or ID. */
+export async function openEngine(
+  bed: TestBed,
+  state: string,
+  find?: (ref: string) => ContainerImage | undefined,
+): Promise<TestEngine> {
   const stopping = new AbortController();
   const image = { id: "sha256:1", config: { config: { Env: ["FROM=image"] } }, layers: [bed.layer] };
   const volumes = new LocalVolumes({ dir: join(bed.base, state, "volumes"), clock, random, logger });
@@ -57,7 +62,7 @@ export async function openEngine(bed: TestBed, state: string): Promise<TestEngin
     ...{ clock, logger, network, random, volumes },
     runtime: openContainerRuntime({ clock }),
     images: { provide: () => Promise.resolve(image) },
-    image: () => Promise.resolve(image),
+    image: (ref) => Promise.resolve(find?.(ref) ?? image),
     compose: createPreparer({}),
     hostname: "w1",
     dir: join(bed.base, state, "engine"),

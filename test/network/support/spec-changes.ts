@@ -140,13 +140,15 @@ function fileChanges({ fileIds }: LabFacts): readonly Change[] {
   });
 }
 
-function mountChanges({ directory }: LabFacts): readonly Change[] {
+function mountChanges({ digests, directory }: LabFacts): readonly Change[] {
+  const image = "task.container.mounts.3.";
   const [tmpfs, bind, volume] = [0, 1, 2].map((index) => `task.container.mounts.${index}.`) as [string, string, string];
   return [
     { path: `${tmpfs}type`, value: Mount_Type.TMPFS, with: { [`${tmpfs}target`]: "/cache" } },
-    ...each(tmpfs, { target: "/scratch", tmpfsSizeBytes: MIB, tmpfsMode: 0o700 }),
+    ...each(tmpfs, { target: "/scratch", tmpfsSizeBytes: MIB, tmpfsMode: 0o700, tmpfsOptions: ["exec"] }),
     { path: `${bind}source`, value: directory, with: { [`${bind}target`]: "/host" } },
     ...each(bind, { readOnly: true, bindPropagation: "private", bindCreateSrc: true, bindNonRecursive: true }),
+    ...each(bind, { bindReadOnlyNonRecursive: true, bindMapped: true }),
     { path: `${volume}type`, value: Mount_Type.VOLUME, with: { [`${volume}target`]: "/data" } },
     ...each(volume, { volumeNoCopy: true, volumeLabels: { use: "test" }, volumeDriver: "local" }),
     {
@@ -155,6 +157,12 @@ function mountChanges({ directory }: LabFacts): readonly Change[] {
       with: { [`${volume}source`]: "shared" },
     },
     { path: `${volume}volumeSubpath`, value: "sub" },
+    {
+      path: `${image}image.digest`,
+      value: digests[1],
+      with: { [`${image}type`]: Mount_Type.IMAGE, [`${image}source`]: "tsswarm/demo:1", [`${image}target`]: "/tools" },
+    },
+    ...each(`${image}image.`, { subpath: "bin", "local.node": "m1", "local.createdAtMs": 1 }),
   ];
 }
 

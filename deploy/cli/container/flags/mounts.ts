@@ -5,7 +5,7 @@ import { resolve } from "node:path";
 import { Mount_Type } from "../../../../proto/gen/specs.ts";
 import { parseDeviceMapping } from "../../../../proto/model/task/device.ts";
 import type { Json } from "../../../docker/json/value.ts";
-import { mountJson } from "../../../docker/json/spec.ts";
+import { mountJson } from "../../../docker/json/mount.ts";
 import { parseMount } from "../../service/flags/parse-mount.ts";
 
 /** A bare path is an anonymous volume. The daemon parses all other forms. */

@@ -2,7 +2,7 @@
 
 import { parseBytes } from "../../../../proto/base/units.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
-import { Mount, Mount_Type } from "../../../../proto/gen/specs.ts";
+import { Mount, Mount_Type, MountedImage } from "../../../../proto/gen/specs.ts";
 import { parseCsvFields } from "../../../../proto/base/csv.ts";
 
 type Draft = { -readonly [K in keyof Mount]: Mount[K] };
@@ -11,6 +11,7 @@ const TYPES: Readonly<Record<string, Mount_Type>> = {
   volume: Mount_Type.VOLUME,
   bind: Mount_Type.BIND,
   tmpfs: Mount_Type.TMPFS,
+  image: Mount_Type.IMAGE,
 };
 
 type Setter = (draft: Draft, field: { readonly key: string; readonly value: string | undefined }) => void;
@@ -18,6 +19,18 @@ type Setter = (draft: Draft, field: { readonly key: string; readonly value: stri
 const source: Setter = (draft, { value }) => void (draft.source = value ?? "");
 const target: Setter = (draft, { value }) => void (draft.target = value ?? "");
 const readOnly: Setter = (draft, { key, value }) => void (draft.readOnly = flag(key, value));
+
+/** "enabled" and "readonly" are the same, because every supported kernel can make submounts read-only. */
+const recursive: Setter = (draft, { value = "" }) => {
+  const valid = ["enabled", "disabled", "writable", "readonly"];
+  if (!valid.includes(value))
+    throw new SwarmError(
+      "InvalidArgument",
+      `invalid value for bind-recursive: ${value}: it must be one of ${valid.join(", ")}`,
+    );
+  draft.bindNonRecursive = value === "disabled";
+  draft.bindReadOnlyNonRecursive = value === "writable";
+};
 
 const FIELDS: Readonly<Record<string, Setter>> = {
   type: (draft, { value }) => void (draft.type = mountType(value ?? "")),
@@ -28,8 +41,10 @@ const FIELDS: Readonly<Record<string, Setter>> = {
   dst: target,
   readonly: readOnly,
   ro: readOnly,
+  // It has an effect only in Docker for macOS.
+  consistency: () => undefined,
   "bind-propagation": (draft, { value }) => void (draft.bindPropagation = value ?? ""),
-  "bind-recursive": (draft, { value }) => void (draft.bindNonRecursive = value === "disabled"),
+  "bind-recursive": recursive,
   "bind-nonrecursive": (draft, { key, value }) => void (draft.bindNonRecursive = flag(key, value)),
   "bind-create-src": (draft, { key, value }) => void (draft.bindCreateSrc = flag(key, value)),
   "volume-nocopy": (draft, { key, value }) => void (draft.volumeNoCopy = flag(key, value)),
@@ -39,6 +54,8 @@ const FIELDS: Readonly<Record<string, Setter>> = {
   "volume-subpath": (draft, { value }) => void (draft.volumeSubpath = value ?? ""),
   "tmpfs-size": (draft, { value }) => void (draft.tmpfsSizeBytes = parseBytes(value ?? "")),
   "tmpfs-mode": (draft, { value }) => void (draft.tmpfsMode = octal(value ?? "")),
+  "tmpfs-opt": (draft, { value }) => void (draft.tmpfsOptions = [...draft.tmpfsOptions, value ?? ""]),
+  "image-subpath": (draft, { value }) => void (draft.image = MountedImage.create({ subpath: value ?? "" })),
 };
 
 /** The default type is volume. Throws InvalidArgument, naming the field, its value and the valid values. */
@@ -53,11 +70,14 @@ export function parseMount(text: string): Mount {
   }
   if (draft.target === "") throw invalidMount(text, "target is required");
   if (draft.type === Mount_Type.BIND && draft.source === "") throw invalidMount(text, "a bind mount requires a source");
+  if (draft.type === Mount_Type.IMAGE && draft.source === "")
+    throw invalidMount(text, "an image mount requires a source");
   if (draft.type === Mount_Type.TMPFS && draft.source !== "")
     throw invalidMount(text, "a tmpfs mount cannot have a source");
   for (const [name, type] of Object.entries(TYPES))
     if (draft.type !== type && fields.some(({ key }) => key.startsWith(`${name}-`)))
       throw invalidMount(text, `cannot mix '${name}-*' options with mount type '${nameOf(draft.type)}'`);
+  if (draft.type === Mount_Type.IMAGE) draft.image ??= MountedImage.create();
   return draft;
 }
 
@@ -65,7 +85,7 @@ function mountType(value: string): Mount_Type {
   const name = value.toLowerCase();
   const type = Object.hasOwn(TYPES, name) ? TYPES[name] : undefined;
   if (type !== undefined) return type;
-  throw new SwarmError("InvalidArgument", `invalid mount type "${value}": it must be volume, bind or tmpfs`);
+  throw new SwarmError("InvalidArgument", `invalid mount type "${value}": it must be volume, bind, tmpfs or image`);
 }
 
 function nameOf(type: Mount_Type): string {

@@ -6,6 +6,7 @@ import { type ContainerConfig, NetworkPlace, type PublishedPort } from "../../..
 import { normalizeArchitecture } from "../../../../proto/model/image/architecture.ts";
 import { portKey } from "../../../docker/json/container/host-config.ts";
 import { type CreateRequest, readCreateRequest } from "../../../docker/json/container/read-create.ts";
+import { mountsForVersion } from "../../../docker/json/container/read-mounts.ts";
 import { HOST_GATEWAY, exposedPorts, linkOf, publishedAt } from "../../../docker/json/container/read-network.ts";
 import { discarded } from "../../../docker/json/container/unsupported.ts";
 import type { Fields } from "../../../docker/json/fields.ts";
@@ -34,7 +35,8 @@ async function createContainer(
   if (network.ports.length < creation.config.ports.length)
     warnings.push(`Published ports are discarded when using ${network.networkMode} network mode`);
   const hosts = await withGateway(container.hosts, components);
-  const config = { ...creation.config, ...network, container: { ...container, hosts } };
+  const mounts = mountsForVersion(container.mounts, request.version);
+  const config = { ...creation.config, ...network, container: { ...container, hosts, mounts } };
   const { volumesFrom } = creation.requested;
   const { id } = await components.engine.create({ name: query.string("name"), config, volumesFrom }, signal);
   return json({ Id: id, Warnings: warnings }, 201);

@@ -14,6 +14,7 @@ import { type RequestedConfig, requestedConfigOf } from "../../../docker/json/co
 import { type JsonObject, hostConfigJson, listOrNull } from "../../../docker/json/container/host-config.ts";
 import { cleanTarget } from "../../../docker/json/container/read-mounts.ts";
 import { healthcheckJson } from "../../../docker/json/health.ts";
+import { mountTypeName } from "../../../docker/json/mount.ts";
 import type { ContainerDetails, ContainerSummary } from "../../../docker/json/responses.ts";
 import { type Json, compact, isoTime } from "../../../docker/json/value.ts";
 import { json } from "../server/response.ts";
@@ -116,12 +117,13 @@ export function mountsJson(
     .map(({ mount, path }) => ({
       ...(mount.type === Mount_Type.VOLUME
         ? { Type: "volume", Name: mount.source, Driver: "local" }
-        : { Type: mount.type === Mount_Type.BIND ? "bind" : "tmpfs" }),
-      Source: path,
+        : { Type: mountTypeName(mount.type) }),
+      ...(mount.type === Mount_Type.IMAGE ? { Name: mount.source, Source: "" } : { Source: path }),
       Destination: mount.target,
       Mode: modes.get(mount.target) ?? "",
-      RW: !mount.readOnly,
-      Propagation: mount.type === Mount_Type.BIND ? mount.bindPropagation || "rprivate" : "",
+      RW: !mount.readOnly && mount.type !== Mount_Type.IMAGE,
+      Propagation:
+        mount.type === Mount_Type.BIND || mount.type === Mount_Type.IMAGE ? mount.bindPropagation || "rprivate" : "",
     }));
 }
 

@@ -3,8 +3,8 @@
 
 import { absolutePath } from "../read-context.ts";
 import type { ServiceMount } from "../types.ts";
-import { type Field, composeOnly, fields, located, fieldError } from "./field.ts";
-import { anything, fileMode, flag, labels, oneOf, ignoredKey, size, text, word } from "./values.ts";
+import { type Field, fields, located, fieldError } from "./field.ts";
+import { fileMode, flag, labels, oneOf, ignoredKey, size, text, word } from "./values.ts";
 
 const longMount = fields({
   type: text,
@@ -23,7 +23,7 @@ const longMount = fields({
   ),
   volume: fields({ nocopy: flag, subpath: text, labels }, ignoredKey),
   tmpfs: fields({ size: (field) => Number(size(word)(field)), mode: fileMode }, ignoredKey),
-  image: composeOnly(anything),
+  image: fields({ subpath: text }, ignoredKey),
 });
 
 const WINDOWS_PATH = /^([a-z]:[\\/]|\\\\[^.\\])/i;

@@ -2,16 +2,16 @@
 // driver options and labels, and each node creates the volume when a task first needs it.
 
 import { posix } from "node:path";
-import { parseBytes } from "../../../../proto/base/units.ts";
-import { Mount, Mount_Type } from "../../../../proto/gen/specs.ts";
+import { Mount, Mount_Type, MountedImage } from "../../../../proto/gen/specs.ts";
+import { isTmpfsOption, parseTmpfs } from "../../../../proto/model/volume/tmpfs.ts";
 import { checkVolumeDriver, volumeMount } from "../../../../proto/model/volume/volume.ts";
 import { type SourceLocation, own, locationOf, errorAt, withErrorContext } from "../location.ts";
 import type { Service, ServiceMount } from "../types.ts";
 import { type StackScope, choice, fullName, warnIgnored, createMessage, stackLabels } from "./scope.ts";
 
-const TYPES = { bind: Mount_Type.BIND, volume: Mount_Type.VOLUME, tmpfs: Mount_Type.TMPFS };
-/** Options that every tmpfs has anyway. */
-const DEFAULT_TMPFS_OPTIONS: readonly string[] = ["", "rw", "noexec", "nosuid", "nodev"];
+const TYPES = { bind: Mount_Type.BIND, volume: Mount_Type.VOLUME, tmpfs: Mount_Type.TMPFS, image: Mount_Type.IMAGE };
+/** Options that every tmpfs has anyway. Earlier releases did not store them, so storing them would replace tasks. */
+const DEFAULT_TMPFS_OPTIONS: readonly string[] = ["noexec", "nosuid", "nodev"];
 
 export function mountsOf(service: Service, scope: StackScope): readonly Mount[] {
   const mounts = (service.volumes ?? []).map((each) => mountOf(each, scope));
@@ -32,8 +32,6 @@ function mountOf(mount: ServiceMount, scope: StackScope): Mount {
     if (!path.startsWith("/"))
       throw errorAt(locationOf(mount), `invalid mount: "${path}" is not an absolute Linux path`);
   warnIgnored(scope, bind, { selinux: "SELinux relabeling is not supported" });
-  if (bind.recursive === "writable")
-    warnIgnored(scope, bind, { recursive: "submounts of a read-only bind mount are always read-only" });
   return createMessage(Mount, {
     type,
     source: isBind ? withoutDots(source) : source,
@@ -42,6 +40,8 @@ function mountOf(mount: ServiceMount, scope: StackScope): Mount {
     bindPropagation: bind.propagation,
     bindCreateSrc: bind.create_host_path,
     bindNonRecursive: bind.recursive === "disabled",
+    bindReadOnlyNonRecursive: bind.recursive === "writable" && mount.read_only,
+    image: type === Mount_Type.IMAGE ? MountedImage.create({ subpath: mount.image?.subpath ?? "" }) : undefined,
     volumeNoCopy: volume.nocopy,
     volumeSubpath: volume.subpath,
     volumeLabels: volume.labels,
@@ -72,17 +72,13 @@ function namedVolume({ source: key = "", volume }: ServiceMount, scope: StackSco
   };
 }
 
-/** Parses "/run:size=64m,mode=700". */
+/** Parses "/run:size=64m,mode=700,exec". */
 function tmpfsOf(written: string, at: SourceLocation | undefined, { notes }: StackScope): Mount {
-  const [target, options = ""] = written.split(":");
-  let mount = createMessage(Mount, { type: Mount_Type.TMPFS, target });
-  for (const option of options.split(",")) {
-    const [key, value = ""] = option.split("=");
-    if (key === "size") mount = { ...mount, tmpfsSizeBytes: parseBytes(value) };
-    else if (key === "mode" && /^[0-7]{1,5}$/.test(value)) mount = { ...mount, tmpfsMode: Number.parseInt(value, 8) };
-    else if (key === "ro") mount = { ...mount, readOnly: true };
-    else if (!DEFAULT_TMPFS_OPTIONS.includes(option))
-      notes.add(at, `tmpfs option ${option} is ignored: supported options are size, mode and ro`);
-  }
-  return mount;
+  const [target = "", options = ""] = written.split(/:(.*)/s);
+  const mount = parseTmpfs({ target, options });
+  for (const option of mount.tmpfsOptions.filter((each) => !isTmpfsOption(each)))
+    notes.add(at, `tmpfs option ${option} is ignored: it is not a valid mount option for a tmpfs`);
+  const isDefault = (option: string): boolean =>
+    DEFAULT_TMPFS_OPTIONS.includes(option) && !mount.tmpfsOptions.includes(option.slice("no".length));
+  return { ...mount, tmpfsOptions: mount.tmpfsOptions.filter((option) => isTmpfsOption(option) && !isDefault(option)) };
 }

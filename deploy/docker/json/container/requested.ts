@@ -4,8 +4,7 @@
 import type { ContainerConfig } from "../../../../proto/gen/containers.ts";
 import { Fields } from "../fields.ts";
 import type { Json } from "../value.ts";
-import { mountJson } from "../spec.ts";
-import { readMount } from "./read-mounts.ts";
+import { mountJson, requestedMountJson } from "../mount.ts";
 import { readConsoleSize } from "./read-process.ts";
 
 export interface RequestedConfig {
@@ -46,7 +45,7 @@ export function readRequestedConfig(
     volumes: Object.keys(body.object("Volumes").json),
     size: readConsoleSize(host),
     binds: host.strings("Binds"),
-    mounts: host.objects("Mounts").map((given) => mountJson(readMount(given))),
+    mounts: host.objects("Mounts").map(requestedMountJson),
     tmpfs: host.stringMap("Tmpfs"),
     volumesFrom: host.strings("VolumesFrom"),
     volumeDriver: host.string("VolumeDriver"),

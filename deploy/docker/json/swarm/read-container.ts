@@ -4,10 +4,10 @@ import { CONTAINER } from "../../../../proto/fields/container.ts";
 import type { ContainerSpec } from "../../../../proto/gen/specs.ts";
 import { serviceLogConfig } from "../../../../proto/model/task/log-driver.ts";
 import { imageDigestOf, shortImageName } from "../../../../proto/model/image/service-image.ts";
-import { readMount } from "../container/read-mounts.ts";
 import { readHealthcheck } from "../container/read-process.ts";
 import { readMessage } from "../field-json.ts";
 import type { Fields } from "../fields.ts";
+import { readMount } from "../mount.ts";
 import { readReferences } from "../file-references.ts";
 import { readSeccomp } from "./seccomp.ts";
 

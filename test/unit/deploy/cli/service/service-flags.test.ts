@@ -166,7 +166,9 @@ test("mounts are read in docker's form", () => {
   assert.equal(tmpfs.type, Mount_Type.TMPFS);
   assert.equal(tmpfs.tmpfsSizeBytes, 1_048_576);
   assert.equal(tmpfs.tmpfsMode, 0o700);
-  assert.throws(() => parseMount("type=npipe,source=a,target=/b"), { message: /it must be volume, bind or tmpfs/ });
+  assert.throws(() => parseMount("type=npipe,source=a,target=/b"), {
+    message: /it must be volume, bind, tmpfs or image/,
+  });
   assert.throws(() => parseMount("source=a"), { message: /target is required/ });
   assert.throws(() => parseMount("type=bind,source=/a,target=/b,colour=red"), { message: /unexpected key 'colour'/ });
 });
