@@ -19,6 +19,7 @@ import { openBuilder } from "./builder/open.ts";
 import type { Builder } from "./builder/types.ts";
 import { ClusterCredentials } from "./cluster-credentials.ts";
 import { hostDnsServers } from "./container/host-files.ts";
+import { readCdiCatalog } from "./container/cdi/catalog.ts";
 import { createPreparer } from "./container/prepare.ts";
 import { describeNode } from "./describe.ts";
 import { ContainerEngine } from "./engine/engine.ts";
@@ -67,6 +68,7 @@ export interface AgentComponentsOptions extends Required<Pick<ClusterNeedsOption
   readonly labels: Readonly<Record<string, string>>;
   readonly genericResources: readonly GenericResource[];
   readonly defaultUlimits: readonly Ulimit[];
+  readonly cdiSpecDirs: readonly string[];
   /** The default bridge's address with its prefix length. Undefined to choose one. */
   readonly bip: string | undefined;
   readonly defaultAddressPools: readonly AddressPool[];
@@ -110,6 +112,8 @@ export interface AgentComponents {
   readonly localNetworks: LocalNetworks;
   /** The configured pools of local networks. */
   readonly defaultAddressPools: readonly AddressPool[];
+  /** The names of the CDI devices that this node has now. */
+  readonly cdiDevices: () => Promise<readonly string[]>;
   /** Explains what this node's kernel lacks for cluster networking, if anything. */
   readonly kernelWarning: () => Promise<string | undefined>;
   /** Passes the containers' DNS queries to a stand-in process. Call it last before the daemon exits. */
@@ -262,6 +266,7 @@ export async function openAgentComponents(
     cgroupParent,
     compose: createPreparer({
       defaultUlimits: options.defaultUlimits,
+      cdiSpecDirs: options.cdiSpecDirs,
       names: { dockerSocket: options.dockerSocket, hostGateway: () => localNetworks.hostGateway() },
     }),
     hostname: nodeHostname,
@@ -333,6 +338,7 @@ export async function openAgentComponents(
     clusterNetworks,
     localNetworks,
     defaultAddressPools: options.defaultAddressPools,
+    cdiDevices: async () => [...(await readCdiCatalog(options.cdiSpecDirs)).devices.keys()].sort(),
     kernelWarning: async () => ((await lacksEgressHook(bridge.worker)) ? NO_EGRESS_HOOK : undefined),
     handOverDns: () => handover.handOver(),
     engine,

@@ -13,6 +13,7 @@ const BYTES_MAX = 1_048_576;
 /** Docker's keys, by flag name, where the two differ. */
 const DOCKER_KEYS: Readonly<Record<string, string>> = {
   "advertise-addr": "swarm-default-advertise-addr",
+  "cdi-spec-dir": "cdi-spec-dirs",
   "default-address-pool": "default-address-pools",
   "default-ulimit": "default-ulimits",
   "docker-group": "group",

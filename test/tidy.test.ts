@@ -165,7 +165,7 @@ const LAYERS: readonly Layer[] = [
     name: "agent/container",
     files: /^agent\/container\//,
     may: /^(agent\/(image|network|volume)\/|native\/index\.ts$|proto\/)/,
-    packages: /^node:/,
+    packages: /^(yaml$|node:)/,
     forbidden: [CLOCK, RANDOM],
   },
   {

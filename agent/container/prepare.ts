@@ -6,6 +6,8 @@ import { join } from "node:path";
 import { type RuntimeSpec, defaultInitPath } from "../../native/index.ts";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import { type Mount, Mount_Type, type Ulimit } from "../../proto/gen/specs.ts";
+import { cdiDevices, withCdiEdits } from "./cdi/apply.ts";
+import { requestedEdits } from "./cdi/requests.ts";
 import { defaultUlimits } from "./spec/default-ulimits.ts";
 import { etcFiles, isReachable, parseResolvConf } from "./etc-files.ts";
 import { readBounded } from "./host-files.ts";
@@ -24,6 +26,8 @@ export interface PrepareOptions {
   readonly hostsPath?: string;
   /** The operator's defaults for all containers. default-ulimits.ts adds host-dependent ones. */
   readonly defaultUlimits?: readonly Ulimit[];
+  /** The directories of CDI specifications, in rising order of precedence. */
+  readonly cdiSpecDirs?: readonly string[];
   /** The init binary for containers that request one. Defaults to the one next to the shim. */
   readonly initPath?: string;
   /** If absent, node-specific names are not resolved. */
@@ -54,16 +58,18 @@ export function createPreparer(options: PrepareOptions): (request: PrepareReques
     const container = request.spec;
     // Build the spec before writing anything, because the request may be invalid.
     const ulimits = await defaultUlimits(options.defaultUlimits ?? []);
+    const edits = await requestedEdits(request.options.deviceRequests, options.cdiSpecDirs ?? []);
+    const user = container.user || (image.config.config?.User ?? "");
     const machine = {
       defaultUlimits: ulimits,
       maskedPaths: await hostMaskedPaths(),
-      devices: await hostDevices(request.options),
+      devices: [...(await hostDevices(request.options)), ...(await cdiDevices(edits, user))],
     };
     const spec = runtimeSpec({ request, image, cgroupParent, hostname, dir, onHostNetwork, ...machine });
     for (const mount of container.mounts) await checkBindSource(mount);
     if (neighbour === undefined) await writeEtcFiles(input, options);
     const env = withVariables(spec.process.env, request.variables);
-    const composed = { ...spec, process: { ...spec.process, env } };
+    const composed = withCdiEdits({ ...spec, process: { ...spec.process, env } }, edits);
     return container.init ? withInit(composed, options.initPath ?? defaultInitPath()) : composed;
   };
 }

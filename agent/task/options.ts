@@ -1,9 +1,9 @@
 // Converts a task's privileges, devices and namespaces to the options that standalone containers also use.
 
-import { MachineOptions } from "../../proto/gen/containers.ts";
+import { DeviceRequest, MachineOptions } from "../../proto/gen/containers.ts";
 import { NamespaceMode } from "../../proto/gen/specs.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
-import { parseDeviceMapping } from "../../proto/model/task/device.ts";
+import { CDI_DRIVER, isCdiName, parseDeviceMapping } from "../../proto/model/task/device.ts";
 
 const MODES: Readonly<Record<NamespaceMode, string>> = {
   [NamespaceMode.PRIVATE]: "",
@@ -11,8 +11,9 @@ const MODES: Readonly<Record<NamespaceMode, string>> = {
   [NamespaceMode.NONE]: "none",
 };
 
-export function optionsOf({ spec }: NormalizedTask): MachineOptions {
+export function optionsOf({ generic, spec }: NormalizedTask): MachineOptions {
   const { devices, ipcMode, pidMode, privileged, seccomp, shmBytes } = spec.container;
+  const deviceIds = [...devices, ...generic.flatMap(({ names }) => names)].filter(isCdiName);
   return {
     ...MachineOptions.create(),
     privileged,
@@ -20,6 +21,7 @@ export function optionsOf({ spec }: NormalizedTask): MachineOptions {
     shmBytes,
     pid: MODES[pidMode],
     ipc: MODES[ipcMode],
-    devices: devices.map(parseDeviceMapping),
+    devices: devices.filter((device) => !isCdiName(device)).map(parseDeviceMapping),
+    deviceRequests: deviceIds.length === 0 ? [] : [{ ...DeviceRequest.create(), driver: CDI_DRIVER, deviceIds }],
   };
 }

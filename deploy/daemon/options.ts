@@ -17,6 +17,8 @@ import { type ApiOptions, addApiFlags, apiOptionsOf } from "./http/listeners/opt
 import { METRICS_PORT, type MetricsAddr, parseMetricsAddr } from "./metrics/address.ts";
 import { parseAddressPools, parseBip } from "./network-options.ts";
 
+const CDI_SPEC_DIRS: readonly string[] = ["/etc/cdi", "/var/run/cdi"];
+
 export interface DaemonOptions {
   readonly stateDir: string;
   readonly runDir: string;
@@ -45,6 +47,8 @@ export interface DaemonOptions {
   readonly genericResources: readonly GenericResource[];
   /** Apply to every container unless its service overrides them. */
   readonly defaultUlimits: readonly Ulimit[];
+  /** In rising order of precedence. */
+  readonly cdiSpecDirs: readonly string[];
   /** URLs with a trailing slash. */
   readonly registryMirrors: readonly string[];
   /** host[:port] or CIDR. */
@@ -126,7 +130,13 @@ export function daemonCommand(): Command {
     )
     .option(
       "--node-generic-resource <resource>",
-      "Advertise a resource that tasks can reserve (a count such as gpu=4, or a name such as gpu=UUID1)",
+      "Advertise a resource that tasks can reserve (a count such as gpu=4, a name, or a CDI device such as gpu=nvidia.com/gpu=0)",
+      (value: string, all: string[]) => [...all, value],
+      [],
+    )
+    .option(
+      "--cdi-spec-dir <directory>",
+      `Directory of CDI specifications (default ${CDI_SPEC_DIRS.join(" and ")})`,
       (value: string, all: string[]) => [...all, value],
       [],
     )
@@ -181,6 +191,7 @@ function optionsOf(command: Command): DaemonOptions {
     bip?: string;
     defaultAddressPool: readonly string[];
     cgroupParent: string;
+    cdiSpecDir: string[];
     label: readonly string[];
     nodeGenericResource: readonly string[];
     defaultUlimit: readonly string[];
@@ -193,12 +204,16 @@ function optionsOf(command: Command): DaemonOptions {
   }>();
   const { stateDir, runDir, listenAddr, advertiseAddr, cgroupParent, logLevel, imagePort = DEFAULTS.imagePort } = given;
   const socket = given.socket ?? `${runDir}/tsswarmd.sock`;
-  for (const [flag, path] of Object.entries({
-    "--state-dir": stateDir,
-    "--run-dir": runDir,
-    "--socket": socket,
-    "--cgroup-parent": cgroupParent,
-  })) {
+  const cdiSpecDirs = given.cdiSpecDir.length > 0 ? given.cdiSpecDir : CDI_SPEC_DIRS;
+  for (const [flag, path] of [
+    ...Object.entries({
+      "--state-dir": stateDir,
+      "--run-dir": runDir,
+      "--socket": socket,
+      "--cgroup-parent": cgroupParent,
+    }),
+    ...cdiSpecDirs.map((dir) => ["--cdi-spec-dir", dir] as const),
+  ]) {
     if (!isAbsolute(path)) throw new SwarmError("InvalidArgument", `${flag} ${path} must be an absolute path`);
   }
   const labels = labelsOf(given.label);
@@ -211,7 +226,7 @@ function optionsOf(command: Command): DaemonOptions {
     buildCacheBytes: given.buildCacheSize,
     imageCleaning: parseGcThresholds(given.imageGcHighThreshold, given.imageGcLowThreshold),
   };
-  const containers = { cgroupParent, labels, genericResources, defaultUlimits };
+  const containers = { cgroupParent, labels, genericResources, defaultUlimits, cdiSpecDirs };
   return {
     stateDir,
     runDir,

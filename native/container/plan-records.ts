@@ -33,6 +33,7 @@ export const PLAN_OP = {
   DOMAINNAME: 46,
   BORROW: 47,
   IMAGE: 48,
+  HOOK: 49,
   TTY: 64,
   RLIMIT: 65,
   OOM_SCORE: 66,

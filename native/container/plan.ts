@@ -4,6 +4,7 @@ import { SwarmError } from "../../proto/base/errors.ts";
 import { capabilityBit } from "./capabilities.ts";
 import type { Cgroup } from "../cgroup/types.ts";
 import { jsonFields } from "./log-attrs.ts";
+import { type Bundle, addHooks } from "./hooks.ts";
 import { addMounts, rootPropagation } from "./plan-mounts.ts";
 import { PlanWriter } from "./plan-records.ts";
 import type { NamespaceType, RuntimeSpec, SpecMount, SpecProcess } from "./runtime-spec.ts";
@@ -12,7 +13,7 @@ import type { ExecOptions, LogOptions } from "../types.ts";
 /** If this spec annotation is "true", stdin stays open for attach. */
 export const STDIN_ANNOTATION = "tsswarm.stdin";
 
-export interface PlanOptions {
+export interface PlanOptions extends Bundle {
   readonly spec: RuntimeSpec;
   /** Topmost first. If empty, `spec.root.path` is used directly as the root. */
   readonly layers: readonly string[];
@@ -97,7 +98,7 @@ function addShimSettings(plan: PlanWriter, options: PlanOptions): void {
   plan.add("SOCKET", options.socketPath);
 }
 
-function addRoot(plan: PlanWriter, { spec, layers, upperDir, workDir }: PlanOptions): void {
+function addRoot(plan: PlanWriter, { spec, layers, upperDir, workDir, id, bundleDir }: PlanOptions): void {
   const { linux } = spec;
   const own = (wanted: NamespaceType): boolean =>
     linux.namespaces.some(({ type, path }) => type === wanted && (path === undefined || path === ""));
@@ -108,6 +109,7 @@ function addRoot(plan: PlanWriter, { spec, layers, upperDir, workDir }: PlanOpti
   else plan.add("OVERLAY", spec.root.path, upperDir, workDir, ...layers);
   if (layers.length > 0) addMarkerFiles(plan, spec.mounts);
   addMounts(plan, spec.mounts, linux.devices ?? []);
+  addHooks(plan, spec, { id, bundleDir });
   plan.add("DIRECTORY", workingDirectory(spec.process));
   for (const [name, value] of Object.entries(linux.sysctl ?? {})) addSysctl(plan, name, value);
   for (const path of linux.maskedPaths ?? []) plan.add("MASK", path);

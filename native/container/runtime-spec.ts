@@ -9,6 +9,18 @@ export interface RuntimeSpec {
   readonly mounts: readonly SpecMount[];
   readonly annotations?: Readonly<Record<string, string>>;
   readonly linux: SpecLinux;
+  /** They run after the mounts are made, before paths are masked or made read-only. */
+  readonly hooks?: { readonly createContainer: readonly SpecHook[] };
+}
+
+export interface SpecHook {
+  /** On the host. */
+  readonly path: string;
+  /** Including the program's name. */
+  readonly args?: readonly string[];
+  readonly env?: readonly string[];
+  /** In seconds. */
+  readonly timeout?: number;
 }
 
 export interface SpecProcess {

@@ -10,6 +10,7 @@ import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
 import type { Cgroup, CgroupDriver } from "../cgroup/types.ts";
 import { openCgroups } from "../cgroup/cgroup.ts";
 import { readExitFile } from "./exit-file.ts";
+import { writeBundle } from "./hooks.ts";
 import { resumeLog } from "./log-resume.ts";
 import { type OverlayDirs, overlayDirs, prepareOverlay } from "./overlay-dirs.ts";
 import { compilePlan } from "./plan.ts";
@@ -67,9 +68,11 @@ class ShimRuntime implements ContainerRuntime {
       createDirectories(options, paths);
       const plan = compilePlan({ ...options, ...paths, cgroup, filter, firstLine });
       writeFileSync(paths.planPath, plan, { mode: 0o600 });
+      writeBundle(spec, paths.bundleDir);
       const { pid } = await spawnShim(binary, paths.planPath, signal);
       // The shim has read the plan, and its environment may contain secrets.
       rmSync(paths.planPath);
+      if (spec.hooks !== undefined) rmSync(paths.bundleDir, { recursive: true });
       const client = await ShimClient.connect(paths.socketPath, signal);
       return new ShimContainer({ id: options.id, pid, clock, cgroup, client, ...paths });
     } catch (error) {
@@ -130,6 +133,7 @@ class ShimRuntime implements ContainerRuntime {
       cgroup?.remove(signal),
     );
     rmSync(paths.planPath, { force: true });
+    rmSync(paths.bundleDir, { recursive: true, force: true });
     rmSync(paths.socketPath, { force: true });
   }
 }
@@ -145,6 +149,7 @@ async function tryConnect(path: string, signal: AbortSignal): Promise<ShimClient
 
 export interface ContainerPaths extends OverlayDirs {
   readonly planPath: string;
+  readonly bundleDir: string;
   readonly exitPath: string;
   readonly socketPath: string;
 }
@@ -159,6 +164,7 @@ function containerPaths({ id, dir, runDir }: Pick<ContainerOptions, "id" | "dir"
   }
   return {
     planPath: join(dir, "plan"),
+    bundleDir: join(dir, "bundle"),
     exitPath: join(dir, "exit.json"),
     socketPath,
     ...overlayDirs(dir),

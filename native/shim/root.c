@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "devices.h"
+#include "hook.h"
 #include "kernel.h"
 #include "mounts.h"
 #include "network.h"
@@ -101,6 +102,8 @@ static int apply(const struct record *record, int *root, struct inputs *inputs, 
         return make_directory(*root, record, err);
     case PLAN_SYSCTL:
         return sysctl_set(*root, record, err);
+    case PLAN_HOOK:
+        return hook_run(*root, record, err);
     case PLAN_MASK:
         return mount_mask(*root, inputs->null, record_text(record, 0), err);
     case PLAN_READ_ONLY:

@@ -90,6 +90,10 @@ export class Fields {
     return this.#list(key, asString);
   }
 
+  stringLists(key: string): string[][] {
+    return this.#list(key, (value, name) => Fields.of({ [name]: value }).strings(name));
+  }
+
   integers(key: string, range: Range = {}): number[] {
     return this.#list(key, (value, name) => asInteger(value, name, range));
   }

@@ -4,6 +4,9 @@
 import { invalid } from "../../base/errors.ts";
 import type { DeviceMapping } from "../../gen/containers.ts";
 
+/** The driver of a device request that lists CDI names. */
+export const CDI_DRIVER = "cdi";
+
 const ACCESS = /^[rwm]{1,3}$/;
 const CDI_NAME = /^[a-z](?:[\w.-]*[a-z\d])?\/[a-z](?:[\w.-]*[a-z\d])?=[a-z\d](?:[\w.:-]*[a-z\d])?$/i;
 

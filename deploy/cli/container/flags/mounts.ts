@@ -1,9 +1,8 @@
-// Converts -v, --mount, --tmpfs and --device for Docker's API. Relative host paths are resolved here, against the CLI's
+// Converts -v, --mount and --tmpfs for Docker's API. Relative host paths are resolved here, against the CLI's
 // working directory.
 
 import { resolve } from "node:path";
 import { Mount_Type } from "../../../../proto/gen/specs.ts";
-import { parseDeviceMapping } from "../../../../proto/model/task/device.ts";
 import type { Json } from "../../../docker/json/value.ts";
 import { mountJson } from "../../../docker/json/mount.ts";
 import { parseMount } from "../../service/flags/parse-mount.ts";
@@ -24,11 +23,6 @@ export function mount(text: string): Json {
 /** Each value is PATH[:OPTIONS]. */
 export function tmpfs(texts: readonly string[]): object {
   return Object.fromEntries(texts.map((text) => text.split(":")).map(([path = "", ...rest]) => [path, rest.join(":")]));
-}
-
-export function device(text: string): object {
-  const { source, target, access } = parseDeviceMapping(text);
-  return { PathOnHost: source, PathInContainer: target, CgroupPermissions: access };
 }
 
 function absolute(source: string): string {

@@ -5,7 +5,7 @@ import { parseUlimit } from "../../../../proto/model/task/ulimit.ts";
 import { readLines } from "../../text.ts";
 import { type FieldFlag, PAIRS, TEXTS, each, integer, nanoseconds } from "./field.ts";
 import { LIMIT_FLAGS } from "./limits.ts";
-import { device, mount, tmpfs } from "./mounts.ts";
+import { mount, tmpfs } from "./mounts.ts";
 import { address, extraHost } from "./networks.ts";
 
 export const CONFIG_FLAGS: readonly FieldFlag[] = [
@@ -58,7 +58,6 @@ export const HOST_FLAGS: readonly FieldFlag[] = [
   ["--cgroup-parent <string>", "CgroupParent", "Parent cgroup of the container"],
   ["--cgroupns <string>", "CgroupnsMode", "Cgroup namespace to use (host|private)"],
   ["--cidfile <string>", "ContainerIDFile", "Write the container ID to the file"],
-  ["--device <list>", "Devices", "Add a host device to the container", each(device)],
   ["--device-cgroup-rule <list>", "DeviceCgroupRules", "Allow access to devices by number ('c 189:* rwm')", TEXTS],
   ["--dns <list>", "Dns", "Set custom DNS servers", each(address)],
   ["--dns-option <list>", "DnsOptions", "Set DNS options", TEXTS],
@@ -89,10 +88,6 @@ export const HOST_FLAGS: readonly FieldFlag[] = [
 ];
 
 const UNSUPPORTED: readonly (readonly [names: string, reason: string])[] = [
-  [
-    "gpus",
-    "vendor container toolkits are not supported; pass the GPU's devices with --device and its libraries with -v",
-  ],
   ["cpu-count cpu-percent io-maxbandwidth io-maxiops isolation", "it applies only to Windows containers"],
   ["cpu-rt-period cpu-rt-runtime", "real-time CPU scheduling is not available"],
   [

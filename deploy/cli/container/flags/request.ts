@@ -9,13 +9,14 @@ import { FLAG_EXIT } from "../../command-line.ts";
 import { addUnsupportedFlags, collect, labelsOf, validatedBy, variablesOf } from "../../options.ts";
 import { consoleSize } from "../../terminal.ts";
 import { readLines } from "../../text.ts";
+import { type DeviceFlags, addDeviceFlags, deviceFields } from "./devices.ts";
 import { addFieldFlags, collectIf, fieldsOf } from "./field.ts";
 import { volumes } from "./mounts.ts";
 import { type NetworkFlags, address, endpointOf, networks } from "./networks.ts";
 import { ABSENT_FLAGS, CONFIG_FLAGS, HEALTH_FLAGS, HOST_FLAGS, LOG_FLAGS } from "./plain.ts";
 import { type PortFlags, bindingsOf, exposedBy, ports } from "./ports.ts";
 
-export interface CreateFlags extends NetworkFlags, PortFlags, TransferOptions {
+export interface CreateFlags extends DeviceFlags, NetworkFlags, PortFlags, TransferOptions {
   readonly attach?: readonly string[];
   readonly cidfile?: string;
   readonly detach?: boolean;
@@ -42,6 +43,7 @@ export type Streams = Readonly<Record<"stdin" | "stdout" | "stderr", boolean>>;
 
 export function addCreateFlags(command: Command): Command {
   addContentTrust(addUnsupportedFlags(command, ABSENT_FLAGS, FLAG_EXIT));
+  addDeviceFlags(command);
   return addFieldFlags(command, [...CONFIG_FLAGS, ...HEALTH_FLAGS, ...LOG_FLAGS, ...HOST_FLAGS])
     .argument("<image>")
     .argument("[command...]")
@@ -92,6 +94,7 @@ export function createRequest(context: Context, { image, words, flags }: CreateA
     Volumes: anonymous,
     HostConfig: {
       ...fieldsOf(HOST_FLAGS, flags),
+      ...deviceFields(flags),
       Binds: binds,
       ConsoleSize: consoleSize(context, flags),
       LogConfig: fieldsOf(LOG_FLAGS, flags),

@@ -44,7 +44,6 @@ const BUILT_IN = {
   RuncCommit: NO_COMMIT,
   InitCommit: NO_COMMIT,
   SecurityOptions: ["name=seccomp,profile=builtin", "name=cgroupns"],
-  CDISpecDirs: [],
   KernelMemoryTCP: false,
   NGoroutines: 0,
 };
@@ -54,6 +53,7 @@ export const info: CheckedRoute<"GET /info"> = async (request, backend) => {
   const node = await local.info({}, request);
   const states = components.engine.list().map((container) => container.view().state.status);
   const { running = [], paused = [] } = Object.groupBy(states, (status) => status);
+  const devices = await components.cdiDevices();
   return json({
     ...hostInfoJson(node),
     ...(await hostDetailsJson(node)),
@@ -69,6 +69,8 @@ export const info: CheckedRoute<"GET /info"> = async (request, backend) => {
     SystemTime: isoTime(clock.now()),
     Labels: Object.entries(options.labels).map((label) => label.join("=")),
     GenericResources: listOrNull(genericJson(options.genericResources)),
+    CDISpecDirs: options.cdiSpecDirs,
+    ...(devices.length === 0 ? {} : { DiscoveredDevices: devices.map((ID) => ({ Source: "cdi", ID })) }),
     Swarm: await swarmInfo(node, backend, request),
     Warnings:
       node.description?.diskNearlyFull === true ? [`WARNING: the disk of ${node.stateDir} is nearly full`] : null,

@@ -5,6 +5,7 @@ import { PortConfig } from "../../../../proto/gen/specs.ts";
 import { protocolName } from "../../../../proto/model/network/port.ts";
 import { type Json, compact } from "../value.ts";
 import type { RequestedConfig } from "./requested.ts";
+import { deviceRequestsJson } from "./device-requests.ts";
 import type { CreateRequest } from "./read-create.ts";
 import { type UpdatableConfig, RESTART_POLICIES } from "./read-limits.ts";
 import { IGNORED_LISTS, IGNORED_NUMBERS, RUNTIME } from "./unsupported.ts";
@@ -90,7 +91,7 @@ function isolationJson({ container, options }: CreateRequest["config"]): JsonObj
       CgroupPermissions: access,
     })),
     DeviceCgroupRules: listOrNull(options.deviceRules),
-    DeviceRequests: null,
+    DeviceRequests: deviceRequestsJson(options.deviceRequests),
     Ulimits: container.ulimits.map(({ name, hard, soft }) => ({ Name: name, Hard: hard, Soft: soft })),
   };
 }

@@ -3,6 +3,7 @@
 import { invalid } from "../../../../proto/base/errors.ts";
 import type { DeviceMapping, MachineOptions } from "../../../../proto/gen/containers.ts";
 import type { Fields } from "../fields.ts";
+import { readDeviceRequests } from "./device-requests.ts";
 
 export function readIsolation(host: Fields): Partial<MachineOptions> {
   const mode = (key: string, words: readonly string[]): string => {
@@ -19,6 +20,7 @@ export function readIsolation(host: Fields): Partial<MachineOptions> {
     privileged: host.boolean("Privileged"),
     devices: host.objects("Devices").map(readDevice),
     deviceRules,
+    deviceRequests: readDeviceRequests(host),
     pid: mode("PidMode", ["host", "container:NAME"]),
     ipc: mode("IpcMode", ["private", "shareable", "host", "none", "container:NAME"]),
     uts: mode("UTSMode", ["host"]),

@@ -35,11 +35,6 @@ export const IGNORED_LISTS: readonly string[] = [
 export function checkUnsupported(host: Fields): string[] {
   const refused = (what: string, reason: string): SwarmError =>
     new SwarmError("InvalidArgument", `${host.name(what)} is not supported: ${reason}`);
-  if (host.objects("DeviceRequests").length > 0)
-    throw refused(
-      "DeviceRequests (--gpus)",
-      "tsswarm does not run the vendor hooks that inject GPU drivers; pass the GPU's device files with --device and mount its libraries",
-    );
   if (Object.keys(host.stringMap("StorageOpt")).length > 0)
     throw refused("StorageOpt", "a container's writable layer has no quota; use a tmpfs or a volume of that size");
   for (const [key, harmless, reason] of REJECTED)

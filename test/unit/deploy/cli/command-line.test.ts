@@ -116,7 +116,10 @@ test("unsupported docker flags and subcommands explain why, without the usage", 
     message: /^--isolation is not supported: .*[^\n]$/,
   });
   addCreateFlags(made.command("run"));
-  assert.throws(() => run("run", "--gpus", "all"), { exitCode: 125, message: /^--gpus is not supported: / });
+  assert.throws(() => run("run", "--storage-opt", "size=1g"), {
+    exitCode: 125,
+    message: /^--storage-opt is not supported: /,
+  });
   assert.throws(() => run("swarm", "update", "--autolock"), { message: /^--autolock is not supported: / });
   assert.throws(() => run("swarm", "ca", "--rotate", "-q"), { message: /^`swarm ca` is not supported: / });
   assert.doesNotMatch(helpText(readCommandLine(made, ["swarm"]).command, 80), /unlock/);

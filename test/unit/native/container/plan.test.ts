@@ -53,6 +53,8 @@ function options(change: Partial<RuntimeSpec>): PlanOptions {
     upperDir: "/c/upper",
     workDir: "/c/work",
     log: { path: "/c/log", maxBytes: 10, maxFiles: 2 },
+    id: "c1",
+    bundleDir: "/c/bundle",
     exitPath: "/c/exit.json",
     socketPath: "/r/s",
     cgroup: { joinPaths: ["/cg/a/cgroup.procs"], v2Dir: "/cg2", oom: { kind: "v2", eventsPath: "/cg2/memory.events" } },

@@ -85,7 +85,7 @@ test("rejects or warns about unsupported fields by name", () => {
   const { warnings } = read({ BlkioWeight: 10, BlkioDeviceReadBps: [{}], LogConfig: { Config: { tag: "a" } } });
   assert.match(warnings.join(), /BlkioWeight.*BlkioDeviceReadBps.*log option tag/);
   for (const [host, message] of [
-    [{ DeviceRequests: [{ Count: -1 }] }, /--gpus.*--device/],
+    [{ DeviceRequests: [{ Capabilities: ["gpu"] }] }, /Capabilities\[0\]: it must be a list/],
     [{ Runtime: "runsc" }, /Runtime "runsc" is not supported/],
     [{ SecurityOpt: ["apparmor=strict"] }, /but not AppArmor/],
     [{ LogConfig: { Type: "gelf" } }, /log driver "gelf"/],
