@@ -5,6 +5,7 @@ import { AssignmentChange, AssignmentChange_Action } from "../../proto/gen/dispa
 import { RegistryCredential } from "../../proto/gen/objects.ts";
 import { RedisSetting } from "../../proto/gen/redis.ts";
 import { REDIS, REGISTRY_CREDENTIALS, SERVICE_CREDENTIALS } from "../../proto/model/features.ts";
+import { imagesOf } from "../../proto/model/image/mounted-images.ts";
 import { registryOfImage } from "../../proto/model/image/reference.ts";
 import { levelOfVersion } from "../../proto/model/levels.ts";
 import {
@@ -70,9 +71,13 @@ export class CredentialSet {
     if (view.registryCredentials.count() === 0) return wanted;
     if (this.#level(view) < REGISTRY_CREDENTIALS.level) return wanted;
     const knowsServices = this.#level(view) >= SERVICE_CREDENTIALS.level;
-    const byImage = Map.groupBy(view.tasks.byNode(this.#nodeId).filter(mayPull), ({ spec }) => spec.container.image);
+    const pulls = view.tasks
+      .byNode(this.#nodeId)
+      .filter(mayPull)
+      .flatMap((task) => imagesOf(task.spec.container).map(({ image }) => ({ image, task })));
+    const byImage = Map.groupBy(pulls, ({ image }) => image);
     for (const [registry, images] of Map.groupBy(byImage, ([image]) => registryOfImage(image))) {
-      const pulling = images.flatMap(([, each]) => each);
+      const pulling = images.flatMap(([, each]) => each.map(({ task }) => task));
       const logins = registry === undefined ? [] : view.registryCredentials.byRegistry(registry);
       const services = new Set(pulling.map(({ serviceId }) => serviceId));
       const own = logins.filter(({ serviceId }) => serviceId !== "" && services.has(serviceId));

@@ -2,7 +2,7 @@
 // deploy succeeded, and removes them with their service.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
-import { registryOfImage } from "../../proto/model/image/reference.ts";
+import { registriesOf } from "../../proto/model/image/mounted-images.ts";
 import { CredentialState, isSameCredential } from "../../proto/model/image/registry-credentials.ts";
 import type { NormalizedRegistryCredential, NormalizedService } from "../../proto/model/objects.ts";
 import { Action, DeploymentState, StepKind, hasEnded } from "../../proto/model/service/stack.ts";
@@ -63,11 +63,13 @@ export class CredentialsPass implements Pass {
     const steps = sources.length === 0 ? [] : tx.deploymentSteps.byDeployment(id);
     for (const { action, kind, objectId } of steps) {
       const service = kind === StepKind.SERVICE && action !== Action.REMOVE ? liveService(tx, objectId) : undefined;
-      const source = service && sources.find((each) => isMissing(tx, each, service));
-      if (service === undefined || source === undefined) continue;
-      const copy = { ...source, id: this.#newId() };
-      if (!tx.fits(limit, [copy, ...tx.registryCredentials.byService(service.id)])) return "full";
-      addServiceCredentials(tx, service, [copy]);
+      if (service === undefined) continue;
+      const copies = sources
+        .filter((each) => isMissing(tx, each, service))
+        .map((each) => ({ ...each, id: this.#newId() }));
+      if (copies.length === 0) continue;
+      if (!tx.fits(limit, [...copies, ...tx.registryCredentials.byService(service.id)])) return "full";
+      addServiceCredentials(tx, service, copies);
     }
     if (deployment !== undefined && !hasEnded(deployment)) return steps.length;
     if (!tx.fits(limit, idsOf(sources))) return "full";
@@ -110,7 +112,7 @@ export class CredentialsPass implements Pass {
 /** Whether the service needs the stack's credentials and has neither them nor newer ones. */
 function isMissing(view: ReadTx, source: NormalizedRegistryCredential, { id, spec }: NormalizedService): boolean {
   const { registry } = source.spec;
-  if (registryOfImage(spec.task.container.image) !== registry) return false;
+  if (!registriesOf(spec.task.container).has(registry)) return false;
   return !view.registryCredentials
     .byService(id)
     .filter((login) => login.spec.registry === registry)
@@ -128,8 +130,7 @@ function outcomeOf(
     return deployment?.state === DeploymentState.COMPLETE ? CredentialState.SUCCEEDED : CredentialState.FAILED;
   }
   const { spec, updateStatus: status } = service;
-  if (isRollback(status) || registryOfImage(spec.task.container.image) !== login.spec.registry)
-    return CredentialState.FAILED;
+  if (isRollback(status) || !registriesOf(spec.task.container).has(login.spec.registry)) return CredentialState.FAILED;
   if (isUpdateInProgress(status) || isPaused(status)) return CredentialState.PENDING;
   const { ready, wanted } = serviceProgressOf(tx, service);
   tx.looked(wanted);

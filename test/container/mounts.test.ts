@@ -2,9 +2,11 @@
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdirSync, readdirSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import { globSync, mkdirSync, readdirSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { readCreateRequest } from "../../deploy/docker/json/container/read-create.ts";
+import { Fields } from "../../deploy/docker/json/fields.ts";
 import { openCgroups } from "../../native/index.ts";
 import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { NEVER, exec, logOf, openEngine } from "./support/engine.ts";
@@ -77,6 +79,21 @@ test("a tmpfs has its further options", async () => {
   const tmpfs = { type: Mount_Type.TMPFS, target: "/t" };
   assert.match(await outputOf(script, tmpfs), /Permission denied\n0:0$/);
   assert.equal(await outputOf(script, { ...tmpfs, tmpfsOptions: ["exec", "uid=7", "gid=8"] }), "ran\n7:8");
+});
+
+test("writable-cgroups decides whether a container can create cgroups, which are removed with it", async () => {
+  const script = "dir=/sys/fs/cgroup; test -d $dir/pids && dir=$dir/pids; mkdir $dir/child 2>&1 && echo made";
+  for (const [host, expected] of [
+    [{}, /Read-only/],
+    [{ SecurityOpt: ["writable-cgroups=true"] }, /^made$/],
+    [{ SecurityOpt: ["writable-cgroups=false"], Privileged: true }, /Read-only/],
+  ] as const) {
+    const { options } = readCreateRequest(Fields.of({ Image: "tiny", HostConfig: host })).config;
+    const container = await run(script, { options });
+    assert.match((await logOf(container)).join(), expected);
+    await container.remove({ force: true, volumes: true });
+    assert.deepEqual(globSync(`/sys/fs/cgroup/{.,*}${bed.cgroupParent}/${container.id}`), []);
+  }
 });
 
 test("an empty volume subpath is populated from the image, unless it is nocopy or outside the volume", async () => {

@@ -23,15 +23,16 @@ const STANDARD: readonly SpecMount[] = [
 ];
 
 export function systemMounts(request: Pick<ContainerRequest, "joins" | "options" | "spec">): readonly SpecMount[] {
-  const { cgroupNamespace, privileged } = request.options;
+  const { cgroupNamespace, privileged, writableCgroups = privileged } = request.options;
   const readOnly = privileged ? [] : ["ro"];
+  const ofCgroups = writableCgroups ? [] : ["ro"];
   return [
     ...STANDARD,
     { destination: "/sys", type: "sysfs", source: "sysfs", options: [...INERT, ...readOnly] },
     // Bind it, because mounting cgroup v2 again in the host's namespace would reset the host's mount options.
     cgroupNamespace === "host"
-      ? hostBind("/sys/fs/cgroup", readOnly)
-      : { destination: "/sys/fs/cgroup", type: "cgroup", source: "cgroup", options: [...readOnly, ...INERT] },
+      ? hostBind("/sys/fs/cgroup", ofCgroups)
+      : { destination: "/sys/fs/cgroup", type: "cgroup", source: "cgroup", options: [...ofCgroups, ...INERT] },
     { destination: "/dev/mqueue", type: "mqueue", source: "mqueue", options: INERT },
     ...sharedMemory(request),
   ];

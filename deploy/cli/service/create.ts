@@ -16,6 +16,7 @@ import { parseServiceMode } from "./flags/mode.ts";
 import { applyFlags } from "./flags/flags.ts";
 import { applyListFlags } from "./flags/list-flags.ts";
 import { imageVolumesOf, pinnedImage } from "./pinned-image.ts";
+import { pinnedMounts } from "./pinned-mounts.ts";
 import { showPlan } from "./plan.ts";
 import { converge } from "./progress/progress.ts";
 
@@ -50,7 +51,8 @@ export async function createService(
   await checkVolumePolicyKnown(context, [bare]);
   await checkIsolationKnown(context, [bare]);
   const pinned = await pinnedImage(context, { image: request.image, given });
-  const spec = withPinnedImage(bare, pinned);
+  const mode = given["resolveImage"] === false ? "never" : "always";
+  const spec = await pinnedMounts(context, withPinnedImage(bare, pinned), { mode });
   const imageVolumes = await imageVolumesOf(context, spec, pinned);
   if (given["plan"] === true) return showPlan(context, { id: "", spec, imageVolumes });
   const [login] = given["withRegistryAuth"] === true ? await credentialsToSend(context, [request.image]) : [];

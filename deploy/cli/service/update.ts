@@ -22,6 +22,7 @@ import { withNetworkIds } from "./flags/network.ts";
 import { applyFlags } from "./flags/flags.ts";
 import { applyListFlags, missingRemovals } from "./flags/list-flags.ts";
 import { type Pinned, requestImageVolumes, imageVolumesOf, newlyPinned } from "./pinned-image.ts";
+import { pinnedMounts } from "./pinned-mounts.ts";
 import { showPlan } from "./plan.ts";
 import { converge } from "./progress/progress.ts";
 import { rollbackService, convergeTarget } from "./rollback.ts";
@@ -57,10 +58,10 @@ export async function updateService(context: Context, ref: string, requested: Fl
     given["withRegistryAuth"] === true ? await credentialsToSend(context, [await imageAfter(context, ref, given)]) : [];
   const lookup = await lookUp(context, ref, given);
   let missing: readonly string[] = [];
-  const { service, warnings } = await changeService(context, ref, async ({ spec }) => {
-    missing = missingRemovals(spec, given);
-    const pinned = lookup(spec);
-    return { ...(await requestFor(context, spec, { given, pinned })), imageResolved: true, login, ...canary };
+  const { service, warnings } = await changeService(context, ref, async (current) => {
+    missing = missingRemovals(current.spec, given);
+    const pinned = lookup(current.spec);
+    return { ...(await requestFor(context, current, { given, pinned })), imageResolved: true, login, ...canary };
   });
   for (const warning of [...missing, ...warnings]) warn(context, warning);
   print(context, ref);
@@ -96,13 +97,16 @@ async function currentService(context: Context, ref: string): Promise<Normalized
 
 async function requestFor(
   context: Context,
-  before: NormalizedServiceSpec,
+  service: NormalizedService,
   { given, pinned }: { readonly given: FlagValues; readonly pinned: Pinned | undefined },
 ): Promise<Pick<PlanServiceRequest, "spec" | "imageVolumes">> {
+  const { spec: before } = service;
   const { spec: updated, warnings } = withSupportedLogs(updatedSpec(before, given, context.env), given);
   for (const warning of warnings) warn(context, warning);
   await checkIsolationKnown(context, [updated]);
-  const spec = pinned === undefined ? updated : withPinnedImage(updated, pinned);
+  const mode = given["mountAdd"] === undefined || given["resolveImage"] === false ? "never" : "always";
+  const mounted = await pinnedMounts(context, updated, { before: service, mode });
+  const spec = pinned === undefined ? mounted : withPinnedImage(mounted, pinned);
   const { container } = before.task;
   const domain = registryOfImage(container.image);
   // Removing a mount can expose a VOLUME of the image, so query the registry even though the image is unchanged.
@@ -120,7 +124,7 @@ async function imageAfter(context: Context, ref: string, { image }: FlagValues):
 async function planUpdate(context: Context, ref: string, given: FlagValues): Promise<void> {
   const service = await currentService(context, ref);
   const pinned = await newlyPinned(context, service, given);
-  await showPlan(context, { id: service.id, ...(await requestFor(context, service.spec, { given, pinned })) });
+  await showPlan(context, { id: service.id, ...(await requestFor(context, service, { given, pinned })) });
 }
 
 function updateWithRollback(context: Context, ref: string, given: FlagValues): Promise<void> {

@@ -3,11 +3,12 @@
 import type { ImageVolumes, RegistryLogin } from "../../../proto/gen/specs.ts";
 import type { StackService, StackSpec } from "../../../proto/gen/stacks.ts";
 import { parseImageReference } from "../../../proto/model/image/reference.ts";
-import { normalizeService } from "../../../proto/model/objects.ts";
+import { type NormalizedService, normalizeService, normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { pinnedImageOf, withPinnedImage } from "../../../proto/model/image/service-image.ts";
 import type { Context } from "../context.ts";
 import { storedCredentials } from "../registry/stored-credentials.ts";
 import { type Pinned, imageVolumesOf, lookUpImage } from "../service/pinned-image.ts";
+import { pinnedMounts } from "../service/pinned-mounts.ts";
 import { servicesOf } from "./lists.ts";
 
 /** High enough that an unresponsive registry costs a stack only one timeout. */
@@ -26,16 +27,20 @@ export async function withDigests(
   mode: string,
   built: ReadonlyMap<string, Pinned> = new Map(),
 ): Promise<PinnedStack> {
-  const found = mode === "never" ? new Map<StackService, Pinned>() : await lookUp(context, stack, { mode, built });
+  const deployed = mode === "never" ? [] : await deployedServices(context, stack.name);
+  const found =
+    mode === "never" ? new Map<StackService, Pinned>() : await lookUp(context, stack, { mode, built, deployed });
   const services: StackService[] = [];
   const volumes = new Map<string, ImageVolumes | undefined>();
   for (const service of stack.services) {
     const image = imageOf(service);
     const pinned = found.get(service) ?? built.get(image);
-    const spec =
+    const own =
       service.spec && pinned !== undefined && pinned.digest !== ""
         ? withPinnedImage(service.spec, pinned)
         : service.spec;
+    const before = deployed.find((each) => each.spec.name === own?.name);
+    const spec = own && (await pinnedMounts(context, normalizeServiceSpec(own), { before, mode }));
     if (!volumes.has(image)) volumes.set(image, await imageVolumesOf(context, spec, pinned));
     services.push({ ...service, spec, imageVolumes: volumes.get(image) });
   }
@@ -47,11 +52,16 @@ export async function withDigests(
 async function lookUp(
   context: Context,
   stack: StackSpec,
-  { built, mode }: { readonly mode: string; readonly built: ReadonlyMap<string, Pinned> },
+  {
+    built,
+    deployed,
+    mode,
+  }: {
+    readonly mode: string;
+    readonly built: ReadonlyMap<string, Pinned>;
+    readonly deployed: readonly NormalizedService[];
+  },
 ): Promise<ReadonlyMap<StackService, Pinned>> {
-  const deployed = (await servicesOf(context, stack.name)).flatMap(({ service }) =>
-    service === undefined ? [] : [normalizeService(service)],
-  );
   const running = new Map(deployed.map((service) => [service.spec.name, pinnedImageOf(service)]));
   const questions = stack.services
     .map((service) => ({ service, reference: imageOf(service), current: running.get(service.spec?.name ?? "") }))
@@ -77,6 +87,12 @@ async function lookUp(
   };
   await Promise.all(Array.from({ length: LOOKUPS_AT_ONCE }, work));
   return found;
+}
+
+async function deployedServices(context: Context, stack: string): Promise<readonly NormalizedService[]> {
+  return (await servicesOf(context, stack)).flatMap(({ service }) =>
+    service === undefined ? [] : [normalizeService(service)],
+  );
 }
 
 function imageOf({ spec }: Pick<StackService, "spec">): string {

@@ -6,7 +6,7 @@ import type { Random } from "../../../proto/base/random.ts";
 import { RegistryCredential } from "../../../proto/gen/objects.ts";
 import type { RegistryLogin } from "../../../proto/gen/specs.ts";
 import { newId } from "../../../proto/model/ids.ts";
-import { registryOfImage } from "../../../proto/model/image/reference.ts";
+import { registriesOf } from "../../../proto/model/image/mounted-images.ts";
 import {
   CredentialState,
   hasSucceeded,
@@ -46,17 +46,20 @@ export function checkedCredentials(
   );
 }
 
-/** Stores the credentials for the registry of the service's image, if any. A few earlier ones remain as fallbacks. */
+/** Stores the credentials for the registries of the service's images, if any. A few earlier ones remain as fallbacks. */
 export function addServiceCredentials(
   tx: WriteTx,
   service: NormalizedService,
   logins: readonly NormalizedRegistryCredential[],
 ): void {
-  const registry = registryOfImage(service.spec.task.container.image);
-  const login = logins.find(({ spec }) => spec.registry === registry);
-  if (login === undefined) return;
+  for (const login of logins)
+    if (registriesOf(service.spec.task.container).has(login.spec.registry)) addCredential(tx, service, login);
+}
+
+function addCredential(tx: WriteTx, service: NormalizedService, login: NormalizedRegistryCredential): void {
+  const { registry } = login.spec;
   const specs = [...specsOf(service), ...tx.revisions.byService(service.id).map(({ spec }) => spec)];
-  const registries = new Set(specs.map((spec) => registryOfImage(spec.task.container.image)));
+  const registries = new Set(specs.flatMap((spec) => [...registriesOf(spec.task.container)]));
   const stored = tx.registryCredentials.byService(service.id);
   const earlier = newestFirst(stored.filter(({ spec }) => spec.registry === registry));
   const kept = new Set([

@@ -13,6 +13,7 @@ import type {
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
+import { imagesOf } from "../../../proto/model/image/mounted-images.ts";
 import { imageDigestOf } from "../../../proto/model/image/service-image.ts";
 import { isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
 import type { Caller } from "../../../proto/rpc/caller.ts";
@@ -152,7 +153,9 @@ export class ImageSources {
       .byNode(nodeId)
       .some(
         ({ desiredState, spec, status }) =>
-          imageDigestOf(spec.container) === digest && wantsToRun(desiredState) && !isTerminal(status.state),
+          imagesOf(spec.container).some((image) => imageDigestOf(image) === digest) &&
+          wantsToRun(desiredState) &&
+          !isTerminal(status.state),
       );
   }
 

@@ -5,6 +5,7 @@
 import { withDeadline } from "../../../../proto/base/abort.ts";
 import type { PinnedImage, ResolveImageResponse } from "../../../../proto/gen/local.ts";
 import type { ImageVolumes } from "../../../../proto/gen/specs.ts";
+import { withPinnedMounts } from "../../../../proto/model/image/mounted-images.ts";
 import { registryOfImage, tagOfImage } from "../../../../proto/model/image/reference.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import {
@@ -41,7 +42,28 @@ export async function withImagePinned(
   const leaves = localImage === undefined || digest === "" ? localImageWarning(current, { image, digest }) : "";
   // The Docker CLI has already warned that the image has no digest.
   const isReported = found?.failure !== undefined && found.digest === "" && isDockerCli(call.request);
-  return { spec: pinned, warnings: [(isReported ? "" : found?.warning) || leaves].filter((text) => text !== "") };
+  return {
+    spec: await withLocalMounts(pinned, call),
+    warnings: [(isReported ? "" : found?.warning) || leaves].filter((text) => text !== ""),
+  };
+}
+
+/** Pins newly mounted images that are local, because other nodes fetch them by digest. Nodes resolve the others. */
+function withLocalMounts(
+  spec: NormalizedServiceSpec,
+  { backend, before, request }: Call,
+): Promise<NormalizedServiceSpec> {
+  return withPinnedMounts(spec, {
+    before,
+    lookUp: async (query) => {
+      if (query.current !== undefined) return undefined;
+      const found = await backend.components.lookup.resolve(
+        { ...query, login: undefined, isOffline: true },
+        request.signal,
+      );
+      return found.local === undefined ? undefined : found;
+    },
+  });
 }
 
 /** Returns undefined to keep the image as the client sent it. */

@@ -5,6 +5,8 @@ import type { DeviceMapping, MachineOptions } from "../../../../proto/gen/contai
 import type { Fields } from "../fields.ts";
 import { readDeviceRequests } from "./device-requests.ts";
 
+const WRITABLE_CGROUPS = /^writable-cgroups([=:](?i:t|true|1|f|false|0))?$/;
+
 export function readIsolation(host: Fields): Partial<MachineOptions> {
   const mode = (key: string, words: readonly string[]): string => {
     const text = host.string(key);
@@ -29,7 +31,13 @@ export function readIsolation(host: Fields): Partial<MachineOptions> {
     shmBytes: host.integer("ShmSize", { min: 0 }),
     unmasked: ["MaskedPaths", "ReadonlyPaths"].every((key) => host.has(key) && host.strings(key).length === 0),
     annotations: host.stringMap("Annotations"),
+    writableCgroups: readWritableCgroups(host),
   };
+}
+
+function readWritableCgroups(host: Fields): boolean | undefined {
+  const option = host.strings("SecurityOpt").findLast((text) => WRITABLE_CGROUPS.test(text));
+  return option === undefined ? undefined : !/[=:](f|false|0)$/i.test(option);
 }
 
 function readDevice(given: Fields): DeviceMapping {
@@ -51,11 +59,12 @@ export function readSecurity(host: Fields): { readonly seccomp: string; readonly
     else if (name === "no-new-privileges" && /^(|true|false|1|0)$/i.test(value))
       security.noNewPrivileges = !/^(false|0)$/i.test(value);
     else if (
-      !["apparmor=unconfined", "label=disable", "disable=", "writable-cgroups=false"].includes(`${name}=${value}`)
+      !["apparmor=unconfined", "label=disable", "disable="].includes(`${name}=${value}`) &&
+      !WRITABLE_CGROUPS.test(text)
     )
       throw host.invalid(
         "SecurityOpt",
-        `"${text.slice(0, 80)}" is not supported: tsswarm supports seccomp and no-new-privileges, but not AppArmor or SELinux`,
+        `"${text.slice(0, 80)}" is not supported: tsswarm supports seccomp, no-new-privileges and writable-cgroups, but not AppArmor or SELinux`,
       );
   }
   return security;
