@@ -48,6 +48,7 @@ export { withChanges } from "./builder/commit-changes.ts";
 export type { ImageRunConfig } from "./image/image-config.ts";
 export { type EngineEvent, EventBus, attributeEventsTo } from "./engine/events.ts";
 export { ContainerEngine } from "./engine/engine.ts";
+export { legacyLinks } from "./engine/links.ts";
 export type { EngineOptions } from "./engine/deps.ts";
 export { CacheRecords } from "./builder/cache/records.ts";
 export { openBuilder } from "./builder/open.ts";

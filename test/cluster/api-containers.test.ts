@@ -143,12 +143,29 @@ test("a link is a further name of its target, and an exec of a stopped container
   await create("app", "true", { HostConfig: { Links: [`${Id}:store`] } });
   assert.partialDeepStrictEqual(await api.ok("GET /containers/app/store/json"), { Id });
   assert.equal(await api.refusal("GET /containers/app/other/json"), "404 No such container: app/other");
+  assert.partialDeepStrictEqual(await api.ok("GET /containers/app/json"), {
+    HostConfig: { Links: ["/db:/app/store"] },
+  });
+  assert.equal(await names({ name: ["db"] }), "app/store,/db");
+  assert.equal(await lab.run("ps", "-a", "--format", "{{.Names}}"), "app\ndb\n");
   await api.ok("POST /containers/db/start");
   const exec = await api.ok<{ Id: string }>("POST /containers/db/exec", { Cmd: ["sleep", "600"], Tty: true });
   await api.ok(`POST /exec/${exec.Id}/start`, { Detach: true });
   await api.ok("POST /containers/db/kill");
   assert.match(await api.refusal(`POST /exec/${exec.Id}/resize?w=80&h=24`), /^409 .*is not running/);
   for (const name of ["app", "db"]) await api.ok(`DELETE /containers/${name}`);
+});
+
+test("a container reads back as it was sent, and the CLI prints its own form", async () => {
+  const HostConfig = { CapAdd: [], Init: false, Runtime: "runc", CpuQuota: -1, BlkioWeight: 300 };
+  await api.ok("POST /containers/create?name=sent", { Image: IMAGE, Shell: ["sh"], HostConfig });
+  assert.partialDeepStrictEqual(await api.ok("GET /containers/sent/json"), {
+    Config: { Shell: ["sh"] },
+    HostConfig: { ...HostConfig, Dns: null, PortBindings: null },
+  });
+  const format = "{{json .HostConfig.CapAdd}} {{json .HostConfig.Dns}} {{.HostConfig.Runtime}}";
+  assert.equal(await lab.run("inspect", "-f", format, "sent"), "null [] tsswarm\n");
+  await api.ok("DELETE /containers/sent");
 });
 
 test("lists are filtered and reflect each change, and prune keeps running and named objects", async () => {

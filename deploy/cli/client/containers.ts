@@ -205,3 +205,8 @@ async function exitCodeOf(results: AsyncIterable<Responses["POST /containers/{re
   if (message !== "") throw daemonError("FailedPrecondition", message);
   return result.StatusCode;
 }
+
+/** The container's name without the slash. The other names, such as "/app/store", come from links. */
+export function ownName({ Names }: ContainerSummary): string {
+  return Names.find((name) => name.lastIndexOf("/") === 0)?.slice(1) ?? "";
+}

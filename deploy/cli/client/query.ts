@@ -19,3 +19,6 @@ export function filtersQuery(filters: readonly Filter[] = []): string | undefine
     ? undefined
     : JSON.stringify(Object.fromEntries(filters.map(({ key }) => [key, filterValues(filters, key)])));
 }
+
+/** Requests an object in the form that the CLI has always printed, instead of the form that dockerd returns. */
+export const OWN_FORM = { "tsswarm-form": true } as const;

@@ -6,7 +6,7 @@ import type { Filter } from "../../../proto/gen/control.ts";
 import type { JsonObject } from "../../docker/json/container/host-config.ts";
 import type { EventMessage } from "../../docker/json/responses.ts";
 import { daemonError } from "./errors.ts";
-import { type TimeRange, filtersQuery } from "./query.ts";
+import { OWN_FORM, type TimeRange, filtersQuery } from "./query.ts";
 import { type Transports, daemonStatus, httpIfServed } from "./transports.ts";
 
 export type ObjectKind =
@@ -42,7 +42,7 @@ export class SystemClient {
     const ref = given.replace(/^\//, "");
     if (ref === "") throw invalid("invalid name or ID: value is empty");
     const end = kind === "container" || kind === "image" ? "/json" : "";
-    return http.object(`GET /${kind}s/{ref}${end}`, { ref, query: { size, insertDefaults: true } });
+    return http.object(`GET /${kind}s/{ref}${end}`, { ref, query: { size, insertDefaults: true, ...OWN_FORM } });
   }
 
   async *events(

@@ -5,6 +5,7 @@ import { FileKind } from "../../../proto/gen/files.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
+import { ownName } from "../client/containers.ts";
 import type { Context } from "../context.ts";
 
 /** Short, because the user is waiting at the prompt. */
@@ -27,7 +28,7 @@ function fileNames(kind: FileKind): NameQuery {
 const KINDS: Readonly<Record<string, NameQuery>> = {
   container: async (context, signal) => {
     const listing = (await context.containers()).list({ all: true });
-    return (await abortable(listing, signal)).map(({ Names }) => Names[0]?.slice(1));
+    return (await abortable(listing, signal)).map(ownName);
   },
   service: async (context, signal) => {
     const { services } = await collectPages((await context.control()).listServices(ALL, { signal }));

@@ -3,6 +3,7 @@
 import type { Command } from "commander";
 import { humanDuration, printDecimalBytes } from "../../../proto/base/units.ts";
 import type { ContainerSummary } from "../../docker/json/responses.ts";
+import { ownName } from "../client/containers.ts";
 import type { Context } from "../context.ts";
 import { ellipsis } from "../format/ellipsis.ts";
 import { labelTexts } from "../format/labels.ts";
@@ -68,7 +69,7 @@ function rowOf(
     Labels: labelTexts(container.Labels).join(","),
     LocalVolumes: String(Mounts.filter(({ Driver }) => Driver === "local").length),
     Mounts: Mounts.map(({ Name, Source }) => cut(Name ?? Source, 15)).join(","),
-    Names: container.Names.map((name) => name.slice(1)).join(","),
+    Names: ownName(container),
     Networks: Object.keys(container.NetworkSettings.Networks).join(","),
     Ports: portsText(container.Ports),
     RunningFor: `${humanDuration(nowMs - Created * 1_000)} ago`,

@@ -15,12 +15,24 @@ export function busyboxFiles(): Buffer {
   ]);
 }
 
+/** The docker CLI sends these empty, and they read back that way. */
+const CLI_HOST_CONFIG = {
+  ...{ PortBindings: {}, Dns: [], DnsOptions: [], DnsSearch: [], Devices: [], Ulimits: [], BlkioWeightDevice: [] },
+  ...{ BlkioDeviceReadBps: [], BlkioDeviceWriteBps: [], BlkioDeviceReadIOps: [], BlkioDeviceWriteIOps: [] },
+};
+
 async function create(
   { api }: Player,
   name: string,
   { script, ...more }: { readonly script: string; readonly [field: string]: unknown },
 ): Promise<void> {
-  await api.ok(`POST /containers/create?name=${name}`, { Image: "busybox", Cmd: ["sh", "-c", script], ...more });
+  const HostConfig = { ...CLI_HOST_CONFIG, ...(more["HostConfig"] as object | undefined) };
+  await api.ok(`POST /containers/create?name=${name}`, {
+    Image: "busybox",
+    Cmd: ["sh", "-c", script],
+    ...more,
+    HostConfig,
+  });
 }
 
 async function run(...[player, name, config]: Parameters<typeof create>): Promise<void> {

@@ -39,15 +39,15 @@ const PLAIN: FilterTable<ContainerView> = {
   volume: (value) => (view) => view.mounts.some(({ mount }) => mount.source === value || mount.target === value),
 };
 
-/** Returns the matching containers, newest first. */
+/** `views` has all containers, newest first. */
 export async function filterContainers(
+  views: readonly ContainerView[],
   filters: readonly Filter[],
   components: AgentComponents,
 ): Promise<ContainerView[]> {
   const { engine } = components;
   const descendants = new Map<string, ReadonlySet<string>>();
   for (const ref of filterValues(filters, "ancestor")) descendants.set(ref, await descendantImages(ref, components));
-  const views = engine.list().map((container) => container.view());
   const indexOf = (ref: string): number => views.map(({ id }) => id).indexOf(engine.find(ref).id);
   const holds = compileFilters(filters, {
     ancestor: (ref) => (view) => descendants.get(ref)?.has(view.imageId) === true,

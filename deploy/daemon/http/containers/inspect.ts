@@ -19,18 +19,20 @@ import type { ContainerDetails, ContainerSummary } from "../../../docker/json/re
 import { type Json, compact, isoTime } from "../../../docker/json/value.ts";
 import { json } from "../server/response.ts";
 import type { CheckedRoute } from "../route.ts";
+import { dockerDetails } from "./docker-form.ts";
 import { exposedOf, networkModeOf, networkSettingsJson } from "./network-json.ts";
 import { stateJson } from "./state-json.ts";
 
 export const STORAGE_DRIVER = "overlay2";
 
+/** Only the tsswarm CLI sends `tsswarm-form`. */
 export const inspect: CheckedRoute<"GET /containers/{ref}/json"> = async ({ query, ref, signal }, { components }) => {
   const view = components.engine.find(ref).view();
   const { container, options } = view.config;
   const requested = requestedConfigOf(view.config);
   const [path = "", ...args] = [...container.command, ...container.args];
   const paths = (usual: readonly string[]): Json => (options.privileged ? null : options.unmasked ? [] : usual);
-  return json({
+  const details = {
     Id: view.id,
     Created: isoTime(view.createdAtMs),
     Path: path,
@@ -55,7 +57,8 @@ export const inspect: CheckedRoute<"GET /containers/{ref}/json"> = async ({ quer
     Config: configJson(view, requested),
     NetworkSettings: networkSettingsJson(view, requested),
     ...(query.boolean("size") ? await sizesOf(view, components, signal) : {}),
-  });
+  };
+  return json(query.boolean("tsswarm-form") ? details : dockerDetails(details, { view, requested }));
 };
 
 function filesJson({ dir, id, logPath, state }: ContainerView): JsonObject {

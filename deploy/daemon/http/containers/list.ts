@@ -1,6 +1,6 @@
 // GET /containers/json and POST /containers/prune.
 
-import type { ContainerView } from "../../../../agent/index.ts";
+import { type ContainerView, legacyLinks } from "../../../../agent/index.ts";
 import { isSwarmError } from "../../../../proto/base/errors.ts";
 import { compileFilters } from "../../../../proto/model/filters.ts";
 import { byUntil, labelFilters } from "../../../../proto/model/prune-filters.ts";
@@ -9,6 +9,7 @@ import { type JsonObject, listOrNull } from "../../../docker/json/container/host
 import type { ContainerSummary } from "../../../docker/json/responses.ts";
 import { JSON_TYPE, json } from "../server/response.ts";
 import type { Backend, CheckedRoute, Route } from "../route.ts";
+import { dockerSummary } from "./docker-form.ts";
 import { filterContainers } from "./filters.ts";
 import { mountsJson, sizesOf } from "./inspect.ts";
 import { networkModeOf, networksJson, portsJson } from "./network-json.ts";
@@ -25,7 +26,9 @@ export const list: Route = async ({ query, signal }, backend) => {
     if (query.string(key) !== "") filters.push({ key, values: [query.string(key)] });
   const limit = query.integer("limit") ?? 0;
   const wantsAll = query.boolean("all") || limit > 0 || filters.some(({ key }) => key === "status");
-  const views = (await filterContainers(filters, backend.components))
+  const all = backend.components.engine.list().map((container) => container.view());
+  const namesOf = namesAmong(all);
+  const views = (await filterContainers(all, filters, backend.components))
     .filter(({ state }) => wantsAll || isRunning(state))
     .slice(0, limit > 0 ? limit : undefined);
   if (query.boolean("size")) return json(await sizedSummaries(views, backend, signal));
@@ -33,7 +36,7 @@ export const list: Route = async ({ query, signal }, backend) => {
   const texts = views.map((view) => {
     const text = cachedSummaries.get(view) ?? JSON.stringify(summaryJson(view)).slice(0, -1);
     if (!isRunning(view.state)) cachedSummaries.set(view, text);
-    return `${text},"Status":"${statusText(view.state, nowMs)}"}`;
+    return `${text},"Names":${JSON.stringify(namesOf(view))},"Status":"${statusText(view.state, nowMs)}"}`;
   });
   return { kind: "whole", status: 200, headers: JSON_TYPE, body: `[${texts.join(",")}]\n` };
 };
@@ -44,22 +47,33 @@ export async function sizedSummaries(
   signal: AbortSignal,
 ): Promise<ContainerSummary[]> {
   const summaries: ContainerSummary[] = [];
+  const namesOf = namesAmong(backend.components.engine.list().map((container) => container.view()));
   for (const view of views) {
     const sizes = await sizesOf(view, backend.components, signal);
-    summaries.push({ ...summaryJson(view), ...sizes, Status: statusText(view.state, backend.clock.now()) });
+    summaries.push({
+      ...summaryJson(view),
+      ...sizes,
+      Names: namesOf(view),
+      Status: statusText(view.state, backend.clock.now()),
+    });
   }
   return summaries;
 }
 
-/** Omits Status, which depends on the current time. */
+/** A container has a further name for each link to it. */
+function namesAmong(all: readonly ContainerView[]): (view: ContainerView) => readonly string[] {
+  const links = Map.groupBy(all.flatMap(legacyLinks), ({ target }) => target);
+  return (view) => [view, ...(links.get(view.name) ?? [])].map(({ name }) => `/${name}`).sort();
+}
+
+/** Omits Status, which depends on the current time, and Names, which depends on other containers. */
 function summaryJson(
   view: ContainerView,
-): Omit<ContainerSummary, "Status"> & { readonly ImageID: string; readonly HostConfig: JsonObject } {
+): Omit<ContainerSummary, "Status" | "Names"> & { readonly ImageID: string; readonly HostConfig: JsonObject } {
   const { args, command, image, labels } = view.config.container;
   const requested = requestedConfigOf(view.config);
-  return {
+  const summary = {
     Id: view.id,
-    Names: [`/${view.name}`],
     Image: image,
     ImageID: view.imageId,
     Command: [...command, ...args].map((word, at) => (at > 0 && word.includes(" ") ? `'${word}'` : word)).join(" "),
@@ -71,6 +85,7 @@ function summaryJson(
     NetworkSettings: { Networks: networksJson(view) },
     Mounts: mountsJson(view, requested),
   };
+  return dockerSummary(summary, { view, requested });
 }
 
 /** Skips task containers, which the cluster removes. */

@@ -41,7 +41,7 @@ export function portsJson(view: ContainerView, requested: RequestedConfig): read
 export function networkSettingsJson(
   view: ContainerView,
   requested: RequestedConfig,
-): JsonObject & ContainerDetails["NetworkSettings"] {
+): JsonObject & ContainerDetails["NetworkSettings"] & { readonly Networks: JsonObject } {
   const { pid } = view.state;
   const bridge = view.networks.find(({ name }) => name === "bridge");
   return {

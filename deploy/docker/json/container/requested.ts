@@ -6,6 +6,7 @@ import { Fields } from "../fields.ts";
 import type { Json } from "../value.ts";
 import { mountJson, requestedMountJson } from "../mount.ts";
 import { readConsoleSize } from "./read-process.ts";
+import { type VerbatimValues, readVerbatim } from "./verbatim.ts";
 
 export interface RequestedConfig {
   readonly attach: { readonly AttachStdin: boolean; readonly AttachStdout: boolean; readonly AttachStderr: boolean };
@@ -27,6 +28,8 @@ export interface RequestedConfig {
   readonly securityOptions: readonly string[];
   readonly logOptions: Readonly<Record<string, string>>;
   readonly idFile: string;
+  /** Absent for task containers, and for containers that release 0.2.0 created. */
+  readonly verbatim?: VerbatimValues | undefined;
 }
 
 export function readRequestedConfig(
@@ -55,10 +58,11 @@ export function readRequestedConfig(
     securityOptions: host.strings("SecurityOpt"),
     logOptions: host.object("LogConfig").stringMap("Config"),
     idFile: host.string("ContainerIDFile"),
+    verbatim: readVerbatim(body),
   };
 }
 
-const EMPTY = readRequestedConfig(Fields.of({}), { networkMode: "", bindings: Infinity });
+const EMPTY = { ...readRequestedConfig(Fields.of({}), { networkMode: "", bindings: Infinity }), verbatim: undefined };
 
 /** For a container that no client created, derives an equivalent request from its configuration. */
 export function requestedConfigOf({ description, container }: ContainerConfig): RequestedConfig {
