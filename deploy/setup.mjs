@@ -43,7 +43,7 @@ const PACKAGES = {
   cluster: [...TEST, "python3-docker", "musl-tools", ...POSTGRES_LIBRARIES],
   network: [...RUN, "wrk", "dbus-daemon", "dbus-system-bus-common", "python3-dbus", "python3-gi", "procps"],
   images: RUN,
-  docker: [...TEST, "python3-cryptography", "python3-docker", "python3-yaml"],
+  docker: [...TEST, "python3-cryptography", "python3-docker", "python3-yaml", ...POSTGRES_LIBRARIES],
   stateful: [...RUN, "git", ...POSTGRES_LIBRARIES],
   vm: [...RUN, "qemu-system-x86", "qemu-system-arm", "mmdebstrap", "e2fsprogs", "kmod", ...POSTGRES_LIBRARIES],
   bench: [...RUN, "crun", "etcd-server", "iperf3", "nginx-light", "wrk"],
@@ -87,13 +87,17 @@ const TOOLS = {
   cluster: ["prometheus", "postgresql"],
   network: ["image-peers", "firewalls"],
   images: ["registry-tools", "build-peers"],
-  docker: ["dockerd", "runc", "ansible"],
+  docker: ["dockerd", "runc", "ansible", "postgresql"],
   stateful: ["postgresql", "etcd", "rabbitmq"],
   vm: ["postgresql"],
   bench: ["registry-tools", "build-peers", "image-peers"],
 };
 
-const BUILDX = "docker-buildx=0.34.1";
+/** Programs that Debian 12 lacks, by profile. They come from conda-forge, and tests that need a missing one are skipped. */
+const CONDA = {
+  images: { dir: "buildx", name: "docker-buildx", version: "0.34.1" },
+  docker: { dir: "traefik", name: "traefik", version: "3.7.1" },
+};
 
 /** The last line overrides flags inherited from an npm that runs "prepare": `npm pack --dry-run`, `npm install --global`. */
 const NPM_FLAGS = [
@@ -222,14 +226,13 @@ async function unpackTools(name) {
   rmSync(draft, { recursive: true });
 }
 
-/** Debian 12 has no buildx package, so it comes from conda-forge. Without it, the tests that need it are skipped. */
-function fetchBuildx() {
-  const dir = join(STAMPS, "buildx");
-  if (existsSync(join(dir, "bin/docker-buildx"))) return;
-  log(`installing ${BUILDX} from conda-forge`);
-  const args = ["create", "-q", "-y", "-p", dir, "--override-channels", "-c", "conda-forge", BUILDX];
+function fetchFromConda({ dir, name, version }) {
+  const prefix = join(STAMPS, dir);
+  if (existsSync(join(prefix, "bin", name))) return;
+  log(`installing ${name} ${version} from conda-forge`);
+  const args = ["create", "-q", "-y", "-p", prefix, "--override-channels", "-c", "conda-forge", `${name}=${version}`];
   const { error, status, stderr } = spawnSync("micromamba", args, { encoding: "utf8", timeout: 300_000 });
-  if (status !== 0) log(`continuing without buildx, because micromamba failed: ${error?.message ?? stderr}`);
+  if (status !== 0) log(`continuing without ${name}, because micromamba failed: ${error?.message ?? stderr}`);
 }
 
 if (process.platform !== "linux") fail(`unsupported platform ${process.platform}: tsswarm runs on Linux`);
@@ -306,4 +309,4 @@ await complete(
   }),
 );
 for (const name of TOOLS[profile] ?? []) await complete(unpackTools(name));
-if (profile === "images") fetchBuildx();
+if (profile in CONDA) fetchFromConda(CONDA[profile]);

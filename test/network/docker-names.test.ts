@@ -1,5 +1,5 @@
 // Resolves every form of name on tsswarm and on a real dockerd in swarm mode, both running the same stack. Where they
-// differ on purpose, the row has Docker's answer too, and docs/guide/from-swarm.md gives the reason.
+// differ on purpose, the row has Docker's answer too, and docs/reference/swarm-differences.md says why.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";

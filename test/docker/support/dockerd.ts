@@ -15,15 +15,17 @@ export const DOCKER_CLI: string = cachePath("dockerd/usr/bin/docker");
 const PROGRAMS = ["dockerd/usr/bin", "dockerd/usr/sbin", "runc/usr/sbin"].map(cachePath);
 const DEMO_IMAGE = join(import.meta.dirname, "../../../dist/demo-image.tar");
 const ADDRESS = "192.168.200.1";
+/** Not the default, which a neighbor uses. */
+const PORT = 2378;
 const TIMEOUT_MS = 60_000;
 
-/** Runs as PID 1 until its standard input closes, so that nothing outlives the test process. */
-const INIT = `
-  set -e
-  mount -t tmpfs run /run
+const PRIVATE_NETWORK = `
   ip link add eth0 type veth peer name eth1
   ip address add ${ADDRESS}/24 dev eth0
-  for device in lo eth0 eth1; do ip link set $device up; done
+  for device in lo eth0 eth1; do ip link set $device up; done`;
+/** Runs as PID 1 until its standard input closes, so that nothing outlives the test process. */
+const INIT = `
+  mount -t tmpfs run /run
   dockerd --config-file "$1/daemon.json" >"$1/log" 2>&1 &
   read -r _`;
 
@@ -35,24 +37,38 @@ export interface Dockerd {
   stop(): Promise<void>;
 }
 
+/** A lab node on which dockerd runs beside tsswarmd. */
+export interface Neighbor {
+  readonly netns: string;
+  readonly address: string;
+}
+
 /** Resolves once the swarm exists and has the image `tsswarm/demo:1`. */
-export async function startDockerd(): Promise<Dockerd> {
+export async function startDockerd(neighbor?: Neighbor): Promise<Dockerd> {
   const dir = mkdtempSync(join(tmpdir(), "tsswarm-dockerd-"));
   const socket = join(dir, "sock");
   const cgroup = `/${basename(dir)}`;
   const config = {
     "data-root": join(dir, "data"),
-    hosts: [`unix://${socket}`],
+    hosts: [`unix://${socket}`, "unix:///run/docker.sock"],
     "cgroup-parent": cgroup,
     "exec-opts": ["native.cgroupdriver=cgroupfs"],
     iptables: false,
     ip6tables: false,
   };
   writeFileSync(join(dir, "daemon.json"), JSON.stringify(config));
-  const init = spawn("unshare", ["--net", "--pid", "--mount-proc", "--kill-child", "sh", "-c", INIT, "sh", dir], {
-    env: { ...process.env, PATH: [...PROGRAMS, process.env["PATH"]].join(delimiter) },
-    stdio: ["pipe", "ignore", "inherit"],
-  });
+  const [program, net, script] =
+    neighbor === undefined
+      ? ["unshare", "--net", PRIVATE_NETWORK + INIT]
+      : ["nsenter", `--net=/run/netns/${neighbor.netns}`, INIT];
+  const init = spawn(
+    program,
+    [net, "unshare", "--pid", "--mount-proc", "--kill-child", "sh", "-ec", script, "sh", dir],
+    {
+      env: { ...process.env, PATH: [...PROGRAMS, process.env["PATH"]].join(delimiter) },
+      stdio: ["pipe", "ignore", "inherit"],
+    },
+  );
   const exited = once(init, "exit");
   const dockerd: Dockerd = {
     socket,
@@ -65,7 +81,7 @@ export async function startDockerd(): Promise<Dockerd> {
     },
   };
   try {
-    await prepare(dockerd);
+    await prepare(dockerd, neighbor?.address ?? ADDRESS);
   } catch (cause) {
     const log = readFileSync(join(dir, "log"), { encoding: "utf8", flag: "a+" });
     await dockerd.stop();
@@ -74,11 +90,11 @@ export async function startDockerd(): Promise<Dockerd> {
   return dockerd;
 }
 
-async function prepare(dockerd: Dockerd): Promise<void> {
+async function prepare(dockerd: Dockerd, address: string): Promise<void> {
   const deadlineMs = performance.now() + TIMEOUT_MS;
   while ((await dockerd.docker(["version"])).code !== 0 && performance.now() < deadlineMs) await sleep(200);
   for (const args of [
-    ["swarm", "init", "--advertise-addr", ADDRESS],
+    ["swarm", "init", "--advertise-addr", address, "--listen-addr", `${address}:${PORT}`],
     ["load", "-i", DEMO_IMAGE],
   ]) {
     const { code, stderr } = await dockerd.docker(args);

@@ -1,0 +1,84 @@
+// Runs the commands of docs/guide/from-swarm.md, to move a stack with Traefik and PostgreSQL from dockerd to tsswarm on
+// the same node.
+
+import assert from "node:assert/strict";
+import { copyFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { test } from "node:test";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
+import { BIN_DIR } from "../../deploy/lab/process.ts";
+import { writeTar } from "../../deploy/packaging/demo-image/tar-writer.ts";
+import { postgresStandIn } from "../cluster/support/example-images.ts";
+import { openTestLab } from "../cluster/support/test-lab.ts";
+import { eventually } from "../cluster/support/timeouts.ts";
+import { file } from "../stateful/support/debian-image.ts";
+import { cachePath } from "../support/setup-cache.ts";
+import { DOCKER_CLI, startDockerd } from "./support/dockerd.ts";
+
+const TRAEFIK = cachePath("traefik/bin/traefik");
+/** Traefik is position-independent, so it needs a loader but no libraries. */
+const LOADER = process.arch === "x64" ? "lib64/ld-linux-x86-64.so.2" : "lib/ld-linux-aarch64.so.1";
+const GUIDE = readFileSync(join(import.meta.dirname, "../../docs/guide/from-swarm.md"), "utf8");
+const PSQL = "sh -c 'PGPASSWORD=$(cat /run/secrets/db_password) psql -h 127.0.0.1 -U postgres -Atc \"$0\"'";
+const SLOW = { boundMs: 120_000, stepMs: 500 };
+
+test("the guide moves a stack with its secret, config, data and port", { skip: !existsSync(TRAEFIK) }, async (t) => {
+  // With dockerd in their PATH, the daemons leave Docker's ports free.
+  process.env["PATH"] = `${process.env["PATH"]}:${cachePath("dockerd/usr/sbin")}`;
+  const lab = await openTestLab({ name: "move", workers: 1 });
+  const dockerd = await startDockerd({ netns: labNodePaths(lab.lab.name, "m1").netns, address: lab.address("m1") });
+  t.after(() => dockerd.stop());
+  const env = {
+    PATH: `${dirname(DOCKER_CLI)}:${BIN_DIR}:${process.env["PATH"]}`,
+    DOCKER_HOST: `unix://${dockerd.socket}`,
+  };
+  const sh = async (script: string) => {
+    const words = ["bash", "-eo", "pipefail", "-c", `cd ${lab.scratch}\n${script}`];
+    const { code, stderr, stdout } = await lab.on("m1", words, { env, timeoutMs: 120_000 });
+    assert.equal(code, 0, `${script}\n${stdout}${stderr}`);
+    return stdout;
+  };
+  const page = () => lab.http("w1", `http://${lab.address("m1")}:8080/`);
+  const untilServed = () =>
+    eventually(
+      async () => (await page()) === "shop é\n" || undefined,
+      () => "the site",
+      SLOW,
+    );
+
+  const postgres = postgresStandIn();
+  writeFileSync(`${lab.scratch}/postgres.tar`, postgres.archive);
+  const traefik = [file("traefik", readFileSync(TRAEFIK)), file(LOADER, readFileSync(`/${LOADER}`))];
+  writeFileSync(`${lab.scratch}/traefik.tar`, writeTar(traefik));
+  copyFileSync(join(import.meta.dirname, "support/shop.yml"), `${lab.scratch}/compose.yml`);
+  await sh(`docker import ${postgres.changes.map((change) => `-c '${change}'`).join(" ")} postgres.tar postgres:15
+    docker import -c 'ENTRYPOINT ["/traefik"]' traefik.tar traefik:3
+    docker tag tsswarm/demo:1 busybox
+    head -c 24 /dev/urandom | base64 | docker secret create db_password -
+    echo 'shop é' | docker config create site -
+    docker network create --driver overlay proxy
+    ENDPOINT_MODE=dnsrr LBSWARM=false docker stack deploy --detach=false --resolve-image never -c compose.yml shop
+    docker exec $(docker ps -qf name=shop_db) ${PSQL} 'create table orders as select generate_series(1, 1500)'
+    for image in postgres:15 traefik:3; do docker save $image | tsswarm load; done`);
+  await untilServed();
+
+  const steps = [...GUIDE.matchAll(/```sh\n(.*?)```/gs)].map(([, script = ""]) => script);
+  let output = "";
+  for (const step of steps) output += await sh(step);
+  assert.match(output, /^copied shop_data$/m);
+  assert.match(output, /^shop_data +m1 +\d+(\.\d+)?MB /m);
+  assert.equal(await sh(`tsswarm exec shop_db.1 ${PSQL} 'select count(*) from orders'`), "1500\n");
+  assert.equal(await sh("docker ps --quiet"), "");
+  await untilServed();
+
+  const copyAgain = steps.find((step) => step.includes("cp -a"));
+  assert.doesNotMatch(await sh(`${copyAgain}\ntrue`), /copied/, "a second copy must not overwrite the data");
+
+  let isUpdating = true;
+  const updated = sh("tsswarm service update --force shop_web").finally(() => (isUpdating = false));
+  const responses = new Set<string | undefined>();
+  do responses.add(await page());
+  while (isUpdating as boolean);
+  await updated;
+  assert.deepEqual([...responses], ["shop é\n"]);
+});
