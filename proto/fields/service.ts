@@ -58,6 +58,8 @@ const SERVICE_ROWS = {
     pretty: "custom",
   },
   endpoint: "nested",
+  // Docker's API derives it from the whole request.
+  dockerForm: { flag: null, docker: null, compose: null, pretty: null },
 } as const;
 
 const TASK_ROWS = {

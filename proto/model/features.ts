@@ -228,6 +228,14 @@ const DOCKER_PATHS: Feature = {
   otherwise: "leave out at first",
 };
 
+/** Until it can be stored, a service reads back as if `docker service create` had made it. */
+export const DOCKER_FORM: Feature = {
+  level: 3,
+  what: "the form in which a Docker client sent a service",
+  fields: ["ServiceSpec.dockerForm?"],
+  otherwise: "leave out at first",
+};
+
 /** A feature that code refers to (`tx.allows`, `tx.require`) is exported above and must be listed here too. */
 export const FEATURES: readonly Feature[] = [
   IMAGE_DIGEST,
@@ -252,6 +260,7 @@ export const FEATURES: readonly Feature[] = [
   MOUNT_OPTIONS,
   DOCKER_PATHS,
   WORKING_SPEC,
+  DOCKER_FORM,
   ...ISOLATION_SETTINGS,
 ];
 

@@ -5,7 +5,7 @@ import type { Filter } from "../../../proto/gen/control.ts";
 import { type NormalizedService, normalizeService } from "../../../proto/model/objects.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { effectiveSettingsJson, serviceJson } from "../../docker/json/objects.ts";
-import { mergeJson } from "../../docker/json/swarm/api-json.ts";
+import { mergeJson } from "../../docker/json/swarm/json-paths.ts";
 import { type Context, print } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
 import { nodeRef } from "../node/ref.ts";

@@ -7,6 +7,7 @@ import type { UpdateServiceRequest, UpdateServiceResponse } from "../../../proto
 import { UpdateStatus, UpdateStatus_State } from "../../../proto/gen/objects.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { hasSameSettings } from "../../../proto/model/service/docker-form.ts";
 import { isJob, modeOf } from "../../../proto/model/service/mode.ts";
 import { isPaused, isRollback, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
 import { mergeVolumePolicy } from "../../../proto/model/volume/policy.ts";
@@ -81,7 +82,7 @@ export async function updateService(
     if (request.canary !== undefined) checkCanaryBase(tx, changed);
     addServiceCredentials(tx, changed, logins);
     if (changed === service) return;
-    if (equalValues(changed.spec, service.spec)) tx.services.update(changed);
+    if (hasSameSettings(changed.spec, service.spec)) tx.services.update(changed);
     else {
       const author = authorOf(tx, context, deps.members());
       tx.services.update(addRevision(tx, changed, { id: revisionId, author, action: change.action }));
@@ -171,8 +172,12 @@ function changedService(
 ): NormalizedService {
   const { task } = service.spec;
   const { updateStatus: status } = service;
-  if (!isRollback && equalValues(spec, service.spec))
-    return isPaused(status) ? { ...service, updateStatus: resumed(status) } : service;
+  if (!isRollback && hasSameSettings(spec, service.spec)) {
+    const { dockerForm } = spec;
+    const same =
+      dockerForm === service.spec.dockerForm ? service : { ...service, spec: { ...service.spec, dockerForm } };
+    return isPaused(status) ? { ...same, updateStatus: resumed(status) } : same;
+  }
   const sameTasks = makesSameTasks(service.spec, spec);
   const isMidUpdate = sameTasks && !isRollback && (isUpdateInProgress(status) || isPaused(status));
   const previousSpec = isMidUpdate ? (withTasksOf(spec, service.previousSpec) ?? service.spec) : service.spec;

@@ -83,6 +83,7 @@ function withoutCosmeticChanges(
   const { container, restart, forceUpdate } = before.task;
   return {
     ...spec,
+    dockerForm: before.dockerForm,
     update: alike(spec.update, { had: before.update, defaults }),
     rollback: alike(spec.rollback, { had: before.rollback, defaults }),
     task: {

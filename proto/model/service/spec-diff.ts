@@ -83,7 +83,7 @@ export function fieldDifferences(before: object | undefined, after: object): rea
  * one string.
  */
 function comparable(spec: ServiceSpec, nameOf: typeof imageWithDigest): Readonly<Record<string, unknown>> {
-  const normalized = normalizeServiceSpec(spec);
+  const normalized = { ...normalizeServiceSpec(spec), dockerForm: undefined };
   const { container, placement } = normalized.task;
   const files = {
     secrets: describeFileReferences(container, "secret"),

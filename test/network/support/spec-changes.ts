@@ -52,7 +52,7 @@ export const FIRST_VERSION: Values = {
 
 export function specChanges(facts: LabFacts): readonly Change[] {
   return [
-    ...each("", { labels: { tier: "web" }, "mode.value.replicas": 3, minAvailable: 1 }),
+    ...each("", { labels: { tier: "web" }, "mode.value.replicas": 3, minAvailable: 1, dockerForm: "{}" }),
     ...each("", { "mode.value.replicas": 2, onVolumeUnavailable: VolumePolicy.EMPTY, "task.forceUpdate": 1 }),
     ...containerChanges(facts),
     ...fileChanges(facts),

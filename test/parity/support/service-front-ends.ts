@@ -5,7 +5,7 @@ import { Readable } from "node:stream";
 import { stringify } from "yaml";
 import { Fields } from "../../../deploy/docker/json/fields.ts";
 import type { Json } from "../../../deploy/docker/json/value.ts";
-import { mergeJson } from "../../../deploy/docker/json/swarm/api-json.ts";
+import { mergeJson } from "../../../deploy/docker/json/swarm/json-paths.ts";
 import type { BufferedResponse } from "../../../deploy/daemon/http/server/response.ts";
 import { Query } from "../../../deploy/daemon/http/server/query.ts";
 import type { ApiRequest } from "../../../deploy/daemon/http/server/request.ts";
@@ -80,7 +80,7 @@ export class ServiceCluster extends StackCluster {
     return cluster;
   }
 
-  /** The stored spec of the only service, without the labels that tie it to a stack. */
+  /** The stored spec of the only service, without its Docker form and the labels that tie it to a stack. */
   get spec(): NormalizedServiceSpec {
     const [service] = this.fake.view.services.all();
     if (service === undefined) throw new Error("no service is stored");
@@ -88,7 +88,7 @@ export class ServiceCluster extends StackCluster {
       Object.fromEntries(Object.entries(labels).filter(([key]) => !key.startsWith("com.docker.stack.")));
     const { labels, task } = service.spec;
     const container = { ...task.container, labels: own(task.container.labels) };
-    return { ...service.spec, labels: own(labels), task: { ...task, container } };
+    return { ...service.spec, dockerForm: undefined, labels: own(labels), task: { ...task, container } };
   }
 
   /** Throws Rejected. */

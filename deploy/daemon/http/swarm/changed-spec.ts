@@ -10,7 +10,7 @@ import type { NormalizedServiceSpec, NormalizedTaskSpec } from "../../../../prot
 import { imageWithDigest } from "../../../../proto/model/image/service-image.ts";
 import { withMemoryLimit } from "../../../../proto/model/task/swap.ts";
 import { Fields } from "../../../docker/json/fields.ts";
-import { apiSpecJson } from "../../../docker/json/swarm/api-json.ts";
+import { apiSpecJson } from "../../../docker/json/swarm/api-spec.ts";
 import { readServiceSpec } from "../../../docker/json/swarm/read-service.ts";
 
 interface Versions<T> {

@@ -12,7 +12,9 @@ import { imageWithDigest } from "../../../../proto/model/image/service-image.ts"
 import { type OfferedCredentials, offerCredentials } from "../../../../proto/rpc/service-credentials.ts";
 import { effectiveSettingsJson } from "../../../docker/json/objects.ts";
 import type { Json } from "../../../docker/json/value.ts";
-import { apiServiceJson, mergeJson } from "../../../docker/json/swarm/api-json.ts";
+import { apiServiceJson } from "../../../docker/json/swarm/api-json.ts";
+import { withDockerForm } from "../../../docker/json/swarm/api-spec.ts";
+import { mergeJson } from "../../../docker/json/swarm/json-paths.ts";
 import { serviceWarnings } from "../../../docker/json/swarm/read-container.ts";
 import { readServiceSpec } from "../../../docker/json/swarm/read-service.ts";
 import { withKnownSeccomp } from "../../../docker/json/swarm/seccomp.ts";
@@ -24,6 +26,7 @@ import type { Backend, Routes } from "../route.ts";
 import { mutationRoute, versionOf } from "./request.ts";
 import { changedSpec } from "./changed-spec.ts";
 import { networksById } from "./networks-by-id.ts";
+import { withRequestedOrders, withUnsetOrders } from "./orders.ts";
 import { imageVolumesOf, withImagePinned } from "./pinned.ts";
 import { settledService, withoutPastUpdate } from "./progress.ts";
 
@@ -36,7 +39,7 @@ export const SERVICE_ROUTES: Routes = {
     const service = withoutPastUpdate(await settledService(request, backend));
     const { spec: cluster } = await backend.control.getCluster({}, request);
     const shown = apiServiceJson(service, { withDefaults: request.query.boolean("insertDefaults") });
-    return json(mergeJson(shown, effectiveSettingsJson(service, cluster)));
+    return json(mergeJson(withUnsetOrders(shown, service.spec, request), effectiveSettingsJson(service, cluster)));
   },
   "POST /services/create": mutationRoute(create),
   "POST /services/{ref}/update": mutationRoute((request, backend) =>
@@ -62,7 +65,7 @@ async function create(request: ApiRequest, backend: Backend): Promise<ApiRespons
   const { spec: requested, warnings: ofImage } = await withImagePinned(readServiceSpec(body), { request, backend });
   const ignored = [...serviceWarnings(body), ...ofImage];
   const offered = await offerRequestCredentials(requested, request, backend);
-  const spec = { ...requested, name: requested.name || randomName(systemRandom) };
+  const spec = withDockerForm({ ...requested, name: requested.name || randomName(systemRandom) }, body);
   const imageVolumes = await imageVolumesOf(spec, { request, backend, isChanged: true });
   const { service, warnings } = await backend.control.createService(
     { spec, imageVolumes, login: offered.logins[0] },
@@ -80,13 +83,22 @@ async function update(request: ApiRequest, backend: Backend): Promise<ApiRespons
   const before = normalizeService(await control.getService({ ref: request.ref }, request));
   const { id, spec: stored } = before;
   const changed = changedSpec({ stored, requested: withKnownSeccomp(requested, { stored, version: request.version }) });
-  const { spec, warnings: ofImage } = await withImagePinned(changed, { request, backend, before });
+  const ordered = withRequestedOrders(changed, { request, body, requested });
+  const { spec, warnings: ofImage } = await withImagePinned(ordered, { request, backend, before });
   const isKept = imageWithDigest(spec.task.container) === imageWithDigest(stored.task.container);
   const offered = await offerRequestCredentials(spec, request, backend);
   const isChanged = !isKept || !isDeepStrictEqual(spec.task.container.mounts, stored.task.container.mounts);
   const imageVolumes = await imageVolumesOf(spec, { request, backend, isChanged });
   const { warnings } = await control.updateService(
-    { id, version, spec, imageVolumes, login: offered.logins[0], imageResolved: true, knowsFiles: true },
+    {
+      id,
+      version,
+      spec: withDockerForm(spec, body),
+      imageVolumes,
+      login: offered.logins[0],
+      imageResolved: true,
+      knowsFiles: true,
+    },
     request,
   );
   return json({ Warnings: orNull([...ignored, ...ofImage, ...offered.warnings, ...warnings]) });

@@ -10,14 +10,14 @@ import { jsonList } from "../server/json-list.ts";
 import type { ApiRequest } from "../server/request.ts";
 import type { Backend, Routes } from "../route.ts";
 import { loggedTask } from "./logged-tasks.ts";
-import { networksById } from "./networks-by-id.ts";
 import { upToDate } from "./progress.ts";
+import { contextOf } from "./task-context.ts";
 
 export const TASK_ROUTES: Routes = {
   "GET /tasks": list,
   "GET /tasks/{ref}": async (request, backend) => {
     const task = normalizeTask(await find(request, backend));
-    return json(apiTaskJson(task, await networksById(request, backend)));
+    return json(apiTaskJson(task, await contextOf([{ key: "service", values: [task.serviceId] }], request, backend)));
   },
 };
 
@@ -40,11 +40,11 @@ async function list(request: ApiRequest, backend: Backend): Promise<ApiResponse>
     { label: byLabels(({ serviceLabels }) => serviceLabels) },
   );
   const filters = others.filter(({ key }) => key !== "label");
-  const networks = await networksById(request, backend);
+  const context = await contextOf(others, request, backend);
   return jsonList(backend.control.listTasks({ filters }, request), ({ tasks }) =>
     tasks
       .filter(isLabelled)
       .flatMap(current)
-      .map((task) => apiTaskJson(normalizeTask(task), networks)),
+      .map((task) => apiTaskJson(normalizeTask(task), context)),
   );
 }

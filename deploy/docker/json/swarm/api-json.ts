@@ -1,9 +1,7 @@
-// Services, tasks and nodes as the Engine API returns them: the output of `inspect`, plus the fields that Docker's
+// Services, tasks and nodes as the Engine API returns them: the output of `inspect`, adapted to what Docker's
 // clients expect. Pure.
 
-import { NS_PER_MS } from "../../../../proto/base/units.ts";
-import type { IpamConfig, UpdateConfig } from "../../../../proto/gen/specs.ts";
-import { DEFAULTS } from "../../../../proto/model/defaults.ts";
+import { EndpointSpec_Mode, type IpamConfig } from "../../../../proto/gen/specs.ts";
 import { LOG_DRIVERS } from "../../../../proto/model/task/log-driver.ts";
 import {
   BRIDGE_DRIVER,
@@ -16,18 +14,15 @@ import type {
   NormalizedNetwork,
   NormalizedNode,
   NormalizedService,
-  NormalizedServiceSpec,
   NormalizedTask,
-  NormalizedTaskSpec,
 } from "../../../../proto/model/objects.ts";
-import { isJob } from "../../../../proto/model/service/mode.ts";
 import { VOLUME_DRIVER } from "../../../../proto/model/volume/volume.ts";
 import { VNI_OPTION } from "../network.ts";
 import { metaFields, nodeJson, serviceJson, taskJson } from "../objects.ts";
 import { type Json, compact } from "../value.ts";
-import { serviceSpecJson } from "../spec.ts";
-
-type JsonObject = Readonly<Record<string, Json>>;
+import { apiSpecJson, apiTaskSpecJson, withInsertedDefaults } from "./api-spec.ts";
+import type { DockerForm } from "./docker-form.ts";
+import { type JsonObject, mergeJson } from "./json-paths.ts";
 
 const PLUGINS: Json = Object.entries({
   Log: LOG_DRIVERS,
@@ -35,69 +30,51 @@ const PLUGINS: Json = Object.entries({
   Volume: [VOLUME_DRIVER],
 }).flatMap(([Type, names]) => names.map((Name) => ({ Type, Name })));
 
-/** Deep-merges `more` into `json`. */
-export function mergeJson(json: Json | undefined, more: Json): Json {
-  if (!isObject(json) || !isObject(more)) return more;
-  return {
-    ...json,
-    ...Object.fromEntries(Object.entries(more).map(([key, value]) => [key, mergeJson(json[key], value)])),
-  };
-}
-
-function isObject(json: Json | undefined): json is JsonObject {
-  return typeof json === "object" && json !== null && !Array.isArray(json);
-}
-
-export function apiServiceJson(service: NormalizedService, { withDefaults }: { readonly withDefaults: boolean }): Json {
+export function apiServiceJson(
+  service: NormalizedService,
+  { withDefaults }: { readonly withDefaults: boolean },
+): JsonObject {
   const { previousSpec, spec } = service;
-  return mergeJson(serviceJson(service), {
-    Spec: specFields(spec, withDefaults),
-    ...(previousSpec === undefined ? {} : { PreviousSpec: specFields(previousSpec, false) }),
+  const Spec = apiSpecJson(spec);
+  const json = {
+    ...(serviceJson(service) as JsonObject),
+    Spec: withDefaults ? withInsertedDefaults(Spec) : Spec,
+    ...(previousSpec === undefined ? {} : { PreviousSpec: apiSpecJson(previousSpec) }),
+  };
+  // Docker allocates an endpoint only for a service that has ports or virtual IPs.
+  const { mode, ports } = spec.endpoint;
+  const hasEndpoint = ports.length > 0 || (mode === EndpointSpec_Mode.VIP && spec.task.networks.length > 0);
+  return mergeJson(
+    hasEndpoint ? json : { ...json, Endpoint: { Spec: {} } },
     // Go cannot parse an empty time, which a scheduled job has before its first run.
-    ...(service.jobStatus?.startedAtMs === 0 ? { JobStatus: { LastExecution: "0001-01-01T00:00:00Z" } } : {}),
-  });
+    service.jobStatus?.startedAtMs === 0 ? { JobStatus: { LastExecution: "0001-01-01T00:00:00Z" } } : {},
+  ) as JsonObject;
 }
 
-/** The spec as sent to a client that will modify it and send it back. */
-export function apiSpecJson(spec: NormalizedServiceSpec): Json {
-  return mergeJson(serviceSpecJson(spec), specFields(spec, false));
+/** The objects that tasks refer to, keyed by network or service ID. */
+export interface TaskContext {
+  readonly networks: ReadonlyMap<string, NormalizedNetwork>;
+  readonly forms: ReadonlyMap<string, DockerForm>;
 }
 
-function specFields(spec: NormalizedServiceSpec, withDefaults: boolean): Json {
-  // An unset order must not come back as an explicit one, because a drain treats the two differently.
-  const order = (config: UpdateConfig): Json => (config.order === undefined && !withDefaults ? { Order: "" } : {});
-  return {
-    TaskTemplate: templateFields(spec.task),
-    ...(isJob(spec) ? {} : { UpdateConfig: order(spec.update), RollbackConfig: order(spec.rollback) }),
-  };
-}
-
-function templateFields({ container }: NormalizedTaskSpec): Json {
-  return {
-    ContainerSpec: {
-      Init: container.init,
-      StopGracePeriod: (container.stopGraceMs ?? DEFAULTS.stopGraceMs) * NS_PER_MS,
-      DNSConfig: {},
-      Isolation: "default",
-      Privileges: { CredentialSpec: null, SELinuxContext: null, NoNewPrivileges: container.noNewPrivileges },
-    },
-    Runtime: "container",
-  };
-}
-
-/** `networks` is keyed by ID. */
-export function apiTaskJson(task: NormalizedTask, networks: ReadonlyMap<string, NormalizedNetwork>): Json {
+export function apiTaskJson(task: NormalizedTask, { forms, networks }: TaskContext): Json {
   const attachments = task.networks.map(({ addresses, networkId }) => {
     const network = networks.get(networkId);
-    return { Network: network === undefined ? { ID: networkId } : attachedJson(network), Addresses: addresses };
+    if (network === undefined) return { Network: { ID: networkId }, Addresses: addresses };
+    // The ingress network has IPv6 unasked, and monitors would count a task once for each address.
+    return { Network: attachedJson(network), Addresses: network.spec.ingress ? addresses.slice(0, 1) : addresses };
   });
-  return mergeJson(taskJson(task), {
-    Labels: {},
-    Spec: templateFields(task.spec),
-    Status: { Message: task.status.message, PortStatus: {} },
-    ...(attachments.length === 0 ? {} : { NetworksAttachments: attachments }),
-    Volumes: null,
-  });
+  const { NodeID, Slot, ...json } = taskJson(task) as JsonObject;
+  const Spec = apiTaskSpecJson(task.spec, forms.get(task.serviceId)?.edits ?? []);
+  return mergeJson(
+    { ...json, Spec, ...compact({ Slot, NodeID }) },
+    {
+      Labels: {},
+      Status: { Message: task.status.message, PortStatus: {} },
+      ...(attachments.length === 0 ? {} : { NetworksAttachments: attachments }),
+      Volumes: null,
+    },
+  );
 }
 
 function attachedJson({ id, ipam, meta, spec, vni }: NormalizedNetwork): Json {

@@ -6,7 +6,7 @@ import { createSpec } from "../../../../../deploy/cli/service/create.ts";
 import { prettyService } from "../../../../../deploy/cli/service/pretty/pretty.ts";
 import { Fields } from "../../../../../deploy/docker/json/fields.ts";
 import { effectiveSettingsJson } from "../../../../../deploy/docker/json/objects.ts";
-import { apiSpecJson } from "../../../../../deploy/docker/json/swarm/api-json.ts";
+import { apiSpecJson } from "../../../../../deploy/docker/json/swarm/api-spec.ts";
 import { readClusterSpec } from "../../../../../deploy/docker/json/swarm/read-cluster.ts";
 import { readServiceSpec } from "../../../../../deploy/docker/json/swarm/read-service.ts";
 import { changedSpec } from "../../../../../deploy/daemon/http/swarm/changed-spec.ts";

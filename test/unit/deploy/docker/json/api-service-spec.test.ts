@@ -4,7 +4,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Fields } from "../../../../../deploy/docker/json/fields.ts";
 import type { Json } from "../../../../../deploy/docker/json/value.ts";
-import { apiSpecJson, mergeJson } from "../../../../../deploy/docker/json/swarm/api-json.ts";
+import { apiSpecJson } from "../../../../../deploy/docker/json/swarm/api-spec.ts";
+import { mergeJson } from "../../../../../deploy/docker/json/swarm/json-paths.ts";
 import { readServiceSpec } from "../../../../../deploy/docker/json/swarm/read-service.ts";
 import { changedSpec } from "../../../../../deploy/daemon/http/swarm/changed-spec.ts";
 import { isSwarmError } from "../../../../../proto/base/errors.ts";
@@ -125,7 +126,7 @@ test("an update changes the specified fields, and keeps tsswarm-only settings", 
     ...OWN,
     mode: { $case: "replicated", value: { replicas: 5 } },
   });
-  const { labels, task, update } = changed({
+  const { labels, rollback, task, update } = changed({
     Labels: null,
     TaskTemplate: {
       Resources: { Limits: { MemoryBytes: 200 } },
@@ -133,7 +134,8 @@ test("an update changes the specified fields, and keeps tsswarm-only settings", 
       Placement: { Constraints: ["a==b"] },
       Networks: [{ Target: "n3" }, { Target: "n2", Aliases: ["x"] }],
     },
-    UpdateConfig: { Order: "stop-first" },
+    UpdateConfig: { Order: "start-first" },
+    RollbackConfig: { Parallelism: 1, Order: "stop-first" },
   });
   assert.deepEqual(labels, {});
   assert.deepEqual(task.limits, { ...OWN.task.limits, memoryBytes: 200, memorySwapBytes: 250 });
@@ -143,7 +145,8 @@ test("an update changes the specified fields, and keeps tsswarm-only settings", 
     task.networks.map(({ addresses, aliases, target }) => [target, ...aliases, ...addresses]),
     [["n2", "x", "10.0.0.9"], ["n3"]],
   );
-  assert.deepEqual(update, { ...OWN.update, order: UpdateConfig_Order.STOP_FIRST });
+  assert.deepEqual(update, { ...OWN.update, order: UpdateConfig_Order.START_FIRST });
+  assert.deepEqual(rollback, { ...OWN.rollback, order: UpdateConfig_Order.STOP_FIRST });
 });
 
 test("Docker fields that a client omits are cleared", () => {

@@ -1,0 +1,48 @@
+// The form in which a Docker client sent a service is no setting: storing it is no update, and other front ends keep it.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { apiSpecJson } from "../../deploy/docker/json/swarm/api-spec.ts";
+import { specDifferences } from "../../proto/model/service/spec-diff.ts";
+import { UpdateConfig_Order } from "../../proto/gen/specs.ts";
+import { ServiceCluster } from "./support/service-front-ends.ts";
+
+const WINDOW = { TaskTemplate: { RestartPolicy: { Window: 0 } } };
+
+test("an update of only the form reads back, and keeps the tasks, the revision and the previous spec", async () => {
+  const cluster = await ServiceCluster.start();
+  await cluster.create("cli", { cliUpdate: ["--label-add", "a=1"] });
+  const before = cluster.service("shop_web");
+  await cluster.updateThroughApi({ api: WINDOW });
+  const { previousSpec, revision, spec, specVersion } = cluster.service("shop_web");
+  assert.partialDeepStrictEqual(apiSpecJson(spec), WINDOW);
+  assert.deepEqual([previousSpec, revision, specVersion], [before.previousSpec, before.revision, before.specVersion]);
+  assert.deepEqual(specDifferences(before.spec, spec), []);
+});
+
+test("the CLI keeps the form, and an unchanged stack deploy remains unchanged", async () => {
+  const cluster = await ServiceCluster.start();
+  const stack = { deploy: { replicas: 0 } };
+  await cluster.create("stack", { stack });
+  cluster.finish();
+  const { labels } = cluster.service("shop_web").spec.task.container;
+  const TaskTemplate = { ...WINDOW.TaskTemplate, ContainerSpec: { Labels: labels } };
+  await cluster.updateThroughApi({ api: { TaskTemplate, Mode: { Replicated: { Replicas: 0 } } } });
+  const before = cluster.service("shop_web");
+  await cluster.submitStack({ stack });
+  cluster.finish();
+  assert.deepEqual(cluster.service("shop_web"), before);
+  await cluster.run(["service", "update", "-d", "--env-add", "A=1", "shop_web"]);
+  assert.partialDeepStrictEqual(apiSpecJson(cluster.service("shop_web").spec), WINDOW);
+});
+
+test("an unset order stays unset when its read-back is returned, and is set by a new spec", async () => {
+  const cluster = await ServiceCluster.start();
+  await cluster.create("api", { api: { UpdateConfig: { Parallelism: 2 } } });
+  const inspected = apiSpecJson(cluster.service("shop_web").spec);
+  assert.partialDeepStrictEqual(inspected, { UpdateConfig: { Order: "stop-first" } });
+  await cluster.updateThroughApi({ api: inspected });
+  assert.equal(cluster.spec.update.order, undefined);
+  await cluster.updateThroughApi({ api: { UpdateConfig: { Parallelism: 2, Order: "stop-first" } } });
+  assert.equal(cluster.spec.update.order, UpdateConfig_Order.STOP_FIRST);
+});
