@@ -20,6 +20,8 @@ export const LOG_ATTRS_BYTES_MAX = 65_536;
 const HASH = 0x23;
 const BRACE = 0x7b;
 const LOWER_T = 0x74;
+const LOG_KEY = '{"log":"';
+const STREAM_KEY = '\\n","stream":"std';
 const NUMBER = /^(?:# (\d{1,15})(?:\n|$)|\{"tsswarmLine":(\d{1,15}),)/;
 
 /** A "# N" line, which holds no output and is not counted. */
@@ -37,12 +39,12 @@ export function statedNumber(bytes: Buffer, start = 0): number | undefined {
 /** The number of a file's first record, given the file's first bytes. Undefined until they are written. */
 export function firstNumber(head: Buffer): number | undefined {
   if (isNumberLine(head) && !head.includes("\n")) return undefined;
-  return statedNumber(head) ?? (head.toString("latin1", 0, 7) === '{"log":' ? 1 : undefined);
+  return statedNumber(head) ?? (head.toString("latin1").startsWith(LOG_KEY) ? 1 : undefined);
 }
 
 /** Parses a line without its newline. Returns undefined for "# N", and for the remains of a host crash. */
 export function parseLogLine(bytes: Buffer): LogLine | undefined {
-  return bytes[0] === BRACE ? parseJson(bytes) : parseText(bytes);
+  return bytes[0] === BRACE ? (parsePlainJson(bytes) ?? parseJson(bytes)) : parseText(bytes);
 }
 
 function parseText(bytes: Buffer): LogLine | undefined {
@@ -58,6 +60,17 @@ function parseText(bytes: Buffer): LogLine | undefined {
     partial: head[3] === "P",
     data: Buffer.from(bytes.subarray(space + 5)),
   };
+}
+
+/** Most lines are complete and have no escapes, so their bytes can be copied without decoding them. */
+function parsePlainJson(bytes: Buffer): LogLine | undefined {
+  const text = bytes.toString("latin1");
+  const end = text.indexOf("\\");
+  if (!text.startsWith(LOG_KEY) || !text.startsWith(STREAM_KEY, end) || !text.endsWith('Z"}')) return undefined;
+  const atUs = microsecondsOf(text.slice(-32));
+  if (!Number.isSafeInteger(atUs)) return undefined;
+  const stderr = text[end + STREAM_KEY.length] === "e";
+  return { kind: "line", atUs, stderr, partial: false, data: Buffer.from(text.slice(LOG_KEY.length, end), "latin1") };
 }
 
 function parseJson(bytes: Buffer): LogLine | undefined {
