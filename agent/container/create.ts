@@ -8,6 +8,7 @@ import { signalNumber } from "../../proto/base/signals.ts";
 import { logLimits } from "../../proto/model/task/log-driver.ts";
 import type { ContainerSpec } from "../../proto/gen/specs.ts";
 import type { Reservation } from "../network/request.ts";
+import { withDockerPaths } from "./docker-paths.ts";
 import { LOG_FILE } from "./files.ts";
 import { type HealthCheck, healthCheckOf } from "./health/config.ts";
 import { writeHealth } from "./health/file.ts";
@@ -62,8 +63,9 @@ export async function createContainer(options: CreateContainerOptions, signal: A
   if (check !== undefined) await writeHealth(dir, { check, startedAtMs: 0 });
   const reservation = await deps.network.reserve({ containerId: id, network }, signal);
   await note({ addresses: reservation.addresses, ports: reservation.ports });
-  const layered = { ...options.request, spec: { ...spec, mounts: withLayers(spec.mounts, { dir, image }) } };
-  const request = await withVolumes(layered, { image, volumes: deps.volumes }, signal);
+  const held = await withVolumes(options.request, { image, volumes: deps.volumes }, signal);
+  const mounts = withLayers(await withDockerPaths(held.spec.mounts, deps), { dir, image });
+  const request = { ...held, spec: { ...held.spec, mounts } };
   const runtimeSpec = await prepareContainer({ ...options, request }, reservation);
   const container = await deps.runtime.create(
     {

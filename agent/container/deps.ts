@@ -6,6 +6,7 @@ import type { Logger } from "../../proto/base/log.ts";
 import type { LocalVolumes } from "../volume/local.ts";
 import type { RequestedImage } from "../image/provide.ts";
 import type { NetworkAttachRequest, NetworkRequest, Reservation } from "../network/request.ts";
+import type { DockerPaths } from "./docker-paths.ts";
 import type { ContainerRequest } from "./request.ts";
 import type { ImageConfig } from "./spec/process.ts";
 
@@ -14,6 +15,8 @@ export interface ContainerDeps {
   readonly images: ContainerImages;
   readonly network: ContainerNetwork;
   readonly volumes: ContainerVolumes;
+  /** If absent, binds of Docker's directories are literal. */
+  readonly dockerPaths?: DockerPaths | undefined;
   /** `<state>/containers`. */
   readonly dir: string;
   /** The directory of the shim sockets. Its path must be short. */

@@ -68,6 +68,8 @@ export interface Volume extends VolumeRecord {
 const TMP = ".tmp";
 const USERS = ".users";
 const REMOVED = ".removed";
+/** The entries next to the volumes. */
+export const BOOKKEEPING_DIRS: readonly string[] = [TMP, USERS, REMOVED];
 /** Docker's label for anonymous volumes. */
 export const ANONYMOUS_LABEL = "com.docker.volume.anonymous";
 

@@ -24,7 +24,7 @@ const one = { id: "sha256:one", config: {}, layers: [base] };
 const none = { id: "sha256:none", config: {}, layers: [] };
 const tags = new Map<string, ContainerImage>(Object.entries({ two, one, none, moving: one }));
 const find = (ref: string): ContainerImage | undefined => tags.get(ref.replace("sha256:", ""));
-let node = await openEngine(bed, "state", find);
+let node = await openEngine(bed, "state", { find });
 const FORCE = { force: true, volumes: true };
 
 after(async () => {
@@ -79,7 +79,7 @@ test("a container uses the image that the name meant at creation until it is rem
   tags.set("moving", two);
   assert.equal(node.engine.imagesInUse().get(one.id), 1);
   node.close();
-  node = await openEngine(bed, "state", find);
+  node = await openEngine(bed, "state", { find });
   assert.equal(node.engine.imagesInUse().get(one.id), 1);
   const container = node.engine.find(id);
   await container.start();

@@ -3,6 +3,7 @@
 
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
+import { withDockerPaths } from "../../container/docker-paths.ts";
 import { WRITABLE_LAYER_DIRS } from "../../container/files.ts";
 import { isImageMount, withLayers } from "../../container/image-mounts.ts";
 import { bindsDockerSocket } from "../../container/node-names.ts";
@@ -35,7 +36,7 @@ export async function holdFiles(
       { image, volumes },
       signal,
     );
-    return { dir, image, mounts: spec.mounts, release };
+    return { dir, image, mounts: await withDockerPaths(spec.mounts, deps), release };
   } catch (error) {
     await release();
     throw error;

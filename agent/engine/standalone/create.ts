@@ -9,6 +9,8 @@ import { syncDirectory } from "../../../proto/base/durable.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { StoredState } from "../../../proto/gen/containers.ts";
 import type { Mount } from "../../../proto/gen/specs.ts";
+import { withMappedBinds } from "../../../proto/model/volume/docker-paths.ts";
+import { withDockerPaths } from "../../container/docker-paths.ts";
 import { checkBindSource } from "../../container/prepare.ts";
 import { bindsDockerSocket } from "../../container/node-names.ts";
 import type { ContainerImage } from "../../container/deps.ts";
@@ -38,7 +40,7 @@ export async function createStandalone(
       `this node has reached the limit of ${CONTAINERS_MAX} containers; remove some with "tsswarm container prune"`,
     );
   const image = await deps.image(request.config.container?.image ?? "");
-  const own = request.config.container?.mounts ?? [];
+  const own = withMappedBinds(normalizeConfig(request.config).container);
   const mounts = await withImageIds(deps, withMountsFrom(deps, own, request.volumesFrom ?? []));
   const id = longId(random);
   const requested: Stored = {
@@ -123,7 +125,8 @@ async function prepareMounts(
   await volumes.release(id, signal);
   // Called only to validate the mounts.
   specMounts({ spec, options: config.options }, []);
-  for (const mount of spec.mounts) if (!mount.bindCreateSrc && !bindsDockerSocket(mount)) await checkBindSource(mount);
+  for (const mount of await withDockerPaths(spec.mounts, deps))
+    if (!mount.bindCreateSrc && !bindsDockerSocket(mount)) await checkBindSource(mount);
 }
 
 async function createDirectory(deps: EngineDeps, stored: Stored): Promise<void> {

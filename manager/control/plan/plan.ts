@@ -19,6 +19,7 @@ import { withFileVersions } from "../secrets/references.ts";
 import { checkHostSysctls } from "../validate/host-sysctls.ts";
 import { plannedTasks } from "./planned-tasks.ts";
 import { withEffectiveDigest } from "../services/image.ts";
+import { withEffectiveMounts } from "../services/mounts.ts";
 import { checkConflicts, withNetworkIds, withNetworkNames } from "../services/networks.ts";
 import { checkedSpec, findService, warningsOf } from "../services/services.ts";
 import { withSpec } from "../services/update-service.ts";
@@ -39,7 +40,8 @@ export async function planService(
   const view = deps.store.view();
   const before = request.id === "" ? undefined : findService(view, request.id);
   const requested = withFileVersions(view, mergeVolumePolicy(checkedSpec(request), before?.spec), before?.spec);
-  const spec = withNetworkIds(view, withEffectiveDigest(requested, { before: before?.spec, isResolved: true }));
+  const mounted = withEffectiveMounts(requested, { before: before?.spec });
+  const spec = withNetworkIds(view, withEffectiveDigest(mounted, { before: before?.spec, isResolved: true }));
   if (before === undefined && liveServiceNamed(view, spec.name) !== undefined)
     throw new SwarmError(
       "AlreadyExists",

@@ -21,6 +21,7 @@ import { lastWorkingSpec } from "./last-working.ts";
 import { checkCanaryBase, checkedRollback } from "./rollback-checks.ts";
 import { type ServiceDeps, checkedSpec, findService, warningsOf } from "./services.ts";
 import { withEffectiveDigest, withSupportedDigest } from "./image.ts";
+import { withEffectiveMounts } from "./mounts.ts";
 import { checkConflicts } from "./networks.ts";
 import { resolveReferences } from "./references.ts";
 import { addServiceCredentials, checkedCredentials } from "./credentials.ts";
@@ -62,10 +63,13 @@ export async function updateService(
       requested === undefined
         ? rollbackChange(tx, service, request)
         : forward(
-            withEffectiveDigest(mergeVolumePolicy(requested, service.spec), {
-              before: service.spec,
-              isResolved: request.imageResolved === true,
-            }),
+            withEffectiveDigest(
+              withEffectiveMounts(mergeVolumePolicy(requested, service.spec), { before: service.spec }),
+              {
+                before: service.spec,
+                isResolved: request.imageResolved === true,
+              },
+            ),
           );
     checkImmutable(service, change.spec, request);
     const spec = withSupportedDigest(

@@ -16,6 +16,7 @@ import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { findNetwork } from "../networks/networks.ts";
 import { withEffectiveDigest } from "../services/image.ts";
+import { withEffectiveMounts } from "../services/mounts.ts";
 import { withNetworkNames } from "../services/networks.ts";
 import { checkImageVolumes } from "../services/storage-warnings.ts";
 import { validateServiceSpec } from "../validate/service.ts";
@@ -40,7 +41,10 @@ export function changeOf(draft: Draft, requested: OrderedService): ServiceChange
   checkImageVolumes(requested.imageVolumes);
   checkExternal(view, meant);
   if (before !== undefined) checkSuccessor(before.spec, { spec: meant, stack });
-  const pinned = withEffectiveDigest(meant, { before: before?.spec, isResolved: true });
+  const pinned = withEffectiveDigest(withEffectiveMounts(meant, { before: before?.spec }), {
+    before: before?.spec,
+    isResolved: true,
+  });
   const spec = before === undefined ? pinned : withoutCosmeticChanges(withSameImage(pinned, before), before);
   const stored = resolveReferences(view, spec);
   const change = { ...requested, spec, before, differences: [] };

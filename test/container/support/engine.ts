@@ -49,17 +49,22 @@ export interface TestEngine {
   readonly close: () => void;
 }
 
-/** Reusing `state` simulates a daemon restart. `find` returns further images by name or ID. */
+interface Surroundings extends Pick<EngineOptions, "dockerPaths"> {
+  /** Returns further images by name or ID. */
+  readonly find?: (ref: string) => ContainerImage | undefined;
+}
+
+/** Reusing `state` simulates a daemon restart. */
 export async function openEngine(
   bed: TestBed,
   state: string,
-  find?: (ref: string) => ContainerImage | undefined,
+  { dockerPaths, find }: Surroundings = {},
 ): Promise<TestEngine> {
   const stopping = new AbortController();
   const image = { id: "sha256:1", config: { config: { Env: ["FROM=image"] } }, layers: [bed.layer] };
   const volumes = new LocalVolumes({ dir: join(bed.base, state, "volumes"), clock, random, logger });
   const engine = new ContainerEngine({
-    ...{ clock, logger, network, random, volumes },
+    ...{ clock, dockerPaths, logger, network, random, volumes },
     runtime: openContainerRuntime({ clock }),
     images: { provide: () => Promise.resolve(image) },
     image: (ref) => Promise.resolve(find?.(ref) ?? image),

@@ -13,6 +13,7 @@ import type { Fields } from "../../../docker/json/fields.ts";
 import { json } from "../server/response.ts";
 import type { ApiRequest } from "../server/request.ts";
 import type { CheckedRoute, RouteResponse } from "../route.ts";
+import { mountWarnings } from "./mount-warnings.ts";
 
 /** Clients treat 404 as a missing image and try to pull it, so any other missing object is a bad request. */
 export const create: CheckedRoute<"POST /containers/create"> = (request, { components }) =>
@@ -35,6 +36,7 @@ async function createContainer(
   if (network.ports.length < creation.config.ports.length)
     warnings.push(`Published ports are discarded when using ${network.networkMode} network mode`);
   const hosts = await withGateway(container.hosts, components);
+  warnings.push(...mountWarnings(container));
   const mounts = mountsForVersion(container.mounts, request.version);
   const config = { ...creation.config, ...network, container: { ...container, hosts, mounts } };
   const { volumesFrom } = creation.requested;

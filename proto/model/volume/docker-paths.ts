@@ -1,0 +1,83 @@
+// Decides which binds of Docker's data directory stand for tsswarm's volumes and logs, and explains it to the user.
+// Specs store the path as written. Each node resolves it (agent/container/docker-paths.ts).
+
+import { type ContainerSpec, type Mount, Mount_Type } from "../../gen/specs.ts";
+
+/** The container label that chooses: "mapped" or "literal". A label can be set with any Docker client. */
+export const DOCKER_PATHS_LABEL = "tsswarm.docker-paths";
+
+const ROOT = "/var/lib/docker";
+const SOCKET_DIRS: readonly string[] = ["/var/run", "/run"];
+
+type Binds = Pick<ContainerSpec, "labels" | "mounts">;
+
+/** Docker's data directory or a path in one of the two subdirectories that have an equivalent. */
+export type DockerPath = { readonly dir: "root" } | { readonly dir: "volumes" | "containers"; readonly below: string };
+
+const CONTENTS = { root: "volumes and container logs", volumes: "volumes", containers: "container logs" } as const;
+
+export function dockerPathOf(mount: Mount): DockerPath | undefined {
+  const path = hostPathOf(mount);
+  if (path === ROOT) return { dir: "root" };
+  if (!path.startsWith(`${ROOT}/`)) return undefined;
+  const [dir, ...below] = path.slice(ROOT.length + 1).split("/");
+  return dir === "volumes" || dir === "containers" ? { dir, below: below.join("/") } : undefined;
+}
+
+/**
+ * Returns the mounts with `bindMapped` decided. Without the label, a new bind is mapped, and one that `before` got from
+ * an earlier release stays literal.
+ */
+export function withMappedBinds({ labels, mounts }: Binds, before?: Binds): readonly Mount[] {
+  const choice = labels[DOCKER_PATHS_LABEL];
+  const earlier = before?.labels[DOCKER_PATHS_LABEL] === "literal" ? [] : (before?.mounts ?? []);
+  const literal = new Set(earlier.filter(({ bindMapped }) => !bindMapped).map(hostPathOf));
+  const isMapped = (mount: Mount): boolean =>
+    dockerPathOf(mount) !== undefined &&
+    (choice === "mapped" || (choice !== "literal" && !literal.has(hostPathOf(mount))));
+  return mounts.map((mount) => ({ ...mount, bindMapped: isMapped(mount) }));
+}
+
+/** Says what a service's binds of Docker's paths will find on a node. */
+export function dockerPathWarnings({ labels, mounts }: Binds): string[] {
+  const choice = labels[DOCKER_PATHS_LABEL];
+  const ofBinds = choice === "literal" ? [] : mounts.flatMap((mount) => bindWarning(mount) ?? []);
+  return [...new Set([...labelWarnings(labels), ...ofBinds])];
+}
+
+export function labelWarnings(labels: Binds["labels"]): string[] {
+  const choice = labels[DOCKER_PATHS_LABEL] ?? "mapped";
+  if (choice === "mapped" || choice === "literal") return [];
+  return [`the label ${DOCKER_PATHS_LABEL} is ignored: it must be mapped or literal`];
+}
+
+/** The warning for a mapped bind on a node where it is not redirected. */
+export function dockerdWarning(mount: Mount): string {
+  return `bind mount ${hostPathOf(mount)} shows Docker's data and none of tsswarm's, because dockerd is installed on this node`;
+}
+
+function bindWarning(mount: Mount): string | undefined {
+  const path = hostPathOf(mount);
+  if (SOCKET_DIRS.includes(path))
+    return `bind mount ${path} has tsswarm's docker.sock only on nodes with the optional package tsswarm-docker: install it, or bind ${path}/docker.sock itself`;
+  const found = dockerPathOf(mount);
+  if (found === undefined)
+    return path.startsWith(`${ROOT}/`)
+      ? `bind mount ${path} is Docker's own directory: tsswarm has no equivalent`
+      : undefined;
+  const contents = CONTENTS[found.dir];
+  if (!mount.bindMapped)
+    return `bind mount ${path} stays Docker's own directory, without tsswarm's ${contents}: to get those, set the container label ${DOCKER_PATHS_LABEL}=mapped once all managers are upgraded`;
+  return `bind mount ${path} gets tsswarm's ${contents}, except on nodes where dockerd is installed, where it shows only Docker's: to always bind the path itself, set the container label ${DOCKER_PATHS_LABEL}=literal`;
+}
+
+/** The normalized source. Empty unless it is a bind. */
+function hostPathOf({ source, type }: Mount): string {
+  if (type !== Mount_Type.BIND) return "";
+  const parts: string[] = [];
+  for (const part of source.split("/")) {
+    if (part === "..") parts.pop();
+    else if (part !== "" && part !== ".") parts.push(part);
+  }
+  return `/${parts.join("/")}`;
+}

@@ -1,0 +1,100 @@
+// Binds of Docker's data directory on the real kernel. The host's own is never mounted.
+
+import assert from "node:assert/strict";
+import { existsSync, mkdirSync, readFileSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { withDockerPaths } from "../../agent/container/docker-paths.ts";
+import { Roots } from "../../agent/engine/files/roots.ts";
+import { mountWarnings } from "../../deploy/daemon/http/containers/mount-warnings.ts";
+import { openCgroups } from "../../native/index.ts";
+import { systemClock } from "../../proto/base/clock.ts";
+import { silentLogger as logger } from "../../proto/base/log.ts";
+import { ContainerSpec, Mount } from "../../proto/gen/specs.ts";
+import { NEVER, exec, logOf, openEngine } from "./support/engine.ts";
+import { makeTestBed } from "./support/tiny-root.ts";
+
+const bed = makeTestBed();
+const state = join(bed.base, "state");
+const dockerPaths = {
+  volumes: join(state, "volumes"),
+  containers: join(state, "logs"),
+  root: join(bed.base, "docker-root"),
+  hasDockerd: () => false,
+};
+const { close, create, engine, run, volumes } = await openEngine(bed, "state", { dockerPaths });
+const data = await createVolume("data");
+mkdirSync(join(state, "logs/abc"), { recursive: true });
+writeFileSync(join(state, "logs/abc/abc-json.log"), "line\n");
+writeFileSync(join(state, "key"), "secret\n");
+writeFileSync(join(state, "volumes/.users/abc"), "");
+
+after(async () => {
+  await Promise.all(engine.list().map((container) => container.remove({ force: true, volumes: true })));
+  close();
+  await openCgroups().removeTree(bed.cgroupParent, NEVER);
+  bed.remove();
+});
+
+async function createVolume(name: string): Promise<string> {
+  const { mountpoint } = await volumes.create({ name, driver: "", labels: {}, options: {} }, NEVER);
+  writeFileSync(join(mountpoint, "file"), `${name}\n`);
+  return mountpoint;
+}
+
+function bind(below: string, target = "/d"): Mount {
+  return Mount.create({ source: `/var/lib/docker${below}`, target });
+}
+
+test("/var/lib/docker has the node's volumes, including later ones, its logs and nothing else", async () => {
+  const container = await run("exec sleep 600", { container: { mounts: [{ ...bind("/"), readOnly: true }] } });
+  await createVolume("later");
+  const sh = (script: string): Promise<string> => exec(container, "sh", "-c", script);
+  assert.equal(await sh("ls -A /d; ls -A /d/volumes/.users"), "0 containers\nvolumes");
+  assert.equal(await sh("cat /d/volumes/*/_data/file /d/containers/abc/*-json.log"), "0 data\nlater\nline");
+  assert.match(await sh("cat /d/volumes/../key"), /No such file/);
+  assert.match(await sh("touch /d/volumes/data/_data/x"), /Read-only/);
+});
+
+test("its subdirectories and paths in them are mapped, also for copying from a stopped container", async () => {
+  const mounts = [
+    bind(""),
+    bind("/volumes", "/d/volumes"),
+    bind("/volumes/data/_data", "/one"),
+    bind("/containers", "/logs"),
+  ];
+  const container = await run("echo new > /one/new; cat /d/volumes/data/_data/new /logs/abc/*", {
+    container: { mounts },
+  });
+  assert.deepEqual(await logOf(container), ["new", "line"]);
+  await using root = await new Roots(systemClock).open(container, NEVER);
+  assert.equal(readFileSync(`${root.whole}/one/file`, "utf8"), "data\n");
+  assert.deepEqual(readdirSync(join(state, "volumes/.users")), ["abc"]);
+});
+
+test("a path cannot lead to other state, and a missing one is not created", async () => {
+  symlinkSync(state, join(data, "link"));
+  const start = (below: string): Promise<unknown> => run("true", { container: { mounts: [bind(below)] } });
+  await assert.rejects(start("/volumes/data/_data/link"), /link is outside the volume/);
+  await assert.rejects(start("/volumes/.users"), /does not exist/);
+  await assert.rejects(
+    start("/volumes/none/_data"),
+    /does not exist: \/var\/lib\/docker\/volumes\/none\/_data, which is/,
+  );
+  const creating = { ...bind("/volumes/none"), bindCreateSrc: true, bindMapped: true };
+  await assert.rejects(withDockerPaths([creating], { dockerPaths, logger }), /does not exist/);
+  assert.equal(existsSync(join(state, "volumes/none")), false);
+});
+
+test("a bind is literal with the label, from an earlier release, and with a warning where dockerd is installed", async () => {
+  const mounts = [{ ...bind("/volumes"), bindCreateSrc: true }];
+  const labelled = await create("true", { container: { mounts, labels: { "tsswarm.docker-paths": "literal" } } });
+  assert.deepEqual(await withDockerPaths(labelled.view().config.container.mounts, { dockerPaths, logger }), mounts);
+  assert.deepEqual(await withDockerPaths(mounts, { dockerPaths, logger }), mounts);
+  const mapped = [{ ...bind("/volumes"), bindMapped: true }];
+  const hasDockerd = (): boolean => true;
+  assert.deepEqual(await withDockerPaths(mapped, { dockerPaths: { ...dockerPaths, hasDockerd }, logger }), mapped);
+  const spec = { ...ContainerSpec.create(), mounts };
+  assert.match(mountWarnings(spec, hasDockerd).join(), /docker\/volumes shows Docker's data and none of tsswarm's/);
+  assert.deepEqual(mountWarnings(spec, dockerPaths.hasDockerd), []);
+});
