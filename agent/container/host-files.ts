@@ -1,6 +1,6 @@
 // Reads the host's hosts file and resolver configuration.
 
-import { readFile } from "node:fs/promises";
+import { readStart } from "../../proto/base/small-file.ts";
 import { parseResolvConf } from "./etc-files.ts";
 
 const FILE_BYTES_MAX = 65_536;
@@ -12,7 +12,7 @@ export async function hostDnsServers(): Promise<readonly string[]> {
 
 export async function readBounded(path: string): Promise<string> {
   try {
-    return (await readFile(path, "utf8")).slice(0, FILE_BYTES_MAX);
+    return (await readStart(path, FILE_BYTES_MAX)).toString("utf8");
   } catch (error) {
     // The host has no resolver configuration.
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return "";

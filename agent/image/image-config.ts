@@ -3,6 +3,7 @@
 
 import { createHash } from "node:crypto";
 import { SwarmError } from "../../proto/base/errors.ts";
+import { VALUES_MAX, hasTooManyValues } from "../../proto/base/value-limit.ts";
 
 /** An image's runtime defaults. Builders write null for absent fields. */
 export interface ImageRunConfig {
@@ -128,8 +129,10 @@ function isSet(value: unknown): boolean {
 
 /** Parses untrusted JSON. Throws InvalidArgument if it is malformed. */
 export function parseJson(bytes: Uint8Array, what: string): unknown {
+  const json = Buffer.from(bytes).toString("utf8");
+  if (hasTooManyValues(json)) throw invalidImage(`${what} has more than ${VALUES_MAX} values`);
   try {
-    return JSON.parse(Buffer.from(bytes).toString("utf8")) as unknown;
+    return JSON.parse(json) as unknown;
   } catch (error) {
     throw new SwarmError("InvalidArgument", `invalid image: ${what} is not valid JSON`, { cause: error });
   }

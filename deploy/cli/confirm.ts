@@ -3,9 +3,18 @@
 import { createInterface } from "node:readline/promises";
 import type { Context } from "./context.ts";
 
-/** Returns whether the user confirmed the warning. End of input counts as no. */
+/** Readline would store a line of any length. */
+const INPUT_BYTES_MAX = 1_048_576;
+
+/** Returns whether the user confirmed the warning. End of input and an endless line count as no. */
 export async function confirmed({ signal, stderr, stdin }: Context, warning: string): Promise<boolean> {
   const asking = createInterface({ input: stdin, output: stderr });
+  let bytes = 0;
+  const count = (piece: Buffer | string): void => {
+    bytes += piece.length;
+    if (bytes > INPUT_BYTES_MAX) asking.close();
+  };
+  stdin.on("data", count);
   try {
     // `question` never resolves if the input ends.
     const ended = new Promise<string>((resolve) => asking.once("close", () => resolve("")));
@@ -13,6 +22,7 @@ export async function confirmed({ signal, stderr, stdin }: Context, warning: str
     const answer = await Promise.race([question, ended]);
     return answer.trim().toLowerCase() === "y";
   } finally {
+    stdin.off("data", count);
     asking.close();
   }
 }

@@ -2,9 +2,8 @@
 
 import { closeSync, openSync, readSync } from "node:fs";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import { SMALL_FILE_BYTES_MAX as BYTES_MAX } from "../../proto/base/small-file.ts";
 import { printBytes } from "../../proto/base/units.ts";
-
-const BYTES_MAX = 4 * 1_048_576;
 
 export function readBounded(path: string): Buffer {
   return bounded(path, readStart(path));

@@ -3,6 +3,8 @@
 
 import { readFileSync } from "node:fs";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import { VALUES_MAX } from "../../proto/base/value-limit.ts";
+import { readBounded } from "./small-files.ts";
 
 const REPLACEMENT = "\uFFFD";
 
@@ -13,9 +15,10 @@ const REPLACEMENT = "\uFFFD";
 export function readLines(path: string, flag: string): readonly string[] {
   let bytes: Buffer;
   try {
-    bytes = readFileSync(path);
+    bytes = readBounded(path);
   } catch (error) {
-    throw new SwarmError("InvalidArgument", `cannot read ${flag} ${path}: ${errorText(error)}`, { cause: error });
+    const why = errorText(error instanceof Error ? (error.cause ?? error) : error);
+    throw new SwarmError("InvalidArgument", `cannot read ${flag} ${path}: ${why}`, { cause: error });
   }
   return linesOf(bytes, `${flag} ${path}`);
 }
@@ -25,7 +28,9 @@ export function linesOf(bytes: Buffer, name: string): readonly string[] {
   if (isUtf16(bytes))
     throw new SwarmError("InvalidArgument", `${name}: line 1 is UTF-16, not UTF-8: save the file as UTF-8`);
   const text = bytes.toString("utf8").replace(/^\uFEFF/, "");
-  const lines = text.split(text.includes("\n") ? /\r?\n/ : "\r");
+  const lines = text.split(text.includes("\n") ? /\r?\n/ : "\r", VALUES_MAX + 2);
+  if (lines.length > VALUES_MAX + 1)
+    throw new SwarmError("ResourceExhausted", `${name} is too long: the limit is ${VALUES_MAX} lines or values`);
   const strange =
     text.includes(REPLACEMENT) && !isUtf8(bytes) ? lines.findIndex((line) => line.includes(REPLACEMENT)) : -1;
   if (strange >= 0)

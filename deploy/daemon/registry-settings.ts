@@ -1,9 +1,9 @@
 // Reads registry settings from the daemon's flags and environment, and from an existing Docker daemon.json.
 
-import { readFile } from "node:fs/promises";
 import { type Environment, type RegistrySettings, checkInsecure, checkMirror } from "../../agent/index.ts";
 import { errorText } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
+import { readSmallFile } from "../../proto/base/small-file.ts";
 import { parseConfig } from "../docker/credentials/config-file.ts";
 
 const DOCKER_FILE = "/etc/docker/daemon.json";
@@ -51,7 +51,7 @@ export async function registryOptions(
 }
 
 async function fileSettings(file: string): Promise<FileSettings> {
-  const text = await readFile(file, "utf8").catch((error: unknown) => {
+  const text = await readSmallFile(file).catch((error: unknown) => {
     if (error instanceof Error && "code" in error && error.code === "ENOENT") return "{}";
     throw error;
   });

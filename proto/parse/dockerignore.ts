@@ -31,9 +31,11 @@ interface Rule {
 export function readIgnoreFile(bytes: Uint8Array, name = ".dockerignore"): string[] {
   if (bytes.length > FILE_BYTES_MAX) throw invalid(`${name} is larger than 1 MiB: use wildcards to shorten it`);
   const { lines, flawOf } = decodeTextFile(bytes);
+  const isPattern = (line: string): boolean => !line.startsWith("#") && line.trim() !== "";
+  checkPatternCount(lines.filter(isPattern));
   return lines.flatMap((line, index) => {
+    if (!isPattern(line)) return [];
     const text = line.trim();
-    if (line.startsWith("#") || text === "") return [];
     try {
       const flaw = flawOf(line);
       if (flaw !== undefined) throw invalid(`it ${flaw}`);
@@ -46,8 +48,7 @@ export function readIgnoreFile(bytes: Uint8Array, name = ".dockerignore"): strin
 
 /** Throws InvalidArgument. */
 export function compileIgnore(patterns: readonly string[]): IgnoreMatcher {
-  if (patterns.length > PATTERNS_MAX)
-    throw invalid(`more than ${PATTERNS_MAX} exclude patterns: use wildcards to combine them`);
+  checkPatternCount(patterns);
   const rules = patterns.map(ruleOf);
   if (rules.flatMap(({ pieces }) => pieces).filter(({ kind }) => kind !== "text").length > WILDCARDS_MAX)
     throw invalid(`the exclude patterns have more than ${WILDCARDS_MAX} wildcards: use fewer`);
@@ -62,6 +63,11 @@ export function compileIgnore(patterns: readonly string[]): IgnoreMatcher {
       );
     },
   };
+}
+
+function checkPatternCount(patterns: readonly string[]): void {
+  if (patterns.length > PATTERNS_MAX)
+    throw invalid(`more than ${PATTERNS_MAX} exclude patterns: use wildcards to combine them`);
 }
 
 function ruleOf(text: string): Rule {

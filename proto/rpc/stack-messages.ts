@@ -3,11 +3,8 @@
 import { SwarmError } from "../base/errors.ts";
 import { NetworkSpec } from "../gen/specs.ts";
 import { DeployOptions, DeployStackRequest, StackFile, StackService, StackSpec } from "../gen/stacks.ts";
+import { checkStackSize } from "../model/service/stack-size.ts";
 import { batchesOf } from "./pages.ts";
-
-/** Per stack, counting services, networks, secrets and configs. */
-const OBJECTS_MAX = 2_000;
-const MIB_MAX = 64;
 
 // eslint-disable-next-line @typescript-eslint/require-await -- all of it is at hand
 export async function* stackMessages(
@@ -37,11 +34,7 @@ export async function receiveStack(
     const { part = StackSpec.create() } = request;
     objects += part.networks.length + part.secrets.length + part.configs.length + part.services.length;
     bytes += DeployStackRequest.encode(request).finish().length;
-    if (objects > OBJECTS_MAX || parts.length > OBJECTS_MAX || bytes > MIB_MAX * 1_048_576)
-      throw new SwarmError(
-        "InvalidArgument",
-        `a stack can have at most ${OBJECTS_MAX} services, networks, secrets and configs, and ${MIB_MAX} MiB in total: split it`,
-      );
+    checkStackSize({ objects: Math.max(objects, parts.length), bytes });
     parts.push(part);
   }
   // The first message went to a manager that has since lost leadership.

@@ -6,6 +6,7 @@ import { readFile, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { type SecureContext, createSecureContext, rootCertificates } from "node:tls";
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { readSmallFile } from "../../../proto/base/small-file.ts";
 
 export interface TlsSettings {
   /** Identical for identical files. */
@@ -95,7 +96,7 @@ export class Certificates {
       throw unreadable(directory, error);
     });
     const read = (name: string): Promise<string> =>
-      readFile(join(directory, name), "utf8").catch((error: unknown) => {
+      readSmallFile(join(directory, name)).catch((error: unknown) => {
         throw unreadable(join(directory, name), error);
       });
     const half = (name: string, other: string): SwarmError =>

@@ -95,7 +95,7 @@ export class Repository {
       for (let page = 0; page < TAG_PAGES_MAX && tags.length < TAGS_MAX; page += 1) {
         const answer = await line.call(call, signal);
         const next = line.next(answer);
-        tags.push(...tagsIn(await answer.bytes(MANIFEST_BYTES_MAX)));
+        for (const tag of tagsIn(await answer.bytes(MANIFEST_BYTES_MAX))) tags.push(tag);
         if (next === undefined) return tags;
         call = { ...call, to: next };
       }

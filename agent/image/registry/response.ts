@@ -1,6 +1,7 @@
 // An HTTP response: its status and headers, and a body that can be streamed, buffered up to a limit, or discarded.
 
 import type { ClientRequest, IncomingHttpHeaders, IncomingMessage } from "node:http";
+import { VALUES_MAX, hasTooManyValues } from "../../../proto/base/value-limit.ts";
 import { connectionError } from "./connection-error.ts";
 import { RegistryError } from "./registry-error.ts";
 import type { IdleTimeout } from "./idle-timeout.ts";
@@ -62,19 +63,23 @@ export class HttpResponse {
     }
   }
 
-  /** Reads the entire body. Throws RegistryError if it is longer than `max`. */
+  /** Reads an entire JSON body. Throws RegistryError if it is longer than `max` or has too many values. */
   async bytes(max: number): Promise<Buffer> {
     const pieces: Uint8Array[] = [];
     let size = 0;
     for await (const piece of this.body()) {
       size += piece.length;
-      if (size > max) {
-        const message = `the response from ${this.url.host} exceeds the limit of ${max} bytes`;
-        throw new RegistryError(message, { status: this.status, code: "", isTransient: false });
-      }
+      if (size > max) throw this.#exceeds(`${max} bytes`);
       pieces.push(piece);
     }
-    return Buffer.concat(pieces);
+    const bytes = Buffer.concat(pieces);
+    if (hasTooManyValues(bytes.toString("latin1"))) throw this.#exceeds(`${VALUES_MAX} values`);
+    return bytes;
+  }
+
+  #exceeds(limit: string): RegistryError {
+    const message = `the response from ${this.url.host} exceeds the limit of ${limit}`;
+    return new RegistryError(message, { status: this.status, code: "", isTransient: false });
   }
 
   /** Discards the body. A short one is drained so that the connection can be reused. */

@@ -3,6 +3,8 @@
 
 import { basename, dirname, resolve } from "node:path";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { VALUES_MAX } from "../../../proto/base/value-limit.ts";
+import { checkStackSize } from "../../../proto/model/service/stack-size.ts";
 import { Notes } from "./notes.ts";
 import { errorAt, withLocation } from "./location.ts";
 import { type CombineContext, combineForCompose, combineForStack } from "./project/combine.ts";
@@ -12,6 +14,7 @@ import { type Source, Sources } from "./project/sources.ts";
 import type { Dialect, Files, ReadContext, Variables } from "./read-context.ts";
 import { member } from "./schema/field.ts";
 import { text } from "./schema/values.ts";
+import { countServices } from "./text/count.ts";
 import type { Model } from "./types.ts";
 
 export interface LoadRequest {
@@ -20,7 +23,7 @@ export interface LoadRequest {
   readonly envFiles: readonly string[];
   readonly profiles: readonly string[];
   readonly interpolates: boolean;
-  /** The stack's name, if one was given. */
+  /** The stack's name, if the project is to be deployed. */
   readonly name?: string | undefined;
   readonly cwd: string;
   readonly env: Variables;
@@ -32,13 +35,12 @@ export interface Project {
   readonly reading: ReadContext;
 }
 
-const VALUES_MAX = 500_000;
-
 /** Throws SwarmError, naming the file and the line. */
 export function loadProject(request: LoadRequest): Project {
   if (request.paths.length === 0) throw errorAt(undefined, "Specify a Compose file (with --compose-file)");
   const sources = new Sources(request.files, request.cwd);
   const files = request.paths.map((path) => ({ path: path === "-" ? path : resolve(request.cwd, path) }));
+  if (request.name !== undefined) checkServiceCount(files.map(({ path }) => request.files.text(path)));
   try {
     const how = begin(request, sources, "stack");
     return { model: resolveResources(combineForStack(files, how), { keepsUnused: true }), reading: how.reading };
@@ -51,6 +53,12 @@ export function loadProject(request: LoadRequest): Project {
   const model = combineForCompose(files, { ...how, reading });
   checkProject(model);
   return { model: resolveResources(model, { keepsUnused: false }), reading };
+}
+
+/** Rejects files that cannot be deployed before they are parsed, unless something in them may remove services. */
+function checkServiceCount(texts: readonly string[]): void {
+  if (texts.some((written) => /profiles|extends|!reset|!override/.test(written))) return;
+  checkStackSize({ objects: Math.max(...texts.map(countServices)) });
 }
 
 function begin(request: LoadRequest, sources: Sources, dialect: Dialect): CombineContext {

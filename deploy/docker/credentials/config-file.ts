@@ -1,17 +1,17 @@
 // Finds, reads and atomically writes Docker's config.json. It tolerates hand-edited files and preserves unknown keys.
 
 import { randomBytes } from "node:crypto";
-import { mkdir, readFile, readlink, realpath, rm, stat } from "node:fs/promises";
+import { mkdir, readlink, realpath, rm, stat } from "node:fs/promises";
 import { homedir } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
 import { writeAtomic } from "../../../proto/base/durable.ts";
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { readSmallFile } from "../../../proto/base/small-file.ts";
+import { VALUES_MAX, hasTooManyValues } from "../../../proto/base/value-limit.ts";
 
 export type Json = Readonly<Record<string, unknown>>;
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-/** No real configuration is larger. */
-const BYTES_MAX = 4 * 1024 * 1024;
 const LINKS_MAX = 40;
 
 export function configPath(env: Environment): string {
@@ -25,9 +25,7 @@ export function configPath(env: Environment): string {
  */
 export async function readConfig(path: string): Promise<Json> {
   try {
-    const bytes = await readFile(path);
-    if (bytes.length > BYTES_MAX) throw new Error(`the file is larger than ${BYTES_MAX} bytes`);
-    const text = bytes.toString("utf8").replace(/^\uFEFF/, "");
+    const text = (await readSmallFile(path)).replace(/^\uFEFF/, "");
     return text.trim() === "" ? {} : asObject(parseConfig(text), "the content");
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return {};
@@ -59,6 +57,7 @@ export async function writeConfig(path: string, config: Json): Promise<void> {
  * quote a password.
  */
 export function parseConfig(text: string): unknown {
+  if (hasTooManyValues(text)) throw new SwarmError("FailedPrecondition", `it has more than ${VALUES_MAX} values`);
   try {
     return JSON.parse(text);
   } catch (error) {

@@ -1,6 +1,7 @@
 // The seccomp setting of a service: empty for the default profile, "unconfined", or a custom profile as JSON.
 
 import { errorText, invalid } from "../../base/errors.ts";
+import { VALUES_MAX, hasTooManyValues } from "../../base/value-limit.ts";
 
 export const UNCONFINED = "unconfined";
 
@@ -14,6 +15,8 @@ export function seccompSetting(profile: string, readFile: (path: string) => stri
   if (profile === "builtin") return "";
   if (profile === UNCONFINED) return profile;
   const text = readFile(profile);
+  if (hasTooManyValues(text))
+    throw invalid(`invalid seccomp profile ${profile}: it has more than ${VALUES_MAX} values`);
   let json: { readonly defaultAction?: unknown } | null;
   try {
     json = JSON.parse(text.trim()) as typeof json;

@@ -1,9 +1,9 @@
 // Mutual TLS for the Docker API, using the operator's certificates. Cluster certificates are not accepted.
 
 import { X509Certificate, createPrivateKey } from "node:crypto";
-import { readFile } from "node:fs/promises";
 import { type Server, createServer } from "node:tls";
 import { SwarmError, errorText } from "../../../../proto/base/errors.ts";
+import { readSmallFile } from "../../../../proto/base/small-file.ts";
 import type { ApiOptions } from "./options.ts";
 
 const HANDSHAKE_MS = 30_000;
@@ -12,7 +12,7 @@ const HANDSHAKE_MS = 30_000;
 export async function openTls(files: NonNullable<ApiOptions["tls"]>): Promise<Server> {
   const read = async (flag: keyof typeof files): Promise<string> => {
     try {
-      const pem = new TextDecoder().decode(await readFile(files[flag]));
+      const pem = (await readSmallFile(files[flag])).replace(/^\uFEFF/, "");
       if (flag === "tlskey") createPrivateKey({ key: pem, passphrase: "" });
       else new X509Certificate(pem);
       return pem;

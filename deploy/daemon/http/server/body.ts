@@ -1,6 +1,7 @@
 // Reads a request body into memory, up to a size limit.
 
 import { SwarmError } from "../../../../proto/base/errors.ts";
+import { VALUES_MAX, hasTooManyValues } from "../../../../proto/base/value-limit.ts";
 import { Fields } from "../../../docker/json/fields.ts";
 import { HttpError } from "./errors.ts";
 
@@ -24,6 +25,7 @@ export async function readText(body: AsyncIterable<Uint8Array>): Promise<string>
 
 /** Returns undefined for an empty string. */
 export function parseJson(text: string, what: string): unknown {
+  if (hasTooManyValues(text)) throw new HttpError(413, `${what} has more than ${VALUES_MAX} values`);
   try {
     return text.trim() === "" ? undefined : JSON.parse(text);
   } catch (error) {

@@ -37,13 +37,16 @@ function entriesOf(files: readonly EnvFile[], reading: ReadContext): Readonly<Re
   let all: Readonly<Record<string, string>> = {};
   for (const file of files) {
     const text = textOf(file, reading);
+    const lines = text.match(/^[ \t]*[^\s#]/gm)?.length ?? 0;
+    reading.spend(locationOf(file), lines + text.length / CHARACTERS_PER_VALUE);
     const isRaw = reading.dialect === "stack" || file.format === "raw";
     const source = { file: file.path ?? file.absolute, text };
     const entries = isRaw
       ? rawEntries(source, reading)
       : dotEnvEntries(source, { ...reading, env: { ...all, ...reading.env } });
+    // Each file copies the entries of the earlier ones.
+    reading.spend(locationOf(file), Object.keys(all).length);
     all = { ...all, ...Object.fromEntries(entries) };
-    reading.spend(locationOf(file), Object.keys(all).length + text.length / CHARACTERS_PER_VALUE);
   }
   return all;
 }

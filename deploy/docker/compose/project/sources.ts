@@ -2,9 +2,12 @@
 // included or extended, and in either dialect.
 
 import { relative } from "node:path";
+import { SwarmError } from "../../../../proto/base/errors.ts";
+import { VALUES_MAX } from "../../../../proto/base/value-limit.ts";
 import { type SourceLocation, errorAt, withErrorContext } from "../location.ts";
 import type { Files, ReadContext } from "../read-context.ts";
 import type { Field } from "../schema/field.ts";
+import { countValues } from "../text/count.ts";
 import { type YamlDocument, documentsOf } from "../text/tree.ts";
 
 export interface Source {
@@ -18,6 +21,7 @@ export class Sources {
   readonly #documents = new Map<string, readonly YamlDocument[]>();
   readonly #files: Files;
   readonly #cwd: string;
+  #valuesLeft = VALUES_MAX;
 
   constructor(files: Files, cwd: string) {
     this.#files = files;
@@ -50,7 +54,11 @@ export class Sources {
     if (known !== undefined) return known;
     const read = (): string => this.#files.text(path);
     const text = from === undefined ? read() : withErrorContext(from, "compose file", read);
-    const documents = documentsOf({ file: this.nameOf(path), text }).filter(({ isEmpty }) => !isEmpty);
+    const file = this.nameOf(path);
+    this.#valuesLeft -= countValues(text, this.#valuesLeft);
+    if (this.#valuesLeft < 0)
+      throw new SwarmError("ResourceExhausted", `${file}: the files have more than ${VALUES_MAX} values`);
+    const documents = documentsOf({ file, text }).filter(({ isEmpty }) => !isEmpty);
     this.#documents.set(path, documents);
     return documents;
   }

@@ -2,7 +2,8 @@
 // and never appear in messages.
 
 import { FileReference } from "../../../../proto/gen/specs.ts";
-import { StackFile } from "../../../../proto/gen/stacks.ts";
+import { StackFile, type StackSpec } from "../../../../proto/gen/stacks.ts";
+import { checkStackSize } from "../../../../proto/model/service/stack-size.ts";
 import { own, locationOf, errorAt, sortedBy, withErrorContext } from "../location.ts";
 import type { ReadContext } from "../read-context.ts";
 import type { FileObject, Service } from "../types.ts";
@@ -10,18 +11,30 @@ import { type StackScope, fullName, isSet, createMessage, stackLabels } from "./
 
 type Kind = "secret" | "config";
 
-export function stackFiles(kind: Kind, scope: StackScope): readonly StackFile[] {
-  const declared = Object.entries<FileObject>(scope.model[`${kind}s`] ?? {}).filter(
-    ([key, { external }]) => external !== true && !(kind === "secret" && isBuildOnly(key, scope)),
-  );
-  return sortedBy(declared, ([key]) => key).map(([key, each]) =>
-    createMessage(StackFile, {
+/** Stops reading once the stack, with its `otherObjects`, exceeds the limits. */
+export function stackFiles(scope: StackScope, otherObjects: number): Pick<StackSpec, "secrets" | "configs"> {
+  const [secrets, configs] = [declaredFiles("secret", scope), declaredFiles("config", scope)];
+  checkStackSize({ objects: otherObjects + secrets.length + configs.length });
+  let bytes = 0;
+  const read = (kind: Kind, [key, each]: readonly [string, FileObject]): StackFile => {
+    const data = withErrorContext(locationOf(each, "file"), `${kind} ${key}`, () => contentOf(each, scope.reading));
+    bytes += data.length;
+    checkStackSize({ bytes });
+    return createMessage(StackFile, {
       name: fullName(scope, key, each),
       labels: stackLabels(scope, each.labels),
       templateDriver: each.template_driver,
-      data: withErrorContext(locationOf(each, "file"), `${kind} ${key}`, () => contentOf(each, scope.reading)),
-    }),
+      data,
+    });
+  };
+  return { secrets: secrets.map((each) => read("secret", each)), configs: configs.map((each) => read("config", each)) };
+}
+
+function declaredFiles(kind: Kind, scope: StackScope): readonly (readonly [string, FileObject])[] {
+  const declared = Object.entries<FileObject>(scope.model[`${kind}s`] ?? {}).filter(
+    ([key, { external }]) => external !== true && !(kind === "secret" && isBuildOnly(key, scope)),
   );
+  return sortedBy(declared, ([key]) => key);
 }
 
 /** A secret that only builds use stays on the build host. */

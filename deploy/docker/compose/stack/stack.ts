@@ -6,6 +6,7 @@ import { type ServiceSpec, VolumePolicy } from "../../../../proto/gen/specs.ts";
 import { StackSpec } from "../../../../proto/gen/stacks.ts";
 import { normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import type { Allowance, Privilege } from "../../../../proto/model/service/privileges.ts";
+import { checkStackSize } from "../../../../proto/model/service/stack-size.ts";
 import type { Project } from "../load.ts";
 import { Notes } from "../notes.ts";
 import { sortedBy } from "../location.ts";
@@ -43,6 +44,7 @@ export function stackOf(
 ): ConvertedStack {
   const { model } = project;
   const scope = { ...project, stack: name, notes: new Notes(), allowed: allow };
+  checkStackSize({ objects: Object.keys(model.services ?? {}).length });
   checkReferences(model);
   const awaited = awaitedServices(model);
   const waits = dependencies(scope);
@@ -56,7 +58,7 @@ export function stackOf(
   }));
   const used = new Set(services.flatMap(({ spec }) => spec.task?.networks ?? []).map(({ target }) => target));
   const networks = networkSpecs(used, scope);
-  const files = { secrets: stackFiles("secret", scope), configs: stackFiles("config", scope) };
+  const files = stackFiles(scope, services.length + networks.length);
   const builds = build ? buildsOf(scope) : [];
   const withheld = new Map(
     Object.entries(model.services ?? {}).map(([key, service]) => [

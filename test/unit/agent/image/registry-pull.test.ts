@@ -332,3 +332,12 @@ test("gives up after five minutes on a registry that sends one byte a minute", a
   give();
   await last;
 });
+
+test("rejects a response with too many values before parsing it", async () => {
+  const { registry, image, reference } = await withImage();
+  const { client } = testClient();
+  registry.change(/manifests|tags/, (answer) => ({ ...answer, headers: {}, body: Buffer.alloc(600_000, "[") }), 2);
+  const message = /exceeds the limit of 500000 values/;
+  await refused(client.origin(reference, undefined).manifest(image.root.digest, signal), "Unavailable", message);
+  await refused(client.tags(reference, undefined, signal), "Unavailable", message);
+});

@@ -3,6 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { countValues } from "../../../../../deploy/docker/compose/text/count.ts";
 import { type Texts, projectOf, shop, web } from "./support/project.ts";
 import { PLACE } from "./support/suite.ts";
 
@@ -70,4 +71,32 @@ test("accepts 500 services that share 100 variables and depend on each other", (
   const services = lines(500, (n) => `  s${n}: {image: x, environment: *env, depends_on: [s${n + 1}, s${n + 2}]}`);
   const { spec } = shop(`${shared}services:\n${services}`);
   assert.equal(spec.services.filter((each) => each.spec?.task?.container?.env.length === 100).length, 500);
+});
+
+test("counts values before parsing, but not the punctuation in scalars and comments", () => {
+  for (const [text, values] of [
+    ["a: 1\nb:\n  - c\n  - d: e\n", 5],
+    ["a: [b, {c: d, e: f}]", 5],
+    ["a: |\n  - b: [c, d]\n  - e\nf: '[g, h]' # i: [j]\nk: -l, m", 3],
+    ['"a" "b" "c" ]', 3],
+  ] as const)
+    assert.equal(countValues(text, 100), values, text);
+  assert.equal(countValues("- a\n".repeat(1_000), 100), 101);
+});
+
+test("services that a profile disables do not count toward the limit of a stack", () => {
+  const services = lines(2_001, (n) => `  s${n}: {image: x${n === 0 ? "" : ", profiles: [p]"}}`);
+  assert.equal(shop(`services:\n${services}`, { name: "shop" }).spec.services.length, 1);
+  assert.throws(() => shop(`services:\n${services}`, { name: "shop", profiles: ["p"] }), /at most 2000 services/);
+});
+
+test("stops reading secrets once the stack is too large", () => {
+  const text = `${web()}secrets:\n${lines(100, (n) => `  s${n}: {file: s${n}}`)}`;
+  const [content, read] = [Buffer.alloc(4 * 1_048_576), new Set<string>()];
+  const bytes = (path: string): Buffer => {
+    read.add(path);
+    return content;
+  };
+  assert.throws(() => shop(text, { files: { text: () => text, bytes } }), /64 MiB in total/);
+  assert.equal(read.size, 17);
 });
