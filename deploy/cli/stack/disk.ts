@@ -1,6 +1,7 @@
 // Reads a stack's files from disk, up to a size limit. Each file is read only once, because it may be a pipe. Text is
 // UTF-8, or UTF-16 with a byte order mark, which PowerShell writes and Docker accepts.
 
+import { existsSync, statSync } from "node:fs";
 import { asUtf8 } from "../../../proto/base/text-file.ts";
 import type { Files } from "../../docker/compose/read-context.ts";
 import { readBounded } from "../small-files.ts";
@@ -13,5 +14,6 @@ export function diskFiles(stdin?: Buffer): Files {
     known.set(path, content);
     return content;
   };
-  return { bytes, text: (path) => linesOf(asUtf8(bytes(path)), path === "-" ? "stdin" : path).join("\n") };
+  const isRegular = (path: string): boolean => existsSync(path) && statSync(path).isFile();
+  return { bytes, isRegular, text: (path) => linesOf(asUtf8(bytes(path)), path === "-" ? "stdin" : path).join("\n") };
 }

@@ -3,15 +3,17 @@
 
 import { join, resolve } from "node:path";
 import type { Notes } from "./notes.ts";
-import type { SourceLocation } from "./location.ts";
+import { type SourceLocation, own } from "./location.ts";
 
 export type Variables = Readonly<Record<string, string | undefined>>;
 
-/** Both methods throw SwarmError, with NotFound for a missing file. */
+/** `text` and `bytes` throw SwarmError, with NotFound for a missing file. */
 export interface Files {
   /** Lines are separated by "\n". The path "-" is stdin. */
   text(path: string): string;
   bytes(path: string): Uint8Array;
+  /** False if the path is missing, or is something like a pipe that could block a read. */
+  isRegular?(path: string): boolean;
 }
 
 /**
@@ -24,6 +26,10 @@ export interface ReadContext {
   readonly dialect: Dialect;
   readonly files: Files;
   readonly env: Variables;
+  /** The variables of each Compose file, by its name in locations. An included file also has those of its own .env. */
+  readonly envByFile: Map<string, Variables>;
+  /** Explains an unset variable that Docker Compose would set. */
+  hintForUnset(name: string): string | undefined;
   readonly interpolates: boolean;
   /** The base directory for relative paths. */
   readonly directory: string;
@@ -37,6 +43,14 @@ export interface ReadContext {
 
 /** A string counts as one value per this many characters. */
 export const CHARACTERS_PER_VALUE = 64;
+
+/** Looks up a variable that the file uses at `at`. */
+export function variableAt(at: SourceLocation | undefined, name: string, reading: ReadContext): string | undefined {
+  const value = own(reading.env, name);
+  const hint = value === undefined ? reading.hintForUnset(name) : undefined;
+  if (hint !== undefined) reading.hints.add(at, hint);
+  return value;
+}
 
 /** Absolute paths are unchanged, and "~" is the user's home directory. */
 export function absolutePath(path: string, { directory, env }: ReadContext): string {

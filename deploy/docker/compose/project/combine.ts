@@ -40,6 +40,7 @@ export function combineForStack(files: readonly Source[], { sources, reading }: 
 
 export function combineForCompose(files: readonly Source[], how: CombineContext): Model {
   const { sources, reading, profiles } = how;
+  for (const { path } of files) reading.envByFile.set(sources.nameOf(path), reading.env);
   const models = files.flatMap((file) =>
     sources.roots(file, reading).flatMap((root) => {
       const { include = [], version: _version, ...model } = readModel(root);

@@ -3,8 +3,8 @@
 
 import { isSwarmError } from "../../../../proto/base/errors.ts";
 import { mapNamed, own, locationOf, withErrorContext } from "../location.ts";
-import { CHARACTERS_PER_VALUE, type ReadContext, type Variables } from "../read-context.ts";
-import { dotEnvEntries, rawEntries } from "../text/env-file.ts";
+import { CHARACTERS_PER_VALUE, type ReadContext, type Variables, variableAt } from "../read-context.ts";
+import { dotEnvEntries, noteComposeSyntax, rawEntries } from "../text/env-file.ts";
 import type { EnvFile, Model, Service } from "../types.ts";
 
 /**
@@ -25,9 +25,11 @@ function resolveEnvironment(service: Service, reading: ReadContext): Service {
   const env = isStack
     ? reading.env
     : { ...mapNamed(service.environment, (value) => value ?? undefined), ...reading.env };
-  const environment = mapNamed({ ...entriesOf(envFiles, { ...reading, env }), ...service.environment }, (value, name) =>
-    value === null || (isStack && value === "") ? (own(reading.env, name) ?? value) : value,
-  );
+  const written = { ...entriesOf(envFiles, { ...reading, env }), ...service.environment };
+  const environment = mapNamed(written, (value, name) => {
+    if (value === null) return variableAt(locationOf(written, name), name, reading) ?? value;
+    return isStack && value === "" ? (own(reading.env, name) ?? value) : value;
+  });
   if (isStack) return { ...service, environment };
   const labels = { ...entriesOf(labelFiles, reading), ...service.labels };
   return { ...service, environment, labels, env_file: undefined, label_file: undefined };
@@ -44,6 +46,7 @@ function entriesOf(files: readonly EnvFile[], reading: ReadContext): Readonly<Re
     const entries = isRaw
       ? rawEntries(source, reading)
       : dotEnvEntries(source, { ...reading, env: { ...all, ...reading.env } });
+    if (isRaw && file.format !== "raw") noteComposeSyntax(source, reading);
     // Each file copies the entries of the earlier ones.
     reading.spend(locationOf(file), Object.keys(all).length);
     all = { ...all, ...Object.fromEntries(entries) };

@@ -43,6 +43,7 @@ const BOTH: Readonly<Record<string, Rule>> = {
   "services.*.command": replaced,
   "services.*.entrypoint": replaced,
   "services.*.healthcheck.test": replaced,
+  "services.*.tmpfs": inPlace((mount: string) => mount.split(":", 1)[0]),
   "services.*.logging": ({ base, over }: Pair<NonNullable<Service["logging"]>>, where) => {
     const drivers = new Set([base.driver ?? "", over?.driver ?? "", ""]);
     return drivers.size > 2 ? over : mergePlainly({ base, over }, where);

@@ -4,7 +4,7 @@
 import type { Service } from "../types.ts";
 import { build } from "./build.ts";
 import { deploy } from "./deploy.ts";
-import { type Reader, composeOnly, extension, fields, list, named, oneOrList, orNull } from "./field.ts";
+import { type Field, type Reader, composeOnly, extension, fields, list, named, oneOrList, orNull } from "./field.ts";
 import { mount } from "./mounts.ts";
 import { ports } from "./ports.ts";
 import {
@@ -52,7 +52,8 @@ const KEYS = {
   depends_on: dependsOn,
   deploy: orNull(deploy),
   devices: list((field) => (field.node.kind === "mapping" ? unread(field) : text(field))),
-  dns: textOrTexts,
+  // An empty address comes from an optional variable: ${DNS:-}.
+  dns: (field: Field) => textOrTexts(field).filter((address) => address !== ""),
   dns_search: textOrTexts,
   domainname: text,
   entrypoint: command,

@@ -58,6 +58,12 @@ function commandOf(service: Service, { reading, notes }: StackScope): Pick<Conta
   const { entrypoint } = service;
   const args = service.command ?? [];
   const isEmptied = entrypoint?.join("") === "" && (entrypoint.length > 0 || reading.dialect === "compose");
+  // dockerd, too, runs the image's command for an empty one, although the Compose specification says otherwise.
+  if (service.command?.length === 0 && (entrypoint ?? []).length === 0 && !isEmptied)
+    notes.add(
+      locationOf(service, "command"),
+      "an empty command is ignored: set entrypoint to drop the image's command",
+    );
   if (!isEmptied) return { command: entrypoint ?? [], args };
   if (args.length === 0)
     notes.add(locationOf(service, "entrypoint"), "an empty entrypoint is ignored without a command");

@@ -45,14 +45,14 @@ function isBuildOnly(key: string, { model }: StackScope): boolean {
   return services.some(({ build }) => usesIt(build)) && !services.some(usesIt);
 }
 
-export function contentOf(
-  { file, environment, content, driver }: FileObject,
-  { env, files, directory }: ReadContext,
-): Uint8Array {
+export function contentOf(declared: FileObject, reading: ReadContext): Uint8Array {
+  const { file, environment, content, driver } = declared;
+  const { envByFile, files, directory } = reading;
   if (isSet(driver)) throw errorAt(undefined, "drivers are not supported: use a file, or make it external");
   if (file === directory || [file, environment, content].filter((each) => each !== undefined).length !== 1)
     throw errorAt(undefined, "exactly one of file, environment, external or (for a config) content is required");
   if (file !== undefined) return files.bytes(file);
+  const env = envByFile.get(locationOf(declared, "environment")?.file ?? "") ?? reading.env;
   const text = environment === undefined ? content : own(env, environment);
   if (text === undefined) throw errorAt(undefined, `the variable ${environment ?? ""} is not set`);
   return Buffer.from(text);

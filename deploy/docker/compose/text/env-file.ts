@@ -29,6 +29,16 @@ export function rawEntries({ file, text }: EnvFile, { env }: EnvContext): Entrie
   return entries;
 }
 
+/** Adds a hint for each value that Compose would read without its quotes or comment, unlike `rawEntries`. */
+export function noteComposeSyntax({ file, text }: EnvFile, { hints }: EnvContext): void {
+  for (const [index, line] of text.split("\n").entries()) {
+    const [, value = ""] = /^\s*[^\s#=]+=(.*)$/.exec(line) ?? [];
+    const kept = /^(["']).*\1\s*$/.test(value) ? "quotes are" : value.includes(" #") ? "a trailing comment is" : "";
+    if (kept !== "")
+      hints.add({ file, line: index + 1 }, `${kept} part of the value, as with docker stack but not Compose`);
+  }
+}
+
 /** Variables in values are looked up in `env` first, then in the preceding lines. */
 export function dotEnvEntries({ file, text }: EnvFile, around: EnvContext): Entries {
   const entries = new Map<string, string>();
