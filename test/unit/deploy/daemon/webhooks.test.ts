@@ -12,6 +12,7 @@ import { systemClock } from "../../../../proto/base/clock.ts";
 import { addCluster } from "../../../support/cluster-state.ts";
 import { LOCAL } from "../../../support/network-control.ts";
 import { makeCertificates } from "../../../support/registry/certificates.ts";
+import { startSocksProxy } from "../../../support/socks-proxy.ts";
 import { type CommandOutcome, runCommand } from "../../../support/run-command.ts";
 import { StackCluster } from "../../../support/stack-cluster.ts";
 import { SECRET, hookAt } from "../../../support/webhooks.ts";
@@ -113,4 +114,15 @@ test("a private CA is trusted where configured, also through a proxy, and no err
   await assert.rejects(post("https://other.invalid/", { environment }), {
     message: "failed to open a tunnel (through the proxy)",
   });
+});
+
+test("posts through a SOCKS5 proxy", async (t) => {
+  const address = await listen(
+    t,
+    createServer((_request, response) => response.end()),
+  );
+  const proxy = await startSocksProxy(t, Number(address.split(":")[1]));
+  const environment = { HTTP_PROXY: `socks5://${proxy.host}` };
+  assert.deepEqual(await post("http://hook.invalid/", { environment }), { status: 200 });
+  assert.deepEqual(proxy.targets, ["hook.invalid:80"]);
 });
