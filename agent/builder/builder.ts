@@ -5,10 +5,12 @@ import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { FileWorkers, removeTree } from "../../native/index.ts";
 import { type ChildAbort, abortable, childSignal, withDeadline } from "../../proto/base/abort.ts";
+import { cached } from "../../proto/base/cached.ts";
 import { wrapDiskFullError } from "../../proto/base/disk-full.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../proto/base/errors.ts";
 import { Semaphore } from "../../proto/base/semaphore.ts";
 import { longId } from "../engine/deps.ts";
+import { type TargetPlatform, platformText } from "../image/platform.ts";
 import { parseNewTag } from "../image/store/naming.ts";
 import { BuildCache } from "./cache/cache.ts";
 import { mountKey } from "./cache/keys.ts";
@@ -18,11 +20,12 @@ import { CopyWorkers } from "./copy/thread.ts";
 import type { Blame } from "./error.ts";
 import type { BuilderOptions, Job } from "./job.ts";
 import { Planner } from "./plan/planner.ts";
-import type { Plan } from "./plan/types.ts";
+import { readTargets } from "./plan/platforms.ts";
+import type { BaseImage, Plan } from "./plan/types.ts";
 import { Progress } from "./progress.ts";
 import { checkAllowed } from "./run/run.ts";
 import { baseImage } from "./solve/bases.ts";
-import { loadDefinition } from "./solve/contexts.ts";
+import { type Definition, loadContext, loadDefinition } from "./solve/contexts.ts";
 import { exportBuild } from "./solve/export.ts";
 import { Results } from "./solve/results.ts";
 import { Solver } from "./solve/solver.ts";
@@ -122,23 +125,41 @@ export class ImageBuilder implements Builder {
 }
 
 async function build(job: Job, tags: readonly string[]): Promise<string> {
+  const { output, platform = "" } = job.request;
+  const targets = readTargets(platform, job.hostPlatform);
+  const isMultiPlatform = targets.length > 1;
+  if (isMultiPlatform && output.kind === "files")
+    throw invalid("files can be exported for only one platform at a time: run one build per platform");
   const definition = await loadDefinition(job);
+  const plans = await planAll(job, definition, targets);
+  if (output.kind === "check") return "";
+  for (const plan of plans) await prepareRuns(job, plan, definition.blame);
+  const results = new Results(job, await importCaches(job, targets));
+  const context = job.once((name: string) => loadContext(job, { definition, plans }, name));
+  const solved = await Promise.all(
+    plans.map(async (plan) => ({
+      plan,
+      state: await job.spawn(() => new Solver(job, { definition, plan, results, context, isMultiPlatform }).solve()),
+    })),
+  );
+  return exportBuild(job, { solved, results, tags });
+}
+
+/** The plans share their base images, so that a stage for the build platform is the same in all of them. */
+function planAll(job: Job, definition: Definition, targets: readonly TargetPlatform[]): Promise<readonly Plan[]> {
+  const images = new Map<string, Promise<BaseImage>>();
+  const image = (ref: string, platform: TargetPlatform): Promise<BaseImage> =>
+    cached(images, `${platformText(platform)} ${ref}`, () => baseImage(job, ref, platform));
+  let dateS: Promise<number | undefined> | undefined;
   const contextDateS = (): Promise<number | undefined> =>
-    job.progress.internal("[internal] resolve main build context metadata", ({ report }) =>
+    (dateS ??= job.progress.internal("[internal] resolve main build context metadata", ({ report }) =>
       definition.context.dateS(report, job.signal),
-    );
-  const plan = await new Planner({
-    ...job,
-    ...definition,
-    contextDateS,
-    work: job,
-    image: (ref) => baseImage(job, ref),
-  }).plan();
-  if (job.request.output.kind === "check") return "";
-  await prepareRuns(job, plan, definition.blame);
-  const results = new Results(job, await importCaches(job));
-  const state = await new Solver(job, { definition, plan, results }).solve();
-  return exportBuild(job, { plan, state, results, tags });
+    ));
+  return Promise.all(
+    targets.map((targetPlatform) =>
+      job.spawn(() => new Planner({ ...job, ...definition, targetPlatform, contextDateS, image, work: job }).plan()),
+    ),
+  );
 }
 
 /** Checks entitlements before any step runs, and empties the cache mounts of stages that ignore the cache. */

@@ -25,6 +25,7 @@ export interface BuildRequest {
   readonly namedContexts?: ReadonlyMap<string, ContextSource | { readonly kind: "image"; readonly ref: string }>;
   /** Empty means the default, here and in the string fields below. */
   readonly target?: string;
+  /** A comma-separated list, such as "linux/amd64,linux/arm64". */
   readonly platform?: string;
   readonly args?: ReadonlyMap<string, string>;
   readonly labels?: ReadonlyMap<string, string>;

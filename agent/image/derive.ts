@@ -93,8 +93,10 @@ export function layersOf(base: StoredImage, { content }: ImageStorage): readonly
       digest,
       sizeBytes: content.sizeBytes(digest),
     }));
-  // Use Docker manifest media types, which have none for zstd.
-  const typeOf = (mediaType: string): string =>
-    mediaType.endsWith("gzip") ? `${TAR_LAYER_TYPE}.gzip` : TAR_LAYER_TYPE;
-  return layers.map((layer) => ({ ...layer, mediaType: typeOf(layer.mediaType) }));
+  return layers.map(asDockerLayer);
+}
+
+/** Uses the media types of Docker's manifests, which have none for zstd. */
+export function asDockerLayer(layer: Descriptor): Descriptor {
+  return { ...layer, mediaType: layer.mediaType.endsWith("gzip") ? `${TAR_LAYER_TYPE}.gzip` : TAR_LAYER_TYPE };
 }

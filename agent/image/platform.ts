@@ -4,6 +4,7 @@
 import { SwarmError } from "../../proto/base/errors.ts";
 import { HOST_ARCHITECTURE } from "../../proto/base/host-architecture.ts";
 import { normalizeArchitecture } from "../../proto/model/image/architecture.ts";
+import { parseJson, record } from "./image-config.ts";
 
 export interface Platform {
   readonly os: string;
@@ -50,6 +51,16 @@ function completed(word: string): readonly string[] {
   );
 }
 
+/** Reads the platform of a validated image config. Its architecture may be empty. */
+export function configPlatform(configBytes: Uint8Array): Platform {
+  const { architecture, variant } = record(parseJson(configBytes, "the image config"), "the image config");
+  return {
+    os: "linux",
+    architecture: typeof architecture === "string" ? normalizeArchitecture(architecture) : "",
+    variant: typeof variant === "string" ? variant : "",
+  };
+}
+
 /** "linux/arm/v7" */
 export function platformText({ os, architecture, variant }: Platform): string {
   return [os, architecture, variant].filter((part) => part !== "").join("/");
@@ -67,7 +78,19 @@ export function matchingPlatforms<T extends { readonly platform: Platform | unde
     .map(({ entry }) => entry);
 }
 
+/**
+ * Whether a CPU of the `host` platform runs this image without emulation. An image without an architecture runs
+ * anywhere, and a host without a variant is assumed to support all.
+ */
+export function runsOn(image: Platform, host: Platform): boolean {
+  if (image.architecture === "") return true;
+  const rank = rankOf(image, { ...host, isExact: false });
+  return rank !== undefined && (host.variant === "" || rank < ABOVE_BASELINE || rank >= FOREIGN);
+}
+
 const LAST = 1_000;
+/** The rank of a variant that needs more than the host is known to have. */
+const ABOVE_BASELINE = 10;
 /** The rank of a different architecture that the host can also run. */
 const FOREIGN = 100;
 
@@ -80,7 +103,7 @@ function rankOf(platform: Platform, wanted: TargetPlatform): number | undefined 
   if (architecture === wanted.architecture) {
     if (wanted.isExact && wanted.variant !== "") return level === best ? 0 : undefined;
     // A variant above the baseline may still run on this CPU, and is better than nothing.
-    return level <= best ? best - level : 10 + level;
+    return level <= best ? best - level : ABOVE_BASELINE + level;
   }
   if (wanted.isExact) return undefined;
   if (wanted.architecture === "amd64" && architecture === "386") return FOREIGN;

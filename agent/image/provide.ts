@@ -89,12 +89,11 @@ export class ImageProvider {
     report: (message: string) => void,
     signal: AbortSignal,
   ): Promise<ResolvedImage> {
-    const { images } = this.#options;
     const digest = imageDigestOf(wanted);
     const here = await this.#find(wanted);
     if (here === undefined && ID.test(wanted.image)) throw noSuchImage(wanted.image);
     const mayHaveMoved = digest === undefined && !ID.test(wanted.image) && here?.from === "registry";
-    if (here !== undefined && !mayHaveMoved) return images.resolve(here.id);
+    if (here !== undefined && !mayHaveMoved) return this.#resolve(wanted, here);
     // Pulling by digest moves no tag.
     const reference = { ...parseImageReference(wanted.image), digest };
     const pull = { reference, serviceId: wanted.serviceId, isLocal: wanted.localImage !== undefined };
@@ -107,7 +106,16 @@ export class ImageProvider {
     const fetched = await this.#find(wanted);
     if (fetched === undefined)
       throw new SwarmError("Unavailable", `image ${wanted.image} was removed right after it was pulled`);
-    return images.resolve(fetched.id);
+    return this.#resolve(wanted, fetched);
+  }
+
+  /** Where an emulator is registered, a build for another platform under a service's name would run unnoticed. */
+  #resolve({ image }: RequestedImage, { crossBuiltFor, id }: FoundImage): Promise<ResolvedImage> {
+    if (crossBuiltFor === undefined || ID.test(image)) return this.#options.images.resolve(id);
+    throw new SwarmError(
+      "FailedPrecondition",
+      `image ${image} was built for ${crossBuiltFor}, not for this node: build it for this node's platform too, or specify its ID to run it with an emulator`,
+    );
   }
 
   /** Pulls a tag if it has moved. On failure, the local copy is used. */

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { after, test } from "node:test";
+import { HOST_ARCHITECTURE } from "../../proto/base/host-architecture.ts";
 import { startLabRegistry } from "./support/lab-registry.ts";
 import type { Ran } from "./support/program.ts";
 import { openTestLab } from "./support/test-lab.ts";
@@ -85,6 +86,24 @@ test("a stack's image reaches the other node, and the service is updated only wh
   folder("shop", { Dockerfile: `${FROM}COPY none /` });
   await assert.rejects(deploy(), /service web: failed to solve: .*The stack was not changed/s);
   assert.equal(await lab.run("exec", "shop_web.1", "cat", "/v"), "two");
+});
+
+test("a stack's multi-platform image runs on another node, and a foreign one runs nowhere", async () => {
+  const platforms = `[linux/s390x, linux/${HOST_ARCHITECTURE}]`;
+  const settings = "{placement: {constraints: [node.role==worker]}, update_config: {monitor: 100ms}}";
+  const compose = `services: {web: {build: {platforms: ${platforms}}, stop_signal: SIGKILL, deploy: ${settings}}}`;
+  const Dockerfile = "FROM --platform=$BUILDPLATFORM tsswarm/demo:1\nARG TARGETARCH\nRUN printf $TARGETARCH > /v";
+  const mixed = folder("mixed", { "c.yml": compose, Dockerfile });
+  await lab.run("stack", "deploy", "-q", "--build", "-c", `${mixed}/c.yml`, "mixed");
+  assert.equal(await lab.run("exec", "mixed_web.1", "cat", "/v"), HOST_ARCHITECTURE);
+  assert.match(await lab.run("service", "inspect", "mixed_web"), /s390x/);
+
+  await lab.run("build", "-q", "--platform", "linux/s390x", "-t", "foreign:1", mixed);
+  const placement = ["--constraint", "node.role==manager", "--restart-condition", "none"];
+  await lab.run("service", "create", "-d", "--name", "foreign", "--no-resolve-image", ...placement, "foreign:1");
+  await lab.until((view) =>
+    view.tasks("foreign").find(({ status }) => status.error.includes("foreign:1 was built for linux/s390x")),
+  );
 });
 
 test("the cache is listed and pruned", async () => {

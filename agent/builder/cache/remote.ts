@@ -9,7 +9,7 @@ import { synthesizeManifest } from "../../image/archive/images.ts";
 import type { Layers } from "../../image/store/build-store.ts";
 import { chooseImage } from "../../image/choose-image.ts";
 import type { Descriptor, Origin, OutgoingBlob } from "../../image/content.ts";
-import { TAR_LAYER_TYPE } from "../../image/derive.ts";
+import { asDockerLayer } from "../../image/derive.ts";
 import {
   DOCUMENT_BYTES_MAX,
   invalidImage,
@@ -19,6 +19,7 @@ import {
   sha256,
   strings,
 } from "../../image/image-config.ts";
+import type { Platform } from "../../image/platform.ts";
 import { localOrigin } from "../../image/transfer/local-origin.ts";
 import type { Job } from "../job.ts";
 import { buildCredentials, registryOf } from "../solve/bases.ts";
@@ -38,25 +39,30 @@ export interface CacheCandidate {
 }
 
 /** Returns the imported entries, indexed by both of their keys. An unavailable cache only causes a warning. */
-export async function importCaches(job: Job): Promise<ReadonlyMap<string, CacheCandidate>> {
+export async function importCaches(
+  job: Job,
+  platforms: readonly Platform[],
+): Promise<ReadonlyMap<string, CacheCandidate>> {
   const offers = new Map<string, CacheCandidate>();
   for (const ref of job.request.cacheFrom ?? []) {
     const found = await job.progress.internal(`importing cache manifest from ${ref}`, (shown) =>
-      offersOf(job, ref).catch((error: unknown) => {
-        if (job.signal.aborted || !isSwarmError(error)) throw error;
-        shown.warn(`ignoring cache ${ref}: ${error.message}`);
-        return [];
-      }),
+      Array.fromAsync(platforms, (platform) =>
+        offersOf(job, ref, platform).catch((error: unknown) => {
+          if (job.signal.aborted || !isSwarmError(error)) throw error;
+          shown.warn(`ignoring cache ${ref}: ${error.message}`);
+          return [];
+        }),
+      ),
     );
-    for (const offer of found)
+    for (const offer of found.flat())
       for (const key of [offer.outcome.id, offer.outcome.quickKey])
         if (offers.get(key)?.blob === undefined) offers.set(key, offer);
   }
   return offers;
 }
 
-async function offersOf(job: Job, ref: string): Promise<readonly CacheCandidate[]> {
-  const { lease, hostPlatform, signal } = job;
+async function offersOf(job: Job, ref: string, platform: Platform): Promise<readonly CacheCandidate[]> {
+  const { lease, signal } = job;
   const here = lease.image(ref);
   if (here !== undefined)
     return readOffers(
@@ -67,7 +73,7 @@ async function offersOf(job: Job, ref: string): Promise<readonly CacheCandidate[
   const origin = await registryOf(job, parseImageReference(ref));
   const chosen = await chooseImage(
     await origin.resolve(signal),
-    { ...hostPlatform, isExact: false },
+    { ...platform, isExact: false },
     { get: ({ digest }) => origin.manifest(digest, signal) },
   );
   if (chosen === undefined) throw invalid("it was created by another builder or for another platform");
@@ -79,11 +85,9 @@ async function offersOf(job: Job, ref: string): Promise<readonly CacheCandidate[
   }
   const bytes = Buffer.concat(pieces);
   if (sha256(bytes) !== chosen.config.digest) throw invalidImage("its config does not match its digest");
-  const blobs = chosen.layers.map(({ digest, mediaType, sizeBytes }) => ({
-    digest,
-    sizeBytes,
-    mediaType: mediaType.endsWith("gzip") ? `${TAR_LAYER_TYPE}.gzip` : TAR_LAYER_TYPE,
-  }));
+  const blobs = chosen.layers.map(({ digest, mediaType, sizeBytes }) =>
+    asDockerLayer({ digest, mediaType, sizeBytes }),
+  );
   return readOffers(bytes, blobs, [origin]);
 }
 

@@ -1,7 +1,7 @@
 // Build arguments: those passed by the user, the predefined ones, and the value that an ARG resolves to. Pure.
 
 import { invalid } from "../../../proto/base/errors.ts";
-import { type Platform, parsePlatform, platformText } from "../../image/platform.ts";
+import { type Platform, platformText } from "../../image/platform.ts";
 import type { InstructionOf } from "../dockerfile/types.ts";
 import { type Budget, createExpander } from "./expander.ts";
 
@@ -40,16 +40,6 @@ export function platformArgs(prefix: "BUILD" | "TARGET", platform: Platform): re
     prefix + name,
     value,
   ]);
-}
-
-/** Parses a platform. Throws unless it matches this node's. */
-export function requireNativePlatform(text: string, hostPlatform: Platform): Platform {
-  if (["", "local", hostPlatform.os].includes(text)) return hostPlatform;
-  const wanted = text.includes(",") ? undefined : parsePlatform(text);
-  if (wanted?.os === hostPlatform.os && wanted.architecture === hostPlatform.architecture) return wanted;
-  throw invalid(
-    `this node builds for ${platformText(hostPlatform)} only, not for ${text}; build on a node of that platform`,
-  );
 }
 
 export function epochOf({ given, globals }: Arguments): number | undefined {

@@ -5,14 +5,15 @@ import { invalid } from "../../../proto/base/errors.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { DEFAULT_PATH } from "../../container/spec/process.ts";
 import { strings } from "../../image/image-config.ts";
-import type { Platform } from "../../image/platform.ts";
+import type { Platform, TargetPlatform } from "../../image/platform.ts";
 import { parseInstruction } from "../dockerfile/parse.ts";
 import type { Dockerfile, Instruction, Stage, SourceText } from "../dockerfile/types.ts";
 import type { Blame } from "../error.ts";
 import type { BuildRequest } from "../types.ts";
 import type { WorkGroup } from "../work.ts";
-import { type Arguments, EPOCH_ARG, declareArgs, epochOf, requireNativePlatform, platformArgs } from "./args.ts";
+import { type Arguments, EPOCH_ARG, declareArgs, epochOf, platformArgs } from "./args.ts";
 import { settingsOf } from "./configure.ts";
+import { readPlatform, resultPlatform } from "./platforms.ts";
 import { costOf, planStep } from "./steps.ts";
 import type { BaseImage, Plan, PlannedStage, PlannedStep, Settings, Source } from "./types.ts";
 import { Budget, createExpander } from "./expander.ts";
@@ -22,9 +23,11 @@ const CHARACTERS_AT_ONCE = 500_000;
 
 export interface PlannerOptions {
   readonly dockerfile: Dockerfile;
-  readonly request: Pick<BuildRequest, "args" | "namedContexts" | "noCache" | "platform" | "target">;
+  readonly request: Pick<BuildRequest, "args" | "namedContexts" | "noCache" | "target">;
+  readonly targetPlatform: TargetPlatform;
   readonly hostPlatform: Platform;
-  readonly image: (ref: string) => Promise<BaseImage>;
+  /** Called once for each use of an image. */
+  readonly image: (ref: string, platform: TargetPlatform) => Promise<BaseImage>;
   /** The context's date, for SOURCE_DATE_EPOCH=context. */
   readonly contextDateS: () => Promise<number | undefined>;
   readonly blame: Blame;
@@ -38,7 +41,6 @@ export class Planner {
   readonly #given: Map<string, string>;
   readonly #args: Arguments;
   readonly #planned = new Map<Stage, PlannedStage>();
-  readonly #images = new Map<string, Promise<BaseImage>>();
   readonly #stage: (stage: Stage) => Promise<PlannedStage>;
   #processedAtRest = 0;
   #resting: Promise<void> | undefined;
@@ -57,20 +59,21 @@ export class Planner {
   }
 
   async plan(): Promise<Plan> {
-    const { blame, dockerfile, hostPlatform, request } = this.#options;
-    const { platform = "", target: wanted = "" } = request;
+    const { blame, dockerfile, hostPlatform, request, targetPlatform } = this.#options;
+    const { target: wanted = "" } = request;
     const last = dockerfile.stages.findLast(({ name }) => wanted === "" || name === wanted.toLowerCase());
     if (last === undefined) throw invalid(`target stage "${wanted}" could not be found`);
     const known = [
       ...platformArgs("BUILD", hostPlatform),
-      ...platformArgs("TARGET", requireNativePlatform(platform, hostPlatform)),
+      ...platformArgs("TARGET", targetPlatform),
       ["TARGETSTAGE", last.name || "default"] as const,
     ];
     for (const [name, value] of known) this.#globals.set(name, this.#args.given.get(name) ?? value);
     for (const arg of dockerfile.args) await blame(arg, () => declareArgs(this.#globals, arg, this.#args));
     const epochS = await this.#epoch();
     const target = await this.#stage(last);
-    return { target, epochS, stages: dockerfile.stages.flatMap((stage) => this.#planned.get(stage) ?? []) };
+    const platform = await blame(last, () => resultPlatform(target, targetPlatform));
+    return { target, platform, epochS, stages: dockerfile.stages.flatMap((stage) => this.#planned.get(stage) ?? []) };
   }
 
   /** Replaces the value "context" with a number, which is what the stages' ARGs see. */
@@ -106,7 +109,7 @@ export class Planner {
     );
     this.#args.budget.spend(costOf(settings));
     const planned: PlannedStage = {
-      ...{ from: stage, parent, image: start.image, settings },
+      ...{ from: stage, parent, image: start.image, requested: start.requested, settings },
       name: stage.name || `stage-${dockerfile.stages.indexOf(stage)}`,
       steps: parent === undefined ? [...start.steps, ...steps] : steps,
       ignoresCache: typeof noCache === "boolean" ? noCache : noCache.some((name) => name.toLowerCase() === stage.name),
@@ -148,13 +151,14 @@ export class Planner {
   }
 
   #base(stage: Stage): Promise<Source> {
-    const { dockerfile, hostPlatform } = this.#options;
+    const { dockerfile, hostPlatform, targetPlatform } = this.#options;
     const words = createExpander({ escape: dockerfile.escape, variables: this.#globals }, this.#args.budget);
     const name = words.one(stage.base);
     if (name === "") throw invalid(`base name (${stage.base}) should not be blank`);
-    requireNativePlatform(words.one(stage.platform), hostPlatform);
+    const written = words.one(stage.platform);
+    const platform = written === "" ? targetPlatform : readPlatform(written, hostPlatform);
     const earlier = this.#before(stage, name);
-    return earlier === undefined ? this.#outside(name, stage) : this.#stage(earlier);
+    return earlier === undefined ? this.#outside(name, stage, platform) : this.#stage(earlier);
   }
 
   /** Resolves the value of --from. */
@@ -185,18 +189,14 @@ export class Planner {
   }
 
   /** Resolves a name that is not a stage: a named context if there is one, otherwise an image. */
-  async #outside(name: string, from: SourceText): Promise<Source> {
+  async #outside(name: string, from: SourceText, platform = this.#options.targetPlatform): Promise<Source> {
     const { blame, image, request, work } = this.#options;
     const known = this.#contextName(name) ?? "";
     const source = request.namedContexts?.get(known) ?? { kind: "image", ref: name };
     if (source.kind !== "image") return known;
     const { ref } = source;
-    if (ref !== "scratch" && !this.#images.has(ref))
-      this.#images.set(
-        ref,
-        work.spawn(() => blame(from, () => image(ref))),
-      );
-    return stageOf(await this.#images.get(ref), from);
+    const found = ref === "scratch" ? undefined : await work.spawn(() => blame(from, () => image(ref, platform)));
+    return stageOf(found, from, platform);
   }
 
   #contextName(name: string): string | undefined {
@@ -205,13 +205,13 @@ export class Planner {
   }
 
   async #ofContext(name: string, from: Stage): Promise<PlannedStage> {
-    const empty = stageOf(undefined, from);
+    const empty = stageOf(undefined, from, this.#options.targetPlatform);
     const { steps } = await this.#steps(from, empty.settings, [{ ...parseInstruction("COPY / /"), lines: from.lines }]);
     return { ...empty, steps: steps.map((step) => ({ ...step, inputs: [{ from: name, paths: ["/"] }] })) };
   }
 }
 
-function stageOf(image: BaseImage | undefined, from: SourceText): PlannedStage {
+function stageOf(image: BaseImage | undefined, from: SourceText, requested: Platform): PlannedStage {
   const config = image?.document.config ?? {};
   strings(config.Shell ?? [], '"config.Shell"');
   const own = config.Env ?? [];
@@ -221,6 +221,7 @@ function stageOf(image: BaseImage | undefined, from: SourceText): PlannedStage {
     from,
     parent: undefined,
     image,
+    requested,
     steps: [],
     settings: settingsOf({ ...config, Env }),
     ignoresCache: false,

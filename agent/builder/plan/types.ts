@@ -2,6 +2,7 @@
 
 import type { LeasedImage } from "../../image/store/build-store.ts";
 import type { ImageRunConfig } from "../../image/image-config.ts";
+import type { Platform } from "../../image/platform.ts";
 import type { SourceText } from "../dockerfile/types.ts";
 import type { Copy } from "../types.ts";
 
@@ -24,6 +25,8 @@ export interface PlannedStage {
   readonly parent: PlannedStage | undefined;
   /** The base image at the root of the parent chain. Undefined for scratch. */
   readonly image: BaseImage | undefined;
+  /** The platform that the base image was requested for. */
+  readonly requested: Platform;
   readonly steps: readonly PlannedStep[];
   readonly settings: Settings;
   readonly ignoresCache: boolean;
@@ -101,6 +104,8 @@ export type MountOf<Kind extends RunMount["kind"]> = RunMount & { readonly kind:
 
 export interface Plan {
   readonly target: PlannedStage;
+  /** The platform of the result. */
+  readonly platform: Platform;
   /** In Dockerfile order. */
   readonly stages: readonly PlannedStage[];
   readonly epochS: number | undefined;

@@ -7,6 +7,7 @@ import { Mount_Type } from "../../../proto/gen/specs.ts";
 import { logFailure } from "../../engine/errors.ts";
 import { longId } from "../../engine/deps.ts";
 import type { EngineContainer } from "../../engine/types.ts";
+import { type Platform, platformText } from "../../image/platform.ts";
 import type { Job } from "../job.ts";
 import { PROXY_ARG } from "../plan/args.ts";
 import type { Run } from "../plan/types.ts";
@@ -23,10 +24,12 @@ interface RunRequest {
   readonly run: Run;
   readonly inputs: readonly SelectedPath[];
   readonly onto: LayerBase;
+  /** The platform of the stage's programs. */
+  readonly platform: Platform;
   readonly shown: StepReporter;
 }
 
-export async function* runStep(job: Job, { inputs, onto, run, shown }: RunRequest): LayerTar {
+export async function* runStep(job: Job, { inputs, onto, platform, run, shown }: RunRequest): LayerTar {
   const { engine, random, request, signal, workers } = job;
   await using held = new AsyncDisposableStack();
   const mounted = await mountAll(job, { mounts: run.mounts, inputs, held });
@@ -47,7 +50,8 @@ export async function* runStep(job: Job, { inputs, onto, run, shown }: RunReques
   const failed = logFailure(job, { id: container.id, what: "remove a build container" });
   held.defer(() => container.remove({ force: true, volumes: true }).catch(failed));
   shown.running(container.id);
-  await withCacheLocks(job, run.mounts, () => runToEnd(container, { held, run, shown }, signal));
+  const explain = (why: string): string => withEmulatorHint(why, { platform, host: job.hostPlatform });
+  await withCacheLocks(job, run.mounts, () => runToEnd(container, { explain, held, run, shown }, signal));
   const mountPoints = mounted.mounts.map(({ target }) => target);
   yield* workers.run("packStep", { dir: container.view().dir, layers, mountPoints, latestS: onto.epochS });
 }
@@ -115,7 +119,15 @@ function configOf(
 
 async function runToEnd(
   container: EngineContainer,
-  { held, run, shown }: Pick<RunRequest, "run" | "shown"> & { readonly held: AsyncDisposableStack },
+  {
+    explain,
+    held,
+    run,
+    shown,
+  }: Pick<RunRequest, "run" | "shown"> & {
+    readonly held: AsyncDisposableStack;
+    readonly explain: (why: string) => string;
+  },
   signal: AbortSignal,
 ): Promise<void> {
   const attached = await container.attach({ stdin: false }, signal);
@@ -124,7 +136,7 @@ async function runToEnd(
   };
   try {
     await container.start().catch((error: unknown) => {
-      throw isSwarmError(error) ? failure(run, error.message) : error;
+      throw isSwarmError(error) ? failure(run, explain(error.message)) : error;
     });
     // Keep a prune from removing the container's files between its exit and the packing of its layer.
     const files = await container.hold(signal);
@@ -138,6 +150,18 @@ async function runToEnd(
   } finally {
     attached.close();
   }
+}
+
+/**
+ * The kernel decides whether a foreign program runs. Without an emulator it reports a format error, and with one that
+ * lacks the F flag it looks for the emulator inside the container.
+ */
+function withEmulatorHint(
+  why: string,
+  { host, platform }: { readonly platform: Platform; readonly host: Platform },
+): string {
+  if (platform.architecture === host.architecture || !/exec format error|interpreter or loader/i.test(why)) return why;
+  return `${why}: this ${platformText(host)} node has no emulator for ${platformText(platform)}. Install qemu-user-static (binfmt_misc with the F flag), or move the step to a stage that starts with FROM --platform=$BUILDPLATFORM`;
 }
 
 function failure({ words }: Run, why: string, exitCode?: number): SwarmError {

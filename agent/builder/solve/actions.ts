@@ -1,6 +1,7 @@
 // Executes one step's action on top of the previous layers. Its only part in caching is to compute the keys of its
 // inputs.
 
+import type { Platform } from "../../image/platform.ts";
 import type { Layer, Layers } from "../../image/store/build-store.ts";
 import type { Job } from "../job.ts";
 import type { Action, Input } from "../plan/types.ts";
@@ -11,7 +12,10 @@ import type { LayerTar, LayerBase, SelectedPath, ReportStatus, Tree } from "../t
 export interface Prepared {
   /** Content hashes of the step's inputs. */
   readonly keys: readonly string[];
-  readonly make: (onto: LayerBase, shown: StepReporter) => Promise<LayerTar | undefined> | LayerTar;
+  readonly make: (
+    onto: LayerBase,
+    step: { readonly platform: Platform; readonly shown: StepReporter },
+  ) => Promise<LayerTar | undefined> | LayerTar;
 }
 
 /** True for COPY --link, whose layer does not depend on the layers below it. */
@@ -44,7 +48,7 @@ export async function prepare(
       for (const { from, paths } of inputs) selected.push(await files.select(from, paths[0] ?? "/", signal));
       return {
         keys: selected.map(({ key }) => key),
-        make: (onto, shown) => runStep(job, { run: action, inputs: selected, onto, shown }),
+        make: (onto, step) => runStep(job, { ...step, run: action, inputs: selected, onto }),
       };
     }
   }

@@ -1,6 +1,8 @@
 // Resolves the images that a build starts from or copies from: locally if present, otherwise from their registries.
+// Only an image for this node is pulled under its name. One for another platform is stored in the build cache.
 
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import type { ImageProgress } from "../../../proto/gen/local.ts";
 import type { RegistryLogin } from "../../../proto/gen/specs.ts";
 import {
   type ImageReference,
@@ -10,45 +12,131 @@ import {
   parseImageReference,
 } from "../../../proto/model/image/reference.ts";
 import { noSuchImage } from "../../../proto/model/image/no-such-image.ts";
+import type { Descriptor, Origin } from "../../image/content.ts";
 import { isSha256 } from "../../image/image-config.ts";
+import { type Platform, type TargetPlatform, platformText, runsOn } from "../../image/platform.ts";
+import type { LeasedImage } from "../../image/store/build-store.ts";
+import { ProgressFeed } from "../../image/transfer/progress-feed.ts";
 import { PullProgress } from "../../image/transfer/pull-progress.ts";
 import { RegistryAccess } from "../../image/transfer/registry-access.ts";
+import { keyOf } from "../cache/keys.ts";
 import type { Job } from "../job.ts";
+import { mismatch } from "../plan/platforms.ts";
 import type { BaseImage } from "../plan/types.ts";
-import type { ReportStatus } from "../types.ts";
+import type { StepReporter } from "../progress.ts";
 
-export async function baseImage(job: Job, ref: string): Promise<BaseImage> {
-  const { lease, progress, request, signal, slots } = job;
+interface Lookup {
+  readonly ref: string;
+  /** Undefined for an image ID. */
+  readonly reference: ImageReference | undefined;
+  readonly platform: TargetPlatform;
+  readonly shown: StepReporter;
+}
+
+export async function baseImage(job: Job, ref: string, platform: TargetPlatform): Promise<BaseImage> {
   const reference = isSha256(ref) ? undefined : parseImageReference(ref);
   const name = reference === undefined ? ref : fullReference(reference);
-  return progress.internal(`[internal] load metadata for ${name}`, async ({ report }) => {
-    try {
-      if (reference !== undefined && (request.pull === true || lease.image(ref) === undefined))
-        await slots.run(() => pull(job, reference, report), signal);
-    } catch (cause) {
-      if (signal.aborted || !isSwarmError(cause)) throw cause;
+  const prefix = isHost(job, platform) ? "" : `${platformText(platform)} `;
+  return job.progress.internal(`[${prefix}internal] load metadata for ${name}`, async (shown) => {
+    const found = await find(job, { ref, reference, platform, shown }).catch((cause: unknown) => {
+      if (job.signal.aborted || !isSwarmError(cause)) throw cause;
       throw new SwarmError(cause.code, `failed to resolve source metadata for ${name}: ${cause.message}`, { cause });
-    }
-    const image = lease.image(ref);
-    if (image === undefined) throw noSuchImage(ref);
-    return { ...image, name };
+    });
+    if (found === undefined) throw noSuchImage(ref);
+    const image = { ...found, name };
+    if (!runsOn(image.platform, platform)) shown.warn(mismatch(image, platform));
+    return image;
   });
 }
 
-async function pull(job: Job, reference: ImageReference, report: ReportStatus): Promise<void> {
+function isHost({ hostPlatform }: Job, platform: Platform): boolean {
+  return platformText(platform) === platformText(hostPlatform);
+}
+
+async function find(job: Job, lookup: Lookup): Promise<LeasedImage | undefined> {
+  const { lease, request, signal, slots } = job;
+  const { platform, ref, reference, shown } = lookup;
+  const mustPull = request.pull === true && reference !== undefined;
+  const local = lease.image(ref);
+  const fits =
+    local !== undefined && (runsOn(local.platform, platform) || (!platform.isExact && local.index === undefined));
+  if (fits && !mustPull) return local;
+  if (reference !== undefined && isHost(job, platform) && (fits || local === undefined)) {
+    await slots.run(() => pull(job, reference, shown), signal);
+    return lease.image(ref);
+  }
+  const fallback = mustPull ? undefined : local;
+  try {
+    const other = await slots.run(() => borrow(job, lookup, fallback?.index), signal);
+    return other !== undefined && runsOn(other.platform, platform) ? other : (fallback ?? other);
+  } catch (error) {
+    // Files can be copied from an image of any platform.
+    if (fallback === undefined || signal.aborted || !isSwarmError(error)) throw error;
+    shown.warn(`failed to pull ${ref} for ${platformText(platform)}: ${error.message}`);
+    return fallback;
+  }
+}
+
+async function pull(job: Job, reference: ImageReference, shown: StepReporter): Promise<void> {
   const registry = await registryOf(job, reference);
   const root = await registry.resolve(job.signal);
+  await showPull(job.images.pull({ reference, root, origins: [registry] }, job.signal), root, shown);
+  const attributes = { name: familiarRepository(reference) };
+  job.engine.events.publish({ type: "image", action: "pull", id: familiarReference(reference), attributes });
+}
+
+/** Prefers the index of the local image, so that all platforms use the same version of it. */
+async function borrow(job: Job, lookup: Lookup, index: Descriptor | undefined): Promise<LeasedImage | undefined> {
+  const { platform, reference } = lookup;
+  const registry = reference === undefined ? undefined : await registryOf(job, reference);
+  const origins = registry === undefined ? [] : [registry];
+  const listed = index === undefined ? undefined : await fetchToCache(job, lookup, { root: index, origins });
+  if (listed !== undefined || registry === undefined) return listed;
+  const image = await fetchToCache(job, lookup, { root: await registry.resolve(job.signal), origins });
+  if (image !== undefined) return image;
+  throw new SwarmError("NotFound", `no matching manifest for ${platformText(platform)} in the manifest list entries`);
+}
+
+/** Records each layer in the build cache, so that the next build does not download it again. */
+async function fetchToCache(
+  { clock, lease, records, signal, used }: Job,
+  { platform, ref, shown }: Lookup,
+  from: { readonly root: Descriptor; readonly origins: readonly Origin[] },
+): Promise<LeasedImage | undefined> {
+  const feed = new ProgressFeed();
+  const fetching = lease.borrow({ ...from, feed }, platform, signal);
+  await showPull(
+    feed.until(
+      fetching.then(() => undefined),
+      () => undefined,
+    ),
+    from.root,
+    shown,
+  );
+  const image = await fetching;
+  const description = `pulled from ${ref} for ${platformText(platform)}`;
+  for (const layer of image?.layers ?? []) {
+    const id = keyOf("base", layer.chainId);
+    const createdAtMs = records.get(id)?.createdAtMs ?? clock.now();
+    used.note({ id, quickKey: id, createdAtMs, layer, description, type: "regular", sizeBytes: 0 });
+  }
+  return image;
+}
+
+async function showPull(
+  lines: AsyncIterable<ImageProgress>,
+  root: Descriptor,
+  { report }: StepReporter,
+): Promise<void> {
   const text = `pulling ${root.digest}`;
   const progress = new PullProgress();
   let bytes = {};
-  for await (const line of job.images.pull({ reference, root, origins: [registry] }, job.signal)) {
+  for await (const line of lines) {
     const { done, total } = progress.add(line);
     bytes = { doneBytes: done, totalBytes: total };
     report({ text, ...bytes, isDone: false });
   }
   report({ text, ...bytes, isDone: true });
-  const attributes = { name: familiarRepository(reference) };
-  job.engine.events.publish({ type: "image", action: "pull", id: familiarReference(reference), attributes });
 }
 
 export async function registryOf(job: Job, reference: ImageReference): Promise<RegistryAccess> {

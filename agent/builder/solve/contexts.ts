@@ -42,7 +42,7 @@ export function loadDefinition({ files, progress, request, signal }: Job): Promi
 /** `name` is empty for the main build context. */
 export async function loadContext(
   job: Job,
-  { definition, plan }: { readonly definition: Definition; readonly plan: Plan },
+  { definition, plans }: { readonly definition: Definition; readonly plans: readonly Plan[] },
   name: string,
 ): Promise<Tree> {
   const { files, progress, request, signal } = job;
@@ -57,7 +57,7 @@ export async function loadContext(
     return bytes === undefined ? [] : readIgnoreFile(bytes);
   });
   await progress.internal(`${prefix} load build context`, ({ report }) =>
-    context.load({ paths: pathsIn(plan, name), excludes }, report, signal),
+    context.load({ paths: pathsIn(plans, name), excludes }, report, signal),
   );
   return { kind: "context", context };
 }
@@ -65,8 +65,9 @@ export async function loadContext(
 /** The paths are sent in a request header. */
 const PATHS_LENGTH_MAX = 8_192;
 
-function pathsIn({ stages }: Plan, name: string): readonly string[] {
-  const inputs = stages
+function pathsIn(plans: readonly Plan[], name: string): readonly string[] {
+  const inputs = plans
+    .flatMap(({ stages }) => stages)
     .flatMap(({ steps }) => steps.flatMap((step) => step.inputs))
     .filter(({ from }) => from === name);
   const paths = [...new Set(inputs.flatMap((input) => input.paths).map((path) => posix.resolve("/", path).slice(1)))];

@@ -2,16 +2,18 @@
 // keys. The quick key hashes those stages' states. The content key hashes the files that the step reads, so it still
 // matches after the stages were rebuilt with the same result.
 
+import { type Platform, platformText } from "../../image/platform.ts";
 import type { Layers } from "../../image/store/build-store.ts";
 import { keyOf, stateAfter } from "../cache/keys.ts";
 import type { SourceText } from "../dockerfile/types.ts";
 import type { Job } from "../job.ts";
+import { stagePlatform } from "../plan/platforms.ts";
 import type { Action, Plan, PlannedStage, PlannedStep, Source } from "../plan/types.ts";
 import type { StepReporter, StepEnd } from "../progress.ts";
 import { runCacheInputs } from "../run/run.ts";
 import type { ReportStatus, Tree } from "../types.ts";
 import { type Prepared, isLinked, storeLayer, prepare } from "./actions.ts";
-import { type Definition, loadContext } from "./contexts.ts";
+import type { Definition } from "./contexts.ts";
 import type { Results, StepResult } from "./results.ts";
 import { titlesOf } from "./titles.ts";
 
@@ -24,10 +26,19 @@ export interface State {
 
 type ActionStep = PlannedStep & { readonly action: Action };
 
+/** The state that a step starts from, and the platform of its programs. */
+interface Position {
+  readonly id: string;
+  readonly platform: Platform;
+}
+
 interface SolverOptions {
   readonly definition: Definition;
   readonly plan: Plan;
   readonly results: Results;
+  /** Loads a context once for all platforms. */
+  readonly context: (name: string) => Promise<Tree>;
+  readonly isMultiPlatform: boolean;
 }
 
 export class Solver {
@@ -35,7 +46,6 @@ export class Solver {
   readonly #options: SolverOptions;
   readonly #titles: ReturnType<typeof titlesOf>;
   readonly #prepared = new Map<PlannedStep, Promise<Prepared>>();
-  readonly #context: (name: string) => Promise<Tree>;
   readonly #built: (stage: PlannedStage) => Promise<State>;
   readonly #predicted: (stage: PlannedStage) => Promise<string | undefined>;
   /** Returns the ID of a stage's final state. Builds the stage unless the caches can predict the ID. */
@@ -44,8 +54,8 @@ export class Solver {
   constructor(job: Job, options: SolverOptions) {
     this.#job = job;
     this.#options = options;
-    this.#titles = titlesOf(options.definition.dockerfile.args, options.plan);
-    this.#context = job.once((name) => loadContext(job, options, name));
+    const prefix = options.isMultiPlatform ? `${platformText(options.plan.platform)} ` : "";
+    this.#titles = titlesOf(options.definition.dockerfile.args, options.plan, prefix);
     this.#built = job.once((stage) => this.#build(stage));
     this.#predicted = job.once((stage) => this.#predict(stage));
     const needsAll = job.request.cacheTo?.some((to) => to.kind === "registry" && to.isAll) === true;
@@ -75,9 +85,7 @@ export class Solver {
       const before = state;
       await Promise.all(step.inputs.map(({ from }) => this.#ready(from)));
       state = await this.#show(step, async (shown) => {
-        const result = hasAction(step)
-          ? await this.#take(step, { ...before, ignoresCache: stage.ignoresCache }, shown)
-          : undefined;
+        const result = hasAction(step) ? await this.#take(step, { ...before, stage }, shown) : undefined;
         history.push({ createdBy: step.createdBy, result });
         if (result === undefined) return before;
         const { isCached, layer, outcome } = result;
@@ -89,11 +97,13 @@ export class Solver {
 
   async #take(
     step: ActionStep,
-    { id: before, ignoresCache, layers }: Omit<State, "history"> & { readonly ignoresCache: boolean },
+    { id: stateId, layers, stage }: Omit<State, "history"> & { readonly stage: PlannedStage },
     shown: StepReporter,
   ): Promise<StepResult> {
     const { cache, clock, lease, signal, slots } = this.#job;
     const { plan, results } = this.#options;
+    const { ignoresCache } = stage;
+    const before = { id: stateId, platform: stagePlatform(stage) };
     const stages = stagesOf(step);
     if (stages.length > 0 && !ignoresCache) {
       const quick = await results.find(
@@ -115,7 +125,7 @@ export class Solver {
             states.map((state) => state.id),
           );
     const run = async (): Promise<StepResult> => {
-      const tar = await make({ layers: lease.dirs(layers), epochS: plan.epochS }, shown);
+      const tar = await make({ layers: lease.dirs(layers), epochS: plan.epochS }, { platform: before.platform, shown });
       const layer = tar === undefined ? undefined : await storeLayer(this.#job, layers, tar);
       return {
         layer,
@@ -146,22 +156,22 @@ export class Solver {
         stages.length > 0
           ? await Promise.all(stages.map(this.#predicted))
           : (await definition.blame(step, () => this.#prepare(step, () => undefined))).keys;
-      const outcome = results.peek(this.#key(id, step, keys));
+      const outcome = results.peek(this.#key({ id, platform: stagePlatform(stage) }, step, keys));
       id = outcome === undefined ? undefined : stateAfter(id, outcome);
     }
     return id;
   }
 
-  #key(before: string, { action, inputs }: ActionStep, keys: readonly (string | undefined)[]): string {
-    const { hostPlatform, request } = this.#job;
+  #key(before: Position, { action, inputs }: ActionStep, keys: readonly (string | undefined)[]): string {
+    const { request } = this.#job;
     return keyOf(
-      isLinked(action) ? "" : before,
+      isLinked(action) ? "" : before.id,
       action,
       action.kind === "run" ? runCacheInputs(action, request) : [],
       inputs.map(({ paths }) => paths),
       keys,
       this.#options.plan.epochS,
-      hostPlatform.architecture,
+      before.platform.architecture,
     );
   }
 
@@ -179,12 +189,12 @@ export class Solver {
   }
 
   async #tree(source: Source): Promise<Tree> {
-    if (typeof source === "string") return this.#context(source);
+    if (typeof source === "string") return this.#options.context(source);
     return { kind: "layers", layers: this.#job.lease.dirs((await this.#built(source)).layers) };
   }
 
   #ready(source: Source): Promise<unknown> {
-    return typeof source === "string" ? this.#context(source) : this.#stateId(source);
+    return typeof source === "string" ? this.#options.context(source) : this.#stateId(source);
   }
 
   #show<T extends StepEnd>(written: SourceText, action: (shown: StepReporter) => Promise<T> | T): Promise<T> {

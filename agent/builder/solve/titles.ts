@@ -5,10 +5,11 @@ import type { SourceText } from "../dockerfile/types.ts";
 import type { Plan } from "../plan/types.ts";
 import type { BuildStep } from "../types.ts";
 
-/** The map's keys are the global ARGs, each stage's `from`, and its steps. */
+/** The map's keys are the global ARGs, each stage's `from`, and its steps. `prefix` precedes stage names. */
 export function titlesOf(
   args: readonly SourceText[],
   { stages }: Plan,
+  prefix = "",
 ): ReadonlyMap<SourceText, Omit<BuildStep, "id">> {
   const names = new Map(args.map((arg) => [arg, ""]));
   for (const { from, image, name, parent, steps } of stages) {
@@ -17,7 +18,7 @@ export function titlesOf(
     const stage = name === "stage-0" && stages.length === 1 ? "" : `${name} `;
     let number = 0;
     const next = (text: string): string =>
-      `[${stage}${String(++number).padStart(String(count).length)}/${count}] ${text}`;
+      `[${prefix}${stage}${String(++number).padStart(String(count).length)}/${count}] ${text}`;
     names.set(from, base === undefined ? "" : next(`FROM ${base.name}`));
     for (const step of steps) names.set(step, step.action === undefined ? "" : next(shown(step)));
   }

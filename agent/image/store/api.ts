@@ -30,6 +30,8 @@ export interface FoundImage {
   readonly from: "registry" | "here";
   /** The image is for another platform, and a registry may have one for this node under the same digest. */
   readonly isForeign?: true;
+  /** Set if a node built the image for a platform that this node cannot run, such as "linux/arm64". */
+  readonly crossBuiltFor?: string;
 }
 
 /** A line of `docker history`. */

@@ -2,14 +2,19 @@
 // its build, a layer must be listed in the store's `keptLayers` option. Independent of Dockerfiles and cache keys.
 
 import { decompress, gzip } from "../../../native/index.ts";
+import { defined } from "../../../proto/base/assert.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
-import { synthesizeManifest } from "../archive/images.ts";
+import { chooseImage } from "../choose-image.ts";
 import type { Descriptor, Origin, OutgoingBlob } from "../content.ts";
-import { TAR_LAYER_TYPE, layersOf } from "../derive.ts";
+import { TAR_LAYER_TYPE, asDockerLayer, layersOf } from "../derive.ts";
 import { LAYERS_MAX, chainIds, sha256 } from "../image-config.ts";
 import type { StoredImage } from "./image-index.ts";
 import type { ImageStorage, RetainedLayer } from "./image-storage.ts";
-import type { ImageIngester } from "./ingest.ts";
+import type { ImageIngester, IngestRequest } from "./ingest.ts";
+import { manifestFor, underIndex } from "./multi-platform.ts";
+import { type Platform, configPlatform } from "../platform.ts";
+import { type MakeRoom, fetchImage } from "../transfer/fetch-image.ts";
+import { manifestOf } from "../transfer/pull.ts";
 import { localOrigin } from "../transfer/local-origin.ts";
 import { findImage } from "./naming.ts";
 import { ProgressFeed } from "../transfer/progress-feed.ts";
@@ -24,9 +29,24 @@ export type Layers = readonly Layer[];
 
 export interface LeasedImage extends Pick<StoredImage, "id" | "configBytes" | "document"> {
   readonly layers: Layers;
+  readonly platform: Platform;
+  /** The index that lists the image, if there is one. */
+  readonly index?: Descriptor | undefined;
+}
+
+export interface BuiltImage {
+  readonly platform: Platform;
+  readonly config: Uint8Array;
+  readonly layers: Layers;
+}
+
+export interface ListedImage {
+  readonly id: string;
+  readonly isNew: boolean;
 }
 
 interface BuildStoreDeps {
+  readonly makeRoom: MakeRoom;
   readonly storage: ImageStorage;
   readonly intake: ImageIngester;
 }
@@ -91,7 +111,48 @@ export class LayerLease implements AsyncDisposable {
     });
     this.#bases.push(image);
     this.#storage.used(image.id);
-    return { ...image, layers };
+    const [index, manifest] = image.roots[0]?.manifests ?? [];
+    return {
+      ...image,
+      layers,
+      platform: configPlatform(image.configBytes),
+      index: manifest === undefined ? undefined : index,
+    };
+  }
+
+  /**
+   * Fetches a platform's image without adding it to the store's images, so that no name or digest ever resolves to it.
+   * Returns undefined if `root` is unavailable or has no such image.
+   */
+  async borrow(
+    from: { readonly root: Descriptor; readonly origins: readonly Origin[]; readonly feed: ProgressFeed },
+    platform: Platform,
+    signal: AbortSignal,
+  ): Promise<LeasedImage | undefined> {
+    const { feed, origins, root } = from;
+    const storage = this.#storage;
+    const chosen = await chooseImage(
+      root,
+      { ...platform, isExact: false },
+      { get: (descriptor) => manifestOf(storage, { descriptor, origins }, signal) },
+    );
+    if (chosen === undefined) return undefined;
+    const content = [...chosen.documents.map(({ descriptor }) => descriptor), chosen.config, ...chosen.layers];
+    this.#pinContent(content.map(({ digest }) => digest));
+    this.#hasWritten = true;
+    const { configBytes, document } = await fetchImage(
+      storage,
+      { chosen, origins, feed, isAll: true, makeRoom: this.#store.makeRoom },
+      (chain) => void this.#unpins.push(storage.layers.pin(chain)),
+      signal,
+    );
+    const chain = chainIds(document.diffIds);
+    const layers = chosen.layers.map((blob, at) => ({
+      blob: asDockerLayer(blob),
+      diffId: document.diffIds[at] ?? "",
+      chainId: chain[at] ?? "",
+    }));
+    return { id: chosen.config.digest, configBytes, document, layers, platform: configPlatform(configBytes) };
   }
 
   has(blob: Descriptor): boolean {
@@ -152,32 +213,32 @@ export class LayerLease implements AsyncDisposable {
   }
 
   /** Adds an image to the store. `tags` are in familiar form. */
-  async list(
-    {
-      config,
-      layers,
-      tags,
-    }: { readonly config: Uint8Array; readonly layers: Layers; readonly tags: readonly string[] },
-    signal: AbortSignal,
-  ): Promise<{ readonly id: string; readonly isNew: boolean }> {
+  async list({ config, layers }: BuiltImage, tags: readonly string[], signal: AbortSignal): Promise<ListedImage> {
     const id = sha256(config);
     const known = this.#storage.images.get(id);
     if (known !== undefined && tags.every((tag) => known.tags.includes(tag) && !known.pulledTags.includes(tag)))
       return { id, isNew: false };
-    const chosen = synthesizeManifest(
-      { digest: id, sizeBytes: config.length },
-      layers.map(({ blob }) => blob),
-    );
-    const arrival = {
-      chosen,
-      tags,
-      beside: [],
-      origins: [localOrigin(() => [config])],
-      repositories: [],
-      feed: new ProgressFeed(),
-    };
-    await this.#store.intake.arrive({ ...arrival, from: "here", lacksBase: true, isRepeatable: true }, signal);
-    return { id, isNew: known === undefined };
+    const chosen = manifestFor({ config, layers: layers.map(({ blob }) => blob) });
+    return this.#arrive({ chosen, tags, beside: [], origins: [localOrigin(() => [config])] }, signal);
+  }
+
+  /**
+   * Adds a multi-platform image, whose tags refer to `own` on this node. The layers are compressed now, because a push
+   * must not change the manifests that the index lists.
+   */
+  async listIndex(
+    { images, own }: { readonly images: readonly BuiltImage[]; readonly own: BuiltImage },
+    tags: readonly string[],
+    signal: AbortSignal,
+  ): Promise<ListedImage> {
+    const blobs = new Map<string, Descriptor>();
+    for (const layer of images.flatMap(({ layers }) => layers))
+      if (!blobs.has(layer.diffId)) blobs.set(layer.diffId, (await this.compressed(layer, signal)).descriptor);
+    const packed = images.map((image) => ({
+      ...image,
+      layers: image.layers.map(({ diffId }) => defined(blobs.get(diffId), "a compressed layer")),
+    }));
+    return this.#arrive({ ...underIndex(packed, defined(packed[images.indexOf(own)], "own image")), tags }, signal);
   }
 
   /** Returns the layer in a form that registries accept. */
@@ -199,15 +260,29 @@ export class LayerLease implements AsyncDisposable {
     this.#storage.settleSoon();
   }
 
+  async #arrive(
+    image: Pick<IngestRequest, "beside" | "chosen" | "origins" | "tags">,
+    signal: AbortSignal,
+  ): Promise<ListedImage> {
+    const isNew = !this.#storage.images.has(image.chosen.config.digest);
+    const arrival = { ...image, repositories: [], feed: new ProgressFeed(), lacksBase: true, isRepeatable: true };
+    return { id: (await this.#store.intake.arrive({ ...arrival, from: "here" }, signal)).id, isNew };
+  }
+
   #fetch(blob: Descriptor, origins: readonly Origin[], signal: AbortSignal): Promise<void> {
     const { clock, content, random } = this.#storage;
     return content.ensure(blob, { clock, random, origins, onBytes: () => undefined }, signal);
   }
 
   #pin(layer: Layer): Layer {
-    this.#unpins.push(this.#storage.layers.pin([layer.chainId]), this.#storage.content.pin([layer.blob.digest]));
-    this.#digests.add(layer.blob.digest);
+    this.#unpins.push(this.#storage.layers.pin([layer.chainId]));
+    this.#pinContent([layer.blob.digest]);
     return layer;
+  }
+
+  #pinContent(digests: readonly string[]): void {
+    this.#unpins.push(this.#storage.content.pin(digests));
+    for (const digest of digests) this.#digests.add(digest);
   }
 }
 

@@ -19,6 +19,7 @@ import type { InventoryImage, InventoryTag } from "../../../proto/gen/blobs.ts";
 import { Image, type ImageProgress } from "../../../proto/gen/local.ts";
 import { familiarRepository, type ImageReference, parseImageReference } from "../../../proto/model/image/reference.ts";
 import { BuildStore } from "./build-store.ts";
+import { isCrossBuilt } from "../cross-built.ts";
 import { historyOf } from "../history.ts";
 import { missingContent } from "./content-store.ts";
 import { Cleaner, type CleanupThresholds, type DiskUse } from "../cleanup/cleaner.ts";
@@ -32,7 +33,7 @@ import { ImageStorage, type ImageStorageOptions } from "./image-storage.ts";
 import { ImageIngester, type ImportOptions } from "./ingest.ts";
 import { findImage, imagesByDigest, requireImage, planRemoval, parseNewTag, withPushed, withTags } from "./naming.ts";
 import { mediaTypeOf } from "../manifest.ts";
-import { matchingPlatforms, type Platform, type TargetPlatform } from "../platform.ts";
+import { configPlatform, matchingPlatforms, type Platform, platformText, type TargetPlatform } from "../platform.ts";
 import { prepareOutgoing } from "../transfer/outgoing.ts";
 import { prunable } from "../cleanup/prune.ts";
 import { pullImage } from "../transfer/pull.ts";
@@ -106,7 +107,7 @@ export class ImageStore implements ImageStoreApi {
     this.#cleaner = cleaner;
     const makeRoom: MakeRoom = (bytes, signal) => cleaner.makeRoom(bytes, signal);
     this.#intake = new ImageIngester({ storage: this.#storage, hostPlatform: this.#hostPlatform, makeRoom });
-    this.building = new BuildStore({ ...this.#sender, intake: this.#intake });
+    this.building = new BuildStore({ ...this.#sender, intake: this.#intake, makeRoom });
   }
 
   /** Loads the store and cleans up after a crash. Call it once, before any other method. */
@@ -208,8 +209,14 @@ export class ImageStore implements ImageStoreApi {
       if (found.kind === "digest") return this.#byDigest(found.digest);
       const { image, kind } = found;
       const isPulled = kind === "tag" && image.pulledTags.includes(found.tag);
-      return { id: image.id, digest: digestOf(image), from: isPulled ? "registry" : "here" };
+      return this.#found(image, isPulled);
     });
+  }
+
+  #found(image: StoredImage, isPulled: boolean): FoundImage {
+    const found: FoundImage = { id: image.id, digest: digestOf(image), from: isPulled ? "registry" : "here" };
+    if (isPulled || !isCrossBuilt(image, this.#hostPlatform)) return found;
+    return { ...found, crossBuiltFor: platformText(configPlatform(image.configBytes)) };
   }
 
   /** If the digest is an index, prefers the stored image that matches this node's platform. */
@@ -220,7 +227,7 @@ export class ImageStore implements ImageStoreApi {
     if (image === undefined) return undefined;
     const isPulled = image.roots.some(({ isInRegistry }) => isInRegistry);
     const isOnlyOne = image.roots.some(({ manifests }) => manifests.at(-1)?.digest === digest);
-    const found: FoundImage = { id: image.id, digest: digestOf(image), from: isPulled ? "registry" : "here" };
+    const found = this.#found(image, isPulled);
     return own === undefined && isPulled && !isOnlyOne ? { ...found, isForeign: true } : found;
   }
 

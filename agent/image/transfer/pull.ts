@@ -67,7 +67,7 @@ function nameOf(reference: ImageReference): string {
 }
 
 /** Reads a manifest from the store, or else from the first origin that has it. Returns undefined if none does. */
-async function manifestOf(
+export async function manifestOf(
   storage: ImageStorage,
   of: { readonly descriptor: Descriptor; readonly origins: readonly Origin[] },
   signal: AbortSignal,

@@ -36,15 +36,11 @@ export async function buildImages(
         { cause: error },
       );
     });
-    const {
-      digest = "",
-      architecture = "",
-      os = "",
-      createdAtMs = 0,
-    } = (await local.inspectImage({ ref: imageId }, { signal })).image ?? {};
+    const { digest = "", createdAtMs = 0 } = (await local.inspectImage({ ref: imageId }, { signal })).image ?? {};
+    const { platforms } = await local.resolveImage({ reference: name, login: undefined }, { signal });
     built.set(name, {
       digest,
-      platforms: [{ architecture, os }],
+      platforms,
       local: { node: info.description?.hostname ?? "", createdAtMs },
     });
   }

@@ -122,6 +122,18 @@ test("does not run a pulled image of another platform in place of the host's", a
   assert.equal(await ground.provide(`web:1@${ONE}`), ID);
 });
 
+test("runs an image that was built for another platform only if the service names its ID", async () => {
+  const ground = new Ground();
+  for (const ref of ["web:1", ONE, ID])
+    ground.here.set(ref, { id: ID, digest: ONE, from: "here", crossBuiltFor: "linux/s390x" });
+  for (const digest of [undefined, ONE])
+    await assert.rejects(ground.provide("web:1", digest), {
+      code: "FailedPrecondition",
+      message: /web:1 was built for linux\/s390x/,
+    });
+  assert.equal(await ground.provide(ID), ID);
+});
+
 test("a task whose image is on a down node reports that before the registry's error", async () => {
   const ground = new Ground();
   ground.refused = [""];
