@@ -1,7 +1,6 @@
 // Networks in the JSON shape of Docker's Engine API. For a cluster network, Containers covers all nodes and is keyed by
 // task ID. Pure.
 
-import { parseIpRange } from "../../../proto/base/ip.ts";
 import type { NetworkDetails, NetworkTask } from "../../../proto/gen/control.ts";
 import type { VirtualAddress } from "../../../proto/gen/networks.ts";
 import { type Endpoint, Network, type NetworkAttachment } from "../../../proto/gen/objects.ts";
@@ -9,6 +8,7 @@ import type { EndpointSpec, PortConfig } from "../../../proto/gen/specs.ts";
 import { isHostAddress } from "../../../proto/model/network/ipam.ts";
 import { networkScope } from "../../../proto/model/network/driver.ts";
 import { type NormalizedNetwork, normalizeNetwork, normalizeService } from "../../../proto/model/objects.ts";
+import { macOf } from "./mac.ts";
 import { type Json, isoTime } from "./value.ts";
 import { endpointSpecJson, portJson } from "./spec.ts";
 
@@ -102,14 +102,6 @@ function containerJson({ addresses, id, name, serviceId }: NetworkTask): Json {
     IPv4Address: addresses.find((address) => !address.includes(":")) ?? "",
     IPv6Address: addresses.find((address) => address.includes(":")) ?? "",
   };
-}
-
-/** 02:42 followed by the bytes of the IPv4 address. */
-function macOf(addresses: readonly string[]): string {
-  const found = addresses.map(parseIpRange).find((range) => range?.bits === 32);
-  if (found === undefined) return "";
-  const hex = found.address.toString(16).padStart(8, "0");
-  return ["02", "42", ...(hex.match(/../g) ?? [])].join(":");
 }
 
 /** Docker's clients expect each port as a string. */

@@ -6,6 +6,7 @@ import { type NetworkPlace, PublishedPort } from "../../../../proto/gen/containe
 import { type ContainerSpec, PortConfig_Protocol, PortConfig_PublishMode } from "../../../../proto/gen/specs.ts";
 import { parsePortRange } from "../../../../proto/parse/port-range.ts";
 import type { Fields } from "../fields.ts";
+import { macOf } from "../mac.ts";
 
 /** In ExtraHosts, stands for the host's address as seen from containers. */
 export const HOST_GATEWAY = "host-gateway";
@@ -27,7 +28,8 @@ export function readAttachment(network: string, given: Fields): NetworkPlace {
     links: given.strings("Links").map(linkOf),
     address: ipam.string("IPv4Address"),
     addressV6: ipam.string("IPv6Address"),
-    mac: given.string("MacAddress"),
+    // An endpoint copied from `inspect` must not keep its default MAC address: the next owner of its IP address gets it.
+    mac: given.string("MacAddress") === macOf([given.string("IPAddress")]) ? "" : given.string("MacAddress"),
     driverOptions: given.stringMap("DriverOpts"),
     gatewayPriority: given.integer("GwPriority", { min: -(2 ** 31), max: 2 ** 31 - 1 }),
   };

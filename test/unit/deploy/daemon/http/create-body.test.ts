@@ -129,3 +129,11 @@ test("any value of any field is either rejected with a message, or can be stored
   });
   fc.assert(property, { numRuns: 2_000 });
 });
+
+test("an endpoint copied from inspect keeps its MAC address only if a user chose it", () => {
+  const macOf = (endpoint: object): string | undefined =>
+    read({}, { NetworkingConfig: { EndpointsConfig: { own: endpoint } } }).config.places[0]?.mac;
+  assert.equal(macOf({ IPAddress: "172.18.0.5", MacAddress: "02:42:ac:12:00:05" }), "");
+  assert.equal(macOf({ IPAddress: "172.18.0.6", MacAddress: "02:42:ac:12:00:05" }), "02:42:ac:12:00:05");
+  assert.equal(macOf({ MacAddress: "02:42:ac:12:00:05" }), "02:42:ac:12:00:05");
+});
