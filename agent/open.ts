@@ -3,7 +3,13 @@
 import { existsSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
-import { NO_EGRESS_HOOK, lacksEgressHook, openContainerRuntime } from "../native/index.ts";
+import {
+  NO_EGRESS_HOOK,
+  NO_MEMORY_CONTROLLER,
+  lacksEgressHook,
+  openCgroups,
+  openContainerRuntime,
+} from "../native/index.ts";
 import type { Clock } from "../proto/base/clock.ts";
 import { errorText } from "../proto/base/errors.ts";
 import { HOST_ARCHITECTURE } from "../proto/base/host-architecture.ts";
@@ -112,6 +118,8 @@ export interface AgentComponents {
   readonly localNetworks: LocalNetworks;
   /** The configured pools of local networks. */
   readonly defaultAddressPools: readonly AddressPool[];
+  /** Set if this node cannot enforce memory limits. */
+  readonly memoryWarning: string | undefined;
   /** The names of the CDI devices that this node has now. */
   readonly cdiDevices: () => Promise<readonly string[]>;
   /** Explains what this node's kernel lacks for cluster networking, if anything. */
@@ -257,9 +265,12 @@ export async function openAgentComponents(
       events.publish({ type: "volume", action, id: name, attributes: { driver: "local" } }),
   });
   const endedRuns = new ExitedRuns(clock);
+  const cgroups = openCgroups();
+  const memoryWarning = cgroups.limitsMemory ? undefined : NO_MEMORY_CONTROLLER;
+  if (memoryWarning !== undefined) logger.warn(memoryWarning);
   const deps = {
     onExit: (id: string): void => endedRuns.note(engine.find(id)),
-    runtime: openContainerRuntime({ clock }),
+    runtime: openContainerRuntime({ clock, cgroups }),
     images: new ImageProvider({ images, registries, peers, loginsFor, clock, logger: logger.child("images") }),
     volumes,
     runDir: join(runDir, "s"),
@@ -338,6 +349,7 @@ export async function openAgentComponents(
     clusterNetworks,
     localNetworks,
     defaultAddressPools: options.defaultAddressPools,
+    memoryWarning,
     cdiDevices: async () => [...(await readCdiCatalog(options.cdiSpecDirs)).devices.keys()].sort(),
     kernelWarning: async () => ((await lacksEgressHook(bridge.worker)) ? NO_EGRESS_HOOK : undefined),
     handOverDns: () => handover.handOver(),

@@ -102,6 +102,9 @@ function inOwnNamespaces(args: readonly string[]): string {
   return run.status === 0 ? "" : run.stderr.trim() || `exited with ${run.status ?? run.signal ?? "unknown status"}`;
 }
 
+export const NO_MEMORY_CONTROLLER =
+  "memory limits are ignored, because the kernel has no memory cgroup controller; boot with cgroup_enable=memory";
+
 async function cgroups(signal: AbortSignal): Promise<KernelCheck> {
   const name = "cgroups";
   const path = `/tsswarm-check-${process.pid}`;
@@ -117,7 +120,7 @@ async function cgroups(signal: AbortSignal): Promise<KernelCheck> {
     } finally {
       await driver.removeTree(path, signal);
     }
-    return { name, ok: true, detail: driver.version };
+    return driver.limitsMemory ? { name, ok: true, detail: driver.version } : failed(name, NO_MEMORY_CONTROLLER);
   } catch (error) {
     signal.throwIfAborted();
     return failed(name, errorText(error));

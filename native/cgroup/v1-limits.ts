@@ -6,11 +6,10 @@ import type { CgroupLayout } from "./types.ts";
 import type { SpecDeviceRule, SpecResources } from "../container/runtime-spec.ts";
 
 /** Throws FailedPrecondition if a requested limit needs a controller that is not mounted. */
-export function checkV1({ cpu, memory, pids, devices }: SpecResources, layout: CgroupLayout): void {
+export function checkV1({ cpu, pids, devices }: SpecResources, layout: CgroupLayout): void {
   const requested: readonly (readonly [string, boolean])[] = [
     ["cpu", cpu?.shares !== undefined || cpu?.quota !== undefined || cpu?.period !== undefined],
     ["cpuset", cpu?.cpus !== undefined || cpu?.mems !== undefined],
-    ["memory", memory !== undefined],
     ["pids", pids !== undefined],
     ["devices", devices !== undefined],
   ];
@@ -39,7 +38,7 @@ export function applyV1(dirs: ReadonlyMap<string, string>, resources: SpecResour
   if (cpu?.quota !== undefined || cpu?.period !== undefined) setQuota(dir("cpu"), cpu);
   if (cpu?.cpus !== undefined) writeControl(dir("cpuset"), "cpuset.cpus", cpu.cpus);
   if (cpu?.mems !== undefined) writeControl(dir("cpuset"), "cpuset.mems", cpu.mems);
-  if (memory !== undefined) setMemory(dir("memory"), memory);
+  if (memory !== undefined && dirs.has("memory")) setMemory(dir("memory"), memory);
   if (pids !== undefined) writeControl(dir("pids"), "pids.max", pids.limit > 0 ? String(pids.limit) : "max");
 }
 

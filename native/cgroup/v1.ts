@@ -35,6 +35,7 @@ export function v1Driver(layout: CgroupLayout, clock: Clock): CgroupDriver {
 
   return {
     version: layout.version,
+    limitsMemory: layout.v1.has("memory"),
 
     create(path, resources) {
       checkV1(resources, layout);

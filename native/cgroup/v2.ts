@@ -28,9 +28,12 @@ const CONTROLLERS: readonly string[] = ["cpu", "memory", "pids", "cpuset", "io"]
 
 export function v2Driver(layout: CgroupLayout, clock: Clock, deviceFilter: DeviceFilter): CgroupDriver {
   const root = defined(layout.v2, "mount point of the v2 hierarchy");
-  const group = (path: string): V2Cgroup => new V2Cgroup({ path, dir: join(root, path), clock, deviceFilter });
+  const limitsMemory = (readControl(root, "cgroup.controllers") ?? "").split(" ").includes("memory");
+  const group = (path: string): V2Cgroup =>
+    new V2Cgroup({ path, dir: join(root, path), clock, deviceFilter, limitsMemory });
   return {
     version: "v2",
+    limitsMemory,
 
     create(path, resources) {
       const parts = path.split("/").slice(1);
@@ -38,7 +41,7 @@ export function v2Driver(layout: CgroupLayout, clock: Clock, deviceFilter: Devic
       for (let depth = 0; depth < parts.length; depth += 1) {
         const dir = join(root, ...parts.slice(0, depth));
         if (depth > 0) createCgroupDir(dir);
-        enableControllers(dir, requiredV2Controllers(resources));
+        enableControllers(dir, requiredV2Controllers(limitsMemory ? resources : withoutMemory(resources)));
       }
       const dir = join(root, path);
       if (!createCgroupDir(dir))
@@ -65,6 +68,10 @@ export function v2Driver(layout: CgroupLayout, clock: Clock, deviceFilter: Devic
       await found.remove(signal);
     },
   };
+}
+
+function withoutMemory({ memory: _, ...rest }: SpecResources): SpecResources {
+  return rest;
 }
 
 /** Enables our controllers for the children of `dir`. Throws if one in `needed` is unavailable. */
@@ -100,23 +107,26 @@ class V2Cgroup implements Cgroup {
   readonly oom: OomSource | undefined;
   readonly #clock: Clock;
   readonly #deviceFilter: DeviceFilter;
+  readonly #limitsMemory: boolean;
 
   constructor(options: {
     readonly path: string;
     readonly dir: string;
     readonly clock: Clock;
     readonly deviceFilter: DeviceFilter;
+    readonly limitsMemory: boolean;
   }) {
     this.path = options.path;
     this.v2Dir = options.dir;
     this.#clock = options.clock;
     this.#deviceFilter = options.deviceFilter;
+    this.#limitsMemory = options.limitsMemory;
     const eventsPath = join(options.dir, "memory.events");
     this.oom = existsSync(eventsPath) ? { kind: "v2", eventsPath } : undefined;
   }
 
   update(resources: SpecResources): void {
-    for (const { file, value, optional } of valuesV2(resources)) {
+    for (const { file, value, optional } of valuesV2(this.#limitsMemory ? resources : withoutMemory(resources))) {
       if (optional && readControl(this.v2Dir, file) === undefined) continue;
       writeControl(this.v2Dir, file, value);
     }

@@ -13,6 +13,7 @@ import type { Fields } from "../../../docker/json/fields.ts";
 import { json } from "../server/response.ts";
 import type { ApiRequest } from "../server/request.ts";
 import type { CheckedRoute, RouteResponse } from "../route.ts";
+import { memoryWarnings } from "./memory-warning.ts";
 import { mountWarnings } from "./mount-warnings.ts";
 
 /** Clients treat 404 as a missing image and try to pull it, so any other missing object is a bad request. */
@@ -30,7 +31,8 @@ async function createContainer(
   const body = await request.json();
   const creation = readCreateRequest(body);
   const { container } = creation.config;
-  const warnings = [...creation.warnings, ...pathWarnings(body.object("HostConfig"))];
+  const host = body.object("HostConfig");
+  const warnings = [...creation.warnings, ...pathWarnings(host), ...memoryWarnings(host, components)];
   await checkPlatform(components, { image: container.image, platform: query.string("platform") });
   const network = await networkOf(creation, components, signal);
   if (network.ports.length < creation.config.ports.length)

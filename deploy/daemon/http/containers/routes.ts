@@ -14,6 +14,7 @@ import type { Query } from "../server/query.ts";
 import type { CheckedRoute, Route, Routes } from "../route.ts";
 import { attach, terminalSize } from "./attach.ts";
 import { create } from "./create.ts";
+import { memoryWarnings } from "./memory-warning.ts";
 import { EXEC_ROUTES } from "./exec.ts";
 import { inspect } from "./inspect.ts";
 import { list, prune } from "./list.ts";
@@ -66,7 +67,7 @@ const update: CheckedRoute<"POST /containers/{ref}/update"> = async (request, { 
   const fixed = ["Devices", "Ulimits"].filter((key) => body.objects(key).length > 0);
   const warnings = [...checkUnsupported(body), ...fixed.map((key) => discarded(`an update of ${key}`))];
   await components.engine.find(request.ref).update((config) => withLimits(config, body));
-  return json({ Warnings: listOrNull(warnings) });
+  return json({ Warnings: listOrNull([...warnings, ...memoryWarnings(body, components)]) });
 };
 
 export const CONTAINER_ROUTES: Routes = {

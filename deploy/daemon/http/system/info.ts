@@ -54,6 +54,10 @@ export const info: CheckedRoute<"GET /info"> = async (request, backend) => {
   const states = components.engine.list().map((container) => container.view().state.status);
   const { running = [], paused = [] } = Object.groupBy(states, (status) => status);
   const devices = await components.cdiDevices();
+  const warnings = [
+    node.description?.diskNearlyFull === true ? `the disk of ${node.stateDir} is nearly full` : undefined,
+    components.memoryWarning,
+  ];
   return json({
     ...hostInfoJson(node),
     ...(await hostDetailsJson(node)),
@@ -72,8 +76,7 @@ export const info: CheckedRoute<"GET /info"> = async (request, backend) => {
     CDISpecDirs: options.cdiSpecDirs,
     ...(devices.length === 0 ? {} : { DiscoveredDevices: devices.map((ID) => ({ Source: "cdi", ID })) }),
     Swarm: await swarmInfo(node, backend, request),
-    Warnings:
-      node.description?.diskNearlyFull === true ? [`WARNING: the disk of ${node.stateDir} is nearly full`] : null,
+    Warnings: listOrNull(warnings.filter((text) => text !== undefined).map((text) => `WARNING: ${text}`)),
   });
 };
 

@@ -158,13 +158,25 @@ test("creates a v2 group with its parents, which delegate their controllers", (t
 });
 
 test("rejects a limit whose controller is missing, and leaves nothing behind", (t) => {
-  const fake = fakeV2(t, "cpu pids");
+  const fake = fakeV2(t, "cpu memory");
   const driver = openCgroups({ layout: fake.layout });
   assert.throws(
-    () => driver.create("/tsswarm/c", { memory: { limit: 2 ** 26 } }),
-    (error) => isSwarmError(error, "FailedPrecondition") && error.message.includes("controller memory"),
+    () => driver.create("/tsswarm/c", { pids: { limit: 16 } }),
+    (error) => isSwarmError(error, "FailedPrecondition") && error.message.includes("controller pids"),
   );
   assert.equal(driver.find("/tsswarm/c"), undefined);
+  assert.equal(driver.limitsMemory, true);
+});
+
+test("without the memory controller, applies the other limits and reports that memory is not limited", (t) => {
+  const fake = fakeV2(t, "cpu pids");
+  const driver = openCgroups({ layout: fake.layout });
+  const memory = { limit: 2 ** 26 };
+  assert.equal(driver.limitsMemory, false);
+  const group = driver.create("/c", { memory });
+  fake.group("/c", { "pids.max": "" });
+  group.update({ memory, pids: { limit: 16 } });
+  assert.equal(fake.read("/c/pids.max"), "16");
 });
 
 test("removes a v2 group if a limit cannot be applied", (t) => {
