@@ -44,6 +44,8 @@ const MOUNT: Struct = {
   BindOptions: (mount, key, options) =>
     omitEmpty(struct({ Propagation: TEXT, ...BIND_FLAGS }))(mount, key, options) && BIND_OPTIONS(mount, key, options),
   VolumeOptions: block({ NoCopy: FLAG, Labels: MAP, Subpath: TEXT, DriverConfig: DRIVER }),
+  // dockerd has image mounts only for containers.
+  ImageOptions: block({ Subpath: TEXT }),
   TmpfsOptions: block({
     SizeBytes: COUNT,
     Mode: COUNT,
