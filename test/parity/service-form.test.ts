@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { apiSpecJson } from "../../deploy/docker/json/swarm/api-spec.ts";
+import { apiSpecJson, withInsertedDefaults } from "../../deploy/docker/json/swarm/api-spec.ts";
 import { specDifferences } from "../../proto/model/service/spec-diff.ts";
 import { UpdateConfig_Order } from "../../proto/gen/specs.ts";
 import { ServiceCluster } from "./support/service-front-ends.ts";
@@ -46,3 +46,12 @@ test("an unset order stays unset when its read-back is returned, and is set by a
   await cluster.updateThroughApi({ api: { UpdateConfig: { Parallelism: 2, Order: "stop-first" } } });
   assert.equal(cluster.spec.update.order, UpdateConfig_Order.STOP_FIRST);
 });
+
+for (const mode of ["Replicated", "ReplicatedJob"])
+  test(`a ${mode} service that was read with its defaults can be sent back, which replaces no task`, async () => {
+    const cluster = await ServiceCluster.start();
+    await cluster.create("api", { api: { Mode: { [mode]: {} } } });
+    const { spec, specVersion } = cluster.service("shop_web");
+    await cluster.updateThroughApi({ api: withInsertedDefaults(apiSpecJson(spec)) });
+    assert.equal(cluster.service("shop_web").specVersion, specVersion);
+  });

@@ -5,6 +5,7 @@ import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import type { Fields } from "../../../docker/json/fields.ts";
 import { type JsonObject, withValueAt } from "../../../docker/json/swarm/json-paths.ts";
 import type { ApiRequest } from "../server/request.ts";
+import { isDockerCli } from "./pinned.ts";
 
 /** The Docker CLI omits `insertDefaults` only to send the spec back, so there an unset order can be empty. */
 export function withUnsetOrders(service: JsonObject, spec: NormalizedServiceSpec, request: ApiRequest): JsonObject {
@@ -32,8 +33,4 @@ export function withRequestedOrders(
     update: { ...spec.update, order: update.order },
     rollback: { ...spec.rollback, order: rollback.order },
   };
-}
-
-function isDockerCli(request: ApiRequest): boolean {
-  return request.header("User-Agent").startsWith("Docker-Client/");
 }

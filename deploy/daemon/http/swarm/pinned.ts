@@ -125,6 +125,6 @@ export function imageVolumesOf(
   ).catch(() => undefined);
 }
 
-function isDockerCli(request: ApiRequest): boolean {
+export function isDockerCli(request: ApiRequest): boolean {
   return request.header("User-Agent").startsWith("Docker-Client/");
 }

@@ -22,7 +22,7 @@ import { metaFields, nodeJson, serviceJson, taskJson } from "../objects.ts";
 import { type Json, compact } from "../value.ts";
 import { apiSpecJson, apiTaskSpecJson, withInsertedDefaults } from "./api-spec.ts";
 import type { DockerForm } from "./docker-form.ts";
-import { type JsonObject, mergeJson } from "./json-paths.ts";
+import { type JsonObject, mergeJson, withValueAt } from "./json-paths.ts";
 
 const PLUGINS: Json = Object.entries({
   Log: LOG_DRIVERS,
@@ -45,7 +45,7 @@ export function apiServiceJson(
   const { mode, ports } = spec.endpoint;
   const hasEndpoint = ports.length > 0 || (mode === EndpointSpec_Mode.VIP && spec.task.networks.length > 0);
   return mergeJson(
-    hasEndpoint ? json : { ...json, Endpoint: { Spec: {} } },
+    withValueAt(json, ["Endpoint", "Spec"], hasEndpoint ? (Spec["EndpointSpec"] ?? {}) : {}),
     // Go cannot parse an empty time, which a scheduled job has before its first run.
     service.jobStatus?.startedAtMs === 0 ? { JobStatus: { LastExecution: "0001-01-01T00:00:00Z" } } : {},
   ) as JsonObject;

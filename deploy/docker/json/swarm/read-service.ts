@@ -4,9 +4,16 @@
 import { ROLLBACK } from "../../../../proto/fields/rollback.ts";
 import { ENDPOINT, SERVICE } from "../../../../proto/fields/service.ts";
 import { UPDATE } from "../../../../proto/fields/update.ts";
-import { type PortConfig, PortConfig_Protocol, PortConfig_PublishMode } from "../../../../proto/gen/specs.ts";
+import {
+  type PortConfig,
+  PortConfig_Protocol,
+  PortConfig_PublishMode,
+  type UpdateConfig,
+  UpdateConfig_Order,
+} from "../../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../../proto/model/defaults.ts";
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../../proto/model/objects.ts";
+import { isJob } from "../../../../proto/model/service/mode.ts";
 import { readMessage } from "../field-json.ts";
 import type { Fields } from "../fields.ts";
 import { readTaskSpec } from "./read-task.ts";
@@ -15,7 +22,7 @@ import { UINT32, unlessDefault } from "./read-values.ts";
 /** Throws InvalidArgument, naming the field. */
 export function readServiceSpec(service: Fields): NormalizedServiceSpec {
   const endpoint = service.object("EndpointSpec");
-  return normalizeServiceSpec(
+  const spec = normalizeServiceSpec(
     readMessage(SERVICE, service, {
       task: readTaskSpec(service),
       mode: readMode(service),
@@ -24,6 +31,14 @@ export function readServiceSpec(service: Fields): NormalizedServiceSpec {
       endpoint: readMessage(ENDPOINT, endpoint, { ports: endpoint.objects("Ports").map(readPort) }),
     }),
   );
+  return isJob(spec)
+    ? { ...spec, update: withoutStopFirst(spec.update), rollback: withoutStopFirst(spec.rollback) }
+    : spec;
+}
+
+/** Jobs have no update settings, but `insertDefaults` gives them the defaults, which a client may send back. */
+function withoutStopFirst(config: UpdateConfig): UpdateConfig {
+  return config.order === UpdateConfig_Order.STOP_FIRST ? { ...config, order: undefined } : config;
 }
 
 function readMode(service: Fields): NormalizedServiceSpec["mode"] {
