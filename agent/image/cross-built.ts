@@ -4,14 +4,10 @@ import { parseJson, record } from "./image-config.ts";
 import { type Platform, runsOn } from "./platform.ts";
 import type { StoredImage } from "./store/image-index.ts";
 
-/** The comment of each history entry that the builder writes. */
-export const BUILDER_COMMENT = "tsswarm.dockerfile";
+/** Set to true in the config of an image that the building node cannot run itself. */
+export const CROSS_BUILT_FIELD = "tsswarm.build.cross.v1";
 
 export function isCrossBuilt({ configBytes, document }: StoredImage, host: Platform): boolean {
   if (runsOn({ ...document, variant: "" }, host)) return false;
-  const { history } = record(parseJson(configBytes, "the image config"), "the image config");
-  return (
-    Array.isArray(history) &&
-    history.some((entry: { readonly comment?: unknown } | null) => entry?.comment === BUILDER_COMMENT)
-  );
+  return record(parseJson(configBytes, "the image config"), "the image config")[CROSS_BUILT_FIELD] === true;
 }

@@ -118,7 +118,7 @@ export class ImageProvider {
     );
   }
 
-  /** Pulls a tag if it has moved. On failure, the local copy is used. */
+  /** Pulls a tag if it has moved or was pulled for another platform. On failure, the local copy is used. */
   async #refresh(
     pull: Pull & { readonly here: FoundImage },
     report: (message: string) => void,
@@ -131,7 +131,7 @@ export class ImageProvider {
     try {
       const root = await this.#lookUp(pull, signal);
       const known = await images.find(root.digest);
-      if (known?.id !== pull.here.id) await this.#pull({ ...pull, root }, report, signal);
+      if (known?.id !== pull.here.id || known.isForeign === true) await this.#pull({ ...pull, root }, report, signal);
       this.#outages.succeeded(domain);
     } catch (error) {
       signal.throwIfAborted();

@@ -15,6 +15,7 @@ import { NEVER } from "./support/engine.ts";
 import { layerDirs } from "./support/image-archives.ts";
 
 const node = await openBuildNode("platforms");
+const reader = await openBuildNode("reader");
 const registry = await startMockRegistry();
 after(() => registry.close());
 
@@ -71,6 +72,14 @@ test("cross-compiles onto a foreign base image, which gets no name on the node",
   assert.partialDeepStrictEqual(await node.build(CROSS, { platform: OTHER }), { id, ran: [] });
   await node.build(`FROM ${RUNTIME}`, { platform: OTHER, pull: true });
   assert.equal((await node.images.inspect(RUNTIME)).id, own.id);
+});
+
+test("a foreign image is still recognized after a push, on any node", async () => {
+  const name = `${registry.host}/app:foreign`;
+  await node.build(CROSS, { platform: OTHER, ...tagged(name) });
+  await push(name);
+  await reader.build(`FROM ${name}`);
+  assert.partialDeepStrictEqual(await reader.images.find(name), { from: "registry", crossBuiltFor: OTHER });
 });
 
 test("the layers of a foreign base image stay in the build cache until it is pruned", async () => {
@@ -131,10 +140,10 @@ test("a multi-platform build is pushed as an index, and its tag is the node's ow
   await node.builder.prune({ all: true });
   assert.deepEqual(await contents(multi, OTHER), ["s390x", `${HOST} ${OTHER}`], "before it is pushed");
   await push(multi);
-  const other = await openBuildNode("reader");
-  assert.deepEqual(await contents(multi, OTHER, other), ["s390x", `${HOST} ${OTHER}`]);
-  assert.deepEqual((await other.build(CROSS, { platform: BOTH, cacheFrom: [multi] })).ran, []);
-  assert.deepEqual(await contents(multi, HOST, other), [HOST_ARCHITECTURE, `${HOST} ${HOST}`]);
+  await reader.builder.prune({ all: true });
+  assert.deepEqual(await contents(multi, OTHER, reader), ["s390x", `${HOST} ${OTHER}`]);
+  assert.deepEqual((await reader.build(CROSS, { platform: BOTH, cacheFrom: [multi] })).ran, []);
+  assert.deepEqual(await contents(multi, HOST, reader), [HOST_ARCHITECTURE, `${HOST} ${HOST}`]);
 
   await node.build(CROSS, { platform: BOTH, ...tagged(multi) });
   await node.build(CROSS, tagged(single));

@@ -45,12 +45,12 @@ export async function exportBuild(job: Job, built: Built): Promise<string> {
 }
 
 async function exportImage(job: Job, built: Built, shown: StepReporter): Promise<string> {
-  const { engine, hostPlatform, lease, request, signal } = job;
+  const { engine, hostPlatform, lease, signal } = job;
   const { solved, tags } = built;
   for (const { platform, target } of solved.map(({ plan }) => plan))
     if (target.image !== undefined && !runsOn(target.image.platform, platform))
       shown.warn(`${mismatch(target.image, platform)}, so the result contains programs for another platform`);
-  const images = imagesOf(request, solved, outcomesOf(built));
+  const images = imagesOf(job, solved, outcomesOf(built));
   await completeLayers(job, images, shown);
   shown.report({ text: "exporting layers", isDone: true });
   const own = defined(matchingPlatforms(images, { ...hostPlatform, isExact: false })[0] ?? images[0], "an image");

@@ -1,19 +1,23 @@
 // Creates the image configs of a build, one for each platform. Pure.
 
-import { BUILDER_COMMENT } from "../../image/cross-built.ts";
+import { CROSS_BUILT_FIELD } from "../../image/cross-built.ts";
 import { parseJson, record } from "../../image/image-config.ts";
+import { runsOn } from "../../image/platform.ts";
 import type { BuiltImage } from "../../image/store/build-store.ts";
 import { type StepOutcome, keyOf } from "../cache/keys.ts";
 import { CACHE_FIELD } from "../cache/remote.ts";
+import type { Job } from "../job.ts";
 import type { Plan } from "../plan/types.ts";
-import type { BuildRequest } from "../types.ts";
 import type { State } from "./solver.ts";
+
+type JobSettings = Pick<Job, "hostPlatform" | "request">;
 
 export interface Solved {
   readonly plan: Plan;
   readonly state: State;
 }
 
+const COMMENT = "tsswarm.dockerfile";
 /**
  * Identifies the set of images that an index lists. The store records digests per image ID, not per tag, so an image
  * must not have the ID of one that was built alone or with other platforms: pushing one tag would send the other.
@@ -21,11 +25,11 @@ export interface Solved {
 const INDEX_FIELD = "tsswarm.build.index.v1";
 
 export function imagesOf(
-  request: BuildRequest,
+  job: JobSettings,
   solved: readonly Solved[],
   outcomes: readonly StepOutcome[],
 ): readonly BuiltImage[] {
-  const documents = solved.map((one) => documentOf(request, one, outcomes));
+  const documents = solved.map((one) => documentOf(job, one, outcomes));
   const index = solved.length > 1 ? keyOf(documents) : undefined;
   return solved.map(({ plan, state }, at) => ({
     platform: plan.platform,
@@ -35,7 +39,11 @@ export function imagesOf(
 }
 
 /** Uses the timestamps of the step results, so a cached build yields the same image ID. */
-function documentOf(request: BuildRequest, { plan, state }: Solved, outcomes: readonly StepOutcome[]): object {
+function documentOf(
+  { hostPlatform, request }: JobSettings,
+  { plan, state }: Solved,
+  outcomes: readonly StepOutcome[],
+): object {
   const { epochS, platform, target } = plan;
   const { image, settings } = target;
   const what = "the base image config";
@@ -48,7 +56,7 @@ function documentOf(request: BuildRequest, { plan, state }: Solved, outcomes: re
     return {
       created,
       created_by: createdBy,
-      comment: BUILDER_COMMENT,
+      comment: COMMENT,
       empty_layer: result?.layer === undefined || undefined,
     };
   });
@@ -72,6 +80,7 @@ function documentOf(request: BuildRequest, { plan, state }: Solved, outcomes: re
     config: { ...settings.config, Labels: labels.length > 0 ? Object.fromEntries(labels) : undefined },
     rootfs: { type: "layers", diff_ids: state.layers.map(({ diffId }) => diffId) },
     history: [...before, ...lines],
+    [CROSS_BUILT_FIELD]: !runsOn(platform, hostPlatform) || undefined,
     [CACHE_FIELD]: isInline ? outcomes : undefined,
   };
 }

@@ -215,7 +215,7 @@ export class ImageStore implements ImageStoreApi {
 
   #found(image: StoredImage, isPulled: boolean): FoundImage {
     const found: FoundImage = { id: image.id, digest: digestOf(image), from: isPulled ? "registry" : "here" };
-    if (isPulled || !isCrossBuilt(image, this.#hostPlatform)) return found;
+    if (!isCrossBuilt(image, this.#hostPlatform)) return found;
     return { ...found, crossBuiltFor: platformText(configPlatform(image.configBytes)) };
   }
 

@@ -120,6 +120,8 @@ test("does not run a pulled image of another platform in place of the host's", a
   assert.equal(await ground.provide("web:1", ONE), ID);
   ground.here.set(ONE, { id: "arm", digest: ONE, from: "registry", isForeign: true });
   assert.equal(await ground.provide(`web:1@${ONE}`), ID);
+  for (const ref of ["web:1", ONE]) ground.here.set(ref, { id: "arm", digest: ONE, from: "registry", isForeign: true });
+  assert.equal(await ground.provide("web:1"), ID);
 });
 
 test("runs an image that was built for another platform only if the service names its ID", async () => {
