@@ -27,6 +27,7 @@ import { checkAllowed } from "./run/run.ts";
 import { baseImage } from "./solve/bases.ts";
 import { type Definition, loadContext, loadDefinition } from "./solve/contexts.ts";
 import { exportBuild } from "./solve/export.ts";
+import { pushTags } from "./solve/push.ts";
 import { Results } from "./solve/results.ts";
 import { Solver } from "./solve/solver.ts";
 import type { BuildRequest, BuildResult, Builder, CachePruneOptions, CacheRecord } from "./types.ts";
@@ -42,7 +43,7 @@ export class ImageBuilder implements Builder {
   readonly #cache: BuildCache;
   readonly #workers: FileWorkers;
   readonly #copiers: CopyWorkers;
-  readonly #running = new Map<ChildAbort, Promise<string>>();
+  readonly #running = new Map<ChildAbort, Promise<BuildResult>>();
   readonly #builds = new Semaphore(BUILDS_MAX);
 
   constructor(options: BuilderOptions) {
@@ -61,7 +62,7 @@ export class ImageBuilder implements Builder {
     );
     this.#running.set(stop, building);
     try {
-      return { tags, imageId: await building };
+      return await building;
     } catch (error) {
       // Report the original failure rather than a failure of the cleanup after it.
       throw wrapDiskFullError(error instanceof SuppressedError ? error.suppressed : error, this.#options.dir);
@@ -124,7 +125,7 @@ export class ImageBuilder implements Builder {
   }
 }
 
-async function build(job: Job, tags: readonly string[]): Promise<string> {
+async function build(job: Job, tags: readonly string[]): Promise<BuildResult> {
   const { output, platform = "" } = job.request;
   const targets = readTargets(platform, job.hostPlatform);
   const isMultiPlatform = targets.length > 1;
@@ -132,7 +133,7 @@ async function build(job: Job, tags: readonly string[]): Promise<string> {
     throw invalid("files can be exported for only one platform at a time: run one build per platform");
   const definition = await loadDefinition(job);
   const plans = await planAll(job, definition, targets);
-  if (output.kind === "check") return "";
+  if (output.kind === "check") return { tags, imageId: "" };
   for (const plan of plans) await prepareRuns(job, plan, definition.blame);
   const results = new Results(job, await importCaches(job, targets));
   const context = job.once((name: string) => loadContext(job, { definition, plans }, name));
@@ -142,7 +143,9 @@ async function build(job: Job, tags: readonly string[]): Promise<string> {
       state: await job.spawn(() => new Solver(job, { definition, plan, results, context, isMultiPlatform }).solve()),
     })),
   );
-  return exportBuild(job, { solved, results, tags });
+  const imageId = await exportBuild(job, { solved, results, tags });
+  const pushes = output.kind === "image" && output.pushes === true;
+  return { tags, imageId, pushedDigest: pushes ? await pushTags(job, { id: imageId, tags }) : undefined };
 }
 
 /** The plans share their base images, so that a stage for the build platform is the same in all of them. */

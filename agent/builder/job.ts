@@ -9,6 +9,7 @@ import type { Registries } from "../image/content.ts";
 import type { ImageStore } from "../image/store/image-store.ts";
 import type { Platform } from "../image/platform.ts";
 import type { ImageProviderOptions } from "../image/provide.ts";
+import type { TransfersOptions } from "../image/transfer/transfers.ts";
 import type { BuildCache, CacheOptions, CacheUse } from "./cache/cache.ts";
 import type { Progress } from "./progress.ts";
 import type { BuildFiles, BuildRequest } from "./types.ts";
@@ -17,7 +18,7 @@ import type { WorkGroup } from "./work.ts";
 export interface BuilderOptions extends Omit<CacheOptions, "store"> {
   /** `<run>/build`, for secrets and sockets. */
   readonly runDir: string;
-  readonly images: Pick<ImageStore, "building" | "inspect" | "pull">;
+  readonly images: Pick<ImageStore, "building"> & TransfersOptions["images"];
   readonly engine: Pick<ContainerEngine, "create" | "events" | "lend">;
   readonly registries: Registries;
   readonly loginsFor: ImageProviderOptions["loginsFor"];

@@ -49,7 +49,7 @@ export interface BuildRequest {
 export type SshAgent = (connection: Duplex, signal: AbortSignal) => Promise<void>;
 
 export type BuildOutput =
-  | { readonly kind: "image"; readonly tags: readonly string[] }
+  | { readonly kind: "image"; readonly tags: readonly string[]; readonly pushes?: boolean }
   /** The target's file system as a plain tar. */
   | { readonly kind: "files"; readonly take: (tar: AsyncIterable<Uint8Array>) => Promise<void> }
   /** "check" runs no step. */
@@ -79,6 +79,8 @@ export interface BuildResult {
   readonly imageId: string;
   /** In familiar form: "app:latest". */
   readonly tags: readonly string[];
+  /** The digest in the registry, if the build pushed the image. */
+  readonly pushedDigest?: string | undefined;
 }
 
 /** All events of a step share the same object. Steps of different stages are interleaved. */

@@ -76,8 +76,7 @@ test("cross-compiles onto a foreign base image, which gets no name on the node",
 
 test("a foreign image is still recognized after a push, on any node", async () => {
   const name = `${registry.host}/app:foreign`;
-  await node.build(CROSS, { platform: OTHER, ...tagged(name) });
-  await push(name);
+  await node.build(CROSS, { platform: OTHER, output: { kind: "image", tags: [name], pushes: true } });
   await reader.build(`FROM ${name}`);
   assert.partialDeepStrictEqual(await reader.images.find(name), { from: "registry", crossBuiltFor: OTHER });
 });

@@ -29,7 +29,7 @@ export const control: Route = (request, backend) =>
 async function listWorkers({ components }: Backend): Promise<Workers> {
   const labels = {
     "org.mobyproject.buildkit.worker.moby.host-gateway-ip": await components.localNetworks.hostGateway(),
-    // buildx sends several platforms or a registry cache only to a worker that has this label.
+    // buildx sends several platforms or a registry cache only to a worker that has this label, and lets it push.
     "org.mobyproject.buildkit.worker.snapshotter": "overlayfs",
   };
   const platforms = [{ os: "linux", architecture: HOST_ARCHITECTURE }];

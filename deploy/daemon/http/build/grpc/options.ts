@@ -80,13 +80,23 @@ function readOutput(solve: SolveRequest, client: Destination): BuildOutput {
     throw invalidBuildRequest("multiple outputs are not supported: run one build per output");
   const { type, attributes } = solve.exporters[0] ?? { type: solve.exporter, attributes: solve.exporterAttributes };
   if (type === "") return { kind: "cache" };
-  // With "moby", the client pushes in a separate request.
-  if (type === "moby") return imageOutput(splitCommaList(attributes["name"]));
+  if (type === "moby") return readImageOutput(attributes);
   if (type === "tar") return { kind: "files", take: (tar) => writeArchive(tar, client) };
   if (type === "local") return { kind: "files", take: (tar) => writeDirectory(tar, client) };
   throw invalidBuildRequest(
     `the output type "${type}" is not supported: build an image (type=moby), then save or push it`,
   );
+}
+
+/** Current versions of buildx leave the push to the daemon. Older ones repeat it in a separate request. */
+function readImageOutput(attributes: TypedOption["attributes"]): BuildOutput {
+  const isOn = (key: string): boolean => /^(?:|1|t|true)$/i.test(attributes[key] ?? "false");
+  const tags = splitCommaList(attributes["name"]);
+  const output = imageOutput(tags);
+  if (!isOn("push")) return output;
+  if (isOn("push-by-digest")) throw invalidBuildRequest("push-by-digest is not supported: push a tag instead");
+  if (tags.length === 0) throw invalidBuildRequest("tag is needed when pushing to registry");
+  return { kind: "image", tags, pushes: true };
 }
 
 /** An unavailable cache does not fail the build. */

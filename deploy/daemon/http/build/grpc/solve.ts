@@ -124,10 +124,10 @@ async function build(
   }
 }
 
-function exportedOf({ imageId, tags }: BuildResult): SolveResponse["exported"] {
+function exportedOf({ imageId, pushedDigest, tags }: BuildResult): SolveResponse["exported"] {
   return {
     "containerimage.config.digest": imageId,
-    "containerimage.digest": imageId,
+    "containerimage.digest": pushedDigest ?? imageId,
     ...(tags.length > 0 && { "image.name": tags.map((tag) => fullReference(parseImageReference(tag))).join(",") }),
   };
 }

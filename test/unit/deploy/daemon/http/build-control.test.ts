@@ -108,6 +108,25 @@ testAsRoot("a step keeps its start, all its output arrives, and the session may 
   );
 });
 
+testAsRoot("the builder pushes if the exporter requests it, because buildx then does not", async (t) => {
+  const { openSession, requests, solve } = await scriptedBuilder(t);
+  await openSession();
+  await solve({ exporterAttributes: { name: "app:1", push: "true" } });
+  await solve({ exporterAttributes: { name: "app:1", push: "false" } });
+  assert.deepEqual(
+    requests.map(({ output }) => output),
+    [
+      { kind: "image", tags: ["app:1"], pushes: true },
+      { kind: "image", tags: ["app:1"] },
+    ],
+  );
+  await assert.rejects(solve({ exporterAttributes: { push: "true" } }), /tag is needed/);
+  await assert.rejects(
+    solve({ exporterAttributes: { name: "app", push: "true", "push-by-digest": "true" } }),
+    /not supported/,
+  );
+});
+
 test("output waits for a slow reader, and is limited in size without one", async (t) => {
   const progress = new Progress(new ManualClock());
   const tell = (): Promise<void> | undefined =>
