@@ -158,14 +158,21 @@ test("a link is a further name of its target, and an exec of a stopped container
 
 test("a container reads back as it was sent, and the CLI prints its own form", async () => {
   const HostConfig = { CapAdd: [], Init: false, Runtime: "runc", CpuQuota: -1, BlkioWeight: 300 };
-  await api.ok("POST /containers/create?name=sent", { Image: IMAGE, Shell: ["sh"], HostConfig });
+  await api.ok("POST /containers/create?name=sent", { Image: IMAGE, Entrypoint: [], Shell: ["sh"], HostConfig });
   assert.partialDeepStrictEqual(await api.ok("GET /containers/sent/json"), {
-    Config: { Shell: ["sh"] },
+    Path: "/httpd",
+    Config: { Entrypoint: [], Shell: ["sh"] },
     HostConfig: { ...HostConfig, Dns: null, PortBindings: null },
   });
   const format = "{{json .HostConfig.CapAdd}} {{json .HostConfig.Dns}} {{.HostConfig.Runtime}}";
   assert.equal(await lab.run("inspect", "-f", format, "sent"), "null [] tsswarm\n");
   await api.ok("DELETE /containers/sent");
+  const half = await api.ok<{ Id: string }>("POST /containers/create", {
+    Image: IMAGE,
+    HostConfig: { MaskedPaths: [] },
+  });
+  assert.match(JSON.stringify(half), /does not support a list of MaskedPaths/);
+  await api.ok(`DELETE /containers/${half.Id}`);
 });
 
 test("lists are filtered and reflect each change, and prune keeps running and named objects", async () => {

@@ -2,12 +2,19 @@
 
 import { type AgentComponents, MASKED_PATHS, READ_ONLY_PATHS } from "../../../../agent/index.ts";
 import { SwarmError, invalid, isSwarmError } from "../../../../proto/base/errors.ts";
-import { type ContainerConfig, NetworkPlace, type PublishedPort } from "../../../../proto/gen/containers.ts";
+import {
+  type ContainerConfig,
+  type MachineOptions,
+  NetworkPlace,
+  type PublishedPort,
+} from "../../../../proto/gen/containers.ts";
+import type { ContainerSpec } from "../../../../proto/gen/specs.ts";
 import { normalizeArchitecture } from "../../../../proto/model/image/architecture.ts";
 import { portKey } from "../../../docker/json/container/host-config.ts";
 import { type CreateRequest, readCreateRequest } from "../../../docker/json/container/read-create.ts";
 import { mountsForVersion } from "../../../docker/json/container/read-mounts.ts";
 import { HOST_GATEWAY, exposedPorts, linkOf, publishedAt } from "../../../docker/json/container/read-network.ts";
+import { readArguments } from "../../../docker/json/container/read-process.ts";
 import { discarded } from "../../../docker/json/container/unsupported.ts";
 import type { Fields } from "../../../docker/json/fields.ts";
 import { json } from "../server/response.ts";
@@ -30,9 +37,9 @@ async function createContainer(
   const { query, signal } = request;
   const body = await request.json();
   const creation = readCreateRequest(body);
-  const { container } = creation.config;
+  const { container, options } = creation.config;
   const host = body.object("HostConfig");
-  const warnings = [...creation.warnings, ...pathWarnings(host), ...memoryWarnings(host, components)];
+  const warnings = [...creation.warnings, ...pathWarnings(host, options), ...memoryWarnings(host, components)];
   await checkPlatform(components, { image: container.image, platform: query.string("platform") });
   const network = await networkOf(creation, components, signal);
   if (network.ports.length < creation.config.ports.length)
@@ -40,7 +47,8 @@ async function createContainer(
   const hosts = await withGateway(container.hosts, components);
   warnings.push(...mountWarnings(container));
   const mounts = mountsForVersion(container.mounts, request.version);
-  const config = { ...creation.config, ...network, container: { ...container, hosts, mounts } };
+  const args = await argumentsOf(body, container, components);
+  const config = { ...creation.config, ...network, container: { ...container, args, hosts, mounts } };
   const { volumesFrom } = creation.requested;
   const { id } = await components.engine.create({ name: query.string("name"), config, volumesFrom }, signal);
   return json({ Id: id, Warnings: warnings }, 201);
@@ -115,6 +123,16 @@ async function portsOf(
   return [...config.ports, ...exposed.filter((key) => !bound.has(key)).map((key) => publishedAt(key, 0))];
 }
 
+/** An empty Entrypoint clears the image's entrypoint. Unlike [""], it keeps the image's command. */
+async function argumentsOf(
+  body: Fields,
+  { args, image }: ContainerSpec,
+  { images }: AgentComponents,
+): Promise<readonly string[]> {
+  if (args.length > 0 || !body.has("Entrypoint") || readArguments(body, "Entrypoint").length > 0) return args;
+  return (await images.resolve(image)).config.config.Cmd ?? [];
+}
+
 async function withGateway(hosts: readonly string[], components: AgentComponents): Promise<readonly string[]> {
   const isGateway = (line: string): boolean => line.startsWith(HOST_GATEWAY);
   if (!hosts.some(isGateway)) return hosts;
@@ -122,9 +140,10 @@ async function withGateway(hosts: readonly string[], components: AgentComponents
   return hosts.map((line) => (isGateway(line) ? line.replace(HOST_GATEWAY, address) : line));
 }
 
-/** Only the default lists or empty ones are supported. */
-function pathWarnings(host: Fields): string[] {
+/** Only the default lists, or two empty ones, are supported. */
+function pathWarnings(host: Fields, { unmasked }: MachineOptions): string[] {
+  if (unmasked) return [];
   return Object.entries({ MaskedPaths: MASKED_PATHS, ReadonlyPaths: READ_ONLY_PATHS })
-    .filter(([key, usual]) => ![String(usual.toSorted()), ""].includes(String(host.strings(key).sort())))
+    .filter(([key, usual]) => host.has(key) && String(usual.toSorted()) !== String(host.strings(key).sort()))
     .map(([key]) => discarded(`a list of ${key} other than the default one`));
 }
