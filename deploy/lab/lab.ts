@@ -25,6 +25,8 @@ export interface Lab {
   readonly heartbeatPeriodMs?: number;
   /** Generic resources such as "gpu=4", by node name. */
   readonly genericResources?: Readonly<Record<string, readonly string[]>>;
+  /** Replaces the host's CDI directories on every node. */
+  readonly cdiSpecDir?: string;
   /** If set, every daemon serves metrics. */
   readonly metrics?: true;
   /** Defaults to flat. */
@@ -91,6 +93,7 @@ export function planLab(options: {
   readonly heartbeatPeriodMs?: number | undefined;
   /** "gpu=4" for every node, "w1:gpu=4" for one. */
   readonly genericResources?: readonly string[] | undefined;
+  readonly cdiSpecDir?: string | undefined;
   readonly metrics?: boolean | undefined;
   readonly topology?: Topology | undefined;
 }): Lab {
@@ -115,6 +118,7 @@ export function planLab(options: {
     createdAtMs: options.nowMs,
     ...(heartbeatPeriodMs === undefined ? {} : { heartbeatPeriodMs }),
     ...(genericResources.length === 0 ? {} : { genericResources: resourcesByNode(nodes, genericResources) }),
+    ...(options.cdiSpecDir === undefined ? {} : { cdiSpecDir: options.cdiSpecDir }),
     ...(options.metrics === true ? { metrics: true } : {}),
     ...(topology === "flat" ? {} : { topology }),
     nodes: nodes.map((node, index) => ({ ...node, address: layoutOf({ topology }).address(index) })),

@@ -39,6 +39,7 @@ export async function startDaemon(lab: Lab, node: LabNode): Promise<void> {
       ...(lab.topology === undefined ? ["--advertise-addr", node.address] : []),
       ...["--insecure-registry", LAB_NETWORK],
       ...(lab.metrics === true ? ["--metrics-addr", "0.0.0.0"] : []),
+      ...(lab.cdiSpecDir === undefined ? [] : ["--cdi-spec-dir", lab.cdiSpecDir]),
       ...(lab.genericResources?.[node.name] ?? []).flatMap((text) => ["--node-generic-resource", text]),
     ];
     // Each command in the chain execs the next, so the child's PID is the daemon's.

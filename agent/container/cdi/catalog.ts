@@ -69,6 +69,6 @@ async function parse(file: string): Promise<Fields> {
   if (!stats.isFile() || stats.size > FILE_BYTES_MAX) throw invalid("it must be a regular file of at most 1 MiB");
   const content = await readFile(file, "utf8");
   if (file.endsWith(".json")) return objectOf(JSON.parse(content), "the file");
-  const yaml = await import("yaml");
-  return objectOf(yaml.parse(content, { merge: true, prettyErrors: false, logLevel: "error" }), "the file");
+  const { parseYaml } = await import("./yaml.ts");
+  return objectOf(parseYaml(content), "the file");
 }

@@ -3,6 +3,7 @@
 
 import { spawn } from "node:child_process";
 import { createReadStream } from "node:fs";
+import { resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { Option, type Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
@@ -26,6 +27,7 @@ interface UpOptions extends Named {
   readonly workers: string;
   readonly dispatcherHeartbeat?: string;
   readonly metrics?: boolean;
+  readonly cdiSpecDir?: string;
   readonly topology: Topology;
   readonly nodeGenericResource?: readonly string[];
 }
@@ -55,6 +57,7 @@ export function addLab(command: Command, context: Context): void {
       "Generic resource that nodes advertise ([NODE:]gpu=4, [NODE:]gpu=UUID1)",
       collect,
     )
+    .option("--cdi-spec-dir <directory>", "Directory of CDI specifications for every node", (path) => resolve(path))
     .option("--metrics", "Serve metrics on port 9323 of every node")
     .addOption(new Option("--topology <topology>", "Network between the nodes").choices(TOPOLOGIES).default("flat"))
     .action(async (options: UpOptions) => {
@@ -70,6 +73,7 @@ export function addLab(command: Command, context: Context): void {
         nowMs: context.now(),
         heartbeatPeriodMs,
         metrics: options.metrics,
+        cdiSpecDir: options.cdiSpecDir,
         topology: options.topology,
         genericResources: options.nodeGenericResource,
       });

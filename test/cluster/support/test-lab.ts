@@ -37,6 +37,7 @@ export interface TestLabOptions {
   readonly heartbeatPeriodMs?: number;
   /** "gpu=4" for every node, "w1:gpu=4" for one. */
   readonly genericResources?: readonly string[];
+  readonly cdiSpecDir?: string;
   readonly metrics?: boolean;
   readonly topology?: Topology;
   /** Replaces the default setup, which is that of `lab up`. */
