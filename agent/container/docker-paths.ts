@@ -5,10 +5,10 @@ import { existsSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
 import { join, posix } from "node:path";
 import { invalid } from "../../proto/base/errors.ts";
+import type { Logger } from "../../proto/base/log.ts";
 import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { dockerPathOf, dockerdWarning } from "../../proto/model/volume/docker-paths.ts";
 import { BOOKKEEPING_DIRS } from "../volume/local.ts";
-import type { ContainerDeps } from "./deps.ts";
 
 export interface DockerPaths {
   /** The equivalents of Docker's directories of these names. */
@@ -28,7 +28,7 @@ export function isDockerdInstalled(): boolean {
 /** Throws InvalidArgument if a source does not exist. */
 export async function withDockerPaths(
   mounts: readonly Mount[],
-  { dockerPaths: paths, logger }: Pick<ContainerDeps, "dockerPaths" | "logger">,
+  { dockerPaths: paths, logger }: { readonly dockerPaths?: DockerPaths | undefined; readonly logger: Logger },
 ): Promise<readonly Mount[]> {
   const mapped = mounts.filter(({ bindMapped }) => bindMapped);
   if (mapped.length === 0 || paths === undefined) return mounts;

@@ -1,6 +1,7 @@
 // JSON value types, and the JSON conventions of Docker's Engine API.
 
 export type Json = string | number | boolean | null | readonly Json[] | { readonly [key: string]: Json };
+export type JsonObject = Readonly<Record<string, Json>>;
 export type JsonEntries = Readonly<Record<string, Json | undefined>>;
 
 /** Omits the fields that are empty, zero or false. */

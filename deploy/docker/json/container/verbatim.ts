@@ -2,8 +2,7 @@
 // explicit defaults and settings without effect. Tools compare them with their request to detect a change.
 
 import type { Fields } from "../fields.ts";
-import { type Json, compact } from "../value.ts";
-import type { JsonObject } from "./host-config.ts";
+import { type Json, type JsonObject, compact } from "../value.ts";
 import { IGNORED_LISTS, IGNORED_NUMBERS } from "./unsupported.ts";
 
 export interface VerbatimValues {
