@@ -5,7 +5,7 @@ import { SwarmError } from "../../proto/base/errors.ts";
 import { type IpRange, networkOf, overlaps, parseCidr, printCidr } from "../../proto/base/ip.ts";
 import type { AddressPool, IpamConfig, NetworkSpec } from "../../proto/gen/specs.ts";
 import type { Network } from "../../proto/gen/objects.ts";
-import { withIpamDefaults, splitSubnet } from "../../proto/model/network/ipam.ts";
+import { withIpamDefaults, splitSubnet, usedSubnets } from "../../proto/model/network/ipam.ts";
 import type { NormalizedNetwork, NormalizedNode } from "../../proto/model/objects.ts";
 import { MACVLAN_DRIVER } from "../../proto/model/network/driver.ts";
 import { effectivePools } from "../../proto/model/network/pools.ts";
@@ -69,9 +69,9 @@ export function allocateSubnets(
   const vni = freeVni(view.networks.all(), restoreHoldOf(view) === undefined ? 0 : RESTORE_VNI_GAP);
   // A macvlan network uses the nodes' own LAN, so it may overlap their routes.
   const others = spec.driver === MACVLAN_DRIVER ? networkHolders(view) : holders;
-  for (const { subnet } of spec.ipam) checkFree(subnet, others);
+  const given = usedSubnets(spec.ipam).map((config) => withIpamDefaults(config));
+  for (const { subnet } of given) checkFree(subnet, others);
   const has = (bits: 32 | 128): boolean => spec.ipam.some(({ subnet }) => parseCidr(subnet)?.bits === bits);
-  const given = spec.ipam.map((config) => withIpamDefaults(config));
   const ipv4 = has(32) ? [] : [{ subnet: fromPools(pools, [holders, networkHolders(view)]), ipRange: "", gateway: "" }];
   const ipv6 = spec.ipv6 && !has(128) ? [{ subnet: localSubnet(vni, holders), ipRange: "", gateway: "" }] : [];
   const all = [...given, ...[...ipv4, ...ipv6].map((config) => withIpamDefaults(config))];

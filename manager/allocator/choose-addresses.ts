@@ -7,6 +7,7 @@ import { EndpointSpec_Mode, type NetworkAttachmentConfig } from "../../proto/gen
 import type { NormalizedNetwork, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { taskName } from "../../proto/model/task/name.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
+import { clusterAttachments } from "../../proto/model/task/networks.ts";
 import { predecessorOf, sharedAddressNetworks } from "../placement/standby.ts";
 import { isOnDownNode } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -37,7 +38,7 @@ export function attachmentsFor(
   const predecessor = task.desiredState === TaskState.READY ? predecessorOf(tx, task) : undefined;
   const held = predecessor === undefined ? [] : sharedAddressNetworks(task, predecessor);
   const attachments = [
-    ...task.spec.networks
+    ...clusterAttachments(task.spec)
       .filter(({ target }) => !held.includes(target))
       .map(({ addresses, target }) => ({ networkId: target, asked: addresses })),
     ...(ingress === undefined ? [] : [{ networkId: ingress.id, asked: [] }]),
@@ -91,7 +92,7 @@ export function virtualAddressesFor(
   const found: VirtualAddress[] = [];
   const has = service.endpoint?.virtualAddresses ?? [];
   if (service.spec.endpoint.mode !== EndpointSpec_Mode.VIP) return { kind: "found", value: found };
-  for (const { target } of service.spec.task.networks) {
+  for (const { target } of clusterAttachments(service.spec.task)) {
     const network = tx.networks.get(target);
     if (network === undefined) return { kind: "waits", error: `network ${target} not found`, waitsFor: target };
     for (const set of book.setsOf(target)) {

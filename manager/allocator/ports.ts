@@ -71,18 +71,24 @@ export class PortBook {
     // A rollback returns to the ports that the earlier tasks still have.
     const earlier = earlierPorts(service, tasks);
     const before = [...effective, ...earlier.filter((port) => !this.#holders.has(printPort(port)))];
-    const unused = effective.filter((old) => !service.spec.endpoint.ports.some((port) => isRequestedBy(old, port)));
+    const requested = new Set(service.spec.endpoint.ports.map(requestKey));
+    const unused = effective.filter(
+      (old) => !requested.has(requestKey(old)) && !requested.has(requestKey({ ...old, publishedPort: 0 })),
+    );
+    const byTarget = Map.groupBy(before, ({ targetPort }) => targetPort);
     const ports: PortConfig[] = [];
+    const given = new Set<string>();
+    const free = this.#freePorts(tx, given);
     for (const port of service.spec.endpoint.ports) {
       if (port.publishMode !== PortConfig_PublishMode.INGRESS) {
         ports.push(port);
+        given.add(printPort(port));
         continue;
       }
       // If only the target port changes, the published port stays the same for clients.
-      const known =
-        before.filter(({ targetPort }) => targetPort === port.targetPort).find(chosenLike(port, ports)) ??
-        unused.find(chosenLike(port, ports));
-      const publishedPort = port.publishedPort || (known?.publishedPort ?? this.#free(tx, port, ports));
+      const known = (): PortConfig | undefined =>
+        byTarget.get(port.targetPort)?.find(chosenLike(port, given)) ?? unused.find(chosenLike(port, given));
+      const publishedPort = port.publishedPort || (known()?.publishedPort ?? free(port));
       if (publishedPort === undefined)
         return {
           kind: "waits",
@@ -96,22 +102,25 @@ export class PortBook {
           error: `port '${publishedPort}' is already in use by service '${tx.services.get(holder)?.spec.name ?? ""}' (${holder}) as an ingress port`,
         };
       ports.push(chosen);
+      given.add(printPort(chosen));
     }
     return { kind: "found", ports };
   }
 
-  #free(tx: ReadTx, port: PortConfig, taken: readonly PortConfig[]): number | undefined {
-    const own = new Set(reservedPortsOf(tx).map((each) => `${each.port}/${each.protocol}`));
-    for (let publishedPort = DYNAMIC.first; publishedPort <= DYNAMIC.last; publishedPort += 1) {
-      const key = printPort({ ...port, publishedPort });
-      const isTaken =
-        own.has(key) ||
-        this.#holders.has(key) ||
-        this.#requested.has(key) ||
-        taken.some((other) => printPort(other) === key);
-      if (!isTaken) return publishedPort;
-    }
-    return undefined;
+  /** Returns a function that finds the next free port of a protocol. `given` may grow between calls. */
+  #freePorts(tx: ReadTx, given: ReadonlySet<string>): (port: PortConfig) => number | undefined {
+    let own: ReadonlySet<string> | undefined;
+    const next = new Map<PortConfig["protocol"], number>();
+    return ({ protocol }) => {
+      own ??= new Set(reservedPortsOf(tx).map((each) => `${each.port}/${each.protocol}`));
+      for (let publishedPort = next.get(protocol) ?? DYNAMIC.first; publishedPort <= DYNAMIC.last; publishedPort += 1) {
+        const key = printPort({ protocol, publishedPort });
+        if (own.has(key) || this.#holders.has(key) || this.#requested.has(key) || given.has(key)) continue;
+        next.set(protocol, publishedPort);
+        return publishedPort;
+      }
+      return undefined;
+    };
   }
 
   #count(key: string, by: 1 | -1): void {
@@ -121,21 +130,19 @@ export class PortBook {
   }
 }
 
-function isRequestedBy(effective: PortConfig, requested: PortConfig): boolean {
-  if (effective.protocol !== requested.protocol) return false;
-  return requested.publishedPort === 0
-    ? requested.targetPort === effective.targetPort
-    : requested.publishedPort === effective.publishedPort;
+/** A request names its published port or, if that is chosen for it, its target port. */
+function requestKey({ protocol, publishedPort, targetPort }: PortConfig): string {
+  return publishedPort === 0 ? `${protocol} to ${targetPort}` : `${protocol} from ${publishedPort}`;
 }
 
 /** Matches a dynamically assigned port that suits `port` and is not already in `given`. */
-function chosenLike(port: PortConfig, given: readonly PortConfig[]): (other: PortConfig) => boolean {
+function chosenLike(port: PortConfig, given: ReadonlySet<string>): (other: PortConfig) => boolean {
   return (other) =>
-    !given.some((each) => printPort(each) === printPort(other)) &&
     other.publishMode === port.publishMode &&
     other.protocol === port.protocol &&
     other.publishedPort >= DYNAMIC.first &&
-    other.publishedPort <= DYNAMIC.last;
+    other.publishedPort <= DYNAMIC.last &&
+    !given.has(printPort(other));
 }
 
 function fixedKeys(ports: readonly PortConfig[]): readonly string[] {

@@ -35,8 +35,14 @@ export async function* capsules(
   const { redis = NO_REDIS } = deps;
   const shown = new Set<string>();
   const max = request.withLog ? WITH_LOG_MAX : CAPSULES_MAX;
-  const fromRedis = (nodeRef: string): Promise<CapsulesMessage> =>
-    redisCapsules(redis, { request: { ...request, nodeRef }, shown, max }, signal);
+  // Nodes also match the ref as an ID prefix, which the name of a service beats.
+  const isName = view.services.get(request.service) === undefined && view.services.byName(request.service).length > 0;
+  const selected = (message: CapsulesMessage): CapsulesMessage => ({
+    ...message,
+    capsules: message.capsules.filter(({ capsule }) => !isName || capsule?.serviceName === request.service),
+  });
+  const fromRedis = async (nodeRef: string): Promise<CapsulesMessage> =>
+    selected(await redisCapsules(redis, { request: { ...request, nodeRef }, shown, max }, signal));
   let named: NormalizedNode | undefined;
   try {
     if (request.nodeRef !== "") named = findNode(view, request.nodeRef);
@@ -48,7 +54,7 @@ export async function* capsules(
   const nodes = named === undefined ? view.nodes.all() : [named];
   for await (const message of queryEach(nodes, (node) => capsulesOf(deps, { node, request, max }, signal))) {
     for (const { capsule } of message.capsules) shown.add(capsule?.taskId ?? "");
-    yield message;
+    yield selected(message);
   }
   if (redis.isSet) yield await fromRedis(named?.id ?? "");
 }

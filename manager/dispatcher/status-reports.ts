@@ -5,12 +5,12 @@ import { parseIpRange } from "../../proto/base/ip.ts";
 import { sanitizeLine } from "../../proto/base/sanitize.ts";
 import type { TaskStatusUpdate } from "../../proto/gen/dispatcher.ts";
 import { TaskStatus } from "../../proto/gen/objects.ts";
+import { PORTS_MAX } from "../../proto/model/network/port.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState } from "../../proto/model/task/state.ts";
 
 const UPDATES_MAX = 10_000;
 const TEXT_LENGTH_MAX = 4_096;
-const PORTS_MAX = 256;
 const PORT_MAX = 65_535;
 const ADDRESSES_MAX = 32;
 

@@ -204,8 +204,9 @@ function ports(task: NormalizedTask): Filter | undefined {
   };
 }
 
-function maxReplicas({ serviceId }: NormalizedTask, most: number): Filter | undefined {
-  if (most === 0) return undefined;
+/** The limit does not apply to tasks of global services, which have no slot. */
+function maxReplicas({ serviceId, slot }: NormalizedTask, most: number): Filter | undefined {
+  if (most === 0 || slot === 0) return undefined;
   return {
     accepts: (load) => load.tasksOf(serviceId) < most,
     reason: (count) => `max replicas per node limit exceed on ${nodes(count)}`,

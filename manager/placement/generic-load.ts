@@ -32,35 +32,39 @@ export class GenericLoad {
     }
   }
 
-  total(kind: string): number {
-    const declared = this.#of(kind);
+  total(request: GenericResource): number {
+    const declared = this.#of(request);
     return declared === undefined ? 0 : resourceCount(declared);
   }
 
   /** Never negative, even if the node now declares less than its tasks hold. */
-  free(kind: string): number {
-    const declared = this.#of(kind);
+  free(request: GenericResource): number {
+    const declared = this.#of(request);
     if (declared === undefined) return 0;
     return declared.names.length > 0
       ? this.#freeNames(declared).length
-      : Math.max(0, declared.count - this.#count(kind));
+      : Math.max(0, declared.count - this.#count(request.kind));
   }
 
   hasFree(requested: readonly GenericResource[]): boolean {
-    return requested.every(({ kind, count }) => this.free(kind) >= count);
+    return requested.every((request) => this.free(request) >= resourceCount(request));
   }
 
   /** Chooses the resources for a request. The node must have enough free. */
   choose(requested: readonly GenericResource[]): readonly GenericResource[] {
-    return requested.map(({ kind, count }) => {
-      const declared = this.#of(kind);
+    return requested.map((request) => {
+      const { kind } = request;
+      const [count, declared] = [resourceCount(request), this.#of(request)];
       if (declared === undefined || declared.names.length === 0) return { kind, count, names: [] };
       return { kind, count: 0, names: this.#freeNames(declared).slice(0, count) };
     });
   }
 
-  #of(kind: string): GenericResource | undefined {
-    return this.#declared.find((each) => each.kind === kind);
+  /** The part of the node's resources that can satisfy the request, which may ask for specific names. */
+  #of({ kind, names }: GenericResource): GenericResource | undefined {
+    const declared = this.#declared.find((each) => each.kind === kind);
+    if (declared === undefined || names.length === 0) return declared;
+    return { kind, count: 0, names: declared.names.filter((name) => names.includes(name)) };
   }
 
   #count(kind: string): number {

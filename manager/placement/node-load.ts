@@ -73,8 +73,8 @@ export class NodeLoad {
     );
   }
 
-  generic(kind: string): Capacity {
-    return { total: this.#generic.total(kind), free: this.#generic.free(kind) };
+  generic(request: GenericResource): Capacity {
+    return { total: this.#generic.total(request), free: this.#generic.free(request) };
   }
 
   tasksOf(serviceId: string): number {

@@ -142,7 +142,7 @@ export class PreferenceTree implements Chooser {
 }
 
 function subjectsOf(preferences: readonly PlacementPreference[]): readonly NodeProperty[] {
-  return preferences.map(({ spread }) => parseSpread(spread));
+  return preferences.flatMap(({ spread }) => parseSpread(spread) ?? []);
 }
 
 function hasFewer({ a, b }: { readonly a: Branch; readonly b: Branch }): boolean {

@@ -5,6 +5,7 @@ import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability, type Platform, type PortConfig, type Resources } from "../../proto/gen/specs.ts";
 import type { Affinity } from "../../proto/model/service/affinity.ts";
 import { type Constraint, constraintValue } from "../../proto/model/service/constraint.ts";
+import { printResource, resourceCount } from "../../proto/model/service/generic-resource.ts";
 import { firstReleaseOfLevel } from "../../proto/model/levels.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
 import type { NormalizedNode, NormalizedTask } from "../../proto/model/objects.ts";
@@ -54,6 +55,7 @@ export function rejectedByConstraint(node: NormalizedNode, constraint: Constrain
   const value = constraintValue(node, constraint);
   const found = value === "" ? "has none" : `has ${JSON.stringify(value)}`;
   const remedy = `drop constraint ${text}`;
+  if (subject.kind === "unknown") return { message: `no node can meet constraint ${text}: ${subject.reason}`, remedy };
   const isLabel = subject.kind === "nodeLabel" && constraint.equal;
   return {
     message: `constraint ${text} is not met: the node ${found}`,
@@ -94,9 +96,11 @@ export function rejectedByResources(
       unit: " of memory",
       flag: "--reserve-memory",
     },
-    ...generic.map(({ kind, count }) => {
-      const room = load.generic(kind);
-      return { what: kind, needs: count, room, print, unit: ` ${kind}`, flag: `--generic-resource ${kind}` };
+    ...generic.map((request) => {
+      const { kind, names } = request;
+      const what = names.length > 0 ? printResource(request) : kind;
+      const [needs, room] = [resourceCount(request), load.generic(request)];
+      return { what, needs, room, print, unit: ` ${what}`, flag: `--generic-resource ${kind}` };
     }),
   ];
   return kinds

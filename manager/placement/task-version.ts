@@ -5,6 +5,7 @@ import { equalValues } from "../../proto/base/equal.ts";
 import type { PortConfig } from "../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedTask, NormalizedTaskSpec } from "../../proto/model/objects.ts";
 import { isIngressPort } from "../../proto/model/network/port.ts";
+import { clusterAttachments } from "../../proto/model/task/networks.ts";
 import { TaskState } from "../../proto/model/task/state.ts";
 
 /** Whether the task can match the service's spec without being replaced. */
@@ -26,7 +27,7 @@ function canHavePorts(task: NormalizedTask, service: NormalizedService): boolean
 
 /** The ingress network is the only one that a task can be on without its spec naming it. */
 function isOnIngress({ networks, ports, spec }: NormalizedTask): boolean {
-  return ports.some(isIngressPort) || networks.length > spec.networks.length;
+  return ports.some(isIngressPort) || networks.length > clusterAttachments(spec).length;
 }
 
 function isHostPort(port: PortConfig): boolean {

@@ -41,7 +41,7 @@ export interface ServiceProgress {
   readonly steadyAtMs: UnixMs;
   /** The latest problem in a slot that is not ready. */
   readonly trouble: Failure | undefined;
-  /** Where the data remained, if a task is running without it. */
+  /** Where the data remained, if a task is running without it, or else how many replicas have no node. */
   readonly warning: string | undefined;
   /** A problem that waiting will not fix. */
   readonly failure: Failure | undefined;
@@ -66,14 +66,17 @@ export function serviceProgressOf(tx: ReadTx, service: NormalizedService): Servi
     slots.map((slot) => troubleOf(slot, service)).find((trouble) => trouble !== undefined);
   const lastStart = latest(running, ({ current }) => current.runningAtMs);
   const hopeless = waiting.filter((slot) => hasFailedPermanently(slot, service));
+  const surplus = surplusOf(tx, service);
   return {
-    wanted: isIdle ? 0 : (nodes?.size ?? replicasOf(spec) ?? completionsOf(spec) ?? 0),
+    wanted: isIdle ? 0 : (nodes?.size ?? replicasOf(spec) ?? completionsOf(spec) ?? 0) - surplus,
     fresh: fresh.length,
     ready: running.length + completed.length,
     completed: completed.length,
     steadyAtMs: lastStart + currentPlan(service).monitorMs,
     trouble: troubles(waiting),
-    warning: running.map(({ current }) => volumeWarningOf(current)).find((warning) => warning !== undefined),
+    warning:
+      running.map(({ current }) => volumeWarningOf(current)).find((warning) => warning !== undefined) ??
+      (surplus > 0 ? `${surplus} more will start when there are more nodes (max_replicas_per_node)` : undefined),
     failure: troubles(hopeless),
     failingSinceMs: latest(hopeless, (slot) => failingSince(slot, service)),
     upAtMs: waiting.some(isFirstTry)
@@ -89,6 +92,13 @@ export function serviceProgressOf(tx: ReadTx, service: NormalizedService): Servi
 export function countText({ ready, wanted, completed }: ServiceProgress, { spec }: NormalizedService): string {
   if (scheduleOf(spec) !== undefined) return "scheduled";
   return `${Math.min(ready, wanted)}/${wanted} ${isJob(spec) || completed > 0 ? "completed" : "running"}`;
+}
+
+/** The replicas that the limit per node leaves no room for. They stay pending, and a deployment does not wait for them. */
+function surplusOf(tx: ReadTx, service: NormalizedService): number {
+  const { maxReplicasPerNode } = service.spec.task.placement;
+  const room = maxReplicasPerNode === 0 ? 0 : maxReplicasPerNode * nodesFor(tx, service).size;
+  return room === 0 ? 0 : Math.max(0, (replicasOf(service.spec) ?? 0) - room);
 }
 
 /** Nodes in state UNKNOWN count, because all nodes are briefly unknown after an election. */

@@ -18,8 +18,10 @@ const SOL_NETLINK = 270;
 const NETLINK_EXT_ACK = 11;
 const NETLINK_CAP_ACK = 10;
 const RECEIVE_BYTES = 262_144;
-/** Enough for a batch of tens of thousands of elements, and for every message's acknowledgement. */
+/** The initial size of the socket's buffers. They grow for a larger batch. */
 const SOCKET_BYTES = 4_194_304;
+/** What an acknowledgement takes of the receive buffer. The kernel queues those of a batch before any can be read. */
+const ACK_BYTES = 1_024;
 /** Attempts at a dump that keeps being interrupted by changes. */
 const DUMP_TRIES_MAX = 20;
 const SIGNALS_MAX = 1_000;
@@ -47,6 +49,7 @@ export class NetlinkSocket {
   readonly #fd: number;
   readonly #protocol: number;
   #sequence = 1;
+  #bufferBytes = 0;
 
   /** The socket stays in the calling thread's current network namespace. */
   constructor(protocol: number) {
@@ -58,10 +61,7 @@ export class NetlinkSocket {
     check(setsockopt(this.#fd, SOL_NETLINK, NETLINK_EXT_ACK, on, 4), "cannot enable extended netlink acknowledgements");
     check(setsockopt(this.#fd, SOL_NETLINK, NETLINK_CAP_ACK, on, 4), "cannot enable capped netlink acknowledgements");
     check(setsockopt(this.#fd, SOL_SOCKET, SO_RCVTIMEO, timeout, 16), "cannot set the netlink receive timeout");
-    const bytes = Buffer.alloc(4);
-    bytes.writeInt32LE(SOCKET_BYTES);
-    check(setsockopt(this.#fd, SOL_SOCKET, SO_SNDBUFFORCE, bytes, 4), "cannot set the netlink send buffer size");
-    check(setsockopt(this.#fd, SOL_SOCKET, SO_RCVBUFFORCE, bytes, 4), "cannot set the netlink receive buffer size");
+    this.#reserve(SOCKET_BYTES);
   }
 
   /** Hands the file descriptor to the caller, which must close it. */
@@ -89,6 +89,16 @@ export class NetlinkSocket {
     throw new SwarmError("Unavailable", "netlink dump was interrupted by concurrent changes; try again");
   }
 
+  /** The sizes are only limits, so unused room costs no memory. */
+  #reserve(bufferBytes: number): void {
+    if (bufferBytes <= this.#bufferBytes) return;
+    const bytes = Buffer.alloc(4);
+    bytes.writeInt32LE(bufferBytes);
+    check(setsockopt(this.#fd, SOL_SOCKET, SO_SNDBUFFORCE, bytes, 4), "cannot set the netlink send buffer size");
+    check(setsockopt(this.#fd, SOL_SOCKET, SO_RCVBUFFORCE, bytes, 4), "cannot set the netlink receive buffer size");
+    this.#bufferBytes = bufferBytes;
+  }
+
   #exchange(messages: readonly NetlinkMessage[]): NetlinkReplies {
     const waiting = new Map<number, NetlinkMessage>();
     const first = this.#sequence;
@@ -99,6 +109,7 @@ export class NetlinkSocket {
         return encodeMessage(message, sequence);
       }),
     );
+    this.#reserve(Math.max(batch.length, waiting.size * ACK_BYTES));
     check(send(this.#fd, batch, batch.length, 0), "cannot send a netlink request");
     const answers = new NetlinkReplies({ protocol: this.#protocol, waiting, first });
     while (!answers.isComplete) for (const message of decodeMessages(this.#receive())) answers.take(message);

@@ -23,7 +23,7 @@ const ROLLBACK_ROWS = {
     pretty: "Delay",
   },
   failureAction: {
-    type: "rollbackAction",
+    type: "updateAction",
     flag: "--rollback-failure-action <string>",
     help: 'Action on rollback failure ("pause", "continue") (default "pause")',
     docker: "FailureAction",

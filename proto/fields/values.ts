@@ -48,7 +48,6 @@ interface Values {
   restartCondition: Condition;
   strategy: Strategy;
   updateAction: Action;
-  rollbackAction: Action;
   updateOrder: Order;
   volumePolicy: VolumePolicy;
 }
@@ -144,7 +143,6 @@ const TYPES: {
   restartCondition: enumeration({ any: Condition.ANY, "on-failure": Condition.ON_FAILURE, none: Condition.NONE }),
   strategy: enumeration({ spread: Strategy.SPREAD, binpack: Strategy.BINPACK }),
   updateAction: enumeration({ pause: Action.PAUSE, continue: Action.CONTINUE, rollback: Action.ROLLBACK }),
-  rollbackAction: enumeration<Action>({ pause: Action.PAUSE, continue: Action.CONTINUE }),
   updateOrder: enumeration({ "start-first": Order.START_FIRST, "stop-first": Order.STOP_FIRST }),
   volumePolicy: enumeration(VOLUME_POLICIES),
 };

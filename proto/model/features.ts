@@ -2,6 +2,8 @@
 // every write (manager/store/transaction.ts). A test compares this list with the .proto files, so that no new field is
 // missed.
 
+import type { ServiceSpec } from "../gen/specs.ts";
+import { NEWER_VALUES } from "./service/newer-values.ts";
 import { HOST_GATEWAY } from "./task/host-name.ts";
 import { LEVEL } from "./levels.ts";
 
@@ -20,6 +22,8 @@ export interface Feature {
   readonly fields: readonly string[];
   /** Instead of `fields`: a new value in an existing string or string list. Only with "refuse". */
   readonly word?: { readonly list: string; readonly pattern: RegExp };
+  /** Instead of `fields`: any other new value in a service spec. Only with "refuse". */
+  readonly isUsedBy?: (spec: ServiceSpec) => boolean;
   /**
    * What happens while the feature cannot be stored:
    * - "refuse": the write fails with an error.
@@ -260,6 +264,7 @@ export const FEATURES: readonly Feature[] = [
   MOUNT_OPTIONS,
   DOCKER_PATHS,
   WORKING_SPEC,
+  ...NEWER_VALUES,
   DOCKER_FORM,
   ...ISOLATION_SETTINGS,
 ];
@@ -294,7 +299,7 @@ export class FeatureFinder {
 
   constructor(features: readonly Feature[]) {
     const paths = features.flatMap((feature) =>
-      (feature.word === undefined ? feature.fields : [feature.word.list])
+      placesOf(feature)
         .flatMap(pathsOf)
         .map(([kind = "", ...steps]) => ({ kind, feature, steps })),
     );
@@ -303,8 +308,7 @@ export class FeatureFinder {
 
   /** The distinct features that the object uses. Costs nothing for kinds that have no new features. */
   in(kind: string, object: object): readonly Feature[] {
-    const found =
-      this.#paths.get(kind)?.filter(({ feature, steps }) => isSet(object, steps, feature.word?.pattern)) ?? [];
+    const found = this.#paths.get(kind)?.filter(({ feature, steps }) => isSet(object, steps, feature)) ?? [];
     return found.length === 0 ? [] : [...new Set(found.map(({ feature }) => feature))];
   }
 
@@ -313,6 +317,11 @@ export class FeatureFinder {
     const paths = this.#paths.get(kind)?.filter((path) => path.feature === feature) ?? [];
     return paths.reduce((rest, { steps }) => omit(rest, steps) as T, object);
   }
+}
+
+function placesOf({ fields, isUsedBy, word }: Feature): readonly string[] {
+  if (isUsedBy !== undefined) return ["ServiceSpec"];
+  return word === undefined ? fields : [word.list];
 }
 
 /** Expands a listed field into its paths, each an object kind followed by field names. */
@@ -331,17 +340,20 @@ export function levelForTask(spec: object, finder: FeatureFinder = features): nu
 }
 
 /** Whether the path is set. A path through a list checks each item, and a path through a oneof checks its case. */
-function isSet(value: unknown, steps: readonly string[], word?: RegExp): boolean {
+function isSet(value: unknown, steps: readonly string[], feature: Feature): boolean {
   const [step, ...rest] = steps;
   if (step === undefined) return true;
-  if (Array.isArray(value)) return value.some((item) => isSet(item, steps, word));
+  if (Array.isArray(value)) return value.some((item) => isSet(item, steps, feature));
   if (typeof value !== "object" || value === null) return false;
-  if ("$case" in value) return value.$case === step && isSet((value as { readonly value?: unknown }).value, rest, word);
+  if ("$case" in value)
+    return value.$case === step && isSet((value as { readonly value?: unknown }).value, rest, feature);
   const { form, name } = stepOf(step);
   const part = (value as Readonly<Record<string, unknown>>)[name];
   if (part === undefined) return false;
-  if (rest.length > 0) return isSet(part, rest, word);
-  if (word !== undefined) return [part as string | readonly string[]].flat().some((text) => word.test(text));
+  if (rest.length > 0) return isSet(part, rest, feature);
+  const { isUsedBy, word } = feature;
+  if (isUsedBy !== undefined) return isUsedBy(part as ServiceSpec);
+  if (word !== undefined) return [part as string | readonly string[]].flat().some((text) => word.pattern.test(text));
   return form === "optional" || !isDefault(part);
 }
 

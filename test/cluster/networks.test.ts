@@ -228,3 +228,44 @@ test("connect and disconnect change a service's networks", async () => {
   await lab.remove("web");
   assert.equal(await lab.run("network", "rm", "first"), "first\n");
 });
+
+test("a stack runs on the network bridge, and cannot take the name of a local network", async () => {
+  const deploy = (networks: string): ReturnType<typeof lab.tsswarm> =>
+    lab.tsswarm(lab.entryNode, ["stack", "deploy", "-d", "-c", "-", "plain"], {
+      input: `services: {web: {image: "${DEMO}"}}\nnetworks: {default: ${networks}}\n`,
+    });
+  await lab.run("network", "create", "--scope", "local", "plain_default");
+  const clash = await deploy("{}");
+  assert.equal(clash.code, 1);
+  assert.match(clash.stderr, /network with name plain_default already exists as a local network of this node/);
+  const deployed = await deploy("{external: true, name: bridge}");
+  assert.equal(deployed.code, 0, deployed.stderr);
+  const state = (): Promise<string> => lab.run("stack", "ps", "--format", "{{.CurrentState}}", "plain");
+  await eventually(async () => (await state()).startsWith("Running") || undefined);
+  const targets = "{{range .Spec.TaskTemplate.Networks}}{{.Target}}{{end}}";
+  assert.equal(await lab.run("service", "inspect", "-f", targets, "plain_web"), "bridge\n");
+  await lab.run("stack", "rm", "plain");
+  await lab.run("network", "rm", "plain_default");
+});
+
+test("a local network can be a /30, and stores settings that have no effect with a warning", async () => {
+  const flags = ["--subnet", "172.30.0.0/30", "--subnet", "fd01:1::/64"];
+  const mode = "com.docker.network.bridge.gateway_mode_ipv4=nat-unprotected";
+  const made = await lab.tsswarm(lab.entryNode, [
+    "network",
+    "create",
+    "--scope",
+    "local",
+    ...flags,
+    "-o",
+    mode,
+    "tiny",
+  ]);
+  assert.equal(made.code, 0, made.stderr);
+  assert.match(made.stderr, /nat-unprotected has no effect[^]*subnet fd01:1::\/64 is not used/);
+  const address = "{{.NetworkSettings.Networks.tiny.IPAddress}}";
+  await lab.run("run", "-d", "--name", "alone", "--network", "tiny", DEMO);
+  assert.equal(await lab.run("container", "inspect", "-f", address, "alone"), "172.30.0.2\n");
+  await lab.run("container", "rm", "-f", "alone");
+  await lab.run("network", "rm", "tiny");
+});

@@ -9,6 +9,7 @@ import { NetworkSpec } from "../../../proto/gen/specs.ts";
 import { ipamProblem, isHostAddress, mtuProblem } from "../../../proto/model/network/ipam.ts";
 import { ALIASES_MAX, BRIDGE_DRIVER, MTU_OPTION, isValidAlias } from "../../../proto/model/network/driver.ts";
 import { macOf } from "../mesh/plan.ts";
+import { GATEWAY_MODE_OPTION } from "../../../proto/model/network/options.ts";
 import { BRIDGE, HOST, NONE, type LocalNetworkRequest, OPTION, isPredefined } from "./network.ts";
 
 export const INTERFACE_OPTION = "com.docker.network.endpoint.ifname";
@@ -41,7 +42,7 @@ export function checkNetwork({ auxiliary, spec }: LocalNetworkRequest): void {
     if (fault !== undefined) throw invalid(`option ${key}`, value, fault);
   }
   for (const config of ipam) {
-    const fault = ipamProblem(config, spec);
+    const fault = ipamProblem(config, { ipv6: spec.ipv6, isLocal: true });
     if (fault !== undefined) throw invalid(fault.field.replace("_", "-"), fault.value, fault.expected);
   }
   if (new Set(ipam.map(({ subnet }) => subnet.includes(":"))).size < ipam.length)
@@ -61,7 +62,8 @@ function optionError(
     return "an interface name must be 1 to 15 letters, digits, _ . or -";
   if (key === OPTION.hostIp && !isIPv4(value)) return "must be an IPv4 address";
   if ((key === OPTION.icc || key === OPTION.masquerade) && !SWITCH.test(value)) return "must be true or false";
-  if (key.startsWith("com.docker.network.bridge.gateway_mode") && value !== "nat") return 'only "nat" is supported';
+  if (key.startsWith(GATEWAY_MODE_OPTION) && !["nat", "nat-unprotected"].includes(value))
+    return 'only "nat" is supported';
   return undefined;
 }
 

@@ -1,12 +1,13 @@
 // Calls for networks of both scopes. The daemon merges the scopes and resolves names. Cluster networks use gRPC where it adds something:
 // the tasks of all nodes, warnings, and the user's name in the cluster's history. A 0.1.0 daemon has only gRPC and only cluster networks.
 
-import { invalid, isSwarmError } from "../../../proto/base/errors.ts";
+import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { Filter } from "../../../proto/gen/control.ts";
 import type { NetworkSpec } from "../../../proto/gen/specs.ts";
 import { HOST_DRIVER, NULL_DRIVER } from "../../../proto/model/network/driver.ts";
 import { normalizeNetwork } from "../../../proto/model/objects.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
+import { auxiliaryWarnings } from "../../../proto/model/network/ipam.ts";
 import { type ListedNetwork, networkMetadataJson, networkJson } from "../../docker/json/network.ts";
 import type { Json } from "../../docker/json/value.ts";
 import { filtersQuery } from "./query.ts";
@@ -52,13 +53,13 @@ export class NetworkClient {
   ): Promise<{ readonly id: string; readonly warnings: readonly string[] }> {
     const { control, http, signal } = this.#transports;
     if (scope === "local" || !(await daemonStatus(this.#transports)).isManager) {
-      const { Id } = await (await http()).call("POST /networks/create", { body: requestJson(spec, auxiliary, scope) });
-      return { id: Id, warnings: [] };
+      const { Id, Warning = "" } = await (
+        await http()
+      ).call("POST /networks/create", { body: requestJson(spec, auxiliary, scope) });
+      return { id: Id, warnings: Warning === "" ? [] : Warning.split("\n") };
     }
-    if (Object.keys(auxiliary).length > 0)
-      throw invalid("--aux-address is for --scope local: keep such addresses out of --ip-range");
     const { network, warnings } = await (await control()).createNetwork({ spec }, { signal });
-    return { id: network?.id ?? "", warnings };
+    return { id: network?.id ?? "", warnings: [...auxiliaryWarnings(auxiliary), ...warnings] };
   }
 
   async remove(ref: string): Promise<void> {

@@ -18,6 +18,7 @@ import { followDeployment } from "./follow.ts";
 import { type PinnedStack, withDigests } from "./images.ts";
 import { withRetries } from "./retry.ts";
 import { planLines, planSummary } from "./report.ts";
+import { withStorableOptions } from "./older-managers.ts";
 
 export async function deploy(context: Context, name: string, flags: DeployFlags): Promise<void> {
   if (flags.plan === true) return showPlan(context, name, flags);
@@ -55,7 +56,7 @@ async function prepare(context: Context, name: string, flags: DeployFlags): Prom
   await checkIsolationKnown(context, services);
   const built =
     builds.length === 0 ? undefined : await (await import("./build.ts")).buildImages(context, builds, flags);
-  return withDigests(context, spec, flags.resolveImage, built);
+  return withDigests(context, await withStorableOptions(context, spec), flags.resolveImage, built);
 }
 
 async function send(

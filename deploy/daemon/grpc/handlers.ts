@@ -18,7 +18,7 @@ import type { Access } from "../../../proto/rpc/server.ts";
 import { VERSION } from "../../version.ts";
 import type { SwarmNode } from "../node.ts";
 import type { NetworkServiceDeps } from "../services/network-lookup.ts";
-import { createClusterNetwork, removeClusterNetwork } from "../services/networks.ts";
+import { createClusterNetwork, removeClusterNetwork, withFreeNetworkNames } from "../services/networks.ts";
 
 type Handler = (input: never, context: CallContext) => unknown;
 
@@ -45,6 +45,8 @@ export function withNetworkService(deps: NetworkServiceDeps): Handlers<typeof Co
   return {
     ...deps.control,
     createNetwork: (request, context) => createClusterNetwork(deps, request, context),
+    deployStack: (requests, context) =>
+      deps.control.deployStack(withFreeNetworkNames(deps, requests, context), context),
     removeNetwork: (request, context) => removeClusterNetwork(deps, request, context),
   };
 }

@@ -8,9 +8,11 @@ import type { NetworkEntry } from "../../../proto/gen/networks.ts";
 import { Meta, Network } from "../../../proto/gen/objects.ts";
 import { NetworkSpec } from "../../../proto/gen/specs.ts";
 import { filterValues } from "../../../proto/model/filters.ts";
+import { isId } from "../../../proto/model/ids.ts";
 import { networkScope } from "../../../proto/model/network/driver.ts";
 import { isPredefined, selectNetworks } from "../../../proto/model/network/filters.ts";
 import { type NormalizedNetwork, normalizeNetwork } from "../../../proto/model/objects.ts";
+import { matchRef } from "../../../proto/model/ref.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { Handlers } from "../../../proto/rpc/methods.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
@@ -57,13 +59,14 @@ export async function findNetwork(
 ): Promise<KnownNetwork> {
   if (scope === "swarm" && deps.role() === "manager")
     return { ...ofCluster((await deps.control.getNetwork({ ref }, context)).network ?? Network.create()), scope };
-  const isNamed = ({ id, spec }: KnownNetwork): boolean => id === ref || spec.name === ref;
-  const all = scope === "swarm" ? [] : [...(await localNetworks(deps))];
-  if (scope !== "local" && !all.some(isNamed))
-    all.push(...(await clusterNetworks(deps, context).catch(noneWithoutLeader)));
-  const [found, ...more] = all.filter(all.some(isNamed) ? isNamed : ({ id }) => ref !== "" && id.startsWith(ref));
+  const nameIs = ({ spec }: KnownNetwork): boolean => spec.name === ref;
+  const local = scope === "swarm" ? [] : await localNetworks(deps);
+  // A local name spares the call to the managers, unless it could also be the ID of a cluster network.
+  const isLocal = scope === "local" || local.some((each) => each.id === ref || (nameIs(each) && !isId(ref)));
+  const cluster = isLocal ? [] : await clusterNetworks(deps, context).catch(noneWithoutLeader);
+  const [found, ...more] = matchRef(ref, [...local, ...cluster], { nameIs });
   if (found === undefined) throw new SwarmError("NotFound", `network ${ref} not found`);
-  if (more.length === 0) return found;
+  if (more.length === 0 || nameIs(found)) return found;
   throw invalid(`network ${ref} is ambiguous (${more.length + 1} matches found based on ID prefix)`);
 }
 

@@ -9,6 +9,7 @@ import type {
   RemoveResponse,
 } from "../../../proto/gen/control.ts";
 import type { NetworkSpec } from "../../../proto/gen/specs.ts";
+import type { DeployStackRequest } from "../../../proto/gen/stacks.ts";
 import { compileFilters } from "../../../proto/model/filters.ts";
 import { isPredefined, networkPruneFilters } from "../../../proto/model/network/filters.ts";
 import { UNTIL_UPDATED } from "../../../proto/model/service/working-spec.ts";
@@ -32,6 +33,27 @@ export async function createClusterNetwork(
 ): Promise<CreateNetworkResponse> {
   checkNameIsFree(request.spec?.name ?? "", await localNetworks(deps));
   return deps.control.createNetwork(request, context);
+}
+
+/** Passes a stack upload on. Throws AlreadyExists if the stack would create a network with the name of a local one. */
+export async function* withFreeNetworkNames(
+  deps: NetworkServiceDeps,
+  requests: AsyncIterable<DeployStackRequest>,
+  context: CallContext,
+): AsyncGenerator<DeployStackRequest> {
+  const local = await localNetworks(deps);
+  for await (const request of requests) {
+    const clashing = (request.part?.networks ?? []).filter(({ name }) => local.some(({ spec }) => spec.name === name));
+    // A stack that already has the network can still be deployed.
+    const existing = clashing.length === 0 ? [] : await clusterNetworks(deps, context);
+    const added = clashing.find(({ name }) => existing.every(({ spec }) => spec.name !== name));
+    if (added !== undefined)
+      throw new SwarmError(
+        "AlreadyExists",
+        `network with name ${added.name} already exists as a local network of this node: remove it, or choose another name`,
+      );
+    yield request;
+  }
 }
 
 /** Returns the network's ID. */

@@ -66,7 +66,7 @@ export type Extension = Named<
 >;
 export type ExtensionScalar = string | number;
 
-export type Attachment = Mapping<{ aliases: Texts; ipv4_address: string }>;
+export type Attachment = Mapping<{ aliases: Texts; ipv4_address: string; driver_opts: Named<string> }>;
 export type Dependency = Mapping<{
   condition: "service_started" | "service_healthy" | "service_completed_successfully";
   required: boolean;

@@ -18,11 +18,6 @@ export function readNetwork(body: Fields): NetworkRequest {
   const usual = driver === OVERLAY_DRIVER ? "swarm" : "local";
   const scope = body.choice("Scope", { "": usual, local: "local", swarm: "swarm", global: "swarm" } as const);
   const auxiliary = configs.flatMap((config) => Object.entries(config.stringMap("AuxiliaryAddresses")));
-  if (scope === "swarm" && auxiliary.length > 0)
-    throw ipam.invalid(
-      "Config",
-      "swarm-scoped networks do not support auxiliary addresses: use --ip-range to exclude them",
-    );
   if (!["", "default"].includes(ipam.string("Driver"))) throw ipam.invalid("Driver", "IPAM plugins are not supported");
   if (body.has("EnableIPv4") && !body.boolean("EnableIPv4"))
     throw body.invalid("EnableIPv4", "IPv4 cannot be disabled");

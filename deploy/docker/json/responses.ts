@@ -27,7 +27,7 @@ export interface CheckedResponses {
   "GET /exec/{ref}/json": { readonly ExitCode: number | null };
   "GET /networks": readonly ListedNetwork[];
   "GET /networks/{ref}": ListedNetwork & JsonObject;
-  "POST /networks/create": Created;
+  "POST /networks/create": Created & { readonly Warning?: string };
   "POST /networks/prune": { readonly NetworksDeleted: readonly string[] | null };
 }
 

@@ -54,8 +54,8 @@ export function endpointSpecJson(endpoint: EndpointSpec): Json {
 }
 
 /** Addresses is a tsswarm extension. */
-function attachmentJson({ addresses, aliases, target }: NetworkAttachmentConfig): Json {
-  return compact({ Target: target, Aliases: aliases, Addresses: addresses });
+function attachmentJson({ addresses, aliases, driverOptions, target }: NetworkAttachmentConfig): Json {
+  return compact({ Target: target, Aliases: aliases, DriverOpts: driverOptions, Addresses: addresses });
 }
 
 export function serviceSpecJson(spec: NormalizedServiceSpec): Json {

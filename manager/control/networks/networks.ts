@@ -13,15 +13,17 @@ import type {
   RemoveResponse,
 } from "../../../proto/gen/control.ts";
 import { Network } from "../../../proto/gen/objects.ts";
-import type { NetworkSpec } from "../../../proto/gen/specs.ts";
+import { NetworkSpec } from "../../../proto/gen/specs.ts";
 import { newId } from "../../../proto/model/ids.ts";
-import { OVERLAY_DRIVER } from "../../../proto/model/network/driver.ts";
+import { BRIDGE_DRIVER, OVERLAY_DRIVER } from "../../../proto/model/network/driver.ts";
 import { type NormalizedNetwork, normalizeNetwork } from "../../../proto/model/objects.ts";
+import { DEFAULT_BRIDGE } from "../../../proto/model/task/networks.ts";
 import { allocateSubnets, poolsOf } from "../../addresses/subnets.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { isPredefined, networkPruneFilters, selectNetworks } from "../../../proto/model/network/filters.ts";
 import { compileFilters } from "../../../proto/model/filters.ts";
+import { noEffectWarnings } from "./no-effect.ts";
 import { networkTasks, servicesOn, usageOf, usageWarnings, userOf } from "./usage.ts";
 import { paginate } from "../../../proto/rpc/pages.ts";
 import { resolve } from "../resolve.ts";
@@ -59,7 +61,7 @@ export async function createNetwork(
   }
   validateNetworkSpec(spec);
   await store.update((tx) => addNetwork(tx, id, spec));
-  return { network: findNetwork(store.view(), id), warnings: [] };
+  return { network: findNetwork(store.view(), id), warnings: noEffectWarnings(spec) };
 }
 
 /** The spec must already be validated. */
@@ -90,11 +92,17 @@ export function getNetwork(view: ReadTx, ref: string): NetworkDetails {
   };
 }
 
-/** Finds a network by ID, ID prefix or name. */
+/** Stands for the default bridge of every node. It is not stored or listed. Docker's CLI needs its creation time. */
+function defaultBridge(view: ReadTx): NormalizedNetwork {
+  const spec = NetworkSpec.create({ name: DEFAULT_BRIDGE, driver: BRIDGE_DRIVER });
+  return normalizeNetwork({ ...Network.create({ id: DEFAULT_BRIDGE }), spec, meta: view.clusters.all()[0]?.meta });
+}
+
+/** Finds a network by ID, name or ID prefix. */
 export function findNetwork(view: ReadTx, ref: string): NormalizedNetwork {
   return resolve(ref, {
     noun: "network",
-    byId: (id) => view.networks.get(id),
+    byId: (id) => (id === DEFAULT_BRIDGE ? defaultBridge(view) : view.networks.get(id)),
     byName: (name) => view.networks.byName(name),
     all: () => view.networks.all(),
   });

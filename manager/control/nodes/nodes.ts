@@ -92,8 +92,12 @@ export function findNode(view: ReadTx, ref: string): NormalizedNode {
     noun: "node",
     byId: (id) => view.nodes.get(id),
     all: () => view.nodes.all(),
-    byName: (name) => view.nodes.all().filter((node) => node.description.hostname === name || node.spec.name === name),
+    byName: (name) => view.nodes.all().filter((node) => isNodeNamed(node, name)),
   });
+}
+
+export function isNodeNamed({ description, spec }: NormalizedNode, name: string): boolean {
+  return description.hostname === name || spec.name === name;
 }
 
 /** Throws OutOfSequence for a stale version and FailedPrecondition for a demotion that would lose the quorum. */

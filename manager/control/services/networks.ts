@@ -20,25 +20,38 @@ import { findNetwork } from "../networks/networks.ts";
 import { usageWarnings } from "../networks/usage.ts";
 import { invalidField, fieldError } from "../validate/fields.ts";
 
-/** Replaces network names with IDs. Throws if a network does not exist or the attachment is invalid. */
+/**
+ * Replaces network names with IDs, and merges attachments to the same network. Throws if a network does not exist or
+ * the attachment is invalid.
+ */
 export function withNetworkIds(view: ReadTx, spec: NormalizedServiceSpec): NormalizedServiceSpec {
   if (spec.task.networks.length === 0) return spec;
-  const seen = new Set<string>();
-  const networks = spec.task.networks.map((attachment, index) => {
+  const byId = new Map<string, NetworkAttachmentConfig>();
+  spec.task.networks.forEach((attachment, index) => {
     const path = `task.networks[${index}]`;
     const network = networkNamed(view, attachment.target, path);
     const { id } = network;
-    const { name } = network.spec;
-    if (seen.has(id)) throw fieldError(`${path}.target`, `network ${name} is specified more than once`);
-    seen.add(id);
     checkAttachment(network, spec, path);
     attachment.addresses.forEach((address, at) => {
       checkAddress(network, { path: `${path}.addresses[${at}]`, value: address });
     });
-    return { ...attachment, target: id };
+    const first = byId.get(id);
+    if (first !== undefined && attachment.addresses.length > 0)
+      throw fieldError(`${path}.target`, `network ${network.spec.name} is specified more than once`);
+    byId.set(id, first === undefined ? { ...attachment, target: id } : merged(first, attachment));
   });
-  checkHostPortsReachable(view, spec, [...seen]);
-  return { ...spec, task: { ...spec.task, networks } };
+  return { ...spec, task: { ...spec.task, networks: [...byId.values()] } };
+}
+
+function merged(
+  first: NetworkAttachmentConfig,
+  { aliases, driverOptions }: NetworkAttachmentConfig,
+): NetworkAttachmentConfig {
+  return {
+    ...first,
+    aliases: [...new Set([...first.aliases, ...aliases])],
+    driverOptions: { ...first.driverOptions, ...driverOptions },
+  };
 }
 
 /** Replaces the IDs of existing networks with their names, for display. */
@@ -59,13 +72,14 @@ export function checkConflicts(view: ReadTx, id: string, spec: NormalizedService
   checkReservedPorts(view, spec, view.services.get(id)?.spec);
   checkDnsNames(view, id, spec);
   const attachments = spec.task.networks.filter(({ addresses }) => addresses.length > 0);
-  const ports = spec.endpoint.ports.filter(({ publishedPort }) => publishedPort !== 0);
-  if (attachments.length + ports.length === 0) return;
+  const published = spec.endpoint.ports.filter(({ publishedPort }) => publishedPort !== 0);
+  const ports = new Map(published.map((port) => [printPort(port), port]));
+  if (attachments.length + ports.size === 0) return;
   for (const other of view.services.all()) {
     if (other.id === id || other.pendingDelete) continue;
     const named = `service '${other.spec.name}' (${other.id})`;
-    const theirs = [...other.spec.endpoint.ports, ...(other.endpoint?.ports ?? [])];
-    for (const port of ports) checkPort(port, theirs, named);
+    for (const theirs of [...other.spec.endpoint.ports, ...(other.endpoint?.ports ?? [])])
+      checkPort(ports.get(printPort(theirs)), { theirs, named });
     for (const attachment of attachments) checkSlots(attachment, other.spec, named);
   }
 }
@@ -97,33 +111,14 @@ function checkAttachment(network: NormalizedNetwork, { endpoint, task }: Normali
   if (driver !== HOST_DRIVER && driver !== NULL_DRIVER) return;
   if (task.networks.length > 1)
     throw fieldError(`${path}.target`, `network ${name} cannot be combined with other networks`);
-  checkNoPorts(endpoint, name);
-  const [attachment] = task.networks;
-  if ((attachment?.aliases.length ?? 0) + (attachment?.addresses.length ?? 0) > 0)
-    throw fieldError(path, `network ${name} does not support aliases or static addresses: remove alias and ip`);
+  checkNoIngressPorts(endpoint, name);
 }
 
-/** Host ports are forwarded through the egress interface, which tasks on only internal networks lack. */
-function checkHostPortsReachable(
-  view: ReadTx,
-  { endpoint }: NormalizedServiceSpec,
-  networkIds: readonly string[],
-): void {
-  if (!networkIds.every((id) => view.networks.get(id)?.spec.internal === true)) return;
-  endpoint.ports.forEach((port, index) => {
-    if (!isIngressPort(port))
-      throw fieldError(
-        `endpoint.ports[${index}]`,
-        `port ${port.targetPort} cannot be published with mode=host: the service is only on internal networks; publish it with mode=ingress, or add a network that is not internal`,
-      );
-  });
-}
-
-function checkNoPorts({ ports }: EndpointSpec, name: string): void {
-  const [port] = ports;
+function checkNoIngressPorts({ ports }: EndpointSpec, name: string): void {
+  const port = ports.find(isIngressPort);
   if (port === undefined) return;
   throw fieldError(
-    "endpoint.ports[0]",
+    `endpoint.ports[${ports.indexOf(port)}]`,
     name === "none"
       ? `port ${port.targetPort} cannot be published: the service is on network none`
       : `port ${port.targetPort} cannot be published: on network ${name}, tasks use the node's ports directly`,
@@ -134,6 +129,7 @@ function checkAddress(network: NormalizedNetwork, field: { readonly path: string
   const found = parseAddress(field.value);
   const { name } = network.spec;
   const subnets = network.ipam.map(({ subnet }) => subnet);
+  if (subnets.length === 0) throw invalidField(field, `network ${name} does not support static addresses`);
   const config = network.ipam.find(({ subnet }) => parseCidr(subnet)?.bits === found?.bits);
   if (found === undefined || config === undefined)
     throw invalidField(field, `it must be an address of network ${name} (${subnets.join(", ")})`);
@@ -165,11 +161,13 @@ function checkReservedPorts(
   }
 }
 
-function checkPort(port: PortConfig, theirs: readonly PortConfig[], named: string): void {
-  const other = theirs.find((each) => each.publishedPort !== 0 && printPort(each) === printPort(port));
+function checkPort(
+  port: PortConfig | undefined,
+  { theirs, named }: { readonly theirs: PortConfig; readonly named: string },
+): void {
   // The scheduler handles host ports: two services may use the same one on different nodes.
-  if (other === undefined || (!isIngressPort(port) && !isIngressPort(other))) return;
-  const as = isIngressPort(other) ? "an ingress port" : "a host-published port";
+  if (port === undefined || (!isIngressPort(port) && !isIngressPort(theirs))) return;
+  const as = isIngressPort(theirs) ? "an ingress port" : "a host-published port";
   throw fieldError("endpoint.ports", `port '${port.publishedPort}' is already in use by ${named} as ${as}`);
 }
 

@@ -3,6 +3,7 @@
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { Random } from "../../../proto/base/random.ts";
+import { shortList } from "../../../proto/base/short-list.ts";
 import {
   type CreateServiceRequest,
   type CreateServiceResponse,
@@ -41,6 +42,7 @@ import type { MemberInfo } from "../nodes/members.ts";
 import { paginate } from "../../../proto/rpc/pages.ts";
 import { resolve } from "../resolve.ts";
 import { checkConflicts, networkWarnings, withNetworkIds } from "./networks.ts";
+import { noEffectWarnings } from "./no-effect.ts";
 import { type RollbackDeps, withEffectiveDigest, withSupportedDigest } from "./image.ts";
 import { addServiceCredentials, checkedCredentials } from "./credentials.ts";
 import { serviceWithCounts } from "./counts.ts";
@@ -130,6 +132,7 @@ export function checkedSpec(request: CreateServiceRequest | UpdateServiceRequest
 /** Returns warnings about settings that are valid but may be unexpected. */
 export function warningsOf(view: ReadTx, spec: NormalizedServiceSpec, imageVolumes?: ImageVolumes): string[] {
   return [
+    ...noEffectWarnings(view, spec),
     ...hostPortWarnings(spec),
     ...networkWarnings(view, spec),
     ...logWarnings(view, spec),
@@ -147,7 +150,10 @@ function hostPortWarnings(spec: NormalizedServiceSpec): string[] {
   const fixed = spec.endpoint.ports.filter((port) => port.publishedPort !== 0 && !isIngressPort(port));
   const replicas = replicasOf(spec) ?? 0;
   if (fixed.length === 0 || replicas < 2) return [];
-  const ports = fixed.map((port) => port.publishedPort).join(", ");
+  const ports = shortList(
+    fixed.map((port) => String(port.publishedPort)),
+    10,
+  );
   return [`published port ${ports} in mode host: a node runs at most one of the ${replicas} replicas`];
 }
 

@@ -6,7 +6,9 @@ import { equalValues } from "../../../proto/base/equal.ts";
 import type { NetworkSpec } from "../../../proto/gen/specs.ts";
 import type { StackFile, StackSpec } from "../../../proto/gen/stacks.ts";
 import { OVERLAY_DRIVER } from "../../../proto/model/network/driver.ts";
+import { withEffectiveOptions } from "../../../proto/model/network/options.ts";
 import { Action, StepKind, stepTitle } from "../../../proto/model/service/stack.ts";
+import { noEffectWarnings } from "../networks/no-effect.ts";
 import { hasSameContent } from "../secrets/stored.ts";
 import { validateFile } from "../secrets/validate.ts";
 import { validateNetworkSpec } from "../validate/network.ts";
@@ -56,6 +58,7 @@ function planNetwork(draft: Draft, requested: NetworkSpec): void {
   if (network.ingress)
     throw fieldError("ingress", "a stack cannot create an ingress network: the cluster already has one");
   validateNetworkSpec(network);
+  draft.warnings.push(...noEffectWarnings(network).map((warning) => `network ${name}: ${warning}`));
   const [found] = draft.view.networks.byName(name);
   if (found === undefined) {
     draft.add({ kind: StepKind.NETWORK, action: Action.CREATE, name, network });
@@ -64,7 +67,11 @@ function planNetwork(draft: Draft, requested: NetworkSpec): void {
   if (!belongsTo(found.spec, draft.stack)) throw foreign(ownerText(found.spec));
   const fix = "a network cannot be changed: give it another name, or remove the stack first";
   if (network.internal && !found.spec.internal) throw fieldError("internal", `it exists and is not internal; ${fix}`);
-  const differing = Object.entries(network).filter(([key, value]) => !equalValues(value, Reflect.get(found.spec, key)));
+  // Options that have no effect are no reason to recreate a network.
+  const had = withEffectiveOptions(found.spec);
+  const differing = Object.entries(withEffectiveOptions(network)).filter(
+    ([key, value]) => !equalValues(value, Reflect.get(had, key)),
+  );
   if (differing.length > 0)
     draft.warnings.push(
       `network ${name} differs in ${differing.map(([key]) => key).join(", ")}, and is left unchanged; ${fix}`,

@@ -10,7 +10,7 @@ import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import type { Store } from "../../store/store.ts";
 import { findTask } from "../tasks.ts";
-import { checkArguments } from "../validate/arguments.ts";
+import { checkCommand } from "../validate/arguments.ts";
 import { checkDirectory, checkEnv, checkUser } from "../validate/container.ts";
 import { checkList, checkNumber, fieldError } from "../validate/fields.ts";
 
@@ -81,7 +81,7 @@ function checkOpen(open: StreamOpen): StreamOpen {
 
 function checkExec(open: ExecOpen): void {
   if (open.args.length === 0) throw fieldError("exec.args", "exec needs a command");
-  checkArguments({ path: "exec.args", value: open.args });
+  checkCommand({ path: "exec.args", value: open.args });
   checkList({ path: "exec.env", value: open.env }, ENV_MAX, checkEnv);
   checkDirectory({ path: "exec.dir", value: open.dir });
   checkUser({ path: "exec.user", value: open.user });

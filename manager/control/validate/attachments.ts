@@ -2,17 +2,15 @@
 
 import { parseAddress } from "../../../proto/base/ip.ts";
 import type { NetworkAttachmentConfig } from "../../../proto/gen/specs.ts";
+import { ALIASES_MAX } from "../../../proto/model/network/driver.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { isGlobal, isJob } from "../../../proto/model/service/mode.ts";
-import { type Field, checkList, checkUnique, invalidField, fieldError } from "./fields.ts";
+import { type Field, checkList, checkText, checkUnique, invalidField, fieldError } from "./fields.ts";
 
 const NETWORKS_MAX = 32;
-const ALIASES_MAX = 32;
+const ALIAS_LENGTH_MAX = 255;
 const ADDRESSES_MAX = 1_024;
 const REF_LENGTH_MAX = 256;
-
-/** A DNS name: labels of letters, digits, '-' and '_', separated by dots. */
-const ALIAS = /^(?=.{1,253}$)[a-z0-9_](?:[a-z0-9_-]{0,61}[a-z0-9_])?(?:\.[a-z0-9_](?:[a-z0-9_-]{0,61}[a-z0-9_])?)*$/i;
 
 export function checkAttachments(
   attachments: Field<readonly NetworkAttachmentConfig[]>,
@@ -26,8 +24,7 @@ export function checkAttachments(
         `it must be at most ${REF_LENGTH_MAX} characters`,
       );
     checkList({ path: `${path}.aliases`, value: attachment.aliases }, ALIASES_MAX, (alias) => {
-      if (!ALIAS.test(alias.value))
-        throw invalidField(alias, "an alias must be dot-separated labels of up to 63 letters, digits, '-' and '_'");
+      checkText(alias, ALIAS_LENGTH_MAX);
     });
     if (Object.keys(attachment.driverOptions).length > 0)
       throw fieldError(`${path}.driver_options`, "driver options are not supported on a service's network attachment");

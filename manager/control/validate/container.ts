@@ -5,18 +5,18 @@ import { capabilityName } from "../../../proto/base/capabilities.ts";
 import { errorText } from "../../../proto/base/errors.ts";
 import { signalNumber } from "../../../proto/base/signals.ts";
 import type { ContainerSpec, Ulimit } from "../../../proto/gen/specs.ts";
-import { HOST_GATEWAY, isHostName } from "../../../proto/model/task/host-name.ts";
+import { HOST_GATEWAY, isKernelHostName } from "../../../proto/model/task/host-name.ts";
 import { parseImageReference } from "../../../proto/model/image/reference.ts";
 import { logLimits } from "../../../proto/model/task/log-driver.ts";
 import { imageDigestOf } from "../../../proto/model/image/service-image.ts";
 import { isTemplate } from "../../../proto/model/task/template.ts";
 import { ULIMIT_NAMES } from "../../../proto/model/task/ulimit.ts";
-import { ARG_LENGTH_MAX, checkArguments } from "./arguments.ts";
+import { ARG_LENGTH_MAX, checkArguments, checkCommand } from "./arguments.ts";
 import { validateReferences } from "../secrets/validate.ts";
 import { checkHealth } from "./health.ts";
 import { checkIsolation } from "./isolation.ts";
 import { checkMounts } from "./mounts.ts";
-import { checkLabels } from "./names.ts";
+import { checkSpecLabels } from "./names.ts";
 import { checkTemplateField } from "./template.ts";
 import {
   type Field,
@@ -31,10 +31,10 @@ import {
 
 const ENV_MAX = 1_024;
 const LINES_MAX = 256;
+/** The shim's limit for a user and group together. */
+const USER_LENGTH_MAX = 255;
 
-const HOSTS_NAME = /^[a-zA-Z0-9_](?:[a-zA-Z0-9_.-]{0,251}[a-zA-Z0-9_])?$/;
 const DIGEST = /^sha256:[0-9a-f]{64}$/;
-const USER = /^[a-zA-Z0-9_.][a-zA-Z0-9_.-]{0,63}\$?$/;
 /** Only namespaced sysctls are allowed, because any other would change the host. */
 const SYSCTL =
   /^(?:kernel\.(?:msgmax|msgmnb|msgmni|sem|shmall|shmmax|shmmni|shm_rmid_forced|domainname)|(?:fs\.mqueue|net)\.[a-zA-Z0-9_./-]+)$/;
@@ -47,19 +47,18 @@ export function checkContainer({ path, value: spec }: Field<ContainerSpec>): voi
   checkImage(at("image", "image"));
   checkDigest(at("imageDigest", "image_digest"), spec);
   checkText({ path: `${at("localImage", "local_image").path}.node`, value: spec.localImage?.node ?? "" }, 255);
-  checkArguments(at("command", "command"));
+  // A command of [""] clears the image's entrypoint.
+  if (spec.command.length > 1) checkCommand(at("command", "command"));
+  else checkArguments(at("command", "command"));
   checkArguments(at("args", "args"));
   if (isTemplate(spec.hostname)) checkTemplateField(at("hostname", "hostname"));
-  else if (spec.hostname !== "" && !isHostName(spec.hostname))
-    throw invalidField(
-      at("hostname", "hostname"),
-      "a hostname may contain only letters, digits, '-', '_' and '.', and at most 63 characters",
-    );
+  else if (!isKernelHostName(spec.hostname))
+    throw invalidField(at("hostname", "hostname"), "a hostname must be at most 64 bytes, without control characters");
   checkList(at("env", "env"), ENV_MAX, checkEnv);
   checkDirectory(at("dir", "dir"));
   checkUser(at("user", "user"));
   checkList(at("groups", "groups"), 64, (group) => {
-    checkFormat(group, { pattern: USER, expected: "it must be a group name or number" });
+    checkLine(group, USER_LENGTH_MAX);
     if (group.value === "") throw invalidField(group, "it must be a group name or number");
   });
   checkMounts(at("mounts", "mounts"));
@@ -73,12 +72,10 @@ export function checkContainer({ path, value: spec }: Field<ContainerSpec>): voi
     if (isIP(server.value) === 0) throw invalidField(server, "a DNS server must be an IP address");
   });
   checkList(at("dnsSearch", "dns_search"), 32, (domain) => {
-    if (domain.value !== "." && !HOSTS_NAME.test(domain.value))
-      throw invalidField(domain, "a search domain must be a DNS name");
+    checkLine(domain, 256);
   });
   checkList(at("dnsOptions", "dns_options"), 32, (option) => {
-    if (!/^[a-zA-Z0-9_.:-]{1,64}$/.test(option.value))
-      throw invalidField(option, "it must be a resolver option, such as ndots:2");
+    checkLine(option, 256);
   });
   checkList(at("capabilityAdd", "capability_add"), 64, checkCapability);
   checkList(at("capabilityDrop", "capability_drop"), 64, checkCapability);
@@ -86,7 +83,7 @@ export function checkContainer({ path, value: spec }: Field<ContainerSpec>): voi
   checkUnique(at("ulimits", "ulimits"), nameOf, (name) => `ulimit ${name} is set twice`);
   checkIsolation({ path, value: spec });
   checkSysctls(at("sysctls", "sysctls"));
-  checkLabels(at("labels", "labels"));
+  checkSpecLabels(at("labels", "labels"));
 }
 
 function checkImage(field: Field<string>): void {
@@ -114,7 +111,7 @@ function checkLog({ path }: Field<string>, spec: ContainerSpec): void {
 
 export function checkEnv(field: Field<string>): void {
   checkText(field, ARG_LENGTH_MAX);
-  if (!/^[^=\s]+(?:=|$)/.test(field.value)) throw invalidField(field, "it must be KEY=VALUE, such as DEBUG=1");
+  if (!/^[^=]/.test(field.value)) throw invalidField(field, "it must be KEY=VALUE, such as DEBUG=1");
   checkTemplateField(field);
 }
 
@@ -125,19 +122,21 @@ export function checkDirectory(field: Field<string>): void {
 }
 
 export function checkUser(field: Field<string>): void {
-  const parts = field.value.split(":");
-  if (field.value !== "" && (parts.length > 2 || !parts.every((part) => USER.test(part))))
-    throw invalidField(field, "it must be name|uid[:group|gid]");
+  checkLine(field, USER_LENGTH_MAX);
+  if (field.value.split(":").length > 2) throw invalidField(field, "it must be name|uid[:group|gid]");
 }
 
+/** For text that is written to a line of a file, such as /etc/hosts, or compared with one. */
+function checkLine(field: Field<string>, max: number): void {
+  checkText(field, max);
+  if (/[\n\r]/.test(field.value)) throw invalidField(field, "it must not contain a line break");
+}
+
+/** As in Docker, a single word is accepted and has no effect. */
 function checkHostsLine(field: Field<string>): void {
-  const [address = "", ...names] = field.value.split(/[ \t]+/);
-  if (
-    field.value.length > 1_024 ||
-    (isIP(address) === 0 && !HOST_GATEWAY.test(field.value)) ||
-    names.length === 0 ||
-    !names.every((n) => HOSTS_NAME.test(n))
-  )
+  checkLine(field, 1_024);
+  const [address = "", ...names] = field.value.trim().split(/\s+/);
+  if (names.length > 0 && isIP(address) === 0 && !HOST_GATEWAY.test(field.value))
     throw invalidField(field, 'it must be "IP NAME [NAME...]", such as "10.0.0.7 db"');
 }
 

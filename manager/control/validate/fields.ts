@@ -44,14 +44,14 @@ export function checkList<T>(field: Field<readonly T[]>, max: number, check: (it
 /** Requires at most `max` entries, with keys of 1 to 256 characters and values of at most `valueMax`. */
 export function checkMap(
   field: Field<Readonly<Record<string, string>>>,
-  bounds: { readonly max: number; readonly valueMax: number },
+  bounds: { readonly max: number; readonly valueMax: number; readonly allowsEmptyKey?: true },
 ): void {
   const entries = Object.entries(field.value);
   if (entries.length > bounds.max)
     throw fieldError(field.path, `${field.path} has ${entries.length} entries; the maximum is ${bounds.max}`);
   for (const [key, value] of entries) {
     const name = { path: `${field.path} key`, value: key };
-    if (key === "") throw invalidField(name, "a key must not be empty");
+    if (key === "" && bounds.allowsEmptyKey !== true) throw invalidField(name, "a key must not be empty");
     checkText(name, KEY_MAX);
     checkText({ path: `${field.path}[${show(key)}]`, value }, bounds.valueMax);
   }

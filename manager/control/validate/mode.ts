@@ -38,13 +38,8 @@ export function checkMode(spec: NormalizedServiceSpec): void {
     default:
       never(mode);
   }
-  const { placement } = spec.task;
-  if (isGlobal(spec) && placement.maxReplicasPerNode > 0)
-    throw fieldError(
-      "task.placement.max_replicas_per_node",
-      "replicas-max-per-node can only be used with replicated or replicated-job mode",
-    );
-  if (isJob(spec)) checkWithoutUpdate(spec);
+  if (isJob(spec) && !equalValues(spec.update, UpdateConfig.create()))
+    throw fieldError("update", "Jobs may not have an update config");
   checkDisconnect(spec);
   checkMoves(spec);
 }
@@ -129,10 +124,4 @@ function parseField<T>(path: string, read: () => T): T {
     if (!isSwarmError(error, "InvalidArgument")) throw error;
     throw fieldError(path, error.message);
   }
-}
-
-function checkWithoutUpdate({ update, rollback }: NormalizedServiceSpec): void {
-  if (!equalValues(update, UpdateConfig.create())) throw fieldError("update", "Jobs may not have an update config");
-  if (!equalValues(rollback, UpdateConfig.create()))
-    throw fieldError("rollback", "Jobs may not have a rollback config");
 }

@@ -39,7 +39,7 @@ export function checkDnsNames(view: ReadTx, id: string, spec: NormalizedServiceS
 
 function hasNames(view: ReadTx, networkId: string): boolean {
   const driver = view.networks.get(networkId)?.spec.driver;
-  return driver !== HOST_DRIVER && driver !== NULL_DRIVER;
+  return driver !== undefined && driver !== HOST_DRIVER && driver !== NULL_DRIVER;
 }
 
 function networkName(view: ReadTx, networkId: string): string {

@@ -21,3 +21,8 @@ export function checkName(field: Field<string>): void {
 export function checkLabels(field: Field<Readonly<Record<string, string>>>): void {
   checkMap(field, { max: 256, valueMax: 4_096 });
 }
+
+/** For the labels of a spec whose total size is limited. As in Docker, a key may be empty. */
+export function checkSpecLabels(field: Field<Readonly<Record<string, string>>>): void {
+  checkMap(field, { max: 256, valueMax: 65_536, allowsEmptyKey: true });
+}

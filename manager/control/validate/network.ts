@@ -13,33 +13,24 @@ import {
   PARENT_OPTION,
   PREDEFINED_NETWORKS,
 } from "../../../proto/model/network/driver.ts";
-import { type Field, checkList, checkMap, checkUnique, invalidField, fieldError } from "./fields.ts";
-import { checkLabels, checkName } from "./names.ts";
+import { missingProtection } from "../../../proto/model/network/options.ts";
+import { type Field, checkList, checkMap, invalidField, fieldError } from "./fields.ts";
+import { checkSpecLabels, checkName } from "./names.ts";
 import { SPEC_BYTES_MAX } from "./service.ts";
 
-const ENCRYPTED_OPTION = "encrypted";
+const SUBNETS_MAX = 32;
 const DRIVERS: readonly string[] = [OVERLAY_DRIVER, BRIDGE_DRIVER, MACVLAN_DRIVER];
-/** The option that each driver accepts besides the MTU. */
-const MORE_OPTIONS: ReadonlyMap<string, string> = new Map([
-  [OVERLAY_DRIVER, DATAPATH_OPTION],
-  [MACVLAN_DRIVER, PARENT_OPTION],
-]);
 
 /** Throws InvalidArgument for the first invalid field. */
 export function validateNetworkSpec(spec: NetworkSpec): void {
   checkName({ path: "name", value: spec.name });
   if (PREDEFINED_NETWORKS.includes(spec.name))
     throw fieldError("name", `operation is not permitted on predefined ${spec.name} network: choose another name`);
-  checkLabels({ path: "labels", value: spec.labels });
+  checkSpecLabels({ path: "labels", value: spec.labels });
   checkDriver({ path: "driver", value: spec.driver });
   checkOptions({ path: "options", value: spec.options }, spec);
   checkParent(spec);
-  checkList({ path: "ipam", value: spec.ipam }, 2, (config) => checkIpam(config, spec));
-  checkUnique(
-    { path: "ipam", value: spec.ipam },
-    ({ subnet }) => (subnet.includes(":") ? "IPv6" : "IPv4"),
-    (family) => `a network can have only one ${family} subnet: choose one that is large enough`,
-  );
+  checkList({ path: "ipam", value: spec.ipam }, SUBNETS_MAX, (config) => checkIpam(config, spec));
   const bytes = NetworkSpec.encode(spec).finish().byteLength;
   if (bytes > SPEC_BYTES_MAX)
     throw fieldError("", `the network spec is ${bytes} bytes; the maximum is ${SPEC_BYTES_MAX}: shorten its labels`);
@@ -76,25 +67,14 @@ function checkParent({ driver, ipam, options }: NetworkSpec): void {
 }
 
 function checkOptions(options: Field<Readonly<Record<string, string>>>, { driver, ipv6 }: NetworkSpec): void {
-  checkMap(options, { max: 16, valueMax: 256 });
+  checkMap(options, { max: 64, valueMax: 4_096 });
   for (const [key, value] of Object.entries(options.value)) {
     const field = { path: `${options.path}[${key}]`, value };
-    if (key === ENCRYPTED_OPTION)
-      throw fieldError(
-        field.path,
-        "encrypted networks are not supported: omit --opt encrypted, and use a VPN between the nodes (such as WireGuard) or TLS in the application",
-      );
-    if (key === PARENT_OPTION && driver === MACVLAN_DRIVER) continue;
-    if (key === DATAPATH_OPTION && driver === OVERLAY_DRIVER) {
-      checkDatapath(field, ipv6);
-      continue;
-    }
-    if (key !== MTU_OPTION) {
-      const more = MORE_OPTIONS.get(driver);
-      const known = more === undefined ? `option is ${MTU_OPTION}` : `options are ${MTU_OPTION} and ${more}`;
-      throw fieldError(field.path, `unknown option ${JSON.stringify(key)}: the supported ${known}`);
-    }
-    const fault = mtuProblem(value, { ipv6 });
+    const missing = missingProtection(driver, [key, value]);
+    if (missing !== undefined) throw fieldError(field.path, missing);
+    if (key === DATAPATH_OPTION && driver === OVERLAY_DRIVER) checkDatapath(field, ipv6);
+    // As in Docker, 0 selects the default.
+    const fault = key === MTU_OPTION && value !== "0" ? mtuProblem(value, { ipv6 }) : undefined;
     if (fault !== undefined) throw invalidField(field, fault);
   }
 }

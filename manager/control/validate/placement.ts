@@ -3,12 +3,11 @@
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { type GenericResource, type Placement, Placement_Strategy, type Platform } from "../../../proto/gen/specs.ts";
 import { parseAffinity } from "../../../proto/model/service/affinity.ts";
-import { parseConstraint, parseSpread } from "../../../proto/model/service/constraint.ts";
+import { parseConstraint } from "../../../proto/model/service/constraint.ts";
 import { isGenericKind } from "../../../proto/model/service/generic-resource.ts";
 import {
   type Field,
   checkEnum,
-  checkFormat,
   checkList,
   checkNumber,
   checkText,
@@ -19,46 +18,25 @@ import {
 
 const LIST_MAX = 64;
 const IMAGE_PLATFORMS_MAX = 200;
-/** Maximum length of an image's OS or architecture name. */
-const OFFERED_MAX = 64;
-const PREFERENCES_MAX = 8;
+/** Maximum length of an OS or architecture name. */
+const PLATFORM_PART_MAX = 64;
 const TEXT_MAX = 512;
 const GENERIC_COUNT_MAX = 1_000_000;
-const PLATFORM_PART = {
-  pattern: /^[a-z0-9_]{1,32}$/,
-  expected: "it must be an OS or architecture name, such as linux or amd64",
-};
 
 export function checkPlacement({ path, value: placement }: Field<Placement>): void {
   checkTexts({ path: `${path}.constraints`, value: placement.constraints }, parseConstraint);
-  const preferences = { path: `${path}.preferences`, value: placement.preferences };
-  checkList(preferences, PREFERENCES_MAX, (preference) => {
+  checkList({ path: `${path}.preferences`, value: placement.preferences }, LIST_MAX, (preference) => {
     checkText({ path: `${preference.path}.spread`, value: preference.value.spread }, TEXT_MAX);
-    named(`${preference.path}.spread`, () => parseSpread(preference.value.spread));
   });
-  checkUnique(
-    preferences,
-    ({ spread }) => spread,
-    (spread) => `${path}.preferences has spread=${spread} twice`,
-  );
   checkList({ path: `${path}.platforms`, value: placement.platforms }, LIST_MAX, checkPlatform);
-  checkList({ path: `${path}.image_platforms`, value: placement.imagePlatforms }, IMAGE_PLATFORMS_MAX, checkOffered);
+  checkList({ path: `${path}.image_platforms`, value: placement.imagePlatforms }, IMAGE_PLATFORMS_MAX, checkPlatform);
   checkEnum({ path: `${path}.strategy`, value: placement.strategy }, Placement_Strategy);
   checkTexts({ path: `${path}.affinities`, value: placement.affinities }, parseAffinity);
 }
 
-function checkPlatform(platform: Field<Platform>): void {
-  const { os, architecture } = platform.value;
-  if (os === "" && architecture === "")
-    throw invalidField(platform, "a platform needs an OS, an architecture or both, such as linux/amd64");
-  checkFormat({ path: `${platform.path}.os`, value: os }, PLATFORM_PART);
-  checkFormat({ path: `${platform.path}.architecture`, value: architecture }, PLATFORM_PART);
-}
-
-/** These come from the image rather than the user, so unusual names such as "x86-64" are accepted. */
-function checkOffered({ path, value: { architecture, os } }: Field<Platform>): void {
-  checkText({ path: `${path}.os`, value: os }, OFFERED_MAX);
-  checkText({ path: `${path}.architecture`, value: architecture }, OFFERED_MAX);
+function checkPlatform({ path, value: { architecture, os } }: Field<Platform>): void {
+  checkText({ path: `${path}.os`, value: os }, PLATFORM_PART_MAX);
+  checkText({ path: `${path}.architecture`, value: architecture }, PLATFORM_PART_MAX);
 }
 
 /** Validates reservations of operator-defined resources. */
@@ -69,17 +47,17 @@ export function checkGenericResources(field: Field<readonly GenericResource[]>):
         { path: `${path}.kind`, value: kind },
         "a kind must be 1 to 63 letters, digits, '-', '_' and '.', and begin and end with a letter or digit",
       );
-    if (names.length > 0)
-      throw invalidField(
-        { path: `${path}.names`, value: names },
-        `a service must request a count, such as ${kind}=1; only nodes declare named generic resources`,
-      );
-    checkNumber({ path: `${path}.count`, value: count }, { min: 1, max: GENERIC_COUNT_MAX });
+    checkNumber({ path: `${path}.count`, value: count }, { min: 0, max: GENERIC_COUNT_MAX });
+    if (count > 0 && names.length > 0) throw fieldError(path, `${path} has both a count and names: specify only one`);
+    checkList({ path: `${path}.names`, value: names }, LIST_MAX, (name) => {
+      checkText(name, TEXT_MAX);
+    });
+    checkUnique({ path: `${path}.names`, value: names }, String, (name) => `${field.path} has ${kind}=${name} twice`);
   });
   checkUnique(
     field,
     ({ kind }) => kind,
-    (kind) => `${field.path} has ${kind} twice; specify a single count`,
+    (kind) => `${field.path} has ${kind} twice; specify either one count or names`,
   );
 }
 

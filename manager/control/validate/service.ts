@@ -10,36 +10,48 @@ import {
   VolumePolicy,
 } from "../../../proto/gen/specs.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
-import { isIngressPort, printPort } from "../../../proto/model/network/port.ts";
+import { FEW_PORTS_MAX, PORTS_MAX, isIngressPort, printPort } from "../../../proto/model/network/port.ts";
+import { approximateBytes } from "../../store/size.ts";
 import { checkMode } from "./mode.ts";
-import { checkLabels, checkName } from "./names.ts";
+import { checkSpecLabels, checkName } from "./names.ts";
 import { checkAttachments } from "./attachments.ts";
 import { checkRanges } from "./ranges.ts";
 import { checkTask } from "./task.ts";
 import { checkUpdateConfig } from "./update.ts";
-import { type Field, checkEnum, checkFormat, checkList, checkNumber, checkUnique, fieldError } from "./fields.ts";
+import { type Field, checkEnum, checkList, checkNumber, checkText, checkUnique, fieldError } from "./fields.ts";
 
 /** Maximum encoded size of a spec. Every task stores part of it, and a service stores two specs. */
 export const SPEC_BYTES_MAX = 131_072;
 
-const PORTS_MAX = 256;
+/**
+ * Passes write only what fits in a transaction by its estimated size, which for a port is several times the encoded
+ * size. One step of a deployment holds up to seven copies of the ports.
+ */
+const ESTIMATE_MAX = 165_000;
+/** Nodes report host ports with their names, and the dispatcher accepts no longer ones. */
+const PORT_NAME_MAX = 64;
 
 /** Throws InvalidArgument for the first invalid field. */
 export function validateServiceSpec(spec: NormalizedServiceSpec): void {
   checkName({ path: "name", value: spec.name });
-  checkLabels({ path: "labels", value: spec.labels });
+  checkSpecLabels({ path: "labels", value: spec.labels });
   checkRanges(spec);
   checkMode(spec);
   checkTask({ path: "task", value: spec.task });
   checkPorts({ path: "endpoint.ports", value: spec.endpoint.ports });
   checkEndpointMode(spec);
   checkAttachments({ path: "task.networks", value: spec.task.networks }, spec);
-  checkUpdateConfig({ path: "update", value: spec.update }, "update");
-  checkUpdateConfig({ path: "rollback", value: spec.rollback }, "rollback");
+  checkUpdateConfig({ path: "update", value: spec.update });
+  checkUpdateConfig({ path: "rollback", value: spec.rollback });
   checkEnum({ path: "on_volume_unavailable", value: spec.onVolumeUnavailable ?? VolumePolicy.DEFAULT }, VolumePolicy);
   const bytes = ServiceSpec.encode(spec).finish().byteLength;
   if (bytes > SPEC_BYTES_MAX)
     throw fieldError("", `the service spec is ${bytes} bytes; the maximum is ${SPEC_BYTES_MAX}: shorten env or labels`);
+  if (spec.endpoint.ports.length > FEW_PORTS_MAX && approximateBytes(spec) > ESTIMATE_MAX)
+    throw fieldError(
+      "",
+      `the service spec is too large for ${spec.endpoint.ports.length} ports: publish fewer, or shorten env or labels`,
+    );
 }
 
 function checkPorts(ports: Field<readonly PortConfig[]>): void {
@@ -50,18 +62,10 @@ function checkPorts(ports: Field<readonly PortConfig[]>): void {
     printPort,
     (key) => `duplicate published port provided: ${key} is published twice`,
   );
-  checkUnique(
-    { path: ports.path, value: ports.value.filter((port) => port.name !== "") },
-    (port) => port.name,
-    (name) => `port name ${name} is used twice`,
-  );
 }
 
 function checkPort({ path, value: port }: Field<PortConfig>): void {
-  checkFormat(
-    { path: `${path}.name`, value: port.name },
-    { pattern: /^[\w.-]{1,63}$/, expected: "it must be up to 63 letters, digits, '-', '_' and '.'" },
-  );
+  checkText({ path: `${path}.name`, value: port.name }, PORT_NAME_MAX);
   checkEnum({ path: `${path}.protocol`, value: port.protocol }, PortConfig_Protocol);
   checkEnum({ path: `${path}.publish_mode`, value: port.publishMode }, PortConfig_PublishMode);
   checkNumber({ path: `${path}.target_port`, value: port.targetPort }, { min: 1, max: 65_535 });

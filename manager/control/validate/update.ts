@@ -4,14 +4,8 @@ import { type UpdateConfig, UpdateConfig_FailureAction, UpdateConfig_Order } fro
 import { type Field, checkEnum, invalidField } from "./fields.ts";
 
 /** Throws InvalidArgument for the first invalid field. */
-export function checkUpdateConfig({ path, value }: Field<UpdateConfig>, part: "update" | "rollback"): void {
-  const action = { path: `${path}.failure_action`, value: value.failureAction };
-  checkEnum(action, UpdateConfig_FailureAction);
-  if (part === "rollback" && value.failureAction === UpdateConfig_FailureAction.ROLLBACK)
-    throw invalidField(
-      { ...action, value: "rollback" },
-      "a rollback cannot be rolled back: it must be pause or continue",
-    );
+export function checkUpdateConfig({ path, value }: Field<UpdateConfig>): void {
+  checkEnum({ path: `${path}.failure_action`, value: value.failureAction }, UpdateConfig_FailureAction);
   checkEnum({ path: `${path}.order`, value: value.order ?? UpdateConfig_Order.STOP_FIRST }, UpdateConfig_Order);
   const { maxFailureRatio } = value;
   if (!(maxFailureRatio >= 0 && maxFailureRatio <= 1))

@@ -8,10 +8,11 @@ import type { NormalizedTask, NormalizedVolumeCopy } from "../../../proto/model/
 import { taskName } from "../../../proto/model/task/name.ts";
 import { isTerminal } from "../../../proto/model/task/state.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
+import { matchRef } from "../../../proto/model/ref.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { isHome, putCopies, withoutHome } from "../../volumes/copies.ts";
 import { hasStarted, usesOf } from "../../volumes/uses.ts";
-import { findNode } from "../nodes/nodes.ts";
+import { findNode, isNodeNamed } from "../nodes/nodes.ts";
 import { resolve } from "../resolve.ts";
 import { reportsVolumes } from "./use.ts";
 
@@ -60,11 +61,15 @@ function findHome(tx: ReadTx, name: string, nodeRef: string): NormalizedVolumeCo
 
 function nodeIdOf(tx: ReadTx, homes: readonly NormalizedVolumeCopy[], ref: string): string {
   const nodes = homes.map(({ hostname, nodeId }) => ({ id: nodeId, hostname }));
-  if (!nodes.some(({ hostname, id }) => hostname === ref || id.startsWith(ref))) return findNode(tx, ref).id;
+  const nameIs = ({ hostname }: { readonly hostname: string }): boolean => hostname === ref;
+  const isExact = nodes.some((node) => node.id === ref || nameIs(node));
+  // The name of a node without a home still beats the ID prefix of a node with one.
+  const isOtherNode = !isExact && tx.nodes.all().some((node) => isNodeNamed(node, ref));
+  if (isOtherNode || matchRef(ref, nodes, { nameIs }).length === 0) return findNode(tx, ref).id;
   return resolve(ref, {
     noun: "node",
     byId: (id) => nodes.find((node) => node.id === id),
-    byName: (hostname) => nodes.filter((node) => node.hostname === hostname),
+    byName: () => nodes.filter(nameIs),
     all: () => nodes,
   }).id;
 }

@@ -12,6 +12,7 @@ import {
   type NormalizedNetwork,
   normalizeAttachment,
 } from "../../../proto/model/objects.ts";
+import { matchRef } from "../../../proto/model/ref.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { networkEntry, pathMtu } from "./entries.ts";
@@ -24,9 +25,7 @@ const NAMES_MAX = ALIASES_MAX + 3;
 type AttachRequest = Omit<AttachContainerRequest, "sessionId"> & { readonly nodeId: string };
 
 export function findAttachable(view: ReadTx, ref: string): NetworkEntry | undefined {
-  const named = view.networks.byName(ref);
-  const [network, ...more] =
-    named.length > 0 ? named : view.networks.all().filter(({ id }) => ref !== "" && id.startsWith(ref));
+  const [network, ...more] = matchRef(ref, view.networks.all(), { nameIs: ({ spec }) => spec.name === ref });
   if (more.length > 0)
     throw new SwarmError("InvalidArgument", `network ${ref} is ambiguous (${more.length + 1} matches found)`);
   return network && networkEntry(attachable(network), { path: pathMtu(view.nodes.all()) });

@@ -21,6 +21,7 @@ import { hostnameOf } from "../../../proto/model/task/template-context.ts";
 import { isIngressPort } from "../../../proto/model/network/port.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
+import { clusterAttachments } from "../../../proto/model/task/networks.ts";
 
 /** The IANA port for VXLAN. */
 const DATA_PATH_PORT = 4_789;
@@ -89,14 +90,15 @@ function nodeAddress({ description, status }: NormalizedNode): string {
 /** `tasks` must be all tasks of the service. */
 export function serviceEntry(service: NormalizedService, tasks: readonly NormalizedTask[]): ServiceEntry {
   const { endpoint, spec } = service;
+  const attachments = clusterAttachments(spec.task);
   const earlier = earlierNetworks(service, tasks);
   // Without a virtual IP or a task, nothing else tells nodes on which networks the service's name is taken.
-  const own = spec.endpoint.mode === EndpointSpec_Mode.VIP ? [] : spec.task.networks;
+  const own = spec.endpoint.mode === EndpointSpec_Mode.VIP ? [] : attachments;
   const aliases = [
-    ...aliasesOf([...spec.task.networks, ...earlier]),
+    ...aliasesOf([...attachments, ...earlier]),
     ...own.map(({ target }) => ({ networkId: target, name: spec.name })),
   ];
-  const current = new Set(spec.task.networks.map(({ target }) => target));
+  const current = new Set(attachments.map(({ target }) => target));
   return {
     id: service.id,
     name: spec.name,
@@ -116,7 +118,7 @@ function earlierNetworks(
   const versions = new Map<number, readonly NetworkAttachmentConfig[]>();
   for (const task of tasks)
     if (task.specVersion !== service.specVersion && isEndpoint(task))
-      versions.set(task.specVersion, task.spec.networks);
+      versions.set(task.specVersion, clusterAttachments(task.spec));
   return [...versions].sort(([a], [b]) => a - b).flatMap(([, networks]) => networks);
 }
 
@@ -157,7 +159,7 @@ export function endpointEntry(
     // A kept task is routed according to the service entry that its node reported.
     routes:
       task.kept === undefined
-        ? { ports: task.ports.filter(isIngressPort), aliases: aliasesOf(task.spec.networks) }
+        ? { ports: task.ports.filter(isIngressPort), aliases: aliasesOf(clusterAttachments(task.spec)) }
         : undefined,
     starting: !runs && !withdrawn && isThere && task.desiredState === TaskState.RUNNING,
   };
@@ -217,7 +219,7 @@ function isEndpoint(task: NormalizedTask): boolean {
 export function networksOf(service: NormalizedService, tasks: readonly NormalizedTask[]): readonly string[] {
   const ids = [
     ...(service.endpoint?.virtualAddresses ?? []).map(({ networkId }) => networkId),
-    ...[...service.spec.task.networks, ...earlierNetworks(service, tasks)].map(({ target }) => target),
+    ...[...clusterAttachments(service.spec.task), ...earlierNetworks(service, tasks)].map(({ target }) => target),
   ];
   return [...new Set(ids)];
 }

@@ -36,8 +36,13 @@ export interface IpamProblem {
   readonly expected: string;
 }
 
+interface SubnetRules extends Pick<NetworkSpec, "ipv6"> {
+  /** A local network has no service address, so it can be half as large. */
+  readonly isLocal?: true;
+}
+
 /** Returns the first invalid field, if any. */
-export function ipamProblem(config: IpamConfig, { ipv6 }: Pick<NetworkSpec, "ipv6">): IpamProblem | undefined {
+export function ipamProblem(config: IpamConfig, rules: SubnetRules): IpamProblem | undefined {
   const subnet = parseCidr(config.subnet);
   if (subnet === undefined)
     return {
@@ -46,7 +51,7 @@ export function ipamProblem(config: IpamConfig, { ipv6 }: Pick<NetworkSpec, "ipv
       expected: "it must be a subnet in CIDR form, such as 10.20.0.0/16",
     };
   const faults: readonly IpamProblem[] = [
-    { field: "subnet", value: config.subnet, expected: subnetProblem(subnet, ipv6) },
+    { field: "subnet", value: config.subnet, expected: subnetProblem(subnet, rules) },
     { field: "ip_range", value: config.ipRange, expected: rangeProblem(config.ipRange, subnet) },
     { field: "gateway", value: config.gateway, expected: gatewayProblem(config.gateway, subnet) },
   ];
@@ -65,6 +70,19 @@ export function isHostAddress(of: { readonly subnet: string; readonly address: s
   return subnet !== undefined && gatewayProblem(of.address, subnet) === "";
 }
 
+/** A network uses only the first subnet of each address family. */
+export function usedSubnets(ipam: readonly IpamConfig[]): readonly IpamConfig[] {
+  const isIpv6 = ({ subnet }: IpamConfig): boolean => subnet.includes(":");
+  return ipam.filter((config) => ipam.find((each) => isIpv6(each) === isIpv6(config)) === config);
+}
+
+/** For a cluster network, which does not store them. Docker's does not either. */
+export function auxiliaryWarnings(auxiliary: Readonly<Record<string, string>>): readonly string[] {
+  return Object.keys(auxiliary).length === 0
+    ? []
+    : ["auxiliary addresses have no effect on a swarm-scoped network: use --ip-range to exclude them"];
+}
+
 /** Fills in the default IP range and gateway. */
 export function withIpamDefaults({ subnet, ipRange, gateway }: IpamConfig): IpamConfig {
   const range = parseCidr(subnet);
@@ -80,12 +98,13 @@ export function* splitSubnet(range: IpRange, prefix: number): Generator<IpRange,
     yield { bits, prefix, address: address + (BigInt(index) << BigInt(bits - prefix)) };
 }
 
-function subnetProblem(subnet: IpRange, ipv6: boolean): string {
+function subnetProblem(subnet: IpRange, { ipv6, isLocal }: SubnetRules): string {
   const network = networkOf(subnet);
   if (network.address !== subnet.address) return `host bits are set: it should be ${printCidr(network)}`;
-  const { max, min } = PREFIX[subnet.bits];
+  const { min } = PREFIX[subnet.bits];
+  const max = PREFIX[subnet.bits].max + (isLocal === true ? 1 : 0);
   if (subnet.prefix < min || subnet.prefix > max) return `its prefix must be from /${min} to /${max}`;
-  if (subnet.bits === 128 && !ipv6)
+  if (subnet.bits === 128 && !ipv6 && isLocal !== true)
     return "it is an IPv6 subnet, but IPv6 is not enabled on the network: set ipv6 (--ipv6)";
   for (const [text, what] of RESERVED_SUBNETS) {
     const reserved = parseCidr(text);

@@ -3,6 +3,11 @@
 import type { Service } from "../../gen/objects.ts";
 import { type PortConfig, PortConfig_Protocol, PortConfig_PublishMode } from "../../gen/specs.ts";
 
+/** Per service. The time that the kernel takes to update a node's rules grows with the square of the count. */
+export const PORTS_MAX = 1_024;
+/** The limit of releases before 0.3.0. */
+export const FEW_PORTS_MAX = 256;
+
 /** IP protocol numbers. */
 export const PROTOCOL_NUMBER = { tcp: 6, udp: 17, sctp: 132 } as const;
 

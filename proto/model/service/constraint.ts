@@ -18,7 +18,11 @@ export type NodeProperty =
 export interface Constraint {
   /** The original expression. */
   readonly text: string;
-  readonly subject: NodeProperty | { readonly kind: "address"; readonly range: IpRange };
+  readonly subject:
+    | NodeProperty
+    | { readonly kind: "address"; readonly range: IpRange }
+    // As in Docker, no node meets such a constraint, whatever its operator.
+    | { readonly kind: "unknown"; readonly reason: string };
   readonly equal: boolean;
   readonly value: string;
 }
@@ -38,7 +42,7 @@ const ENGINE_LABEL = "engine.labels.";
 const ADDRESS = "node.ip";
 const SHOWN_MAX = 80;
 
-/** Throws InvalidArgument with the expression and the valid forms. */
+/** Throws InvalidArgument for a malformed expression. */
 export function parseConstraint(text: string): Constraint {
   const [, key = "", operator = "", written = ""] = FORM.exec(text.trim()) ?? [];
   if (operator === "")
@@ -47,9 +51,10 @@ export function parseConstraint(text: string): Constraint {
   if (!KEY.test(key)) throw invalid(text, `key ${JSON.stringify(key.slice(0, SHOWN_MAX))} is invalid`);
   if (!VALUE.test(value)) throw invalid(text, `value ${JSON.stringify(value.slice(0, SHOWN_MAX))} is invalid`);
   const constraint = { text: text.trim(), equal: operator === "==", value };
-  if (key.toLowerCase() === ADDRESS)
-    return { ...constraint, subject: { kind: "address", range: rangeOf(text, value) } };
-  return { ...constraint, subject: subjectOf(key) ?? unknownKey(text, key) };
+  return {
+    ...constraint,
+    subject: key.toLowerCase() === ADDRESS ? addressOf(value) : (subjectOf(key) ?? unknownKey(key)),
+  };
 }
 
 /** Values are compared case-insensitively, architecture aliases are equal, and a missing label is "". */
@@ -58,6 +63,7 @@ export function meetsConstraints(node: NormalizedNode, constraints: readonly Con
 }
 
 export function meetsConstraint(node: NormalizedNode, { subject, equal, value }: Constraint): boolean {
+  if (subject.kind === "unknown") return false;
   if (subject.kind === "address") return isInRange(node.status.addr, subject.range) === equal;
   const sameName =
     subject.kind === "attribute" && subject.name === "node.platform.arch" ? normalizeArchitecture : inLowerCase;
@@ -68,18 +74,14 @@ function inLowerCase(text: string): string {
   return text.toLowerCase();
 }
 
-/** Parses the key of a spread preference, such as "node.labels.zone". Throws InvalidArgument. */
-export function parseSpread(text: string): NodeProperty {
-  const subject = KEY.test(text) ? subjectOf(text) : undefined;
-  if (subject !== undefined) return subject;
-  throw new SwarmError(
-    "InvalidArgument",
-    `invalid placement preference ${JSON.stringify(text.slice(0, SHOWN_MAX))}: it must be spread=node.labels.NAME, spread=engine.labels.NAME or spread=KEY, where KEY is one of ${ATTRIBUTES.join(", ")}`,
-  );
+/** Parses the key of a spread preference, such as "node.labels.zone". As in Docker, an unknown key is skipped. */
+export function parseSpread(text: string): NodeProperty | undefined {
+  return KEY.test(text) ? subjectOf(text) : undefined;
 }
 
 /** The node's value for the constraint's key, for messages. */
 export function constraintValue(node: NormalizedNode, { subject }: Pick<Constraint, "subject">): string {
+  if (subject.kind === "unknown") return "";
   return subject.kind === "address" ? node.status.addr : nodePropertyValue(node, subject);
 }
 
@@ -94,21 +96,16 @@ function subjectOf(key: string): NodeProperty | undefined {
   return undefined;
 }
 
-function unknownKey(text: string, key: string): never {
-  throw invalid(
-    text,
-    `unknown key ${key.slice(0, SHOWN_MAX)}; valid keys are ${ATTRIBUTES.join(", ")}, ${ADDRESS}, node.labels.NAME and engine.labels.NAME`,
-  );
+function unknownKey(key: string): Constraint["subject"] {
+  const valid = `${ATTRIBUTES.join(", ")}, ${ADDRESS}, node.labels.NAME and engine.labels.NAME`;
+  return { kind: "unknown", reason: `unknown key ${key.slice(0, SHOWN_MAX)}; valid keys are ${valid}` };
 }
 
-function rangeOf(text: string, value: string): IpRange {
+function addressOf(value: string): Constraint["subject"] {
   const range = parseIpRange(value);
-  if (range === undefined)
-    throw invalid(
-      text,
-      `${JSON.stringify(value.slice(0, SHOWN_MAX))} is not an IP address or a subnet such as 10.0.0.0/8`,
-    );
-  return range;
+  if (range !== undefined) return { kind: "address", range };
+  const shown = JSON.stringify(value.slice(0, SHOWN_MAX));
+  return { kind: "unknown", reason: `${shown} is not an IP address or a subnet such as 10.0.0.0/8` };
 }
 
 /** Returns "" for a missing label. */

@@ -1,5 +1,5 @@
 // Docker's generic resources. A node declares a count (`gpu=4`) or named items (`gpu=UUID1`, `gpu=UUID2`), a service
-// requests a count, and the container learns its share from environment variables.
+// requests a count (or names, through Docker's API), and the container learns its share from environment variables.
 
 import { SwarmError } from "../../base/errors.ts";
 import type { GenericResource } from "../../gen/specs.ts";

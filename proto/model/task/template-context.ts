@@ -3,7 +3,7 @@
 
 import { SwarmError } from "../../base/errors.ts";
 import type { Platform } from "../../gen/specs.ts";
-import { isHostName } from "./host-name.ts";
+import { isKernelHostName } from "./host-name.ts";
 import type { NormalizedTask } from "../objects.ts";
 import { taskName } from "./name.ts";
 import { type TemplateContext, renderTemplate, isTemplate } from "./template.ts";
@@ -31,9 +31,9 @@ export function hostnameOf(task: NormalizedTask, node: TemplateNode): string {
   const text = task.spec.container.hostname;
   if (!isTemplate(text)) return text;
   const hostname = renderTemplate(text, templateContextOf(task, node));
-  if (isHostName(hostname)) return hostname;
+  if (isKernelHostName(hostname)) return hostname;
   throw new SwarmError(
     "InvalidArgument",
-    `hostname ${JSON.stringify(text)} expands to ${JSON.stringify(hostname)}, which is not a valid hostname: use at most 63 letters, digits, '-', '_' and '.'`,
+    `hostname ${JSON.stringify(text)} expands to ${JSON.stringify(hostname)}, which is not a valid hostname: use at most 64 bytes, without control characters`,
   );
 }

@@ -76,7 +76,7 @@ function fileSample(noun: string, word: string): Sample {
   });
 }
 
-function updateSamples(part: string, config: string, badAction: string): Record<string, Sample> {
+function updateSamples(part: string, config: string): Record<string, Sample> {
   // Docker reads a config without Parallelism as 0, so its clients always send it.
   const needs = { api: { [config]: { Parallelism: 1 } } };
   const of = (flag: string, key: string, good: Value, bad: Value): Sample => ({
@@ -86,7 +86,7 @@ function updateSamples(part: string, config: string, badAction: string): Record<
   return {
     [`${part}.parallelism`]: of("parallelism", "Parallelism", 3, -1),
     [`${part}.delayMs`]: of("delay", "Delay", seconds(2), seconds(YEAR + 1)),
-    [`${part}.failureAction`]: of("failure-action", "FailureAction", "continue", badAction),
+    [`${part}.failureAction`]: of("failure-action", "FailureAction", "continue", "retry"),
     [`${part}.monitorMs`]: of("monitor", "Monitor", seconds(9), seconds(-1)),
     [`${part}.maxFailureRatio`]: of("max-failure-ratio", "MaxFailureRatio", 0.25, 1.5),
     [`${part}.order`]: of("order", "Order", "start-first", "sideways"),
@@ -155,11 +155,11 @@ export const SAMPLES: Readonly<Record<string, Sample>> = {
       stack: { command: "a b" },
     },
   },
-  "container.hostname": sample(`--hostname ${CONTAINER}.Hostname hostname`, "www", "a b"),
-  "container.env": sample(`--env ${CONTAINER}.Env environment`, ["A=1", "B=x=y"], ["A B=1"]),
+  "container.hostname": sample(`--hostname ${CONTAINER}.Hostname hostname`, "www", "a".repeat(65)),
+  "container.env": sample(`--env ${CONTAINER}.Env environment`, ["A=1", "B=x=y"], ["=1"]),
   "container.dir": sample(`--workdir ${CONTAINER}.Dir working_dir`, "/srv", "srv"),
   "container.user": sample(`--user ${CONTAINER}.User user`, "app:app", "a:b:c"),
-  "container.groups": sample(`--group ${CONTAINER}.Groups group_add`, ["audio"], ["a b"]),
+  "container.groups": sample(`--group ${CONTAINER}.Groups group_add`, ["audio"], ["a\nb"]),
   "container.tty": sample(`--tty ${CONTAINER}.TTY tty`, true, "maybe"),
   "container.init": sample(`--init ${CONTAINER}.Init init`, true),
   "container.oomScoreAdj": sample(`--oom-score-adj ${CONTAINER}.OomScoreAdj oom_score_adj`, -5, 1_001),
@@ -187,8 +187,8 @@ export const SAMPLES: Readonly<Record<string, Sample>> = {
     { cli: "db:nowhere", api: ["nowhere db"], stack: ["db:nowhere"] },
   ),
   "container.dnsServers": sample(`--dns ${CONTAINER}.DNSConfig.Nameservers dns`, ["10.0.0.2"], ["resolver"]),
-  "container.dnsSearch": sample(`--dns-search ${CONTAINER}.DNSConfig.Search dns_search`, ["a.example"], ["a b"]),
-  "container.dnsOptions": sample(`--dns-option ${CONTAINER}.DNSConfig.Options dns_opt`, ["ndots:2"], ["a b"]),
+  "container.dnsSearch": sample(`--dns-search ${CONTAINER}.DNSConfig.Search dns_search`, ["a.example"], ["a\nb"]),
+  "container.dnsOptions": sample(`--dns-option ${CONTAINER}.DNSConfig.Options dns_opt`, ["ndots:2"], ["a\nb"]),
   "container.capabilityAdd": sample(`--cap-add ${CONTAINER}.CapabilityAdd cap_add`, ["CAP_NET_ADMIN"], ["FLY"]),
   "container.capabilityDrop": sample(`--cap-drop ${CONTAINER}.CapabilityDrop cap_drop`, ["ALL"], ["FLY"]),
   "container.ulimits": sample(
@@ -335,13 +335,13 @@ export const SAMPLES: Readonly<Record<string, Sample>> = {
       ],
       stack: ["linux/amd64", "linux/arm64"],
     },
-    { cli: "a b", api: [{ OS: "a b" }], stack: "a b" },
+    { cli: "a b", api: [{ OS: "a".repeat(65) }], stack: "a b" },
   ),
   "placement.strategy": sample("--strategy - x-tsswarm.strategy", "binpack", "random"),
   "placement.affinities": sample("--affinity - x-tsswarm.affinity", ["service != db"], ["service=db"]),
 
-  ...updateSamples("update", "UpdateConfig", "retry"),
-  ...updateSamples("rollback", "RollbackConfig", "rollback"),
+  ...updateSamples("update", "UpdateConfig"),
+  ...updateSamples("rollback", "RollbackConfig"),
 
   "endpoint.mode": sample("--endpoint-mode EndpointSpec.Mode deploy.endpoint_mode", "dnsrr", "lvs"),
   "endpoint.ports": sample(

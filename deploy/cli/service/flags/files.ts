@@ -4,6 +4,7 @@ import { parseCsvFields } from "../../../../proto/base/csv.ts";
 import { invalid } from "../../../../proto/base/errors.ts";
 import { CONTAINER } from "../../../../proto/fields/container.ts";
 import { FileReference } from "../../../../proto/gen/specs.ts";
+import { matchRef } from "../../../../proto/model/ref.ts";
 import { type FileKindName, targetPath } from "../../../../proto/model/secrets/files.ts";
 import type { ListFlag } from "./types.ts";
 
@@ -13,14 +14,22 @@ export function fileFlag(noun: FileKindName): ListFlag<FileReference> {
     type: noun,
     help: `Specify ${noun}s to expose to the service`,
     one: `a ${noun}`,
-    removedBy: "its name",
+    removedBy: "its name or ID",
     parse: (text) => [parseFileReference(text)],
     get: (spec) => spec.task.container[`${noun}s`],
     set: (spec, items) => CONTAINER.set(spec, { [`${noun}s`]: items }),
     // References with the same target are kept, and the managers reject them.
     key: (reference) => `${reference.name.toLowerCase()}:${targetPath(noun, reference)}`,
-    matches: ({ name }, text) => name.toLowerCase() === text.toLowerCase(),
+    select: selectReferences,
   };
+}
+
+/** A full ID beats a name, which beats an ID prefix. Throws InvalidArgument if the prefix fits several files. */
+function selectReferences(references: readonly FileReference[], ref: string): readonly FileReference[] {
+  const found = matchRef(ref, references, { nameIs: ({ name }) => name.toLowerCase() === ref.toLowerCase() });
+  const names = new Set(found.map(({ name }) => name));
+  if (names.size > 1) throw invalid(`${ref} is ambiguous (${[...names].join(", ")}): use a name or a longer ID`);
+  return found;
 }
 
 /** Throws InvalidArgument. */

@@ -17,8 +17,7 @@ interface ListChange {
 
 /** The items that a value of the -rm flag refers to. */
 function matchingItems(flag: ListFlag, items: readonly unknown[], text: string): readonly unknown[] {
-  const found = items.filter((item) => flag.matches?.(item, text) ?? flag.key(item) === text);
-  return found.length > 0 ? found : items.filter((item) => flag.matchesElse?.(item, text) === true);
+  return flag.select?.(items, text) ?? items.filter((item) => flag.matches?.(item, text) ?? flag.key(item) === text);
 }
 
 function applyList(

@@ -45,8 +45,12 @@ export const PORTS: ListFlag<PortConfig> = {
   set: (spec, ports) => ({ ...spec, endpoint: { ...spec.endpoint, ports } }),
   key: (port) => `${port.publishedPort}:${port.targetPort}/${protocolName(port.protocol)}/${port.publishMode}`,
   // Matches the target port, whatever the published port is, as in Docker.
-  matches: (port, text) => parseTarget(text) === `${port.targetPort}/${protocolName(port.protocol)}`,
-  matchesElse: (port, text) => parseTarget(text) === `${port.publishedPort}/${protocolName(port.protocol)}`,
+  select: (ports, text) => {
+    const at = (key: "targetPort" | "publishedPort"): readonly PortConfig[] =>
+      ports.filter((port) => parseTarget(text) === `${port[key]}/${protocolName(port.protocol)}`);
+    const targets = at("targetPort");
+    return targets.length > 0 ? targets : at("publishedPort");
+  },
   checkRemoval: (text) => void parseTarget(text),
 };
 

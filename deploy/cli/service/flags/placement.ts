@@ -4,7 +4,6 @@ import { SwarmError } from "../../../../proto/base/errors.ts";
 import { PLACEMENT } from "../../../../proto/fields/placement.ts";
 import { RESERVATIONS } from "../../../../proto/fields/resources.ts";
 import type { GenericResource, PlacementPreference } from "../../../../proto/gen/specs.ts";
-import { parseSpread } from "../../../../proto/model/service/constraint.ts";
 import { parseRequestedResource } from "../../../../proto/model/service/generic-resource.ts";
 import type { ListFlag } from "./types.ts";
 
@@ -16,7 +15,6 @@ function preferenceOf(text: string): PlacementPreference {
       "InvalidArgument",
       `invalid placement preference "${text}": it must have the form spread=KEY, for example spread=node.labels.zone`,
     );
-  parseSpread(spread);
   return { spread };
 }
 

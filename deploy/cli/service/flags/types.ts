@@ -43,8 +43,8 @@ export interface ListFlag<T = unknown> {
   key(item: T): string;
   /** Whether the value of the -rm flag refers to the item. By default, the value is compared with the key. */
   matches?(item: T, text: string): boolean;
-  /** Tried when `matches` finds no item. */
-  matchesElse?(item: T, text: string): boolean;
+  /** Instead of `matches`, if one kind of match beats another. */
+  select?(items: readonly T[], text: string): readonly T[];
   /** Throws InvalidArgument for an invalid value of the -rm flag. */
   checkRemoval?(text: string): void;
 }

@@ -1,5 +1,7 @@
 // The routes for local and cluster networks.
 
+import { auxiliaryWarnings } from "../../../../proto/model/network/ipam.ts";
+import { localNetworkWarnings } from "../../../../proto/model/network/options.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import type { PortConfig } from "../../../../proto/gen/specs.ts";
 import { type JsonObject, listOrNull } from "../../../docker/json/container/host-config.ts";
@@ -39,9 +41,15 @@ export const NETWORK_ROUTES: Routes = {
   "POST /networks/create": async (request, backend) => {
     const { auxiliary, scope, spec } = readNetwork(await request.json());
     if (scope === "local")
-      return json({ Id: await createLocalNetwork(backend, { spec, auxiliary }, request), Warning: "" }, 201);
+      return json(
+        {
+          Id: await createLocalNetwork(backend, { spec, auxiliary }, request),
+          Warning: localNetworkWarnings(spec).join("\n"),
+        },
+        201,
+      );
     const { network, warnings } = await createClusterNetwork(backend, { spec }, request);
-    return json({ Id: network?.id ?? "", Warning: warnings.join("\n") }, 201);
+    return json({ Id: network?.id ?? "", Warning: [...auxiliaryWarnings(auxiliary), ...warnings].join("\n") }, 201);
   },
   "POST /networks/prune": async (request, backend) =>
     json({ NetworksDeleted: listOrNull(await pruneNetworks(backend, request.query.filters(), request)) }),

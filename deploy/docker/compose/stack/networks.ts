@@ -2,20 +2,13 @@
 // created, a service without networks joins "default", and its key in the file is its alias on each network.
 
 import { NetworkAttachmentConfig, NetworkSpec } from "../../../../proto/gen/specs.ts";
-import {
-  DATAPATH_OPTION,
-  MTU_OPTION,
-  OVERLAY_DRIVER,
-  PARENT_OPTION,
-  PREDEFINED_NETWORKS,
-} from "../../../../proto/model/network/driver.ts";
+import { OVERLAY_DRIVER, PREDEFINED_NETWORKS } from "../../../../proto/model/network/driver.ts";
+import { missingProtection } from "../../../../proto/model/network/options.ts";
 import { type Named, mapNamed, own, locationOf, errorAt, sortedBy } from "../location.ts";
 import { networksOf } from "../schema/model.ts";
 import type { Attachment, Network, Service } from "../types.ts";
 import { type StackScope, fullName, warnIgnored, isSet, createMessage, stackLabels } from "./scope.ts";
 
-const OPTIONS: readonly string[] = [MTU_OPTION, DATAPATH_OPTION, PARENT_OPTION];
-const SECURITY_OPTION = /^(encrypted|secure)=|\.enable_icc=(false|0)$|\.host_binding_ipv4=(?!0\.0\.0\.0$)/;
 const NO_SETTING = "service network attachments do not support this setting";
 
 /** The specs of the networks that the stack creates. `used` holds the full names of those that its services use. */
@@ -30,16 +23,12 @@ export function networkSpecs(used: ReadonlySet<string>, scope: StackScope): read
 
 function networkSpec(name: string, network: Network, scope: StackScope): NetworkSpec {
   const { ipam = {}, driver_opts: written = {} } = network;
+  const driver = (network.driver ?? "") || OVERLAY_DRIVER;
+  // The managers check this too, but do not know the line.
   const options = mapNamed(written, (value, key) => {
-    if (OPTIONS.includes(key)) return value;
-    const at = locationOf(written, key);
-    if (SECURITY_OPTION.test(`${key}=${value}`))
-      throw errorAt(
-        at,
-        `network ${name}: the option ${key} is not supported: remove it to run without that protection`,
-      );
-    scope.notes.add(at, `network option ${key} is ignored: supported options are ${OPTIONS.join(", ")}`);
-    return undefined;
+    const missing = missingProtection(driver, [key, value]);
+    if (missing !== undefined) throw errorAt(locationOf(written, key), `network ${name}: ${missing}`);
+    return value;
   });
   const byManagers = "the managers allocate addresses";
   if (ipam.driver !== "default") warnIgnored(scope, ipam, { driver: byManagers });
@@ -50,7 +39,7 @@ function networkSpec(name: string, network: Network, scope: StackScope): Network
   return createMessage(NetworkSpec, {
     name,
     labels: stackLabels(scope, network.labels),
-    driver: isSet(network.driver) ? network.driver : OVERLAY_DRIVER,
+    driver,
     options,
     internal: network.internal,
     attachable: network.attachable,

@@ -79,9 +79,6 @@ export function readConsoleSize(body: Fields): { readonly rows: number; readonly
 /** A value of 0 selects the image's setting. */
 export function readHealthcheck(given: Fields): HealthConfig {
   const test = given.strings("Test");
-  const [kind = "NONE"] = test;
-  if (kind !== "NONE" && !(["CMD", "CMD-SHELL"].includes(kind) && test.length > 1))
-    throw given.invalid("Test", "it must be NONE, or CMD or CMD-SHELL followed by a command");
   const ms = (key: string): number | undefined => {
     if (given.number(key) !== 0 && given.number(key) < NS_PER_MS)
       throw invalid(`${key} in Healthcheck cannot be less than 1ms`);

@@ -43,19 +43,25 @@ export function readTaskSpec(service: Fields): TaskSpec {
 
 function readCounts(resources: Fields): Pick<Resources, "pids" | "generic"> {
   return {
-    pids: Math.max(0, resources.integer("Pids", { min: -1 })),
-    generic: resources.objects("GenericResources").map(readGeneric),
+    pids: Math.max(0, resources.integer("Pids", { min: Number.MIN_SAFE_INTEGER })),
+    generic: readGeneric(resources.objects("GenericResources")),
   };
 }
 
-function readGeneric(resource: Fields): GenericResource {
-  if (resource.has("NamedResourceSpec"))
-    throw resource.invalid(
-      "NamedResourceSpec",
-      "a service can reserve only a count of a resource: use DiscreteResourceSpec",
-    );
-  const counted = resource.object("DiscreteResourceSpec");
-  return { kind: counted.string("Kind"), count: counted.integer("Value"), names: [] };
+/** Docker lists each named unit separately. */
+function readGeneric(resources: readonly Fields[]): readonly GenericResource[] {
+  const { counted = [], named = [] } = Object.groupBy(resources, (each) =>
+    each.has("NamedResourceSpec") ? "named" : "counted",
+  );
+  const units = named.map((each) => each.object("NamedResourceSpec"));
+  return [
+    ...counted
+      .map((each) => each.object("DiscreteResourceSpec"))
+      .map((each) => ({ kind: each.string("Kind"), count: each.integer("Value"), names: [] })),
+    ...Map.groupBy(units, (unit) => unit.string("Kind"))
+      .entries()
+      .map(([kind, same]) => ({ kind, count: 0, names: same.map((unit) => unit.string("Value")) })),
+  ];
 }
 
 /** The platforms sent with a pinned image belong to that image, and are replaced with it. */

@@ -51,8 +51,6 @@ test("accepts every mode with its own settings", () => {
 
 test("rejects settings that do not fit the mode, naming the field and the reason", () => {
   const every = { expression: "* * * * *" };
-  const placement = { ...normalizeServiceSpec(undefined).task.placement, maxReplicasPerNode: 1 };
-  const perNode = { task: TaskSpec.create({ container: ContainerSpec.create({ image: "a" }), placement }) };
   const update = UpdateConfig.create({ parallelism: 2 });
   const cases: readonly (readonly [NormalizedServiceSpec, string, string | RegExp])[] = [
     [
@@ -62,12 +60,6 @@ test("rejects settings that do not fit the mode, naming the field and the reason
     ],
     [withMode(job({ totalCompletions: -1 })), "replicated_job.total_completions", /-1 is not valid/],
     [withMode(job({}), { update }), "update", "Jobs may not have an update config"],
-    [withMode(globalJob(), { rollback: update }), "rollback", "Jobs may not have a rollback config"],
-    [
-      withMode(GLOBAL, perNode),
-      "task.placement.max_replicas_per_node",
-      "replicas-max-per-node can only be used with replicated or replicated-job mode",
-    ],
     [
       withMode(job({ schedule: { expression: "61 * * * *" } })),
       "replicated_job.schedule.expression",

@@ -61,19 +61,13 @@ test("rejects an invalid network, naming the field, the value and the valid valu
       { driver: "macvlan", options: { parent: "eth0" } },
       /^a macvlan network uses the addresses of its parent interface's /,
     ],
-    [{ driver: "bridge", options: { parent: "eth0" } }, /^unknown option "parent": the supported option is com\./],
     [{ driver: "host" }, /^driver "host" is not valid: only one instance of "host" network is allowed: /],
-    [{ options: { encrypted: "" } }, /^encrypted networks are not supported: omit --opt encrypted, and use a VPN /],
     [
-      { options: { foo: "1" } },
-      /^unknown option "foo": the supported options are com\.docker\.network\.driver\.mtu and tsswarm\.datapath$/,
+      { options: { encrypted: "" } },
+      /^encrypted networks are not supported: remove the option encrypted, and use a VPN /,
     ],
     [{ options: { "tsswarm.datapath": "fast" } }, /"fast" is not valid: the supported datapaths are vxlan and direct$/],
     [{ options: { "tsswarm.datapath": "direct" }, ipv6: true }, /^the direct datapath supports only IPv4: /],
-    [
-      { driver: "bridge", options: { "tsswarm.datapath": "direct" } },
-      /^unknown option "tsswarm\.datapath": the supported option is com\./,
-    ],
     [
       { options: { "com.docker.network.driver.mtu": "99" } },
       /"99" is not valid: it must be an integer from 576 to 65535$/,
@@ -98,10 +92,6 @@ test("rejects an invalid network, naming the field, the value and the valid valu
       /gateway "10\.2\.0\.1" is not valid: it must be an address in subnet 10\.1\.0\.0\/24$/,
     ],
     [ipam("10.1.0.0/24", { gateway: "10.1.0.255" }), /: it must not be the first or the last address of subnet/],
-    [
-      { ipam: [...ipam("10.1.0.0/24").ipam, ...ipam("10.2.0.0/24").ipam] },
-      /^a network can have only one IPv4 subnet: /,
-    ],
   ];
   for (const [change, message] of cases)
     assert.throws(() => validateNetworkSpec(spec("app", change)), refusal("InvalidArgument", message));

@@ -24,7 +24,7 @@ test("a service refers to networks by name or id, and stores their ids", async (
     assert.rejects(create(control, "late", asked), refusal(code, message));
   await refused({ places: [{ target: "foo" }] }, "NotFound", "network foo not found");
   await refused(
-    { places: [{ target: "app" }, { target: id }] },
+    { places: [{ target: "app" }, { target: id, addresses: ["10.0.0.9"] }] },
     "InvalidArgument",
     /^network app is specified more than once/,
   );
@@ -44,9 +44,9 @@ test("a service refers to networks by name or id, and stores their ids", async (
     /^port 80 cannot be published: on network host, /,
   );
   await refused(
-    { places: [{ target: "app", aliases: ["a b"] }] },
+    { places: [{ target: "app", aliases: ["a\0"] }] },
     "InvalidArgument",
-    /^task\.networks\[0\]\.aliases\[0\] "a b" is not valid: /,
+    /^task\.networks\[0\]\.aliases\[0\] .* NUL character$/,
   );
   await refused(
     { places: [{ target: "app", addresses: ["10.0.0.1"] }] },
@@ -93,21 +93,16 @@ test("rejects network settings on a node-local network, except those that the se
   await assert.rejects(update({ sysctls }), refused);
 });
 
-test("a service only on internal networks can publish a port on every node but not in host mode", async () => {
+test("attachments to the same network are merged", async () => {
   const { control } = await set();
-  await make(control, "in", { internal: true });
-  await make(control, "out");
-  const host = { targetPort: 80, publishedPort: 80, publishMode: PortConfig_PublishMode.HOST };
-  const ingress = { targetPort: 80, publishMode: PortConfig_PublishMode.INGRESS };
-  await assert.rejects(
-    create(control, "web", { places: [{ target: "in" }], ports: [ingress, host] }),
-    refusal(
-      "InvalidArgument",
-      /^port 80 cannot be published with mode=host: the service is only on internal networks; /,
-    ),
-  );
-  await create(control, "web", { places: [{ target: "in" }], ports: [ingress] });
-  await create(control, "both", { places: [{ target: "in" }, { target: "out" }], ports: [host] });
+  const id = await make(control, "app");
+  const { spec } = await create(control, "web", {
+    places: [
+      { target: "app", aliases: ["a"] },
+      { target: id, aliases: ["a", "b"] },
+    ],
+  });
+  assert.deepEqual(spec?.task?.networks, [{ target: id, aliases: ["a", "b"], addresses: [], driverOptions: {} }]);
 });
 
 test("a plan shows networks by name and reports invalid settings at once", async () => {

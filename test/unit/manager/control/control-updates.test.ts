@@ -269,10 +269,5 @@ test("rejects an invalid update config, naming the path, the value and the valid
   await refused("update", { maxFailureRatio: Number.NaN }, /^update\.max_failure_ratio /);
   await refused("update", { monitorMs: 1e12 }, /^update\.monitor_ms /);
   await refused("update", { progressDeadlineMs: 0.5 }, /^update\.progress_deadline_ms 0\.5 /);
-  const { ROLLBACK } = UpdateConfig_FailureAction;
-  await refused(
-    "rollback",
-    { failureAction: ROLLBACK },
-    /^rollback\.failure_action "rollback" is not valid: a rollback cannot be rolled back: it must be pause or continue$/,
-  );
+  await refused("rollback", { failureAction: 9 as never }, /^rollback\.failure_action 9 is not valid: /);
 });

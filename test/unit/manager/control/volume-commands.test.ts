@@ -53,6 +53,17 @@ test("use moves the home of every service that has or needs one, or of one servi
   await assert.rejects(use(store, { nodeRef: "n1", serviceRef: "web" }), /service web needs no home for volume data/);
 });
 
+test("forget prefers the name of a node to the ID prefix of the home's node", async () => {
+  const store = await twoCopies();
+  await takeDown(store, "n1");
+  await store.update((tx) => {
+    const node = findNode(tx, "n2");
+    tx.nodes.update({ ...node, spec: { ...node.spec, name: "n" } });
+  });
+  await assert.rejects(forget(store, { nodeRef: "n" }));
+  assert.equal(copiesOf(store)["n1.data"], "db hasData");
+});
+
 test("use rejects an unknown, missing or shared copy, and --force vouches only for an older node", async () => {
   const store = await twoCopies();
   await assert.rejects(use(store, { nodeRef: "n2", name: "other", force: true }), /node host-n2 has no volume other/);

@@ -249,24 +249,13 @@ test("constraints match ids, hostnames, roles, platforms and labels, with case-i
     const opposite = text.includes("!=") ? text.replace("!=", "==") : text.replace("==", "!=");
     assert.ok(!holds(opposite), opposite);
   }
+  const addresses = ["10.0.0", "10.0.0.256", "10.0.0.0/33", "1::2::3"].map((value) => `node.ip==${value}`);
+  for (const unknown of ["node.color==red", "node.labels.==x", "zone==a", ...addresses])
+    assert.ok(!holds(unknown) && !holds(unknown.replace("==", "!=")), unknown);
 });
 
 test("rejects an unparsable constraint by name", () => {
-  const bad = [
-    "",
-    "node.role",
-    "node.role=manager",
-    "node.role==",
-    "node.color==red",
-    "node.labels.==x",
-    "zone==a",
-    "node.ip==10.0.0",
-    "node.ip==10.0.0.256",
-    "node.ip==10.0.0.0/33",
-    "node.ip==1::2::3",
-    "node.id==a;b",
-    "==x",
-  ];
+  const bad = ["", "node.role", "node.role=manager", "node.role==", "node.id==a;b", "==x"];
   for (const text of bad) {
     assert.throws(
       () => parseConstraint(text),

@@ -118,8 +118,8 @@ test("a task's environment, hostname and mounts are expanded on its node", () =>
 test("rejects a template that expands to an invalid host name or path", () => {
   const named = { ...task("{{.Service.Name}}"), serviceName: "test_nginx" };
   assert.equal(expandTask(named, NODE).spec.container.hostname, "test_nginx");
-  assert.throws(() => expandTask(task("{{.Node.Hostname}} x"), NODE), {
-    message: /expands to "m1 x", which is not a valid hostname/,
+  assert.throws(() => expandTask(task("{{.Node.Hostname}}\nx"), NODE), {
+    message: /expands to "m1\\nx", which is not a valid hostname/,
   });
   const up = { target: '/data/{{index .Service.Labels "tier"}}{{"/../.."}}' };
   assert.throws(() => expandTask(task("", [], up), NODE), {

@@ -132,7 +132,6 @@ test("placement flags set their fields, and update adds and removes them", () =>
   for (const [given, message] of [
     [{ strategy: "random" }, /"random" for --strategy: it must be one of spread, binpack/],
     [{ placementPref: ["node.labels.zone"] }, /"node\.labels\.zone": it must have the form spread=KEY/],
-    [{ placementPref: ["spread=zone"] }, /"zone": it must be spread=node\.labels\.NAME/],
     [{ platform: ["linux/arm64/v8"] }, /"linux\/arm64\/v8": it must have the form OS\[\/ARCHITECTURE\]/],
     [{ affinity: ["service=db"] }, /"service=db": it must have the form service==NAME/],
     [{ affinity: ["service==no name"] }, /"no name" is not a valid service name/],
@@ -235,8 +234,8 @@ test("update and rollback flags set their field of the update and of the rollbac
   });
   assert.equal(made.rollback.parallelism, 2);
   assert.equal(made.rollback.failureAction, UpdateConfig_FailureAction.CONTINUE);
-  assert.throws(() => spec({ rollbackFailureAction: "rollback" }), {
-    message: 'invalid value "rollback" for --rollback-failure-action: it must be one of pause, continue',
+  assert.throws(() => spec({ rollbackFailureAction: "retry" }), {
+    message: 'invalid value "retry" for --rollback-failure-action: it must be one of pause, continue, rollback',
   });
   assert.throws(() => spec({ updateOrder: "sideways" }), { message: /it must be one of start-first, stop-first/ });
   for (const ratio of ["1.5", "-1", "x", ""])

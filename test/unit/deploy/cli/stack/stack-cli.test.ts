@@ -6,6 +6,10 @@ import { tmpdir } from "node:os";
 import { Readable } from "node:stream";
 import { test } from "node:test";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
+import { ListNodesResponse } from "../../../../../proto/gen/control.ts";
+import { Node } from "../../../../../proto/gen/objects.ts";
+import { NodeRole } from "../../../../../proto/gen/specs.ts";
+import { VERSION } from "../../../../../proto/model/levels.ts";
 import { collectPages } from "../../../../../proto/rpc/pages.ts";
 import { LOCAL } from "../../../../support/network-control.ts";
 import { type CommandOutcome, type CommandSetup, runCommand } from "../../../../support/run-command.ts";
@@ -117,4 +121,31 @@ test("a lost response and a broken watch result in one deploy, with each line pr
     "Creating network shop_default\nCreating service shop_web\n  shop_web: 1/1 running\nStack shop is deployed\n";
   assert.deepEqual(ran, { code: 0, err: "", out });
   assert.equal(cluster.deployment.number, 1);
+});
+
+test("driver options that have no effect are stored with a warning, once every manager is upgraded", async () => {
+  const cluster = new StackCluster();
+  const file = `services: {web: {image: web, networks: {default: {driver_opts: {a: b}}}}}
+networks: {default: {driver_opts: {c: d}}}`;
+  const deployWith = async (engineVersion: string): Promise<string> => {
+    const nodes = [Node.create({ role: NodeRole.MANAGER, description: { engineVersion } })];
+    const { control } = cluster;
+    const ran = await runCommand(["stack", "deploy", "-d", "--resolve-image", "never", "-c", "-", "shop"], {
+      stdin: Readable.from([Buffer.from(file)]),
+      control: {
+        ...cluster.client,
+        listNodes: () => Readable.from([ListNodesResponse.create({ nodes })]),
+        watchDeployment: (request) => {
+          cluster.finish();
+          return control.watchDeployment(request, LOCAL);
+        },
+      },
+    });
+    assert.equal(ran.code, 0, ran.err);
+    cluster.finish();
+    return ran.err;
+  };
+  assert.match(await deployWith("0.2.0"), /not stored until every manager is upgraded/);
+  assert.deepEqual(cluster.fake.view.networks.byName("shop_default")[0]?.spec.options, {});
+  assert.match(await deployWith(VERSION), /option c has no effect/);
 });

@@ -159,7 +159,7 @@ test("warns once about each unsupported key, naming the files that use it", () =
 
 test("rejects unsupported security settings and invalid values, with their line", () => {
   const refused: readonly (readonly [string, RegExp])[] = [
-    [`${web()}networks: {default: {driver_opts: {encrypted: ""}}}`, /option encrypted is not supported/],
+    [`${web()}networks: {default: {driver_opts: {encrypted: ""}}}`, /encrypted networks are not supported/],
     [web("ports: ['127.0.0.1:5432:5432']"), /only on 127.0.0.1/],
     [web("security_opt: ['apparmor:strict']"), /apparmor:strict is not supported/],
     [web("network_mode: service:vpn"), /service:vpn is not supported/],

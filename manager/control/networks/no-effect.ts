@@ -1,0 +1,25 @@
+// Warns about network settings that Docker accepts but that have no effect here. They are stored, so that they read
+// back.
+
+import { shortList } from "../../../proto/base/short-list.ts";
+import type { NetworkSpec } from "../../../proto/gen/specs.ts";
+import { usedSubnets } from "../../../proto/model/network/ipam.ts";
+import { effectiveOptions } from "../../../proto/model/network/options.ts";
+
+const LISTED_MAX = 5;
+
+export function noEffectWarnings({ driver, ipam, options }: NetworkSpec): string[] {
+  const effective = effectiveOptions(driver);
+  const ignored = Object.keys(options).filter((key) => !effective.includes(key));
+  const used = usedSubnets(ipam);
+  return [
+    ...(ignored.length === 0
+      ? []
+      : [
+          `option ${shortList(ignored, LISTED_MAX)} has no effect: the ${driver} driver uses ${effective.join(" and ")}`,
+        ]),
+    ...ipam
+      .filter((config) => !used.includes(config))
+      .map(({ subnet }) => `subnet ${subnet} is not used: addresses come from the first subnet of each family`),
+  ];
+}

@@ -1,0 +1,108 @@
+// Warns about service settings that Docker accepts but that have no effect here, or not the intended one. They are
+// stored, so that they read back.
+
+import { equalValues } from "../../../proto/base/equal.ts";
+import { shortList } from "../../../proto/base/short-list.ts";
+import { type NetworkAttachmentConfig, UpdateConfig, UpdateConfig_FailureAction } from "../../../proto/gen/specs.ts";
+import { isIngressPort } from "../../../proto/model/network/port.ts";
+import type { NormalizedServiceSpec, NormalizedTaskSpec } from "../../../proto/model/objects.ts";
+import { parseConstraint, parseSpread } from "../../../proto/model/service/constraint.ts";
+import { isGlobal, isJob } from "../../../proto/model/service/mode.ts";
+import { DEFAULT_BRIDGE, clusterAttachments } from "../../../proto/model/task/networks.ts";
+import { isTemplate } from "../../../proto/model/task/template.ts";
+import type { ReadTx } from "../../store/tx.ts";
+
+const LISTED_MAX = 5;
+
+/** The spec must be valid and refer to networks by ID. */
+export function noEffectWarnings(view: ReadTx, spec: NormalizedServiceSpec): string[] {
+  const { task } = spec;
+  return [
+    ...policyWarnings(spec),
+    ...placementWarnings(task),
+    ...containerWarnings(task),
+    ...task.networks.flatMap((attachment) => attachmentWarnings(view, attachment)),
+    ...reachWarnings(view, spec),
+  ];
+}
+
+function warnIf(isSet: boolean, warning: string): string[] {
+  return isSet ? [warning] : [];
+}
+
+function policyWarnings(spec: NormalizedServiceSpec): string[] {
+  const { rollback, task } = spec;
+  return [
+    ...(isJob(spec)
+      ? warnIf(!equalValues(rollback, UpdateConfig.create()), "the rollback config has no effect on a job")
+      : warnIf(
+          rollback.failureAction === UpdateConfig_FailureAction.ROLLBACK,
+          'the rollback failure action "rollback" acts as "pause": a rollback cannot be rolled back',
+        )),
+    ...warnIf(
+      isGlobal(spec) && task.placement.maxReplicasPerNode > 0,
+      "the maximum of replicas per node has no effect on a global service",
+    ),
+  ];
+}
+
+function placementWarnings({ placement }: NormalizedTaskSpec): string[] {
+  const constraints = placement.constraints
+    .map(parseConstraint)
+    .flatMap(({ subject, text }) =>
+      subject.kind === "unknown"
+        ? [`no node can meet constraint ${text}, so no task will start: ${subject.reason}`]
+        : [],
+    );
+  const preferences = placement.preferences
+    .filter(({ spread }) => parseSpread(spread) === undefined)
+    .map(
+      ({ spread }) =>
+        `placement preference ${JSON.stringify(spread)} has no effect: use a key such as node.labels.NAME or engine.labels.NAME`,
+    );
+  return [...constraints, ...preferences];
+}
+
+function containerWarnings({ container }: NormalizedTaskSpec): string[] {
+  const [kind = "NONE", ...command] = container.healthcheck?.test ?? [];
+  const nameless = container.hosts.filter((line) => !/\S\s+\S/.test(line));
+  return [
+    ...nameless.map((line) => `host entry ${JSON.stringify(line)} has no effect: it must be "IP NAME [NAME...]"`),
+    ...warnIf(
+      kind !== "NONE" && (!["CMD", "CMD-SHELL"].includes(kind) || command.length === 0),
+      'the health check never runs: its test must be ["CMD", PROGRAM, ARG...] or ["CMD-SHELL", COMMAND]',
+    ),
+  ];
+}
+
+function attachmentWarnings(view: ReadTx, { aliases, target }: NetworkAttachmentConfig): string[] {
+  const network = view.networks.get(target);
+  const name = network?.spec.name ?? target;
+  const patterns = aliases.filter((alias) => alias.includes("*") || isTemplate(alias));
+  return network === undefined || network.ipam.length === 0
+    ? warnIf(aliases.length > 0, `network ${name}: aliases have no effect, because it has no DNS names`)
+    : warnIf(
+        patterns.length > 0,
+        `network ${name}: wildcards and templates in aliases are not expanded (${shortList(patterns, LISTED_MAX)})`,
+      );
+}
+
+/** Host ports are forwarded through the node's bridge, which tasks on these networks are not connected to. */
+function reachWarnings(view: ReadTx, { endpoint, task }: NormalizedServiceSpec): string[] {
+  const networks = clusterAttachments(task).flatMap(({ target }) => view.networks.get(target) ?? []);
+  const [first] = networks;
+  if (first === undefined) return [];
+  const ports = endpoint.ports.filter((port) => !isIngressPort(port)).map(({ targetPort }) => String(targetPort));
+  const unpublished = (reason: string): string[] =>
+    warnIf(ports.length > 0, `port ${shortList(ports, LISTED_MAX)} in mode host is not published: ${reason}`);
+  if (first.ipam.length === 0) return unpublished(`tasks on network ${first.spec.name} have no ports of their own`);
+  if (!networks.every(({ spec }) => spec.internal)) return [];
+  const reason = "the service's other networks are all internal; add one that is not";
+  return [
+    ...unpublished("the service is only on internal networks; use mode=ingress, or add a network that is not internal"),
+    ...warnIf(
+      task.networks.some(({ target }) => target === DEFAULT_BRIDGE),
+      `network ${DEFAULT_BRIDGE} gives no external access: ${reason}`,
+    ),
+  ];
+}

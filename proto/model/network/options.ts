@@ -1,0 +1,47 @@
+// The driver options of networks: which take effect, and which would promise a protection that is missing. All others
+// are stored and ignored.
+
+import type { NetworkSpec } from "../../gen/specs.ts";
+import { BRIDGE_DRIVER, DATAPATH_OPTION, MACVLAN_DRIVER, MTU_OPTION, OVERLAY_DRIVER, PARENT_OPTION } from "./driver.ts";
+
+/** Followed by "_ipv4" or "_ipv6". */
+export const GATEWAY_MODE_OPTION = "com.docker.network.bridge.gateway_mode";
+
+/** Matches KEY=VALUE. Docker applies each of these only with its own driver. */
+const RESTRICTIONS: ReadonlyMap<string, RegExp> = new Map([
+  [BRIDGE_DRIVER, /\.enable_icc=(f|false|0)$|\.host_binding_ipv4=(?!0\.0\.0\.0$)|\.gateway_mode_ipv[46]=isolated$/i],
+  [MACVLAN_DRIVER, /^macvlan_mode=(private|vepa)$/],
+]);
+
+/** For a cluster network. */
+export function effectiveOptions(driver: string): readonly string[] {
+  if (driver === OVERLAY_DRIVER) return [MTU_OPTION, DATAPATH_OPTION];
+  return driver === MACVLAN_DRIVER ? [MTU_OPTION, PARENT_OPTION] : [MTU_OPTION];
+}
+
+export function withEffectiveOptions(spec: NetworkSpec): NetworkSpec {
+  const options = Object.entries(spec.options).filter(([key]) => effectiveOptions(spec.driver).includes(key));
+  return { ...spec, options: Object.fromEntries(options) };
+}
+
+/** Returns why the option is unsafe to ignore, or undefined. */
+export function missingProtection(driver: string, [key, value]: readonly [string, string]): string | undefined {
+  // Docker encrypts whatever the value is.
+  if (key === "encrypted")
+    return "encrypted networks are not supported: remove the option encrypted, and use a VPN between the nodes (such as WireGuard) or TLS in the application";
+  return RESTRICTIONS.get(driver)?.test(`${key}=${value}`) === true
+    ? `the option ${key} is not supported: remove it to run without that protection`
+    : undefined;
+}
+
+/** Names the settings of a valid local network that have no effect. */
+export function localNetworkWarnings({ ipam, ipv6, options }: NetworkSpec): readonly string[] {
+  return [
+    ...Object.entries(options)
+      .filter(([key, value]) => key.startsWith(GATEWAY_MODE_OPTION) && value !== "nat")
+      .map(([key, value]) => `option ${key}=${value} has no effect: the gateway mode is "nat"`),
+    ...ipam
+      .filter(({ subnet }) => !ipv6 && subnet.includes(":"))
+      .map(({ subnet }) => `subnet ${subnet} is not used: IPv6 is not enabled on the network (--ipv6)`),
+  ];
+}

@@ -1,0 +1,28 @@
+// Values of released fields that managers before 0.3.0 reject, and would misread or fail to schedule.
+
+import { type ServiceSpec, UpdateConfig_FailureAction } from "../../gen/specs.ts";
+import type { Feature } from "../features.ts";
+import { FEW_PORTS_MAX } from "../network/port.ts";
+import { DEFAULT_BRIDGE } from "../task/networks.ts";
+import { parseConstraint, parseSpread } from "./constraint.ts";
+
+const USES: Readonly<Record<string, (spec: ServiceSpec) => boolean | undefined>> = {
+  "a constraint that no node can meet": ({ task }) =>
+    task?.placement?.constraints.some((text) => parseConstraint(text).subject.kind === "unknown"),
+  "a placement preference with an unknown key": ({ task }) =>
+    task?.placement?.preferences.some(({ spread }) => parseSpread(spread) === undefined),
+  "reserving a generic resource by name": ({ task }) =>
+    task?.reservations?.generic.some(({ names }) => names.length > 0),
+  "a service on the network bridge": ({ task }) => task?.networks.some(({ target }) => target === DEFAULT_BRIDGE),
+  [`publishing more than ${FEW_PORTS_MAX} ports`]: ({ endpoint }) => (endpoint?.ports.length ?? 0) > FEW_PORTS_MAX,
+  'the rollback failure action "rollback"': ({ rollback }) =>
+    rollback?.failureAction === UpdateConfig_FailureAction.ROLLBACK,
+};
+
+export const NEWER_VALUES: readonly Feature[] = Object.entries(USES).map(([what, uses]) => ({
+  level: 3,
+  what,
+  fields: [],
+  isUsedBy: (spec) => uses(spec) === true,
+  otherwise: "refuse",
+}));
