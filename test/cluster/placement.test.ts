@@ -82,7 +82,7 @@ test("a fully drained cluster reports that no node is available", async () => {
 
 test("rejects an invalid spec with a message and creates no service", async () => {
   const cases: readonly (readonly [readonly string[], RegExp])[] = [
-    [["--constraint", "node.shoe==9", DEMO], /node\.shoe/],
+    [["--constraint", "node.id==a;b", DEMO], /a;b/],
     [["--constraint", "zone", DEMO], /constraint/],
     [["--name", "Bad Name!", DEMO], /name/],
     [["--replicas", "-1", DEMO], /--replicas/],
