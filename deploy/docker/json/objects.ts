@@ -64,13 +64,13 @@ export function metaFields(meta: Meta): Record<string, Json> {
   };
 }
 
-export function serviceJson(service: NormalizedService): Json {
+export function serviceJson(service: NormalizedService, specJson: typeof serviceSpecJson = serviceSpecJson): Json {
   const { updateStatus } = service;
   return {
     ID: service.id,
     ...metaFields(service.meta),
-    Spec: serviceSpecJson(service.spec),
-    ...(service.previousSpec === undefined ? {} : { PreviousSpec: serviceSpecJson(service.previousSpec) }),
+    Spec: specJson(service.spec),
+    ...(service.previousSpec === undefined ? {} : { PreviousSpec: specJson(service.previousSpec) }),
     ...(service.jobStatus === undefined ? {} : { JobStatus: jobStatusJson(service.jobStatus) }),
     Endpoint: endpointJson(service.spec.endpoint, service.endpoint),
     ...(updateStatus === undefined || updateStatus.state === UpdateStatus_State.UNKNOWN
@@ -99,12 +99,12 @@ export function effectiveSettingsJson({ spec }: NormalizedService, cluster: Clus
   };
 }
 
-export function taskJson(task: NormalizedTask): Json {
+export function taskJson(task: NormalizedTask, specJson: typeof taskSpecJson = taskSpecJson): Json {
   const { container } = task.status;
   return {
     ID: task.id,
     ...metaFields(task.meta),
-    Spec: taskSpecJson(task.spec),
+    Spec: specJson(task.spec),
     ServiceID: task.serviceId,
     Slot: task.slot,
     NodeID: task.nodeId,

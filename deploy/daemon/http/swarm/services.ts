@@ -26,7 +26,7 @@ import type { Backend, Routes } from "../route.ts";
 import { mutationRoute, versionOf } from "./request.ts";
 import { changedSpec } from "./changed-spec.ts";
 import { networksById } from "./networks-by-id.ts";
-import { withRequestedOrders, withUnsetOrders } from "./orders.ts";
+import { withRequestedOrders, withUnsetOrders, withoutPlaceholder } from "./orders.ts";
 import { imageVolumesOf, withImagePinned } from "./pinned.ts";
 import { settledService, withoutPastUpdate } from "./progress.ts";
 
@@ -77,7 +77,7 @@ async function create(request: ApiRequest, backend: Backend): Promise<ApiRespons
 async function update(request: ApiRequest, backend: Backend): Promise<ApiResponse> {
   const { control } = backend;
   const version = versionOf(request);
-  const body = await request.json();
+  const body = withoutPlaceholder(await request.json(), request);
   const ignored = serviceWarnings(body);
   const requested = await withNetworkIds(readServiceSpec(body), request, backend);
   const before = normalizeService(await control.getService({ ref: request.ref }, request));

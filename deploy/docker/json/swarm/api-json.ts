@@ -34,13 +34,10 @@ export function apiServiceJson(
   service: NormalizedService,
   { withDefaults }: { readonly withDefaults: boolean },
 ): JsonObject {
-  const { previousSpec, spec } = service;
-  const Spec = apiSpecJson(spec);
-  const json = {
-    ...(serviceJson(service) as JsonObject),
-    Spec: withDefaults ? withInsertedDefaults(Spec) : Spec,
-    ...(previousSpec === undefined ? {} : { PreviousSpec: apiSpecJson(previousSpec) }),
-  };
+  const { spec } = service;
+  const shown = serviceJson(service, apiSpecJson) as JsonObject & { readonly Spec: JsonObject };
+  const { Spec } = shown;
+  const json = withDefaults ? { ...shown, Spec: withInsertedDefaults(Spec) } : shown;
   // Docker allocates an endpoint only for a service that has ports or virtual IPs.
   const { mode, ports } = spec.endpoint;
   const hasEndpoint = ports.length > 0 || (mode === EndpointSpec_Mode.VIP && spec.task.networks.length > 0);
@@ -64,10 +61,10 @@ export function apiTaskJson(task: NormalizedTask, { forms, networks }: TaskConte
     // The ingress network has IPv6 unasked, and monitors would count a task once for each address.
     return { Network: attachedJson(network), Addresses: network.spec.ingress ? addresses.slice(0, 1) : addresses };
   });
-  const { NodeID, Slot, ...json } = taskJson(task) as JsonObject;
-  const Spec = apiTaskSpecJson(task.spec, forms.get(task.serviceId)?.edits ?? []);
+  const edits = forms.get(task.serviceId)?.edits ?? [];
+  const { NodeID, Slot, ...json } = taskJson(task, (spec) => apiTaskSpecJson(spec, edits)) as JsonObject;
   return mergeJson(
-    { ...json, Spec, ...compact({ Slot, NodeID }) },
+    { ...json, ...compact({ Slot, NodeID }) },
     {
       Labels: {},
       Status: { Message: task.status.message, PortStatus: {} },

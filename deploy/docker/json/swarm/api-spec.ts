@@ -23,7 +23,7 @@ const PLACEMENT = ["TaskTemplate", "Placement"];
 const PRIVILEGES = ["TaskTemplate", "ContainerSpec", "Privileges"];
 const IMAGE = ["TaskTemplate", "ContainerSpec", "Image"];
 
-const UPDATE_DEFAULTS = {
+export const UPDATE_DEFAULTS: JsonObject = {
   Parallelism: DEFAULTS.updateParallelism,
   FailureAction: "pause",
   Monitor: DEFAULTS.updateMonitorMs * NS_PER_MS,

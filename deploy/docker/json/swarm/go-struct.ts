@@ -29,7 +29,8 @@ export const stringLists: Member = (parent, key) => {
 };
 
 export function omitEmpty(member: Member): Member {
-  return (parent, key, options) => compact({ value: member(parent, key, options) })["value"];
+  return (parent, key, options) =>
+    parent.has(key) ? compact({ value: member(parent, key, options) })["value"] : undefined;
 }
 
 /** A pointer keeps a zero value. A nil pointer is encoded as `nil`, or omitted. */

@@ -24,7 +24,8 @@ export function withValueAt(
     return isObject(inner) ? { ...json, [key]: withValueAt(inner, rest, value) } : json;
   }
   if (value !== undefined) return { ...json, [key]: value };
-  return Object.fromEntries(Object.entries(json).filter(([other]) => other !== key));
+  const { [key]: _removed, ...others } = json;
+  return others;
 }
 
 /** Deep-merges `more` into `json`. */

@@ -4,7 +4,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Query } from "../../../../../deploy/daemon/http/server/query.ts";
 import type { ApiRequest } from "../../../../../deploy/daemon/http/server/request.ts";
-import { withRequestedOrders, withUnsetOrders } from "../../../../../deploy/daemon/http/swarm/orders.ts";
+import {
+  withRequestedOrders,
+  withUnsetOrders,
+  withoutPlaceholder,
+} from "../../../../../deploy/daemon/http/swarm/orders.ts";
 import { Fields } from "../../../../../deploy/docker/json/fields.ts";
 import { apiSpecJson } from "../../../../../deploy/docker/json/swarm/api-spec.ts";
 import { valueAt } from "../../../../../deploy/docker/json/swarm/json-paths.ts";
@@ -29,4 +33,16 @@ test("stop-first in a returned spec is a request from the Docker CLI, and an ech
   const orderFrom = (agent: string): unknown =>
     withRequestedOrders(UNORDERED, { request: requestOf(agent), body, requested: readServiceSpec(body) }).update.order;
   assert.deepEqual([CLI, SDK].map(orderFrom), [UpdateConfig_Order.STOP_FIRST, undefined]);
+});
+
+test("the Docker CLI gets update settings without an order to change, and unchanged ones are not stored", () => {
+  const [bare, request] = [readServiceSpec(Fields.of({})), requestOf(CLI)];
+  const shown = Fields.of(withUnsetOrders({ Spec: apiSpecJson(bare) }, bare, request)["Spec"]);
+  const config = shown.object("UpdateConfig").json;
+  assert.partialDeepStrictEqual(config, { Parallelism: 1, Order: "" });
+  assert.equal(withoutPlaceholder(shown, request).has("UpdateConfig"), false);
+  assert.equal(
+    withoutPlaceholder(Fields.of({ UpdateConfig: { ...config, Delay: 1 } }), request).has("UpdateConfig"),
+    true,
+  );
 });
