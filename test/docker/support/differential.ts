@@ -17,7 +17,7 @@ export interface Daemons {
 
 export interface Comparison<Input> {
   readonly inputs: fc.Arbitrary<Input>;
-  /** TSSWARM_TEST_RUNS overrides it. */
+  /** TSSWARM_TEST_RUNS overrides it, unless it is 1 for a fixed input. */
   readonly runs: number;
   /** Returns the JSON to compare, without generated IDs and timestamps. `name` is unique to the input. */
   readonly observe: (api: ApiClient, input: Input, name: string) => Promise<unknown>;
@@ -40,7 +40,7 @@ export async function assertSameAsDocker<Input>(daemons: Daemons, comparison: Co
   const { inputs, observe, runs, expected = {} } = comparison;
   const patterns = Object.values(expected).flat();
   const reports = new Map<string, string>();
-  for (const input of fc.sample(inputs, numberInEnv("TSSWARM_TEST_RUNS") ?? runs)) {
+  for (const input of fc.sample(inputs, runs === 1 ? 1 : (numberInEnv("TSSWARM_TEST_RUNS") ?? runs))) {
     const name = `generated-${++inputCount}`;
     const [docker, tsswarm] = await Promise.all([
       observe(daemons.docker, input, name),
