@@ -3,7 +3,7 @@
 
 import { existsSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
-import { join, posix } from "node:path";
+import { dirname, join, posix } from "node:path";
 import { invalid } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
@@ -25,13 +25,27 @@ export function isDockerdInstalled(): boolean {
   return PROGRAM_DIRS.some((dir) => existsSync(join(dir, "dockerd")));
 }
 
+function pathsIn(stateDir: string): DockerPaths {
+  return {
+    volumes: join(stateDir, "volumes"),
+    containers: join(stateDir, "logs"),
+    root: join(stateDir, "docker-root"),
+    hasDockerd: isDockerdInstalled,
+  };
+}
+
 /** Throws InvalidArgument if a source does not exist. */
 export async function withDockerPaths(
   mounts: readonly Mount[],
-  { dockerPaths: paths, logger }: { readonly dockerPaths?: DockerPaths | undefined; readonly logger: Logger },
+  {
+    dir: containersDir,
+    dockerPaths,
+    logger,
+  }: { readonly dir: string; readonly dockerPaths?: DockerPaths | undefined; readonly logger: Logger },
 ): Promise<readonly Mount[]> {
   const mapped = mounts.filter(({ bindMapped }) => bindMapped);
-  if (mapped.length === 0 || paths === undefined) return mounts;
+  if (mapped.length === 0) return mounts;
+  const paths = dockerPaths ?? pathsIn(dirname(containersDir));
   if (paths.hasDockerd()) {
     for (const mount of mapped) logger.warn(dockerdWarning(mount));
     return mounts;

@@ -58,6 +58,21 @@ test("a service stays on its pinned digest, also on nodes that join later, until
   assert.deepEqual(await versions(await lab.untilRunning("web", 3)), ["one", "one", "one"]);
 });
 
+test("a worker gets a mounted image from the registry or from the node that made it, and cannot remove it", async () => {
+  await lab.run("run", "--name", "maker", "--network", "none", "tsswarm/demo:1", "sh", "-c", "echo made > /version");
+  await lab.run("commit", "maker", "made:1");
+  registry.mock.content.add("team/data", "1", runningImage("pulled"));
+  const mounts = ["src=made:1,dst=/made", `src=${registry.host}/team/data:1,dst=/version,image-subpath=version`];
+  const flags = [...mounts.flatMap((mount) => ["--mount", `type=image,${mount}`]), "--constraint", "node.hostname==w1"];
+  await lab.create("mounting", ...flags, ...QUICK, "tsswarm/demo:1");
+  await lab.untilRunning("mounting", 1);
+  assert.equal(await lab.run("exec", "mounting.1", "cat", "/made/version", "/version"), "made\npulled");
+  const id = (await lab.run("image", "inspect", "--format", "{{.Id}}", "made:1")).trim();
+  const removal = await lab.tsswarm("w1", ["image", "rm", "--force", id]);
+  assert.match(removal.stderr, /cannot be forced.* using it/);
+  await lab.run("service", "rm", "mounting");
+});
+
 test("an image on any node runs on every node without the registry, and the service is created with a warning", async () => {
   await registry.down();
   await lab.run("service", "update", "--force", "web");

@@ -22,6 +22,7 @@ const dockerPaths = {
   root: join(bed.base, "docker-root"),
   hasDockerd: () => false,
 };
+const deps = { dir: join(state, "engine"), dockerPaths, logger };
 const { close, create, engine, run, volumes } = await openEngine(bed, "state", { dockerPaths });
 const data = await createVolume("data");
 mkdirSync(join(state, "logs/abc"), { recursive: true });
@@ -82,18 +83,18 @@ test("a path cannot lead to other state, and a missing one is not created", asyn
     /does not exist: \/var\/lib\/docker\/volumes\/none\/_data, which is/,
   );
   const creating = { ...bind("/volumes/none"), bindCreateSrc: true, bindMapped: true };
-  await assert.rejects(withDockerPaths([creating], { dockerPaths, logger }), /does not exist/);
+  await assert.rejects(withDockerPaths([creating], deps), /does not exist/);
   assert.equal(existsSync(join(state, "volumes/none")), false);
 });
 
 test("a bind is literal with the label, from an earlier release, and with a warning where dockerd is installed", async () => {
   const mounts = [{ ...bind("/volumes"), bindCreateSrc: true }];
   const labelled = await create("true", { container: { mounts, labels: { "tsswarm.docker-paths": "literal" } } });
-  assert.deepEqual(await withDockerPaths(labelled.view().config.container.mounts, { dockerPaths, logger }), mounts);
-  assert.deepEqual(await withDockerPaths(mounts, { dockerPaths, logger }), mounts);
+  assert.deepEqual(await withDockerPaths(labelled.view().config.container.mounts, deps), mounts);
+  assert.deepEqual(await withDockerPaths(mounts, deps), mounts);
   const mapped = [{ ...bind("/volumes"), bindMapped: true }];
   const hasDockerd = (): boolean => true;
-  assert.deepEqual(await withDockerPaths(mapped, { dockerPaths: { ...dockerPaths, hasDockerd }, logger }), mapped);
+  assert.deepEqual(await withDockerPaths(mapped, { ...deps, dockerPaths: { ...dockerPaths, hasDockerd } }), mapped);
   const spec = { ...ContainerSpec.create(), mounts };
   assert.match(mountWarnings(spec, hasDockerd).join(), /docker\/volumes shows Docker's data and none of tsswarm's/);
   assert.deepEqual(mountWarnings(spec, dockerPaths.hasDockerd), []);

@@ -4,6 +4,8 @@ import { sanitizeText } from "../../../proto/base/sanitize.ts";
 import { systemRandom } from "../../../proto/base/random.ts";
 import type { DeployOptions, PlannedStep, StackSpec } from "../../../proto/gen/stacks.ts";
 import { newId } from "../../../proto/model/ids.ts";
+import { imagesOf } from "../../../proto/model/image/mounted-images.ts";
+import { normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { Action } from "../../../proto/model/service/stack.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { stackMessages } from "../../../proto/rpc/stack-messages.ts";
@@ -25,7 +27,9 @@ export async function deploy(context: Context, name: string, flags: DeployFlags)
   const { stack, unchecked } = await prepare(context, name, flags);
   const { prune = false, timeout: timeoutMs = 0 } = flags;
   const requestId = newId(systemRandom);
-  const images = stack.services.map(({ spec }) => spec?.task?.container?.image ?? "");
+  const images = stack.services
+    .flatMap(({ spec }) => imagesOf(normalizeServiceSpec(spec).task.container))
+    .map(({ image }) => image);
   const logins = flags.withRegistryAuth === true ? { logins: await credentialsToSend(context, images) } : undefined;
   await send(context, stack, { requestId, prune, timeoutMs, logins, noRollback: flags.rollback === false });
   await followDeployment(context, { stack: name, requestId }, { ...flags, unchecked });

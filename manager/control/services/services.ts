@@ -27,6 +27,7 @@ import {
 } from "../../../proto/model/objects.ts";
 import { isIngressPort } from "../../../proto/model/network/port.ts";
 import { SERVICE_MODES, modeOf, replicasOf } from "../../../proto/model/service/mode.ts";
+import { dockerPathWarnings } from "../../../proto/model/volume/docker-paths.ts";
 import { mergeVolumePolicy } from "../../../proto/model/volume/policy.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { liveService, liveServiceNamed } from "../../store/lookups.ts";
@@ -44,6 +45,7 @@ import { resolve } from "../resolve.ts";
 import { checkConflicts, networkWarnings, withNetworkIds } from "./networks.ts";
 import { noEffectWarnings } from "./no-effect.ts";
 import { type RollbackDeps, withEffectiveDigest, withSupportedDigest } from "./image.ts";
+import { withEffectiveMounts } from "./mounts.ts";
 import { addServiceCredentials, checkedCredentials } from "./credentials.ts";
 import { serviceWithCounts } from "./counts.ts";
 import { checkImageVolumes, storageWarnings } from "./storage-warnings.ts";
@@ -64,7 +66,7 @@ export async function createService(
   request: CreateServiceRequest,
   context: CallContext,
 ): Promise<CreateServiceResponse> {
-  const requested = mergeVolumePolicy(checkedSpec(request), undefined);
+  const requested = withEffectiveMounts(mergeVolumePolicy(checkedSpec(request), undefined), { before: undefined });
   const logins = checkedCredentials(request.login === undefined ? [] : [request.login], deps.random);
   const id = newId(deps.random);
   const revisionId = newId(deps.random);
@@ -138,6 +140,7 @@ export function warningsOf(view: ReadTx, spec: NormalizedServiceSpec, imageVolum
     ...logWarnings(view, spec),
     ...storageWarnings(view, spec, imageVolumes),
     ...homeWarnings(view, spec),
+    ...dockerPathWarnings(spec.task.container),
   ];
 }
 
