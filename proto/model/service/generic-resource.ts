@@ -1,8 +1,10 @@
 // Docker's generic resources. A node declares a count (`gpu=4`) or named items (`gpu=UUID1`, `gpu=UUID2`), a service
 // requests a count (or names, through Docker's API), and the container learns its share from environment variables.
+// An item that is named after a CDI device (`gpu=nvidia.com/gpu=0`) also gives the container that device.
 
 import { SwarmError } from "../../base/errors.ts";
 import type { GenericResource } from "../../gen/specs.ts";
+import { isCdiName } from "../task/device.ts";
 
 const KIND = /^[a-zA-Z0-9](?:[a-zA-Z0-9_.-]{0,61}[a-zA-Z0-9])?$/;
 const NAME = /^[a-zA-Z0-9](?:[a-zA-Z0-9_.:/-]{0,126}[a-zA-Z0-9])?$/;
@@ -28,7 +30,11 @@ export function parseNodeResources(texts: readonly string[]): readonly GenericRe
       kinds.set(kind, { kind, count: countOf(text, value), names: [] });
       continue;
     }
-    if (!NAME.test(value)) throw invalid(text, `${JSON.stringify(value.slice(0, 80))} is not a valid name`);
+    const isDevice = isCdiName(value);
+    if (isDevice && kinds.values().some(({ names }) => names.includes(value)))
+      throw invalid(text, `${value} is declared twice`);
+    if (!isDevice && !NAME.test(value))
+      throw invalid(text, `${JSON.stringify(value.slice(0, 80))} is not a valid name`);
     if (before !== undefined && before.names.length === 0)
       throw invalid(text, `${kind} is already declared as a number; a kind has either one number or a list of names`);
     if (before?.names.includes(value) === true) throw invalid(text, `${value} is declared twice`);

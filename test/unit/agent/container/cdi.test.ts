@@ -9,6 +9,7 @@ import { requestedEdits } from "../../../../agent/container/cdi/requests.ts";
 import { type DeviceFlags, deviceFields } from "../../../../deploy/cli/container/flags/devices.ts";
 import { deviceRequestsJson, readDeviceRequests } from "../../../../deploy/docker/json/container/device-requests.ts";
 import { Fields } from "../../../../deploy/docker/json/fields.ts";
+import { parseNodeResources } from "../../../../proto/model/service/generic-resource.ts";
 
 const base = mkdtempSync(join(tmpdir(), "tsswarm-cdi-"));
 after(() => rmSync(base, { recursive: true }));
@@ -84,4 +85,11 @@ test("an edit that cannot be applied is an error instead of being skipped", asyn
     const file = `{cdiVersion: 0.7.0, kind: a.com/b, devices: [{name: c, containerEdits: {${edits}}}]}`;
     await assert.rejects(selected({ "etc/a.yaml": file }, { device: ["a.com/b=c"] }), message);
   }
+});
+
+test("a node declares a CDI device only once, even under two kinds", () => {
+  assert.deepEqual(parseNodeResources(["gpu=a.com/b=0,gpu=a.com/b=1"]), [
+    { kind: "gpu", count: 0, names: ["a.com/b=0", "a.com/b=1"] },
+  ]);
+  assert.throws(() => parseNodeResources(["gpu=a.com/b=0", "card=a.com/b=0"]), /a.com\/b=0 is declared twice/);
 });
