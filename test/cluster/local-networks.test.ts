@@ -72,6 +72,15 @@ test("the CLI creates a network with custom IPv4 and IPv6 addresses", async () =
   assert.deepEqual(await api.ok(`GET /networks?${filtersQuery({ dangling: ["1"] })}`), []);
 });
 
+test("a network reads back as it was sent and can be created again from that, and the CLI adds the gateway", async () => {
+  await here.network("own", { EnableIPv6: true, IPAM: { Config: [{ Subnet: "10.55.0.0/24" }] } });
+  const network = await api.ok<{ IPAM: { Config: object[] } }>("GET /networks/own");
+  assert.deepEqual(network.IPAM.Config[0], { Subnet: "10.55.0.0/24" });
+  assert.equal(await lab.run("network", "inspect", "-f", "{{(index .IPAM.Config 0).Gateway}}", "own"), "10.55.0.1\n");
+  await api.ok("DELETE /networks/own");
+  await api.ok("POST /networks/create", network);
+});
+
 test("ports answer on the addresses they were published on, and are released afterwards", async () => {
   await here.network("app");
   const ports = [{ HostPort: "8080" }, { HostPort: "8081", HostIp: "127.0.0.1" }, { HostPort: "8080-8090" }, {}];

@@ -3,7 +3,7 @@
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { type IpRange, covers, overlaps, printAddress, printCidr, toIpRange } from "../../../proto/base/ip.ts";
 import { type AddressPool, IpamConfig, type NetworkSpec } from "../../../proto/gen/specs.ts";
-import { withIpamDefaults, isHostAddress, splitSubnet } from "../../../proto/model/network/ipam.ts";
+import { LOCAL_POOL_V6, withIpamDefaults, isHostAddress, splitSubnet } from "../../../proto/model/network/ipam.ts";
 import { printPools } from "../../../proto/model/network/pools.ts";
 
 /**
@@ -12,7 +12,7 @@ import { printPools } from "../../../proto/model/network/pools.ts";
  */
 const DEFAULT_POOLS: Readonly<Record<32 | 128, readonly AddressPool[]>> = {
   32: ["172.18.0.0/15", "172.20.0.0/14", "172.24.0.0/13", "192.168.0.0/16"].map((base) => ({ base, size: 20 })),
-  128: [{ base: "fd00:254:100::/48", size: 64 }],
+  128: [{ base: LOCAL_POOL_V6, size: 64 }],
 };
 
 export interface UsedSubnet {

@@ -10,7 +10,7 @@ import { collectPages } from "../../../proto/rpc/pages.ts";
 import { auxiliaryWarnings } from "../../../proto/model/network/ipam.ts";
 import { type ListedNetwork, networkMetadataJson, networkJson } from "../../docker/json/network.ts";
 import type { Json } from "../../docker/json/value.ts";
-import { filtersQuery } from "./query.ts";
+import { OWN_FORM, filtersQuery } from "./query.ts";
 import { type Transports, daemonStatus, httpIfServed } from "./transports.ts";
 
 /** The daemon waits up to a minute for stopping tasks before it rejects a removal. */
@@ -30,7 +30,9 @@ export class NetworkClient {
   ): Promise<readonly ListedNetwork[]> {
     const http = await httpIfServed(this.#transports);
     if (http === undefined) return listClusterNetworks(this.#transports, filters);
-    return http.call("GET /networks", { query: { filters: filtersQuery(filters), "cluster-view": clusterView } });
+    return http.call("GET /networks", {
+      query: { filters: filtersQuery(filters), "cluster-view": clusterView, ...OWN_FORM },
+    });
   }
 
   async inspect(
@@ -40,7 +42,7 @@ export class NetworkClient {
     const { control, http, signal } = this.#transports;
     const clusterRef = await this.#clusterRef(ref);
     if (clusterRef === undefined)
-      return { json: await (await http()).call("GET /networks/{ref}", on(ref)), warnings: [] };
+      return { json: await (await http()).call("GET /networks/{ref}", { ...on(ref), query: OWN_FORM }), warnings: [] };
     const details = await (await control()).getNetwork({ ref: clusterRef }, { signal });
     const omitted = details.tasksOmitted > 0 ? [`${details.tasksOmitted} more tasks are not shown`] : [];
     return { json: networkJson(details, options), warnings: [...details.warnings, ...omitted] };

@@ -9,6 +9,7 @@ import {
   parseCidr,
   printAddress,
   printCidr,
+  toIpRange,
 } from "../../base/ip.ts";
 import type { IpamConfig, NetworkSpec } from "../../gen/specs.ts";
 
@@ -18,6 +19,9 @@ const MTU_MIN_IPV6 = 1_280;
 
 /** Allowed prefix lengths. A smaller subnet has no room for a gateway, a service and a task. */
 export const PREFIX = { 32: { min: 8, max: 29 }, 128: { min: 32, max: 125 } } as const;
+
+/** The default IPv6 pool of local networks. It is reserved, but a local network may request a part of it. */
+export const LOCAL_POOL_V6 = "fd00:254:100::/48";
 
 const RESERVED_SUBNETS: readonly (readonly [subnet: string, what: string])[] = [
   ["0.0.0.0/8", "unspecified addresses"],
@@ -106,6 +110,7 @@ function subnetProblem(subnet: IpRange, { ipv6, isLocal }: SubnetRules): string 
   if (subnet.prefix < min || subnet.prefix > max) return `its prefix must be from /${min} to /${max}`;
   if (subnet.bits === 128 && !ipv6 && isLocal !== true)
     return "it is an IPv6 subnet, but IPv6 is not enabled on the network: set ipv6 (--ipv6)";
+  if (isLocal === true && covers(toIpRange(LOCAL_POOL_V6), subnet)) return "";
   for (const [text, what] of RESERVED_SUBNETS) {
     const reserved = parseCidr(text);
     if (reserved !== undefined && overlaps(reserved, subnet)) return `it overlaps ${what} (${text})`;

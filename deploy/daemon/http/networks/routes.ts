@@ -13,6 +13,7 @@ import { createClusterNetwork, createLocalNetwork, pruneNetworks, removeNetwork 
 import { empty, json } from "../server/response.ts";
 import type { ApiRequest } from "../server/request.ts";
 import type { Backend, CheckedRoute, Routes } from "../route.ts";
+import { dockerNetworkFields } from "./docker-form.ts";
 
 /** Only the tsswarm CLI sends `cluster-view`. */
 const list: CheckedRoute<"GET /networks"> = async (request, backend) => {
@@ -23,7 +24,7 @@ const list: CheckedRoute<"GET /networks"> = async (request, backend) => {
     request,
   );
   // Before API 1.28 the list included the containers.
-  return json(found.map((each) => scopedJson(each, version < 28 ? containersJson(each, backend) : {})));
+  return json(found.map((each) => scopedJson(each, version < 28 ? containersJson(each, backend) : {}, request)));
 };
 
 export const NETWORK_ROUTES: Routes = {
@@ -31,7 +32,7 @@ export const NETWORK_ROUTES: Routes = {
   "GET /networks/": list,
   "GET /networks/{ref}": async (request, backend) => {
     const network = await findNetwork(backend, lookupOf(request), request);
-    const shown = scopedJson(network, containersJson(network, backend));
+    const shown = scopedJson(network, containersJson(network, backend), request);
     if (!request.query.boolean("verbose") || network.scope === "local" || backend.role() !== "manager")
       return json(shown);
     const details = await backend.control.getNetwork({ ref: network.id }, request);
@@ -83,8 +84,10 @@ function lookupOf({ query, ref }: ApiRequest): { readonly ref: string; readonly 
   return { ref, scope };
 }
 
-function scopedJson(network: KnownNetwork, containers: JsonObject): ListedNetwork & JsonObject {
-  return { ...networkMetadataJson(network, network.auxiliary), Scope: network.scope, Containers: containers };
+/** Only the tsswarm CLI sends `tsswarm-form`. */
+function scopedJson(network: KnownNetwork, containers: JsonObject, { query }: ApiRequest): ListedNetwork & JsonObject {
+  const shown = { ...networkMetadataJson(network, network.auxiliary), Scope: network.scope, Containers: containers };
+  return query.boolean("tsswarm-form") ? shown : { ...shown, ...dockerNetworkFields(shown, network) };
 }
 
 function containersJson(network: KnownNetwork, backend: Backend): JsonObject {
