@@ -75,6 +75,8 @@ export interface AgentOptions {
   readonly logins?: Pick<ClusterCredentials, "take">;
   /** Receives the cluster's Redis setting, or undefined if there is none. */
   readonly onRedis?: ((setting: RedisSetting | undefined) => void) | undefined;
+  /** Called repeatedly once all managers are of a release that reads JSON logs. */
+  readonly allowJsonLogs?: (() => void) | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -317,6 +319,7 @@ export class Agent {
             volumes: this.#options.volumes,
             logins: this.#options.logins,
             onRedis: this.#options.onRedis,
+            allowJsonLogs: this.#options.allowJsonLogs,
             clock,
             onPace: (periodMs) => {
               this.#heartbeatMs = periodMs;

@@ -26,6 +26,7 @@ import type { Builder } from "./builder/types.ts";
 import { ClusterCredentials } from "./cluster-credentials.ts";
 import { hostDnsServers } from "./container/host-files.ts";
 import { readCdiCatalog } from "./container/cdi/catalog.ts";
+import { ContainerLogs } from "./container/logs/logs.ts";
 import { createPreparer } from "./container/prepare.ts";
 import { describeNode } from "./describe.ts";
 import { ContainerEngine } from "./engine/engine.ts";
@@ -110,6 +111,7 @@ export interface AgentComponents {
   readonly logins: ClusterCredentials;
   /** The sink for the cluster's Redis. */
   readonly redis: RedisSink;
+  readonly logs: ContainerLogs;
   readonly volumes: LocalVolumes;
   readonly volumeReporter: VolumeReporter;
   /** This node's part of the cluster's networks. */
@@ -149,6 +151,8 @@ export async function openAgentComponents(
     random,
     logger: logger.child("redis"),
   });
+  const isMember = (): boolean => existsSync(join(stateDir, "node"));
+  const logs = ContainerLogs.open({ stateDir, isMember, clock, random, signal, logger: logger.child("logs") });
   const nodeHostname = hostname();
   const describe = async (): Promise<NodeDescription> =>
     describeNode({
@@ -210,7 +214,7 @@ export async function openAgentComponents(
     onChange: () => peers.tracker.changed(),
     named: () => executor.imagesNamed(),
     needed: clusterNeeds({
-      isMember: () => existsSync(join(stateDir, "node")),
+      isMember,
       querySoleManager: options.querySoleManager,
       queryLeader: (held, until) => peers.tracker.needed(held, until),
       tasks: () => executor.taskImages(),
@@ -273,6 +277,7 @@ export async function openAgentComponents(
     runtime: openContainerRuntime({ clock, cgroups }),
     images: new ImageProvider({ images, registries, peers, loginsFor, clock, logger: logger.child("images") }),
     volumes,
+    logs,
     runDir: join(runDir, "s"),
     cgroupParent,
     compose: createPreparer({
@@ -311,6 +316,7 @@ export async function openAgentComponents(
   await images.open(signal);
   await volumes.open();
   await localNetworks.open(signal);
+  await logs.recover([join(stateDir, "containers"), join(stateDir, "engine")]);
   await engine.open();
   await shipper.open();
   const files = new ContainerFiles({ dir: join(stateDir, "copies"), images, clock });
@@ -339,6 +345,7 @@ export async function openAgentComponents(
     files,
     images,
     logins,
+    logs,
     redis,
     peers,
     lookup,

@@ -65,6 +65,7 @@ export interface SessionOptions {
   readonly logins?: Pick<ClusterCredentials, "take"> | undefined;
   /** Receives the cluster's Redis setting, or undefined if there is none. */
   readonly onRedis?: ((setting: RedisSetting | undefined) => void) | undefined;
+  readonly allowJsonLogs?: (() => void) | undefined;
   /** If absent, this node does not watch networks. */
   readonly networks?: NetworkLink | undefined;
   /** If absent, this node does not share images with other nodes. */
@@ -205,7 +206,8 @@ async function sendHeartbeats(options: SessionOptions, sessionId: string, signal
   let timeoutMs = REPLY_TIMEOUT_MS;
   for (;;) {
     const paths = options.networks?.follower.pathReport?.();
-    const { periodMs } = await options.client.heartbeat({ sessionId, paths }, { signal, timeoutMs });
+    const { allowsJsonLogs, periodMs } = await options.client.heartbeat({ sessionId, paths }, { signal, timeoutMs });
+    if (allowsJsonLogs === true) options.allowJsonLogs?.();
     const paceMs = Math.min(HEARTBEAT_MS_MAX, Math.max(HEARTBEAT_MS_MIN, periodMs));
     timeoutMs = Math.min(REPLY_TIMEOUT_MS, Math.max(HEARTBEAT_TIMEOUT_MS_MIN, paceMs * 2));
     options.onPace(paceMs);

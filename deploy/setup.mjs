@@ -65,6 +65,10 @@ const UNPACKED = {
   ],
   dockerd: ["docker.io", "docker-cli", "containerd"],
   runc: ["runc"],
+  "log-collectors": [
+    ...["rsyslog", "libestr0", "libfastjson4", "systemd", "libsystemd-shared"],
+    ...["libkmod2", "libip4tc2", "libapparmor1", "libseccomp2"],
+  ],
   ansible: [
     ...["ansible", "ansible-core"],
     ...["jinja2", "jsondiff", "markupsafe", "packaging", "resolvelib"].map((name) => `python3-${name}`),
@@ -87,7 +91,7 @@ const TOOLS = {
   cluster: ["prometheus", "postgresql"],
   network: ["image-peers", "firewalls"],
   images: ["registry-tools", "build-peers"],
-  docker: ["dockerd", "runc", "ansible", "postgresql"],
+  docker: ["dockerd", "log-collectors", "runc", "ansible", "postgresql"],
   stateful: ["postgresql", "etcd", "rabbitmq"],
   vm: ["postgresql"],
   bench: ["registry-tools", "build-peers", "image-peers"],

@@ -20,6 +20,8 @@ export {
   type ReadLogsOptions,
   readLogs,
 } from "./container/log-reader.ts";
+export { checkLogAttrs } from "./container/log-attrs.ts";
+export { type DatagramClient, connectDatagram } from "./datagram.ts";
 export { tryWatch } from "./container/log-watcher.ts";
 export { resumeLog } from "./container/log-resume.ts";
 export { STDIN_ANNOTATION } from "./container/plan.ts";

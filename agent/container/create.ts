@@ -1,26 +1,22 @@
 // Creates a container up to the start barrier: addresses and ports, volumes, files, runtime spec, namespaces and
 // network interfaces. It reports progress so that unit.ts can clean up if a later step fails.
 
-import { join } from "node:path";
 import type { Container, LogOptions, RuntimeSpec } from "../../native/index.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { signalNumber } from "../../proto/base/signals.ts";
-import { logLimits } from "../../proto/model/task/log-driver.ts";
 import type { ContainerSpec } from "../../proto/gen/specs.ts";
 import type { Reservation } from "../network/request.ts";
 import { withDockerPaths } from "./docker-paths.ts";
-import { LOG_FILE } from "./files.ts";
 import { type HealthCheck, healthCheckOf } from "./health/config.ts";
 import { writeHealth } from "./health/file.ts";
 import { withLayers } from "./image-mounts.ts";
 import type { ContainerImage, ContainerDeps } from "./deps.ts";
+import { DISCARD_LOG } from "./logs/logs.ts";
 import { type ContainerRecord, writeRecord } from "./record.ts";
 import type { ContainerRequest } from "./request.ts";
 import { withVolumes } from "./volumes.ts";
 
 const SIGTERM = 15;
-/** Discards the output, without rotation. */
-const DISCARD_LOG: LogOptions = { path: "/dev/null", maxBytes: 0, maxFiles: 1 };
 
 export interface CreateContainerOptions {
   readonly deps: ContainerDeps;
@@ -74,7 +70,7 @@ export async function createContainer(options: CreateContainerOptions, signal: A
       runDir: deps.runDir,
       spec: runtimeSpec,
       layers: image.layers,
-      log: logOf(spec, dir),
+      log: request.isTrial === true ? DISCARD_LOG : await prepareLog(options, runtimeSpec),
       isDurable: request.isLasting === true,
     },
     signal,
@@ -98,9 +94,19 @@ export function prepareContainer(
   return deps.compose({ request, image, cgroupParent, hostname, dir, addresses, hasNames, onHostNetwork });
 }
 
-function logOf(spec: ContainerSpec, dir: string): LogOptions {
-  const bounds = logLimits(spec);
-  return bounds === undefined ? DISCARD_LOG : { path: join(dir, LOG_FILE), ...bounds };
+function prepareLog(
+  { deps, dir, image, request }: CreateContainerOptions,
+  { process }: RuntimeSpec,
+): Promise<LogOptions> {
+  const { id, spec, title } = request;
+  const { name, labels } = request.logged ?? { name: title, labels: spec.labels };
+  return deps.logs.prepare(
+    {
+      ...{ id, dir, name, imageId: image.id, imageName: spec.image, hostname: deps.hostname },
+      ...{ labels: { ...image.config.config?.Labels, ...labels }, env: process.env, args: process.args },
+    },
+    spec,
+  );
 }
 
 /** The requested signal, or else the image's, or else SIGTERM. */

@@ -7,6 +7,7 @@ import type { LocalVolumes } from "../volume/local.ts";
 import type { RequestedImage } from "../image/provide.ts";
 import type { NetworkAttachRequest, NetworkRequest, Reservation } from "../network/request.ts";
 import type { DockerPaths } from "./docker-paths.ts";
+import type { ContainerLogs } from "./logs/logs.ts";
 import type { ContainerRequest } from "./request.ts";
 import type { ImageConfig } from "./spec/process.ts";
 
@@ -15,6 +16,7 @@ export interface ContainerDeps {
   readonly images: ContainerImages;
   readonly network: ContainerNetwork;
   readonly volumes: ContainerVolumes;
+  readonly logs: Pick<ContainerLogs, "prepare" | "pathOf" | "dirOf" | "ended" | "remove" | "allowJson">;
   /** If absent, binds of Docker's directories are literal. */
   readonly dockerPaths?: DockerPaths | undefined;
   /** `<state>/containers`. */

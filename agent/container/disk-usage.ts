@@ -8,6 +8,8 @@ export async function containerUsage(
   container: {
     readonly id: string;
     readonly dir: string;
+    /** Undefined if the log is in `dir`. */
+    readonly logDir: string | undefined;
     /** The display name. */
     readonly name: string;
     readonly spec: ContainerSpec;
@@ -16,12 +18,12 @@ export async function containerUsage(
   },
   signal: AbortSignal,
 ): Promise<ContainerUsage> {
-  const { createdAtMs, dir, id, isRunning, name } = container;
+  const { createdAtMs, dir, id, isRunning, logDir, name } = container;
   const { args, command, image, mounts } = container.spec;
   return {
     ...ContainerUsage.create({ id, image, isRunning, taskName: name, createdAtMs }),
     command: [...command, ...args],
     volumes: mounts.filter(({ type }) => type === Mount_Type.VOLUME).length,
-    sizeBytes: await directoryBytes(dir, signal),
+    sizeBytes: (await directoryBytes(dir, signal)) + (logDir === undefined ? 0 : await directoryBytes(logDir, signal)),
   };
 }

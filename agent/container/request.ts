@@ -9,6 +9,8 @@ export interface ContainerRequest {
   readonly id: string;
   /** The name used in messages. */
   readonly title: string;
+  /** How its log names it. Defaults to the title and the spec's labels. */
+  readonly logged?: { readonly name: string; readonly labels: Readonly<Record<string, string>> };
   /** With templates already expanded. */
   readonly spec: ContainerSpec;
   readonly limits: Resources;

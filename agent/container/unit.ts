@@ -178,6 +178,7 @@ export class ContainerUnit {
     signal.throwIfAborted();
     await this.#releaseResources();
     await this.#options.deps.volumes.forget(this.id, signal);
+    await this.#options.deps.logs.remove(this.id);
     await removeTree(this.dir);
     this.#failed = true;
     this.#existing = { kind: "none" };
@@ -244,6 +245,7 @@ export class ContainerUnit {
     // Uses its own deadline, so that cleanup finishes even while the agent is stopping.
     await withDeadline({ clock, ms: CLEANUP_TIMEOUT_MS, what: "cleaning up a container" }, async (signal) => {
       if (container !== undefined) await abortable(container.remove(signal), signal);
+      this.#options.deps.logs.ended(this.id);
       await network.detach(this.id, signal);
       await volumes.release(this.id, signal);
     });
@@ -263,6 +265,7 @@ export class ContainerUnit {
       await withDeadline({ clock: deps.clock, ms: CLEANUP_TIMEOUT_MS, what }, (signal) =>
         deps.volumes.forget(this.id, signal),
       );
+      await deps.logs.remove(this.id);
       await removeTree(this.dir);
       this.#existing = { kind: "none" };
       this.#record = undefined;

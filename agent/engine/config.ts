@@ -14,8 +14,6 @@ import { REDIS_DRIVER, logLimits } from "../../proto/model/task/log-driver.ts";
 import type { ImageConfig } from "../container/spec/process.ts";
 import type { NormalizedConfig } from "./types.ts";
 
-type Labelled = ImageConfig & { readonly Labels?: Readonly<Record<string, string>> | null | undefined };
-
 export function normalizeConfig(config: ContainerConfig): NormalizedConfig {
   const { container = ContainerSpec.create(), limits = Resources.create() } = config;
   const { options = MachineOptions.create(), restart = RestartRule.create() } = config;
@@ -23,7 +21,7 @@ export function normalizeConfig(config: ContainerConfig): NormalizedConfig {
 }
 
 /** The container's settings win. Setting an entrypoint also clears the image's command. */
-export function withImage(spec: ContainerSpec, image: Labelled): ContainerSpec {
+export function withImage(spec: ContainerSpec, image: ImageConfig): ContainerSpec {
   const hasCommand = spec.command.length > 0;
   const command = hasCommand ? spec.command : (image.Entrypoint ?? []);
   const set = new Set(spec.env.map(variableOf));
@@ -47,7 +45,7 @@ export function checkConfig({ autoRemove, container, limits, restart }: Normaliz
   if (autoRemove && restart.condition !== RestartRule_Condition.NO)
     throw invalid("can't create 'AutoRemove' container with restart policy");
   if (container.logDriver === REDIS_DRIVER)
-    throw invalid("log driver redis is only supported for services: use json-file, local or none");
+    throw invalid("log driver redis is only supported for services: use another one, such as json-file");
   logLimits(container);
   checkCpus(limits);
 }

@@ -1,10 +1,8 @@
 // Completes a container's view with its networks, ports, mount paths and log path.
 
-import { join } from "node:path";
 import { NetworkPlace } from "../../proto/gen/containers.ts";
 import { ContainerStatus_Health as Health } from "../../proto/gen/objects.ts";
 import { Mount_Type } from "../../proto/gen/specs.ts";
-import { LOG_FILE } from "../container/files.ts";
 import type { HealthState } from "../container/health/state.ts";
 import { withDefaultPropagation } from "../container/spec/mounts.ts";
 import type { EngineDeps } from "./deps.ts";
@@ -19,7 +17,7 @@ export function healthView({ failures, health }: HealthState, log: HealthView["l
 }
 
 export function viewOf(
-  { execs, network, volumes }: EngineDeps,
+  { execs, logs, network, volumes }: EngineDeps,
   info: Omit<ContainerView, "networks" | "ports" | "mounts" | "execIds" | "logPath">,
   networkNames: Readonly<Record<string, string>>,
 ): ContainerView {
@@ -44,6 +42,6 @@ export function viewOf(
       return { mount: withDefaultPropagation(mount, dir), path };
     }),
     execIds: info.state.pid === 0 ? [] : execs.idsOf(id),
-    logPath: config.container.logDriver === "none" ? "" : join(dir, LOG_FILE),
+    logPath: config.container.logDriver === "none" ? "" : logs.pathOf({ id, dir }),
   };
 }

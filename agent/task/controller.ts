@@ -2,7 +2,6 @@
 // stopped, traffic is drained before a stop, and a capsule is saved after the exit. agent/exec/step.ts chooses the next
 // step.
 
-import { join } from "node:path";
 import type { Container, ExitRecord } from "../../native/index.ts";
 import { containerIdOf } from "../../proto/base/container-id.ts";
 import { abortable, childSignal, withDeadline } from "../../proto/base/abort.ts";
@@ -14,14 +13,13 @@ import type { ContainerSpec, PortConfig } from "../../proto/gen/specs.ts";
 import type { StreamFrame, StreamOpen } from "../../proto/gen/streams.ts";
 import { offerCapsule } from "../../proto/model/monitoring/capsules.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
-import { REDIS_DRIVER, logLimits } from "../../proto/model/task/log-driver.ts";
+import { REDIS_DRIVER, logLimits, withLogDefault } from "../../proto/model/task/log-driver.ts";
 import { type ServiceImage, mountedImageOf } from "../../proto/model/image/mounted-images.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { taskName } from "../../proto/model/task/name.ts";
 import { TaskState, isTerminal } from "../../proto/model/task/state.ts";
 import type { FoundContainer } from "../container/adopt.ts";
 import { containerUsage } from "../container/disk-usage.ts";
-import { LOG_FILE } from "../container/files.ts";
 import { type HealthRecord, writeHealth } from "../container/health/file.ts";
 import type { HealthResult } from "../container/health/log.ts";
 import { HealthMonitor } from "../container/health/monitor.ts";
@@ -129,7 +127,11 @@ export class ContainerController implements Controller {
     const { meta, spec } = this.#task;
     const name = taskName(this.#task);
     const isRunning = existing.kind === "running";
-    return containerUsage({ id, dir, name, spec: spec.container, createdAtMs: meta.createdAtMs, isRunning }, signal);
+    const logDir = this.#deps.logs.dirOf(id);
+    return containerUsage(
+      { id, dir, logDir, name, spec: spec.container, createdAtMs: meta.createdAtMs, isRunning },
+      signal,
+    );
   }
 
   update(task: NormalizedTask): void {
@@ -186,13 +188,13 @@ export class ContainerController implements Controller {
   }
 
   stream(open: StreamOpen, input: AsyncIterable<StreamFrame>, signal: AbortSignal): AsyncIterable<StreamFrame> {
-    const { dir, existing } = this.#unit;
+    const { existing } = this.#unit;
     return serveStream(
       {
         open,
-        isLogged: logLimits(this.#task.spec.container) !== undefined,
+        isLogged: logLimits(withLogDefault(this.spec, this.#task.defaultLog)) !== undefined,
         container: existing.kind === "running" ? existing.container : undefined,
-        logPath: join(dir, LOG_FILE),
+        logPath: () => this.#deps.logs.pathOf(this.#unit),
         ended: () => this.#isLogComplete(),
         clock: this.#deps.clock,
       },
@@ -440,7 +442,7 @@ export class ContainerController implements Controller {
           status: this.status().container,
           checks: this.healthResults,
           reason: isUnhealthy ? `unhealthy: ${monitor.reason}` : "",
-          logPath: join(this.#unit.dir, LOG_FILE),
+          logPath: this.#deps.logs.pathOf(this.#unit),
           clock,
         };
         const capsule = await capsuleOf(source, signal);

@@ -5,6 +5,8 @@ import { ContainerConfig, NetworkPlace } from "../../proto/gen/containers.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { taskName } from "../../proto/model/task/name.ts";
 import { isTerminal } from "../../proto/model/task/state.ts";
+import { withLogDefault } from "../../proto/model/task/log-driver.ts";
+import type { ContainerRequest } from "../container/request.ts";
 import { normalizeConfig } from "../engine/config.ts";
 import type { TaskContainerSource } from "../engine/task-container.ts";
 import type { NormalizedConfig } from "../engine/types.ts";
@@ -15,17 +17,18 @@ export function taskContainerSource(
   task: NormalizedTask,
   node: TemplateNode,
 ): Omit<TaskContainerSource, "unit" | "health" | "quiesce"> {
-  const name = `${taskName(task)}.${task.id}`;
+  const { name } = containerIdentity(task);
   const { createdAtMs } = task.meta;
   const startedAtMs = task.runningAtMs || task.status.atMs;
   const endedAtMs = isTerminal(task.status.state) ? task.status.atMs : 0;
-  return { name, createdAtMs, startedAtMs, endedAtMs, config: () => configOf(expandTask(task, node), name) };
+  return { name, createdAtMs, startedAtMs, endedAtMs, config: () => configOf(expandTask(task, node)) };
 }
 
-function configOf(task: NormalizedTask, name: string): NormalizedConfig {
-  const { container, limits } = task.spec;
+/** The name and labels of the task's container. */
+export function containerIdentity(task: NormalizedTask): Required<ContainerRequest>["logged"] {
+  const name = `${taskName(task)}.${task.id}`;
   const labels = {
-    ...container.labels,
+    ...task.spec.container.labels,
     "com.docker.swarm.node.id": task.nodeId,
     "com.docker.swarm.service.id": task.serviceId,
     "com.docker.swarm.service.name": task.serviceName,
@@ -33,6 +36,13 @@ function configOf(task: NormalizedTask, name: string): NormalizedConfig {
     "com.docker.swarm.task.id": task.id,
     "com.docker.swarm.task.name": name,
   };
+  return { name, labels };
+}
+
+function configOf(task: NormalizedTask): NormalizedConfig {
+  const { limits } = task.spec;
+  const container = withLogDefault(task.spec.container, task.defaultLog);
+  const { labels } = containerIdentity(task);
   const attachments = task.networks.map(({ networkId }) => NetworkPlace.create({ network: networkId }));
   const plain = ContainerConfig.create({ networkMode: "bridge" });
   return normalizeConfig({ ...plain, container: { ...container, labels }, limits, places: attachments });

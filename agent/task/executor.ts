@@ -67,6 +67,8 @@ export class ContainerExecutor implements Executor {
 
   async controller(task: NormalizedTask, signal: AbortSignal): Promise<Controller> {
     const containerId = containerIdOf(task.id);
+    // The first heartbeat after an upgrade may come later than the first task.
+    if (task.defaultLog !== undefined) this.#options.logs.allowJson();
     const found = await findContainer(this.#options, containerId, signal);
     const { kind } = found.existing;
     if (kind === "running" || kind === "created")
@@ -158,6 +160,7 @@ export class ContainerExecutor implements Executor {
       await volumes.forget(id, signal);
     });
     await this.#options.shipper?.rescue(join(dir, id));
+    await this.#options.logs.remove(id);
     await removeTree(join(dir, id));
   }
 }

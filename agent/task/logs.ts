@@ -8,14 +8,16 @@ import { SwarmError } from "../../proto/base/errors.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import type { LogLine, LogsOpen, StreamFrame } from "../../proto/gen/streams.ts";
 
-/** A batch is full at this size. With one more line of 16 KiB, a frame stays within 64 KiB. */
+/** A batch is full at this size. */
 const BATCH_BYTES = 49_152;
+const FRAME_BYTES_MAX = 65_536;
 const BATCH_LINES = 512;
 /** How long a partial batch waits for more lines. */
 const GATHER_MS = 5;
 
 export interface LogSource {
-  readonly logPath: string;
+  /** It can change until the container is created. */
+  readonly logPath: () => string;
   readonly clock: Clock;
   /** True once the container has stopped writing. */
   readonly ended: () => boolean;
@@ -31,7 +33,9 @@ export async function* serveLogs(
   const child = childSignal(signal);
   const lines = readLogs(
     {
-      path: source.logPath,
+      get path() {
+        return source.logPath();
+      },
       follow: open.follow,
       tail: open.tail,
       sinceMs: open.sinceMs,
@@ -81,9 +85,10 @@ class LineBuffer {
   }
 
   async put(record: LogLineRecord, signal: AbortSignal): Promise<void> {
-    while (this.full) await this.#room.wait(signal);
+    const bytes = record.kind === "line" ? record.data.length : 0;
+    while (this.full || (!this.empty && this.#bytes + bytes > FRAME_BYTES_MAX)) await this.#room.wait(signal);
     this.#records.push(record);
-    this.#bytes += record.kind === "line" ? record.data.length : 0;
+    this.#bytes += bytes;
     this.more.raise();
   }
 

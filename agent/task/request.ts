@@ -5,10 +5,12 @@ import { containerIdOf } from "../../proto/base/container-id.ts";
 import { resourceVariables } from "../../proto/model/service/generic-resource.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
+import { withLogDefault } from "../../proto/model/task/log-driver.ts";
 import { taskName } from "../../proto/model/task/name.ts";
 import type { ContainerRequest } from "../container/request.ts";
 import type { TemplateNode } from "../../proto/model/task/template-context.ts";
 import { optionsOf } from "./options.ts";
+import { containerIdentity } from "./engine-view.ts";
 import { expandTask } from "./templates.ts";
 
 /** Throws InvalidArgument if a template expands to an invalid value. */
@@ -19,7 +21,8 @@ export function requestOf(requested: NormalizedTask, node: TemplateNode): Contai
   return {
     id: containerIdOf(task.id),
     title: `${name} (${task.id})`,
-    spec: container,
+    logged: containerIdentity(task),
+    spec: withLogDefault(container, task.defaultLog),
     limits,
     options: optionsOf(task),
     variables: {

@@ -6,7 +6,7 @@ import { DiskUsageResponse, ImageUsage } from "../../proto/gen/local.ts";
 import { batchesOf } from "../../proto/rpc/pages.ts";
 
 export async function* diskUsage(
-  { engine, executor, images, volumes }: AgentComponents,
+  { engine, executor, images, logs, volumes }: AgentComponents,
   signal: AbortSignal,
 ): AsyncGenerator<DiskUsageResponse> {
   const usage = await images.usage();
@@ -23,7 +23,7 @@ export async function* diskUsage(
   for (const view of engine.list().map((container) => container.view())) {
     if (view.owner === "task") continue;
     const container = await containerUsage(
-      { ...view, spec: view.config.container, isRunning: view.state.pid !== 0 },
+      { ...view, logDir: logs.dirOf(view.id), spec: view.config.container, isRunning: view.state.pid !== 0 },
       signal,
     );
     yield { ...empty, containers: [container] };

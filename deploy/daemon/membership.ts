@@ -103,6 +103,7 @@ export class Membership {
       volumes: components.volumeReporter,
       logins: components.logins,
       onRedis: (setting) => components.redis.use(setting),
+      allowJsonLogs: () => components.logs.allowJson(),
       clock,
       random,
       logger: logger.child("agent"),

@@ -7,6 +7,7 @@ import type { Cluster, RootCa } from "../../proto/gen/objects.ts";
 import type { ClusterSpec } from "../../proto/gen/specs.ts";
 import type { NormalizedCluster } from "../../proto/model/objects.ts";
 import { storedIsolation } from "../../proto/model/network/isolation.ts";
+import { unlessDefault } from "../../proto/model/task/log-driver.ts";
 import { mergeVolumePolicy } from "../../proto/model/volume/policy.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { Store } from "../store/store.ts";
@@ -63,6 +64,7 @@ function mergeSpec(before: ClusterSpec, after: ClusterSpec): ClusterSpec {
     ...mergeVolumePolicy(after, before),
     name: after.name || before.name,
     networkIsolation: storedIsolation(after.networkIsolation, before.networkIsolation),
+    defaultLog: unlessDefault(after.defaultLog ?? before.defaultLog),
     addressPools,
   };
 }

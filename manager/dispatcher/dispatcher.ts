@@ -15,6 +15,7 @@ import type {
   UpdateTaskStatusRequest,
 } from "../../proto/gen/dispatcher.ts";
 import type { NetworkTableMessage, NetworksService, WithdrawRequest } from "../../proto/gen/networks.ts";
+import { LOG_CONFIG } from "../../proto/model/features.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
 import type { CallContext, Caller } from "../../proto/rpc/caller.ts";
 import { yieldBetweenPages } from "../../proto/rpc/pages.ts";
@@ -101,7 +102,8 @@ export class Dispatcher {
       heartbeat: async ({ paths, sessionId }, { caller }) => {
         const session = this.#current(caller, sessionId);
         this.#paths.take(session, paths);
-        return { periodMs: await this.#census.beat(session, this.#life.beat(session.nodeId)) };
+        const periodMs = await this.#census.beat(session, this.#life.beat(session.nodeId));
+        return { periodMs, allowsJsonLogs: store.supports(LOG_CONFIG) };
       },
       updateTaskStatus: (request, context) => this.#updateTaskStatus(request, context),
       assignments: ({ sessionId }, context) => this.#assignments(sessionId, context),

@@ -60,6 +60,7 @@ export function newTask(
     nodeId: slot === 0 ? nodeId : "",
     serviceName: service.spec.name,
     serviceLabels: service.spec.labels,
+    defaultLog: tx.clusters.all()[0]?.spec.defaultLog ?? {},
     status: TaskStatus.create({ state: TaskState.NEW, atMs: now, message: "created" }),
     desiredState: waits ? TaskState.READY : TaskState.RUNNING,
     notBeforeMs: delayMs > 0 ? now + delayMs : 0,

@@ -6,12 +6,30 @@ import type { PortConfig } from "../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedTask, NormalizedTaskSpec } from "../../proto/model/objects.ts";
 import { isIngressPort } from "../../proto/model/network/port.ts";
 import { clusterAttachments } from "../../proto/model/task/networks.ts";
+import { STACK_LABEL } from "../../proto/model/service/stack.ts";
+import { COLLECTOR_DRIVERS } from "../../proto/model/task/log-driver.ts";
 import { TaskState } from "../../proto/model/task/state.ts";
 
 /** Whether the task can match the service's spec without being replaced. */
 export function isCurrentVersion(task: NormalizedTask, service: NormalizedService): boolean {
   if (!canHavePorts(task, service)) return false;
-  return task.specVersion === service.specVersion || sameButPlacement(task.spec, service.spec.task);
+  if (task.specVersion === service.specVersion) return true;
+  const spec = service.spec.task;
+  if (!keepsOlderLog(task, spec)) return sameButPlacement(task.spec, spec);
+  return sameButPlacement(withoutLogConfig(task.spec), withoutLogConfig(spec));
+}
+
+function withoutLogConfig(spec: NormalizedTaskSpec): NormalizedTaskSpec {
+  return { ...spec, container: { ...spec.container, logConfig: undefined } };
+}
+
+/**
+ * Older releases dropped the settings that are now in `logConfig`, so gaining them is no reason to replace their tasks:
+ * an unchanged redeploy would. Outside a stack, a driver that sends logs elsewhere is taken as a deliberate change.
+ */
+export function keepsOlderLog(task: NormalizedTask, { container }: NormalizedTaskSpec): boolean {
+  if (task.defaultLog !== undefined || container.logConfig === undefined) return false;
+  return STACK_LABEL in container.labels || !COLLECTOR_DRIVERS.includes(container.logConfig.driver);
 }
 
 /**

@@ -8,7 +8,7 @@ import { SwarmError } from "../../proto/base/errors.ts";
 import { deepFreeze } from "../../proto/base/freeze.ts";
 import { StoreChange_Action, type StoreChanges } from "../../proto/gen/control.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
-import { type FeatureFinder, features } from "../../proto/model/features.ts";
+import { type Feature, type FeatureFinder, features } from "../../proto/model/features.ts";
 import { decodeStored } from "../../proto/model/stored-changes.ts";
 import { type Origin, type StoreCommit, type StoreEvent, eventOf, normalizeObject } from "./events.ts";
 import { type LevelGate, OPEN_GATE } from "./level-gate.ts";
@@ -89,6 +89,11 @@ export class Store implements ReplayTarget {
   /** The format level that the committed state needs, or 0 for the first release's. */
   get needsLevel(): number {
     return this.#committed.needsLevel;
+  }
+
+  /** Whether every manager supports the feature. Only the leader knows. */
+  supports(feature: Feature): boolean {
+    return this.needsLevel >= feature.level || this.#gate.rejection(feature) === undefined;
   }
 
   /** Index of the last committed transaction. */

@@ -85,11 +85,12 @@ export class LogReader {
     return this.#isOver;
   }
 
-  /** Starts at the file that contains this line, or else at the oldest file. */
-  async beginNear(line: number): Promise<void> {
+  /** Starts at the file that contains this line, or else at the oldest file. Returns the oldest line's number, or 0. */
+  async beginNear(line: number): Promise<number> {
     const files = await openAll(this.#path());
     this.#expected = files.findLast((file) => file.first <= line)?.first ?? 0;
     await closeAll(files);
+    return files[0]?.first ?? 0;
   }
 
   /** Starts at the tail if one was requested, or else at the oldest line. */

@@ -205,15 +205,17 @@ const CONTAINER_ROWS = {
   logDriver: {
     type: "string",
     flag: "--log-driver <string>",
-    help: 'Logging driver for service ("json-file", "local", "none", "redis") (default "json-file")',
+    help: 'Logging driver for service ("journald", "json-file", "local", "none", "redis", "syslog")',
     docker: "parent",
     compose: "custom",
     pretty: "custom",
   },
+  // Derived from the driver and options that a front end has read.
+  logConfig: { flag: null, docker: "parent", compose: null, pretty: "parent" },
   logOptions: {
     type: "map",
     flag: "--log-opt <list>",
-    help: "Logging driver options (max-size, max-file)",
+    help: "Logging driver options",
     docker: "parent",
     compose: "custom",
     pretty: "parent",

@@ -240,6 +240,34 @@ export const DOCKER_FORM: Feature = {
   otherwise: "leave out at first",
 };
 
+/** Older nodes use only `logDriver` and `logOptions`. Nodes also wait for this level before they write JSON logs. */
+export const LOG_CONFIG: Feature = {
+  level: 3,
+  what: "this log driver or log option",
+  fields: [
+    "TaskSpec.container.logConfig?",
+    "DeploymentStep.service.task.container.logConfig?",
+    "DeploymentStep.specBefore.task.container.logConfig?",
+  ],
+  otherwise: "leave out at first",
+};
+
+/** Older nodes ignore the setting. */
+export const LOG_DEFAULT: Feature = {
+  level: 3,
+  what: "a default log driver",
+  fields: ["Cluster.spec.defaultLog?"],
+  otherwise: "refuse",
+};
+
+/** Every new task has it, so it must not prevent a downgrade. A stored default has already raised the level. */
+const TASK_LOG_DEFAULT: Feature = {
+  level: 3,
+  what: "a task's default log driver",
+  fields: ["Task.defaultLog?"],
+  otherwise: "leave out",
+};
+
 /** A feature that code refers to (`tx.allows`, `tx.require`) is exported above and must be listed here too. */
 export const FEATURES: readonly Feature[] = [
   IMAGE_DIGEST,
@@ -261,6 +289,9 @@ export const FEATURES: readonly Feature[] = [
   HOST_ANSWERS,
   LOCAL_IMAGE,
   STANDBYS,
+  LOG_CONFIG,
+  LOG_DEFAULT,
+  TASK_LOG_DEFAULT,
   MOUNT_OPTIONS,
   DOCKER_PATHS,
   WORKING_SPEC,

@@ -19,7 +19,7 @@ const COUNT = `i=0; while [ $i -lt ${LINES} ]; do echo line $i; i=$((i+1)); usle
 
 /** Reads the log from the node's disk, which works while the daemon is down. */
 function logOnDisk(containerId: string): string {
-  const path = `${labNodePaths(lab.lab.name, "w1").stateDir}/containers/${containerId}/output.log`;
+  const path = `${labNodePaths(lab.lab.name, "w1").stateDir}/logs/${containerId}/${containerId}-json.log`;
   return existsSync(path) ? readFileSync(path, "latin1") : "";
 }
 

@@ -3,10 +3,14 @@
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
+import { existsSync, readFileSync } from "node:fs";
+import { createServer } from "node:net";
+import { join } from "node:path";
 import { test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { BIN_DIR } from "../../deploy/lab/process.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
+import { untilPasses } from "../support/until-passes.ts";
 import { bound } from "./support/timeouts.ts";
 import { lostOutputs } from "./support/python-sdk.ts";
 import { openTestLab } from "./support/test-lab.ts";
@@ -117,6 +121,31 @@ test("tail returns the requested line count for a task that writes constantly, a
     assert.equal(await lab.run(...words, "--tail", "2"), "again\nagain\n");
   }
   await lab.remove("flood");
+});
+
+test("tasks write Docker's JSON, or use the cluster's default log driver if their service sets none", async (t) => {
+  const received: string[] = [];
+  const path = join(lab.scratch, "syslog");
+  const server = createServer((socket) => socket.on("data", (data) => received.push(data.toString()))).listen(path);
+  t.after(() => server.close());
+  const options = [`syslog-address=unix://${path}`, "tag={{.Name}}"].flatMap((pair) => ["--default-log-opt", pair]);
+  await lab.run("swarm", "update", "--default-log-driver", "syslog", ...options);
+  assert.match(await lab.run("info"), /Default Log Driver: syslog .*tag=/);
+  const greet = [...QUICK, "--constraint", "node.hostname==m1", DEMO, "sh", "-c", "echo hello; sleep 1000"];
+  await lab.create("sent", ...greet);
+  await lab.create("kept", "--log-opt", "labels=com.docker.swarm.service.name", ...greet);
+  await lab.run("swarm", "update", "--default-log-driver", "");
+  assert.doesNotMatch(await lab.run("info"), /Default Log Driver/);
+  const [[sent], [kept]] = await Promise.all([lab.untilRunning("sent", 1), lab.untilRunning("kept", 1)]);
+  await untilPasses(() =>
+    assert.match(received.join(""), new RegExp(`^<30>.* sent.1.${sent?.id}\\[\\d+\\]: hello\n$`)),
+  );
+  assert.equal(await lab.run("service", "logs", "--raw", "sent"), "hello\n");
+  const logPath = (await lab.run("inspect", "--format", "{{.LogPath}}", `kept.1.${kept?.id}`)).trim();
+  const line = { log: "hello\n", stream: "stdout", attrs: { "com.docker.swarm.service.name": "kept" } };
+  await untilPasses(() => assert.partialDeepStrictEqual(JSON.parse(readFileSync(logPath, "utf8")), line));
+  await Promise.all([lab.remove("sent"), lab.remove("kept")]);
+  await untilPasses(() => assert.equal(existsSync(logPath), false));
 });
 
 test("service logs -f continues with replacement tasks", async () => {

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { logConfigOf } from "../../proto/model/task/log-driver.ts";
 import { EXTENSION_SETTINGS } from "../../deploy/docker/compose/schema/x-tsswarm.ts";
 import { serviceSpecJson } from "../../deploy/docker/json/spec.ts";
 import { FRONT_ENDS, type Requests, ServiceCluster, combined, created } from "./support/service-front-ends.ts";
@@ -11,42 +12,42 @@ const driver = (name: string) => requests("--log-driver TaskTemplate.LogDriver.N
 const option = (key: string, value: string) =>
   requests("--log-opt TaskTemplate.LogDriver.Options logging.options", pair(key, value));
 
-test("every front end drops unsupported log settings with the same warning", async () => {
+test("every front end stores any log setting, with the same warning for one without effect", async () => {
   const cases: [Requests, object, RegExp][] = [
+    [combined(option("tag", "x"), option("max-file", "2")), ["", { tag: "x", "max-file": "2" }], /^$/],
+    [option("colour", "red"), ["", { colour: "red" }], /log option colour is ignored/],
     [
-      combined(option("tag", "x"), option("max-file", "2")),
-      ["", { "max-file": "2" }],
-      /log option tag is ignored: only max-size and max-file/,
+      combined(driver("none"), option("max-size", "1m")),
+      ["none", { "max-size": "1m" }],
+      /no effect with log driver none/,
     ],
-    [option("colour", "red"), ["", {}], /log option colour is ignored/],
-    [combined(driver("none"), option("max-size", "1m")), ["none", {}], /log driver none takes no options/],
-    [combined(driver("fluentd"), option("fluentd-async", "true")), ["", {}], /log driver fluentd is ignored/],
-    [option("max-size", "10k"), ["", { "max-size": "65536" }], /^$/],
+    [combined(driver("fluentd"), option("tag", "x")), ["fluentd", { tag: "x" }], /log driver fluentd is ignored/],
+    [driver("redsi"), ["redsi", {}], /log driver redsi is ignored.*supported: .*redis/],
+    [combined(driver("syslog"), option("max-size", "10k")), ["syslog", { "max-size": "10k" }], /^$/],
   ];
   for (const [request, stored, warning] of cases)
     for (const frontEnd of FRONT_ENDS) {
       const cluster = await ServiceCluster.start();
-      const { logDriver, logOptions } = (await cluster.create(frontEnd, request)).task.container;
-      assert.deepEqual([logDriver, logOptions], stored, frontEnd);
+      const config = logConfigOf((await cluster.create(frontEnd, request)).task.container);
+      assert.deepEqual([config.driver, config.options], stored, frontEnd);
       assert.match(cluster.warnings, warning, frontEnd);
     }
 });
 
-test("service update drops an unsupported log option too, and keeps the others", async () => {
-  const cluster = await ServiceCluster.start();
-  const spec = await cluster.create("cli", { ...option("max-file", "2"), cliUpdate: ["--log-opt", "tag=x"] });
-  assert.deepEqual(spec.task.container.logOptions, { "max-file": "2" });
-  assert.match(cluster.warnings, /log option tag is ignored/);
-});
-
-// Stack files and Docker's API have always accepted any name, because it may be the alias of a plugin.
-test("the CLI rejects a misspelled log driver, and the service keeps its driver", async () => {
-  const cluster = await ServiceCluster.start();
-  await assert.rejects(
-    cluster.create("cli", { ...driver("local"), cliUpdate: ["--log-driver", "redsi"] }),
-    /unknown log driver "redsi": valid drivers are /,
-  );
-  assert.equal(cluster.spec.task.container.logDriver, "local");
+test("service update adds a log option to the stored ones, and a new driver keeps only the limits", async () => {
+  const cases: [Requests, string[], object][] = [
+    [
+      driver("journald"),
+      ["--log-opt", "env=A"],
+      { driver: "journald", options: { tag: "x", "max-file": "2", env: "A" } },
+    ],
+    [driver("json-file"), ["--log-driver", "local"], { driver: "local", options: { "max-file": "2" } }],
+  ];
+  for (const [request, cliUpdate, expected] of cases) {
+    const cluster = await ServiceCluster.start();
+    const created = combined(request, option("tag", "x"), option("max-file", "2"));
+    assert.deepEqual(logConfigOf((await cluster.create("cli", { ...created, cliUpdate })).task.container), expected);
+  }
 });
 
 // No task has to start, so every deploy completes.

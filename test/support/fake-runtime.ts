@@ -1,6 +1,7 @@
 // A fake runtime, image store and network for container controllers, backed by maps that outlive the controllers.
 // Attachments and reservations are exposed so that tests can detect leaks.
 
+import { logsInContainerDir } from "./container-logs.ts";
 import type { Capsule } from "../../proto/gen/streams.ts";
 import { PassThrough } from "node:stream";
 import { PortConfig_PublishMode } from "../../proto/gen/specs.ts";
@@ -75,6 +76,7 @@ export class FakeTaskHost {
     return {
       dir,
       runDir: "/run/fake",
+      logs: logsInContainerDir,
       cgroupParent: "/fake",
       capsules: { put: () => Promise.resolve(), read: nothing },
       hostname: "w1",

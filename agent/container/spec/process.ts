@@ -10,6 +10,7 @@ import type { ImageHealthcheck } from "../health/config.ts";
 
 /** An image's run settings ("config" in the OCI image spec). Builders write null for absent fields. */
 export interface ImageConfig {
+  readonly Labels?: Readonly<Record<string, string>> | null | undefined;
   readonly ExposedPorts?: Readonly<Record<string, object>> | null;
   readonly Entrypoint?: readonly string[] | null | undefined;
   readonly Cmd?: readonly string[] | null | undefined;

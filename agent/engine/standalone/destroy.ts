@@ -28,6 +28,7 @@ export async function destroy(
       if (diskErrorCode(error) === "ENOSPC") await removeTree(dir);
       else if (diskErrorCode(error) !== "ENOENT") throw error;
     });
+    await deps.logs.remove(id);
     if (hasRestartPolicy(stored)) await syncDirectory(deps.dir);
     await releaseVolumes(deps, stored, { remove: volumes });
   } catch (error) {

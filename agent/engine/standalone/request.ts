@@ -16,6 +16,7 @@ export function requestOf(deps: EngineDeps, stored: Stored): ContainerRequest {
   return {
     id,
     title: id,
+    logged: { name: stored.name, labels: container.labels },
     spec: { ...container, command },
     limits,
     options,

@@ -8,6 +8,7 @@ import { type Context, print, warn } from "../context.ts";
 import { helpText, terminalWidth } from "../help.ts";
 import { collect, validatedBy } from "../options.ts";
 import { NETWORK_ISOLATION } from "../../../proto/model/features.ts";
+import { checkDefaultLogFlags } from "./default-log.ts";
 import { checkDaemonSupports } from "../daemon-feature.ts";
 import { checkVolumePolicyKnown } from "../volume-policy.ts";
 import { addUnsupportedCommands } from "./unsupported.ts";
@@ -83,6 +84,7 @@ export function addSwarm(command: Command, context: Context): void {
       const { listenAddr, advertiseAddr, dataPathAddr, forceNewCluster = false } = options;
       await checkVolumePolicyKnown(context, [spec]);
       if (spec.networkIsolation === true) await checkDaemonSupports(context, NETWORK_ISOLATION);
+      await checkDefaultLogFlags(context, options);
       const made = await local.swarmInit(
         {
           listenAddr,
@@ -107,6 +109,9 @@ export function addSwarm(command: Command, context: Context): void {
       const { networkIsolation, onVolumeUnavailable } = options;
       if (forceNewCluster && onVolumeUnavailable !== undefined) await changeSettings(context, { onVolumeUnavailable });
       if (forceNewCluster && networkIsolation !== undefined) await changeSettings(context, { networkIsolation });
+      const { defaultLogDriver, defaultLogOpt = [] } = options;
+      if (forceNewCluster && defaultLogDriver !== undefined)
+        await changeSettings(context, { defaultLogDriver, defaultLogOpt });
       if (forceNewCluster && hasPoolFlags(options)) await changeSettings(context, poolFlagsOf(options));
       await changeWebhooks(context, webhooks);
     });

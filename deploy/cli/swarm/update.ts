@@ -7,6 +7,7 @@ import { changedPools, printPools } from "../../../proto/model/network/pools.ts"
 import { type PoolOptions, hasPoolFlags, poolRequestOf } from "./pools.ts";
 import { NETWORK_ISOLATION } from "../../../proto/model/features.ts";
 import { checkDaemonSupports } from "../daemon-feature.ts";
+import { type DefaultLogOptions, addDefaultLogFlags, checkDefaultLogFlags, defaultLogOf } from "./default-log.ts";
 import { reportIsolation } from "./isolation.ts";
 import { UNSUPPORTED_SETTINGS } from "./unsupported.ts";
 import { type Context, print, warn } from "../context.ts";
@@ -22,6 +23,7 @@ export function addSettings(command: Command): Command {
     flag: "--network-isolation",
     help: "Make tasks reachable only through their networks and published ports (default true in new clusters)",
   });
+  addDefaultLogFlags(command);
   return addWebhookFlags(addUnsupportedFlags(command, UNSUPPORTED_SETTINGS))
     .option(
       "--cert-expiry <duration>",
@@ -44,7 +46,7 @@ export function addSettings(command: Command): Command {
     .option("--task-history-limit <int>", "Task history retention limit (default 5)", validatedBy(historyLimit));
 }
 
-export interface SwarmUpdateOptions extends WebhookOptions, RedisOptions, PoolOptions {
+export interface SwarmUpdateOptions extends WebhookOptions, RedisOptions, PoolOptions, DefaultLogOptions {
   readonly certExpiry?: string;
   readonly dispatcherHeartbeat?: string;
   readonly taskHistoryLimit?: string;
@@ -62,6 +64,7 @@ export function changedCluster(spec: ClusterSpec, options: SwarmUpdateOptions): 
   return {
     ...spec,
     addressPools: changedPools(spec, poolRequestOf(options)),
+    defaultLog: defaultLogOf(options) ?? spec.defaultLog,
     ...(certExpiry === undefined ? {} : { nodeCertExpiryMs: parseDuration(certExpiry) }),
     ...(dispatcherHeartbeat === undefined ? {} : { heartbeatPeriodMs: parseDuration(dispatcherHeartbeat) }),
     ...(taskHistoryLimit === undefined ? {} : { taskHistoryLimit: historyLimit(taskHistoryLimit) }),
@@ -77,6 +80,7 @@ export async function updateSwarm(context: Context, options: SwarmUpdateOptions)
   const { signal } = context;
   await checkVolumePolicyKnown(context, [changedCluster(ClusterSpec.create(), options)]);
   if (options.networkIsolation === true) await checkDaemonSupports(context, NETWORK_ISOLATION);
+  await checkDefaultLogFlags(context, options);
   const webhooks = await readWebhooks(context, options);
   const control = await context.control();
   const redis = await redisRequest(context, options);

@@ -49,6 +49,8 @@ export function settingsSections(spec: ClusterSpec): readonly Section[] {
   const settings = effectiveSettings(spec);
   const { nodePruneAfterMs } = settings;
   const pools = effectivePools(spec);
+  const { driver = "", options = {} } = spec.defaultLog ?? {};
+  const log = [driver, ...Object.entries(options).map((pair) => pair.join("="))].join(" ").trim();
   return [
     ["Default Address Pool", pools.map(({ base }) => base).join(" ")],
     ["SubnetSize", [...new Set(pools.map(({ size }) => size))].join(" ")],
@@ -61,6 +63,7 @@ export function settingsSections(spec: ClusterSpec): readonly Section[] {
         ["Node Prune After", nodePruneAfterMs === 0 ? "never" : printDuration(nodePruneAfterMs)],
         ["On Volume Unavailable", volumePolicyOf({ spec })],
         ["Network Isolation", String(spec.networkIsolation === true)],
+        ...(log === "" ? [] : [["Default Log Driver", log] as const]),
       ],
     ],
     ["Dispatcher", [["Heartbeat Period", printDuration(settings.heartbeatPeriodMs)]]],

@@ -38,6 +38,7 @@ export async function openMetrics(
       ...(await imageFamilies(components.images)),
       ...(await processFamilies()),
       ...components.redis.metrics(),
+      ...components.logs.metrics(),
       ...containerFamilies(labels.of(sample.containers), sample.atMs),
     ];
   };

@@ -27,6 +27,7 @@ import {
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import type { NormalizedServiceSpec, NormalizedTaskSpec } from "../../../proto/model/objects.ts";
 import { protocolName } from "../../../proto/model/network/port.ts";
+import { logConfigOf } from "../../../proto/model/task/log-driver.ts";
 import { imageWithDigest } from "../../../proto/model/image/service-image.ts";
 import { isJob } from "../../../proto/model/service/mode.ts";
 import { volumePolicyOf } from "../../../proto/model/volume/storage.ts";
@@ -94,7 +95,8 @@ export function taskSpecJson(spec: NormalizedTaskSpec): Json {
 }
 
 /** Omitted if no log driver or option is set. */
-function logDriverJson({ logDriver, logOptions }: ContainerSpec): Readonly<Record<string, Json>> {
+function logDriverJson(container: ContainerSpec): Readonly<Record<string, Json>> {
+  const { driver: logDriver, options: logOptions } = logConfigOf(container);
   if (logDriver === "" && Object.keys(logOptions).length === 0) return {};
   return { LogDriver: { Name: logDriver === "" ? "json-file" : logDriver, Options: logOptions } };
 }

@@ -18,7 +18,6 @@ import {
 import { Revision, Service } from "../../../proto/gen/objects.ts";
 import type { ImageVolumes } from "../../../proto/gen/specs.ts";
 import { newId } from "../../../proto/model/ids.ts";
-import { REDIS_DRIVER } from "../../../proto/model/task/log-driver.ts";
 import {
   type NormalizedService,
   type NormalizedServiceSpec,
@@ -47,6 +46,7 @@ import { noEffectWarnings } from "./no-effect.ts";
 import { type RollbackDeps, withEffectiveDigest, withSupportedDigest } from "./image.ts";
 import { withEffectiveMounts } from "./mounts.ts";
 import { addServiceCredentials, checkedCredentials } from "./credentials.ts";
+import { logWarnings, omittedLogWarnings } from "./log-warnings.ts";
 import { serviceWithCounts } from "./counts.ts";
 import { checkImageVolumes, storageWarnings } from "./storage-warnings.ts";
 import { compareText } from "../text.ts";
@@ -88,7 +88,8 @@ export async function createService(
     addServiceCredentials(tx, service, logins);
   });
   const service = findService(deps.store.view(), id);
-  return { service, warnings: warningsOf(deps.store.view(), service.spec, request.imageVolumes) };
+  const warnings = warningsOf(deps.store.view(), service.spec, request.imageVolumes);
+  return { service, warnings: [...warnings, ...omittedLogWarnings(request, service)] };
 }
 
 export function* listServices(view: ReadTx, { filters }: ListRequest): Generator<ListServicesResponse> {
@@ -142,11 +143,6 @@ export function warningsOf(view: ReadTx, spec: NormalizedServiceSpec, imageVolum
     ...homeWarnings(view, spec),
     ...dockerPathWarnings(spec.task.container),
   ];
-}
-
-function logWarnings(view: ReadTx, spec: NormalizedServiceSpec): string[] {
-  if (spec.task.container.logDriver !== REDIS_DRIVER || view.redisSettings.count() > 0) return [];
-  return ["the cluster has no Redis: logs stay on the nodes until 'tsswarm swarm update --redis-url-stdin' sets one"];
 }
 
 function hostPortWarnings(spec: NormalizedServiceSpec): string[] {

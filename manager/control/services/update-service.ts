@@ -20,6 +20,7 @@ import { checkHostSysctls } from "../validate/host-sysctls.ts";
 import { lastWorkingSpec } from "./last-working.ts";
 import { checkCanaryBase, checkedRollback } from "./rollback-checks.ts";
 import { type ServiceDeps, checkedSpec, findService, warningsOf } from "./services.ts";
+import { omittedLogWarnings } from "./log-warnings.ts";
 import { withEffectiveDigest, withSupportedDigest } from "./image.ts";
 import { withEffectiveMounts } from "./mounts.ts";
 import { checkConflicts } from "./networks.ts";
@@ -93,7 +94,8 @@ export async function updateService(
     }
   });
   const service = findService(deps.store.view(), id);
-  return { service, warnings: warningsOf(deps.store.view(), service.spec, request.imageVolumes) };
+  const warnings = warningsOf(deps.store.view(), service.spec, request.imageVolumes);
+  return { service, warnings: [...warnings, ...omittedLogWarnings(request, service)] };
 }
 
 /** Returns the service as it would be after an update to this spec. */

@@ -14,6 +14,7 @@ import { mapReferences } from "../secrets/references.ts";
 import { serviceWithCounts } from "../services/counts.ts";
 import { compareText } from "../text.ts";
 import { warningsOf } from "../services/services.ts";
+import { omittedLogWarnings } from "../services/log-warnings.ts";
 import type { Draft } from "./draft.ts";
 import { belongsTo } from "./members.ts";
 import { sortByDependencies, runsOnce } from "./order.ts";
@@ -58,7 +59,11 @@ export async function planServices(
 export async function addServiceWarnings(draft: Draft, services: readonly StackService[]): Promise<void> {
   await draft.map(services, titleOf, (requested) => {
     const service = liveServiceNamed(draft.view, requested.spec?.name ?? "");
-    const warnings = service === undefined ? [] : warningsOf(draft.view, service.spec, requested.imageVolumes);
+    if (service === undefined) return;
+    const warnings = [
+      ...warningsOf(draft.view, service.spec, requested.imageVolumes),
+      ...omittedLogWarnings(requested, service),
+    ];
     draft.warnings.push(...warnings.map((warning) => `${titleOf(requested)}: ${warning}`));
   });
 }

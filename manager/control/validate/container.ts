@@ -2,12 +2,10 @@
 
 import { isIP } from "node:net";
 import { capabilityName } from "../../../proto/base/capabilities.ts";
-import { errorText } from "../../../proto/base/errors.ts";
 import { signalNumber } from "../../../proto/base/signals.ts";
 import type { ContainerSpec, Ulimit } from "../../../proto/gen/specs.ts";
 import { HOST_GATEWAY, isKernelHostName } from "../../../proto/model/task/host-name.ts";
 import { parseImageReference } from "../../../proto/model/image/reference.ts";
-import { logLimits } from "../../../proto/model/task/log-driver.ts";
 import { imageDigestOf } from "../../../proto/model/image/service-image.ts";
 import { isTemplate } from "../../../proto/model/task/template.ts";
 import { ULIMIT_NAMES } from "../../../proto/model/task/ulimit.ts";
@@ -15,6 +13,7 @@ import { ARG_LENGTH_MAX, checkArguments, checkCommand } from "./arguments.ts";
 import { validateReferences } from "../secrets/validate.ts";
 import { checkHealth } from "./health.ts";
 import { checkIsolation } from "./isolation.ts";
+import { checkLog } from "./log.ts";
 import { checkMounts } from "./mounts.ts";
 import { checkSpecLabels } from "./names.ts";
 import { checkTemplateField } from "./template.ts";
@@ -99,14 +98,6 @@ function checkDigest({ path, value = "" }: Field<string | undefined>, spec: Cont
       path,
       `${path} ${value} does not match the digest in the image name ${spec.image}; remove one of them`,
     );
-}
-
-function checkLog({ path }: Field<string>, spec: ContainerSpec): void {
-  try {
-    logLimits(spec);
-  } catch (error) {
-    throw fieldError(path, errorText(error));
-  }
 }
 
 export function checkEnv(field: Field<string>): void {

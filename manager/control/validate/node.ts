@@ -9,6 +9,7 @@ import {
   VolumePolicy,
 } from "../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
+import { checkDefaultLog } from "./log.ts";
 import { checkPools } from "./pools.ts";
 import { checkEnum, checkNumber, fieldError } from "./fields.ts";
 import { checkLabels, checkName } from "./names.ts";
@@ -42,6 +43,7 @@ export function validateClusterSpec(spec: ClusterSpec): void {
   checkDuration("cert_expiry", spec.nodeCertExpiryMs, { min: DEFAULTS.nodeCertExpiryMinMs, max: TEN_YEARS_MS });
   const { EMPTY, WAIT } = VolumePolicy;
   checkEnum({ path: "on_volume_unavailable", value: spec.onVolumeUnavailable ?? WAIT }, { WAIT, EMPTY });
+  checkDefaultLog({ path: "default_log", value: spec.defaultLog });
   checkPools({ path: "address_pools", value: spec.addressPools });
   if (spec.dataPathPort !== 0)
     checkNumber({ path: "data_path_port", value: spec.dataPathPort }, { min: 1_024, max: 49_151 });

@@ -16,6 +16,8 @@ export function leftovers(lab: Lab): readonly string[] {
     return [
       ...entries(`${stateDir}/containers`),
       ...entries(`${stateDir}/engine`),
+      ...entries(`${stateDir}/logs`),
+      ...entries(`${stateDir}/forwarded-logs`),
       ...entries(`${runDir}/s`),
       ...cgroupsBelow(cgroupParent),
       ...interfaces

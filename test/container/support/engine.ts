@@ -12,12 +12,14 @@ import {
   createPreparer,
 } from "../../../agent/index.ts";
 import type { ContainerImage } from "../../../agent/container/deps.ts";
+import type { ContainerLogs, ContainerLogsOptions } from "../../../agent/container/logs/logs.ts";
 import { openContainerRuntime } from "../../../native/index.ts";
 import { systemClock as clock } from "../../../proto/base/clock.ts";
 import { silentLogger as logger } from "../../../proto/base/log.ts";
 import { systemRandom as random } from "../../../proto/base/random.ts";
 import { ContainerConfig } from "../../../proto/gen/containers.ts";
 import { noNetwork } from "./executor.ts";
+import { openLogs } from "../../support/container-logs.ts";
 import type { TestBed } from "./tiny-root.ts";
 
 export const NEVER: AbortSignal = new AbortController().signal;
@@ -43,13 +45,14 @@ type Asked = Partial<Omit<ContainerConfig, "container" | "options">> & {
 export interface TestEngine {
   readonly engine: ContainerEngine;
   readonly volumes: LocalVolumes;
+  readonly logs: ContainerLogs;
   readonly create: (script: string, asked?: Asked) => Promise<EngineContainer>;
   readonly run: (script: string, asked?: Asked) => Promise<EngineContainer>;
   /** Simulates the daemon's exit. */
   readonly close: () => void;
 }
 
-interface Surroundings extends Pick<EngineOptions, "dockerPaths"> {
+interface Surroundings extends Pick<EngineOptions, "dockerPaths">, Partial<Pick<ContainerLogsOptions, "isMember">> {
   /** Returns further images by name or ID. */
   readonly find?: (ref: string) => ContainerImage | undefined;
 }
@@ -58,17 +61,19 @@ interface Surroundings extends Pick<EngineOptions, "dockerPaths"> {
 export async function openEngine(
   bed: TestBed,
   state: string,
-  { dockerPaths, find }: Surroundings = {},
+  { dockerPaths, find, ...logOptions }: Surroundings = {},
 ): Promise<TestEngine> {
   const stopping = new AbortController();
   const image = { id: "sha256:1", config: { config: { Env: ["FROM=image"] } }, layers: [bed.layer] };
   const volumes = new LocalVolumes({ dir: join(bed.base, state, "volumes"), clock, random, logger });
+  const logs = openLogs(join(bed.base, state), stopping.signal, logOptions);
   const engine = new ContainerEngine({
     ...{ clock, dockerPaths, logger, network, random, volumes },
     runtime: openContainerRuntime({ clock }),
     images: { provide: () => Promise.resolve(image) },
     image: (ref) => Promise.resolve(find?.(ref) ?? image),
     compose: createPreparer({}),
+    logs,
     hostname: "w1",
     dir: join(bed.base, state, "engine"),
     runDir: bed.runDir,
@@ -77,6 +82,7 @@ export async function openEngine(
     signal: stopping.signal,
   });
   await volumes.open();
+  await logs.recover([join(bed.base, state, "engine")]);
   await engine.open();
   engine.beginRestarts();
   const create: TestEngine["create"] = (script, asked = {}) => {
@@ -89,7 +95,7 @@ export async function openEngine(
     await container.start();
     return container;
   };
-  return { engine, volumes, create, run, close: () => stopping.abort() };
+  return { engine, logs, volumes, create, run, close: () => stopping.abort() };
 }
 
 /** Returns the full log after the current run ends. */

@@ -10,6 +10,7 @@ import { openContainerRuntime } from "../../../native/index.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { NodeDescription } from "../../../proto/gen/objects.ts";
+import { openLogs } from "../../support/container-logs.ts";
 import type { TestBed } from "./tiny-root.ts";
 
 export const noNetwork: ContainerNetwork = {
@@ -31,6 +32,7 @@ export function makeExecutor(
     images: { provide: () => Promise.resolve(image) },
     network: noNetwork,
     compose: createPreparer({}),
+    logs: openLogs(bed.base),
     capsules: new CapsuleStore({ dir: join(bed.base, "capsules"), clock: systemClock, logger: silentLogger }),
     hostname: "w1",
     node: { hostname: "w1", platform: { architecture: "amd64", os: "linux" } },

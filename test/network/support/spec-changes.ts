@@ -112,6 +112,12 @@ function containerChanges({ digests, platform }: LabFacts): readonly Change[] {
       logDriver: "local",
       logOptions: { "max-file": "2" },
     }),
+    {
+      path: "task.container.logConfig.driver",
+      value: "fluentd",
+      with: { "task.container.logDriver": "", "task.container.logOptions": {} },
+    },
+    { path: "task.container.logConfig.options", value: { tag: "web" } },
     // The next change undoes each of these two, so that later versions are isolated from the host again.
     { path: "task.container.pidMode", value: NamespaceMode.HOST },
     { path: "task.container.privileged", value: true, with: { "task.container.pidMode": NamespaceMode.PRIVATE } },

@@ -45,7 +45,7 @@ export const HEALTH_FLAGS: readonly FieldFlag[] = [
 ];
 
 export const LOG_FLAGS: readonly FieldFlag[] = [
-  ["--log-driver <string>", "Type", 'Logging driver ("json-file", "local", "none")'],
+  ["--log-driver <string>", "Type", 'Logging driver ("journald", "json-file", "local", "none", "syslog")'],
   ["--log-opt <list>", "Config", "Log driver options", PAIRS],
 ];
 

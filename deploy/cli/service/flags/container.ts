@@ -9,7 +9,7 @@ import { CONTAINER } from "../../../../proto/fields/container.ts";
 import { HEALTH } from "../../../../proto/fields/health.ts";
 import { LIMITS } from "../../../../proto/fields/resources.ts";
 import { rangeOf } from "../../../../proto/fields/values.ts";
-import { checkLogDriverName, serviceLogConfig } from "../../../../proto/model/task/log-driver.ts";
+import { serviceLogConfig } from "../../../../proto/model/task/log-warnings.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { withMemoryLimit } from "../../../../proto/model/task/swap.ts";
 import { addUnsupportedFlags } from "../../options.ts";
@@ -54,14 +54,18 @@ export const LIMIT_PIDS: Flag = {
   },
 };
 
-/** Drops the unsupported log settings. Without a log flag the stored ones stay: a newer version may have set them. */
+/** Completes what the log flags have set. --log-opt adds to the stored options, of which --log-driver keeps the limits. */
 export function withSupportedLogs(
   spec: NormalizedServiceSpec,
   given: FlagValues,
 ): { readonly spec: NormalizedServiceSpec; readonly warnings: readonly string[] } {
   if (given["logDriver"] === undefined && given["logOpt"] === undefined) return { spec, warnings: [] };
-  if (given["logDriver"] !== undefined) checkLogDriverName(spec.task.container.logDriver);
-  const { config, ignored } = serviceLogConfig(spec.task.container);
+  const { logConfig, logDriver, logOptions } = spec.task.container;
+  const stored = given["logDriver"] === undefined ? logConfig : undefined;
+  const { config, ignored } = serviceLogConfig({
+    logDriver: stored?.driver ?? logDriver,
+    logOptions: { ...stored?.options, ...logOptions },
+  });
   return { spec: CONTAINER.set(spec, config), warnings: ignored.map(({ warning }) => warning) };
 }
 

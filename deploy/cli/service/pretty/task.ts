@@ -12,6 +12,7 @@ import { type ContainerSpec, type Mount, Mount_Type } from "../../../../proto/ge
 import { DEFAULTS } from "../../../../proto/model/defaults.ts";
 import { describeFileReferences } from "../../../../proto/model/secrets/files.ts";
 import { printResource } from "../../../../proto/model/service/generic-resource.ts";
+import { logConfigOf } from "../../../../proto/model/task/log-driver.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { imageWithDigest } from "../../../../proto/model/image/service-image.ts";
 import { restartPolicyOf } from "../../../../proto/model/service/mode.ts";
@@ -48,7 +49,8 @@ export function taskLines(spec: NormalizedServiceSpec): FieldLines {
 }
 
 function containerSections(container: ContainerSpec): readonly Section[] {
-  const { healthcheck = HEALTH.empty, logDriver, logOptions } = container;
+  const { healthcheck = HEALTH.empty } = container;
+  const { driver: logDriver, options: logOptions } = logConfigOf(container);
   const health = fieldLines(HEALTH, healthcheck, { test: [["Test", healthcheck.test.join(" ")]] });
   const lines = fieldLines(CONTAINER, container, {
     image: [["Image", imageWithDigest(container)]],

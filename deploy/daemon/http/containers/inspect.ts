@@ -67,7 +67,7 @@ function filesJson({ dir, id, logPath, state }: ContainerView): JsonObject {
     ResolvConfPath: written("resolv.conf"),
     HostnamePath: written("hostname"),
     HostsPath: written("hosts"),
-    LogPath: logPath,
+    LogPath: state.startedAtMs === 0 ? "" : logPath,
     Driver: STORAGE_DRIVER,
     GraphDriver: { Name: STORAGE_DRIVER, Data: { ID: id, UpperDir: join(dir, "upper"), WorkDir: join(dir, "work") } },
   };

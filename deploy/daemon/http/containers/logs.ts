@@ -1,9 +1,11 @@
 // GET /containers/{ref}/logs: sends one frame per line, as Docker does.
 
+import { hostname } from "node:os";
 import type { ContainerView } from "../../../../agent/index.ts";
 import type { LogLineRecord } from "../../../../native/index.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import { printLogTimestamp } from "../../../../proto/base/log-timestamp.ts";
+import { jsonAttributes } from "../../../../proto/model/task/log-attributes.ts";
 import { requestedConfigOf } from "../../../docker/json/container/requested.ts";
 import { type Output, outputStream } from "../server/response.ts";
 import { HttpError } from "../server/errors.ts";
@@ -47,14 +49,11 @@ export async function* logOutput(
   }
 }
 
-/** Formats the labels and environment variables listed in the log options. */
-function detailsOf({ config }: ContainerView): string {
-  const { labels = "", env = "" } = requestedConfigOf(config).logOptions;
-  const variables = config.container.env.map((entry) => entry.split(/=(.*)/s, 2) as [string, string]);
-  const details = new URLSearchParams([
-    ...Object.entries(config.container.labels).filter(([key]) => labels.split(",").includes(key)),
-    ...variables.filter(([key]) => env.split(",").includes(key)),
-  ]);
+/** Formats the tag, labels and environment variables that the log options select. */
+function detailsOf({ config, id, imageId, name }: ContainerView): string {
+  const { args, command, env, image: imageName, labels } = config.container;
+  const container = { id, name, imageId, imageName, labels, env, args: [...command, ...args], hostname: hostname() };
+  const details = new URLSearchParams(jsonAttributes(requestedConfigOf(config).logOptions, container));
   details.sort();
   return details.toString().replaceAll("&", ",");
 }

@@ -6,8 +6,9 @@ import type { Cluster } from "../../../../proto/gen/objects.ts";
 import { DEFAULTS } from "../../../../proto/model/defaults.ts";
 import { effectivePools } from "../../../../proto/model/network/pools.ts";
 import { normalizeCluster } from "../../../../proto/model/objects.ts";
+import { unlessDefault } from "../../../../proto/model/task/log-driver.ts";
 import { metaFields } from "../../../docker/json/objects.ts";
-import type { Json } from "../../../docker/json/value.ts";
+import { type Json, compact } from "../../../docker/json/value.ts";
 
 /** The managers' Raft settings, which are not configurable. */
 export const RAFT_SETTINGS: Readonly<Record<string, number>> = {
@@ -22,6 +23,7 @@ export const RAFT_SETTINGS: Readonly<Record<string, number>> = {
 export function clusterJson(cluster: Cluster): Readonly<Record<string, Json>> {
   const { id, meta, spec } = normalizeCluster(cluster);
   const pools = effectivePools(spec);
+  const log = unlessDefault(spec.defaultLog);
   return {
     ID: id,
     ...metaFields(meta),
@@ -32,7 +34,7 @@ export function clusterJson(cluster: Cluster): Readonly<Record<string, Json>> {
       Raft: RAFT_SETTINGS,
       Dispatcher: { HeartbeatPeriod: (spec.heartbeatPeriodMs ?? DEFAULTS.heartbeatPeriodMs) * NS_PER_MS },
       CAConfig: { NodeCertExpiry: (spec.nodeCertExpiryMs ?? DEFAULTS.nodeCertExpiryMs) * NS_PER_MS },
-      TaskDefaults: {},
+      TaskDefaults: log === undefined ? {} : { LogDriver: { Name: log.driver, ...compact({ Options: log.options }) } },
       EncryptionConfig: { AutoLockManagers: false },
     },
     TLSInfo: tlsInfoJson(cluster),

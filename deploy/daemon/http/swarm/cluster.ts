@@ -85,8 +85,6 @@ function rejectUnsupported(spec: Fields, { isLocking }: { readonly isLocking: bo
   for (const [key, own] of Object.entries(RAFT_SETTINGS))
     if (![0, own].includes(spec.object("Raft").integer(key)))
       throw new HttpError(501, `Raft.${key} is ${own} and cannot be set: ${SNAPSHOTS}`);
-  if (spec.object("TaskDefaults").object("LogDriver").string("Name") !== "")
-    throw new HttpError(501, "a default log driver is not supported: set the driver on each service");
   if (Object.keys(spec.stringMap("Labels")).length > 0)
     throw new HttpError(501, "swarm labels are not supported: label nodes or services instead");
 }

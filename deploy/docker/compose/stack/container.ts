@@ -6,7 +6,8 @@ import { CONTAINER } from "../../../../proto/fields/container.ts";
 import { HEALTH } from "../../../../proto/fields/health.ts";
 import type { ContainerSpec, HealthConfig } from "../../../../proto/gen/specs.ts";
 import { familiarReference, parseImageReference } from "../../../../proto/model/image/reference.ts";
-import { serviceLogConfig } from "../../../../proto/model/task/log-driver.ts";
+import type { LogFields } from "../../../../proto/model/task/log-driver.ts";
+import { serviceLogConfig } from "../../../../proto/model/task/log-warnings.ts";
 import { locationOf, errorAt, sortedBy, withErrorContext } from "../location.ts";
 import type { Service } from "../types.ts";
 import { messageOf } from "./field-values.ts";
@@ -89,7 +90,7 @@ function healthOf(service: Service): HealthConfig | undefined {
   return service.healthcheck.disable === true ? { ...HEALTH.empty, test: ["NONE"] } : messageOf(HEALTH, service, {});
 }
 
-function loggingOf({ logging = {} }: Service, { notes }: StackScope): Pick<ContainerSpec, "logDriver" | "logOptions"> {
+function loggingOf({ logging = {} }: Service, { notes }: StackScope): LogFields {
   const { driver = "", options = {} } = logging;
   const { config, ignored } = serviceLogConfig({ logDriver: driver, logOptions: options });
   for (const { option, warning } of ignored)

@@ -1,5 +1,6 @@
 // A container's HostConfig, as `inspect` shows it.
 
+import { logConfigOf } from "../../../../proto/model/task/log-driver.ts";
 import type { PublishedPort } from "../../../../proto/gen/containers.ts";
 import { PortConfig } from "../../../../proto/gen/specs.ts";
 import { protocolName } from "../../../../proto/model/network/port.ts";
@@ -42,7 +43,7 @@ export function hostConfigJson(
   return {
     Binds: listOrNull(requested.binds),
     ContainerIDFile: requested.idFile,
-    LogConfig: { Type: container.logDriver || "json-file", Config: requested.logOptions },
+    LogConfig: { Type: logConfigOf(container).driver || "json-file", Config: requested.logOptions },
     PortBindings: bindingsJson(config.ports.slice(0, requested.bindings)),
     AutoRemove: config.autoRemove,
     VolumeDriver: requested.volumeDriver,

@@ -4,7 +4,7 @@
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import { type ContainerConfig, MachineOptions, RestartRule } from "../../../../proto/gen/containers.ts";
 import { ContainerSpec, Resources } from "../../../../proto/gen/specs.ts";
-import { containerLogConfig } from "../../../../proto/model/task/log-driver.ts";
+import { containerLogConfig } from "../../../../proto/model/task/log-warnings.ts";
 import type { Fields } from "../fields.ts";
 import { type RequestedConfig, readRequestedConfig } from "./requested.ts";
 import { readIsolation, readSecurity } from "./read-isolation.ts";
@@ -12,7 +12,7 @@ import { type UpdatableConfig, withLimits } from "./read-limits.ts";
 import { readMounts } from "./read-mounts.ts";
 import { readHostName, readNames, readAttachment, readPorts } from "./read-network.ts";
 import { readProcess } from "./read-process.ts";
-import { checkUnsupported, discarded } from "./unsupported.ts";
+import { checkUnsupported } from "./unsupported.ts";
 
 export interface CreateRequest {
   /** Its `places` hold only the attachments from EndpointsConfig. */
@@ -38,7 +38,7 @@ export function readCreateRequest(body: Fields): CreateRequest {
     autoRemove: host.boolean("AutoRemove"),
     description: JSON.stringify(requested),
   };
-  warnings.push(...readLogConfig(host).ignored.map((key) => discarded(`the log option ${key}`)));
+  warnings.push(...readLogConfig(host).ignored.map(({ warning }) => warning));
   return { config: withLimits(config, host), requested, mac: body.string("MacAddress"), warnings };
 }
 

@@ -2,6 +2,7 @@
 // the configuration's description, so that the output of `inspect` can recreate the container.
 
 import type { ContainerConfig } from "../../../../proto/gen/containers.ts";
+import { logConfigOf } from "../../../../proto/model/task/log-driver.ts";
 import { Fields } from "../fields.ts";
 import type { Json } from "../value.ts";
 import { mountJson, requestedMountJson } from "../mount.ts";
@@ -67,7 +68,8 @@ const EMPTY = { ...readRequestedConfig(Fields.of({}), { networkMode: "", binding
 /** For a container that no client created, derives an equivalent request from its configuration. */
 export function requestedConfigOf({ description, container }: ContainerConfig): RequestedConfig {
   if (description !== "") return { ...EMPTY, ...(JSON.parse(description) as Partial<RequestedConfig>) };
-  const { mounts = [], hosts = [], logOptions = {}, noNewPrivileges = false } = container ?? {};
+  const { mounts = [], hosts = [], noNewPrivileges = false } = container ?? {};
+  const logOptions = container === undefined ? {} : logConfigOf(container).options;
   const extraHosts = hosts.map((line) => line.replace(/^(\S+)\s+(.*)$/, "$2:$1"));
   const securityOptions = noNewPrivileges ? ["no-new-privileges"] : [];
   return { ...EMPTY, mounts: mounts.map(mountJson), extraHosts, logOptions, securityOptions };

@@ -3,6 +3,7 @@
 import {
   type AddressPool,
   type ClusterSpec,
+  type LogConfig,
   NodeRole,
   type NodeSpec,
   NodeSpec_Availability,
@@ -13,6 +14,7 @@ import {
   changedPools,
   initialPools,
 } from "../../../../proto/model/network/pools.ts";
+import { unlessDefault } from "../../../../proto/model/task/log-driver.ts";
 import type { Fields } from "../fields.ts";
 import { UINT32 } from "./read-values.ts";
 
@@ -30,7 +32,15 @@ export function readClusterSpec(spec: Fields, before: ClusterSpec): ClusterSpec 
     taskHistoryLimit: orchestration.has(limit) ? orchestration.integer(limit, UINT32) : before.taskHistoryLimit,
     heartbeatPeriodMs: spec.object("Dispatcher").durationMs("HeartbeatPeriod") || before.heartbeatPeriodMs,
     nodeCertExpiryMs: spec.object("CAConfig").durationMs("NodeCertExpiry") || before.nodeCertExpiryMs,
+    defaultLog: spec.has("TaskDefaults") ? readDefaultLog(spec.object("TaskDefaults"), before) : before.defaultLog,
   };
+}
+
+/** An empty config removes the stored one. It is sent only then, because an older leader does not know the field. */
+function readDefaultLog(defaults: Fields, before: ClusterSpec): LogConfig | undefined {
+  const log = defaults.object("LogDriver");
+  const config = { driver: log.string("Name"), options: log.stringMap("Options") };
+  return before.defaultLog === undefined ? unlessDefault(config) : config;
 }
 
 /** Reads the address pools of an init request. An empty result means the default pools. */

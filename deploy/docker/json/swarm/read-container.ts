@@ -2,7 +2,7 @@
 
 import { CONTAINER } from "../../../../proto/fields/container.ts";
 import type { ContainerSpec } from "../../../../proto/gen/specs.ts";
-import { serviceLogConfig } from "../../../../proto/model/task/log-driver.ts";
+import { serviceLogConfig } from "../../../../proto/model/task/log-warnings.ts";
 import { imageDigestOf, shortImageName } from "../../../../proto/model/image/service-image.ts";
 import { readHealthcheck } from "../container/read-process.ts";
 import { readMessage } from "../field-json.ts";

@@ -82,13 +82,13 @@ test("an update changes the fields that it specifies", () => {
 });
 
 test("rejects or warns about unsupported fields by name", () => {
-  const { warnings } = read({ BlkioWeight: 10, BlkioDeviceReadBps: [{}], LogConfig: { Config: { tag: "a" } } });
-  assert.match(warnings.join(), /BlkioWeight.*BlkioDeviceReadBps.*log option tag/);
+  const { warnings } = read({ BlkioWeight: 10, BlkioDeviceReadBps: [{}], LogConfig: { Config: { compress: "true" } } });
+  assert.match(warnings.join(), /BlkioWeight.*BlkioDeviceReadBps.*log option compress/);
   for (const [host, message] of [
     [{ DeviceRequests: [{ Capabilities: ["gpu"] }] }, /Capabilities\[0\]: it must be a list/],
     [{ Runtime: "runsc" }, /Runtime "runsc" is not supported/],
     [{ SecurityOpt: ["apparmor=strict"] }, /but not AppArmor/],
-    [{ LogConfig: { Type: "gelf" } }, /log driver "gelf"/],
+    [{ LogConfig: { Type: "golf" } }, /log driver "golf"/],
     [{ Memory: "1g" }, /HostConfig.Memory: it must be an integer, not a string/],
     [{ Memory: 1_000 }, /Minimum memory/],
     [{ Binds: ["/a:/b:ro,rw"] }, /invalid mode: ro,rw/],
