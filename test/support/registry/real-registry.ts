@@ -23,6 +23,8 @@ export interface RegistryOptions {
   readonly port?: number;
   /** The storage directory. Defaults to a temporary one that is removed with the registry. */
   readonly dir?: string;
+  /** The name of the network namespace to listen in. Defaults to the test's own. */
+  readonly netns?: string;
 }
 
 export interface RealRegistry {
@@ -82,8 +84,9 @@ export async function startRegistry(options: RegistryOptions = {}): Promise<Real
     ...(options.proxyOf !== undefined && { proxy: { remoteurl: options.proxyOf } }),
   };
   // Kill the registry when this process exits for any reason.
-  const command = ["--pdeathsig", "KILL", program, "serve", file("config.yml", JSON.stringify(configuration))];
-  const child = spawn("setpriv", command, { stdio: ["ignore", "pipe", "pipe"] });
+  const command = [program, "serve", file("config.yml", JSON.stringify(configuration))];
+  const enter = options.netns === undefined ? [] : ["nsenter", `--net=/run/netns/${options.netns}`];
+  const child = spawn("setpriv", ["--pdeathsig", "KILL", ...enter, ...command], { stdio: ["ignore", "pipe", "pipe"] });
   const ended = new Promise<void>((resolve) => child.once("close", () => resolve()));
   let log = "";
   const stop = async (): Promise<void> => {
