@@ -17,7 +17,7 @@ export interface ContainerDeps {
   readonly network: ContainerNetwork;
   readonly volumes: ContainerVolumes;
   readonly logs: Pick<ContainerLogs, "prepare" | "pathOf" | "dirOf" | "ended" | "remove" | "allowJson">;
-  /** If absent, binds of Docker's directories are literal. */
+  /** What binds of Docker's directories get. Defaults to the directories next to `dir`. */
   readonly dockerPaths?: DockerPaths | undefined;
   /** `<state>/containers`. */
   readonly dir: string;

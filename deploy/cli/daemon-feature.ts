@@ -2,18 +2,18 @@
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { ServiceSpec } from "../../proto/gen/specs.ts";
-import { type Feature, ISOLATION_SETTINGS, features } from "../../proto/model/features.ts";
+import { type Feature, ISOLATION_SETTINGS, MOUNT_OPTIONS, features } from "../../proto/model/features.ts";
 import { firstReleaseOfLevel, levelOfVersion } from "../../proto/model/levels.ts";
 import type { Context } from "./context.ts";
 
-/** Throws FailedPrecondition if a spec has privileges, devices or the like, and the daemon is too old for them. */
+/** Throws FailedPrecondition if a spec has privileges, new mount options or the like, and the daemon is too old for them. */
 export async function checkIsolationKnown(
   context: Context,
   specs: readonly (ServiceSpec | undefined)[],
 ): Promise<void> {
   const used = specs
     .flatMap((spec) => features.in("service", { spec }))
-    .find((each) => ISOLATION_SETTINGS.includes(each));
+    .find((each) => ISOLATION_SETTINGS.includes(each) || each === MOUNT_OPTIONS);
   if (used !== undefined) await checkDaemonSupports(context, used);
 }
 

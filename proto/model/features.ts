@@ -216,7 +216,7 @@ function mountFields(...names: readonly string[]): readonly string[] {
   return names.flatMap((name) => [`TaskSpec.container.mounts.${name}`, `ServiceSpec.task.container.mounts.${name}`]);
 }
 
-const MOUNT_OPTIONS: Feature = {
+export const MOUNT_OPTIONS: Feature = {
   level: 3,
   what: "an image mount, a tmpfs option or bind-recursive=writable",
   fields: mountFields("image?", "tmpfsOptions", "bindReadOnlyNonRecursive"),

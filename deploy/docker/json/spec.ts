@@ -15,8 +15,6 @@ import {
   DisconnectPolicy_Action,
   type EndpointSpec,
   type GenericResource,
-  type Mount,
-  Mount_Type,
   type NetworkAttachmentConfig,
   type Placement,
   type PortConfig,
@@ -36,6 +34,7 @@ import { setsVolumePolicy } from "../../../proto/model/volume/policy.ts";
 import { messageJson } from "./field-json.ts";
 import { referencesJson } from "./file-references.ts";
 import { healthcheckJson } from "./health.ts";
+import { mountJson } from "./mount.ts";
 import { type Json, type JsonEntries, compact } from "./value.ts";
 import { modeJson } from "./mode.ts";
 import { seccompJson } from "./swarm/seccomp.ts";
@@ -146,42 +145,4 @@ function containerJson(container: ContainerSpec): Json {
     ulimits: { Ulimits: container.ulimits.map((limit) => ({ Name: limit.name, Hard: limit.hard, Soft: limit.soft })) },
   });
   return compact(json);
-}
-
-export function mountJson(mount: Mount): Json {
-  return compact({
-    Type: MOUNT_TYPES[mount.type] ?? "bind",
-    Source: mount.source,
-    Target: mount.target,
-    ReadOnly: mount.readOnly,
-    ...mountOptions(mount),
-  });
-}
-
-const MOUNT_TYPES: Readonly<Record<number, string>> = {
-  [Mount_Type.BIND]: "bind",
-  [Mount_Type.TMPFS]: "tmpfs",
-  [Mount_Type.VOLUME]: "volume",
-};
-
-function mountOptions(mount: Mount): Readonly<Record<string, Json | undefined>> {
-  if (mount.type === Mount_Type.TMPFS)
-    return { TmpfsOptions: compact({ SizeBytes: mount.tmpfsSizeBytes, Mode: mount.tmpfsMode }) };
-  if (mount.type === Mount_Type.BIND)
-    return {
-      BindOptions: compact({
-        Propagation: mount.bindPropagation,
-        NonRecursive: mount.bindNonRecursive,
-        CreateMountpoint: mount.bindCreateSrc,
-      }),
-    };
-  const driver = compact({ Name: mount.volumeDriver, Options: mount.volumeOptions });
-  return {
-    VolumeOptions: compact({
-      NoCopy: mount.volumeNoCopy,
-      Labels: mount.volumeLabels,
-      Subpath: mount.volumeSubpath,
-      DriverConfig: driver,
-    }),
-  };
 }

@@ -6,6 +6,10 @@ import { parseMount } from "../../../../../deploy/cli/service/flags/parse-mount.
 import { mountsForVersion, readMounts } from "../../../../../deploy/docker/json/container/read-mounts.ts";
 import { Fields } from "../../../../../deploy/docker/json/fields.ts";
 import { mountJson, readMount, requestedMountJson } from "../../../../../deploy/docker/json/mount.ts";
+import { apiSpecJson } from "../../../../../deploy/docker/json/swarm/api-spec.ts";
+import { readServiceSpec } from "../../../../../deploy/docker/json/swarm/read-service.ts";
+import { type Mount, ServiceSpec } from "../../../../../proto/gen/specs.ts";
+import { normalizeServiceSpec } from "../../../../../proto/model/objects.ts";
 
 test("a container's mount reads back as it was sent", () => {
   const bind = { Type: "bind", Source: "/tmp", Target: "/a/" };
@@ -51,6 +55,13 @@ test("--mount and Docker's JSON describe the same mounts", () => {
   assert.throws(() => parseMount("type=image,dst=/a"), /an image mount requires a source/);
   assert.throws(() => parseMount("src=v,dst=/a,image-subpath=www"), /cannot mix 'image-\*' options/);
   assert.throws(() => parseMount("type=bind,src=/b,dst=/a,bind-recursive=writeable"), /must be one of enabled/);
+});
+
+test("a service's image mounts and tmpfs options survive being read and sent back", () => {
+  const flags = ["type=image,src=web:1,dst=/a,image-subpath=www", "type=tmpfs,dst=/b,tmpfs-opt=exec"];
+  const mounts: readonly Mount[] = flags.map(parseMount);
+  const spec = normalizeServiceSpec(ServiceSpec.create({ task: { container: { image: "web:1", mounts } } }));
+  assert.deepEqual(readServiceSpec(Fields.of(apiSpecJson(spec))).task.container.mounts, mounts);
 });
 
 test("a container's image mount needs a source, and a subpath within the image", () => {
