@@ -53,5 +53,11 @@ function isHostPort(port: PortConfig): boolean {
 }
 
 export function sameButPlacement(a: NormalizedTaskSpec, b: NormalizedTaskSpec): boolean {
-  return a === b || equalValues({ ...a, placement: undefined }, { ...b, placement: undefined });
+  return a === b || equalValues(comparable(a), comparable(b));
+}
+
+/** The driver options of attachments have no effect, so they are no reason to replace a task. */
+function comparable(spec: NormalizedTaskSpec): object {
+  const networks = spec.networks.map((attachment) => ({ ...attachment, driverOptions: undefined }));
+  return { ...spec, networks, placement: undefined };
 }

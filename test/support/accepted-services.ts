@@ -86,6 +86,11 @@ export const ACCEPTED_SERVICES: Readonly<Record<string, Accepted>> = {
     change: on({ Target: "app", Aliases: ["*.web", "web{{.Task.Slot}}"] }),
     warning: /^network app: wildcards and templates in aliases are not expanded \(\*\.web, web\{\{/,
   },
+  "a driver option": {
+    change: on({ Target: "app", DriverOpts: { color: "red" } }),
+    warning: /^network app: driver options have no effect \(color\)$/,
+    isNew: true,
+  },
   "the default bridge": { change: on({ Target: "bridge" }, { Target: "app" }), isNew: true },
   "the default bridge and an internal network": {
     change: on({ Target: "bridge" }, { Target: "inner" }),

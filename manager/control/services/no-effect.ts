@@ -43,6 +43,8 @@ function policyWarnings(spec: NormalizedServiceSpec): string[] {
       isGlobal(spec) && task.placement.maxReplicasPerNode > 0,
       "the maximum of replicas per node has no effect on a global service",
     ),
+    ...warnIf(task.reservations.pids !== 0, "a reservation of pids has no effect: set a limit instead"),
+    ...warnIf(task.limits.generic.length > 0, "a limit on generic resources has no effect: reserve them instead"),
   ];
 }
 
@@ -75,16 +77,20 @@ function containerWarnings({ container }: NormalizedTaskSpec): string[] {
   ];
 }
 
-function attachmentWarnings(view: ReadTx, { aliases, target }: NetworkAttachmentConfig): string[] {
+function attachmentWarnings(view: ReadTx, { aliases, driverOptions, target }: NetworkAttachmentConfig): string[] {
   const network = view.networks.get(target);
   const name = network?.spec.name ?? target;
+  const options = Object.keys(driverOptions);
   const patterns = aliases.filter((alias) => alias.includes("*") || isTemplate(alias));
-  return network === undefined || network.ipam.length === 0
-    ? warnIf(aliases.length > 0, `network ${name}: aliases have no effect, because it has no DNS names`)
-    : warnIf(
-        patterns.length > 0,
-        `network ${name}: wildcards and templates in aliases are not expanded (${shortList(patterns, LISTED_MAX)})`,
-      );
+  return [
+    ...warnIf(options.length > 0, `network ${name}: driver options have no effect (${shortList(options, LISTED_MAX)})`),
+    ...(network === undefined || network.ipam.length === 0
+      ? warnIf(aliases.length > 0, `network ${name}: aliases have no effect, because it has no DNS names`)
+      : warnIf(
+          patterns.length > 0,
+          `network ${name}: wildcards and templates in aliases are not expanded (${shortList(patterns, LISTED_MAX)})`,
+        )),
+  ];
 }
 
 /** Host ports are forwarded through the node's bridge, which tasks on these networks are not connected to. */

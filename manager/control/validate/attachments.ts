@@ -5,10 +5,11 @@ import type { NetworkAttachmentConfig } from "../../../proto/gen/specs.ts";
 import { ALIASES_MAX } from "../../../proto/model/network/driver.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { isGlobal, isJob } from "../../../proto/model/service/mode.ts";
-import { type Field, checkList, checkText, checkUnique, invalidField, fieldError } from "./fields.ts";
+import { type Field, checkList, checkMap, checkText, checkUnique, invalidField, fieldError } from "./fields.ts";
 
 const NETWORKS_MAX = 32;
 const ALIAS_LENGTH_MAX = 255;
+const OPTIONS = { max: 64, valueMax: 4_096 };
 const ADDRESSES_MAX = 1_024;
 const REF_LENGTH_MAX = 256;
 
@@ -26,8 +27,7 @@ export function checkAttachments(
     checkList({ path: `${path}.aliases`, value: attachment.aliases }, ALIASES_MAX, (alias) => {
       checkText(alias, ALIAS_LENGTH_MAX);
     });
-    if (Object.keys(attachment.driverOptions).length > 0)
-      throw fieldError(`${path}.driver_options`, "driver options are not supported on a service's network attachment");
+    checkMap({ path: `${path}.driver_options`, value: attachment.driverOptions }, OPTIONS);
     checkAddresses({ path: `${path}.addresses`, value: attachment.addresses }, spec);
   });
 }

@@ -16,8 +16,8 @@ export function checkTask({ path, value: task }: Field<NormalizedTaskSpec>): voi
   checkContainer({ path: `${path}.container`, value: task.container });
   checkResources({ path: `${path}.limits`, value: task.limits });
   checkResources({ path: `${path}.reservations`, value: task.reservations });
+  checkGenericResources({ path: `${path}.limits.generic`, value: task.limits.generic });
   checkGenericResources({ path: `${path}.reservations.generic`, value: task.reservations.generic });
-  checkReserved(task);
   checkSwap(task);
   checkRestart({ path: `${path}.restart`, value: task.restart });
   checkPlacement({ path: `${path}.placement`, value: task.placement });
@@ -48,16 +48,6 @@ function checkSwap({ limits, reservations }: NormalizedTaskSpec): void {
     throw invalidField(
       field,
       `it is memory plus swap, so it must be at least the memory limit (${limits.memoryBytes} bytes)`,
-    );
-}
-
-function checkReserved({ limits, reservations }: NormalizedTaskSpec): void {
-  if (reservations.pids !== 0)
-    throw fieldError("task.reservations.pids", "pids cannot be reserved: set task.limits.pids instead");
-  if (limits.generic.length > 0)
-    throw fieldError(
-      "task.limits.generic",
-      "generic resources cannot be limited: set task.reservations.generic instead",
     );
 }
 

@@ -14,6 +14,8 @@ const USES: Readonly<Record<string, (spec: ServiceSpec) => boolean | undefined>>
   "reserving a generic resource by name": ({ task }) =>
     task?.reservations?.generic.some(({ names }) => names.length > 0),
   "a service on the network bridge": ({ task }) => task?.networks.some(({ target }) => target === DEFAULT_BRIDGE),
+  "a driver option on a service's network": ({ task }) =>
+    task?.networks.some(({ driverOptions }) => Object.keys(driverOptions).length > 0),
   [`publishing more than ${FEW_PORTS_MAX} ports`]: ({ endpoint }) => (endpoint?.ports.length ?? 0) > FEW_PORTS_MAX,
   'the rollback failure action "rollback"': ({ rollback }) =>
     rollback?.failureAction === UpdateConfig_FailureAction.ROLLBACK,

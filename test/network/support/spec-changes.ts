@@ -181,6 +181,10 @@ function resourceChanges(): readonly Change[] {
     ...each("task.reservations.", { nanoCpus: 1e7, memoryBytes: 8 * MIB }),
     { path: `${generic}kind`, value: "gpu", with: { [`${generic}count`]: 1 } },
     { path: `${generic}count`, value: 2 },
+    // These have no effect.
+    ...each("task.", { "reservations.pids": 1, "limits.generic.0.kind": "gpu", "limits.generic.0.names": ["a"] }),
+    { path: "task.limits.generic.0.count", value: 1, with: { "task.limits.generic.0.names": [] } },
+    ...each("task.networks.0.", { driverOptions: { color: "red" } }),
   ];
 }
 
@@ -225,9 +229,10 @@ function refusedChanges(): readonly Change[] {
   const modes = { global: {}, replicatedJob: { totalCompletions: 1 }, globalJob: {} };
   const changes = [
     ...Object.entries(modes).map(([$case, value]) => ({ path: "mode", value: { $case, value } })),
-    ...each("", { name: "shop", "task.networks.0.driverOptions": { mtu: "1400" } }),
-    ...each("task.limits.", { generic: [{ kind: "gpu", count: 1 }] }),
-    ...each("task.reservations.", { pids: 1, memorySwapBytes: -1, memorySwappiness: 1, "generic.0.names": ["a"] }),
+    ...each("", { name: "shop" }),
+    ...each("task.reservations.", { memorySwapBytes: -1, memorySwappiness: 1 }),
+    // The reservation already has a count.
+    ...each("task.reservations.", { "generic.0.names": ["a"] }),
   ];
   return changes.map((change) => ({ ...change, isRefused: true }));
 }

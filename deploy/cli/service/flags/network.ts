@@ -2,6 +2,7 @@
 
 import { parseCsvFields } from "../../../../proto/base/csv.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
+import { parsePair } from "../../../../proto/fields/text-forms.ts";
 import { NetworkAttachmentConfig } from "../../../../proto/gen/specs.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
@@ -23,6 +24,7 @@ export const NETWORKS: ListFlag<NetworkAttachmentConfig> = {
 export function parseNetwork(text: string): NetworkAttachmentConfig {
   if (!text.includes("=")) return NetworkAttachmentConfig.create({ target: text });
   const attachment = { target: "", aliases: [] as string[], addresses: [] as string[] };
+  const options: (readonly [string, string])[] = [];
   for (const { key, value = "" } of parseCsvFields(text)) {
     switch (key) {
       case "name":
@@ -34,10 +36,13 @@ export function parseNetwork(text: string): NetworkAttachmentConfig {
       case "ip":
         attachment.addresses.push(value);
         break;
+      case "driver-opt":
+        options.push(parsePair(value));
+        break;
       default:
         throw new SwarmError(
           "InvalidArgument",
-          `invalid network "${text}": invalid field key ${key}; valid keys are name, alias and ip`,
+          `invalid network "${text}": invalid field key ${key}; valid keys are name, alias, ip and driver-opt`,
         );
     }
   }
@@ -46,7 +51,7 @@ export function parseNetwork(text: string): NetworkAttachmentConfig {
       "InvalidArgument",
       `invalid network "${text}": the name of the network is missing (name=NAME)`,
     );
-  return { ...NetworkAttachmentConfig.create(), ...attachment };
+  return { ...NetworkAttachmentConfig.create(), ...attachment, driverOptions: Object.fromEntries(options) };
 }
 
 /** Resolves the values of --network-rm to IDs, because services store IDs and users type names. */

@@ -62,12 +62,13 @@ export function attachmentsOf(member: Member, scope: StackScope): readonly Netwo
   const attachments = networksOf(service).map((key) => {
     const target = fullName(scope, key, own(scope.model.networks, key));
     const attachment = own(service.networks, key) ?? {};
-    const unknown = ["driver_opts", "interface_name", "link_local_ips", "mac_address", "priority", "gw_priority"];
+    const unknown = ["interface_name", "link_local_ips", "mac_address", "priority", "gw_priority"];
     warnIgnored(scope, attachment, Object.fromEntries(unknown.map((each) => [each, NO_SETTING])));
     const aliases = [...(attachment.aliases ?? []), ...(PREDEFINED_NETWORKS.includes(target) ? [] : [member.key])];
     return createMessage(NetworkAttachmentConfig, {
       target,
       aliases,
+      driverOptions: mapNamed(attachment.driver_opts ?? {}, (value) => value),
       addresses: addressesOf(attachment, member, scope),
     });
   });

@@ -74,10 +74,13 @@ test("adding driver options that have no effect restarts no task, and asks for n
   await deploy(cluster, { task: { Networks: [{ Target: "shop_default" }] } });
   const before = cluster.running();
   const options = { color: "red" };
-  const { warnings } = await cluster.send(stack({ options, task: { Networks: [{ Target: "shop_default" }] } }));
+  const { warnings } = await cluster.send(
+    stack({ options, task: { Networks: [{ Target: "shop_default", DriverOpts: options }] } }),
+  );
   assert.equal(cluster.finish().state, DeploymentState.COMPLETE);
   assert.deepEqual(cluster.running(), before);
-  assert.equal(warnings.length, 1, warnings.join("\n"));
+  assert.deepEqual(cluster.service("shop_web").spec.task.networks[0]?.driverOptions, options);
+  assert.equal(warnings.length, 2, warnings.join("\n"));
   for (const warning of warnings) assert.match(warning, /ha(s|ve) no effect/);
 });
 

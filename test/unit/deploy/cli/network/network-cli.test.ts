@@ -81,7 +81,11 @@ test("attaches a service to networks with the short and long syntax, and update 
     "~ endpoint.mode: dnsrr -> vip",
   ]);
   assert.throws(() => parseNetwork("alias=db"), /the name of the network is missing/);
-  assert.throws(() => parseNetwork("name=a,color=red"), /invalid field key color; valid keys are name, alias and ip/);
+  assert.throws(
+    () => parseNetwork("name=a,color=red"),
+    /invalid field key color; valid keys are name, alias, ip and driver-opt/,
+  );
+  assert.deepEqual(parseNetwork("name=a,driver-opt=color=red").driverOptions, { color: "red" });
   assert.throws(
     () => service({ endpointMode: "lvs" }),
     /invalid value "lvs" for --endpoint-mode: it must be one of vip, dnsrr/,
