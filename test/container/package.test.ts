@@ -85,12 +85,13 @@ test("tsswarm-docker provides Docker's command and socket, and removes only its 
     PATH=/usr/sbin:/usr/bin; docker --version; docker -H unix:///var/run/docker.sock --version
     readlink -m /var/run/docker.sock
     DOCKER_HOST=ssh://other docker ps || docker --host=tcp://other ps || DOCKER_CONTEXT=other docker ps || echo rejected
+    echo '{ "currentContext": "other" }' > /run/config.json; DOCKER_CONFIG=/run docker --version || true
     dpkg --remove tsswarm-docker > /dev/null; ls /run/docker.sock /usr/bin/docker 2> /dev/null || echo gone
     echo other > /run/docker.sock
     dpkg --install $0/tsswarm-docker*.deb > /dev/null; dpkg --remove tsswarm-docker > /dev/null; cat /run/docker.sock`);
   assert.equal(code, 0, stderr);
   assert.match(stdout, /^(tsswarm version .*\n){2}\/run\/tsswarm\/docker.sock\nrejected\ngone\nother\n$/);
-  assert.equal(stderr.match(/^docker: cannot use .*other/gm)?.length, 3, stderr);
+  assert.equal(stderr.match(/^docker: cannot use .*other/gm)?.length, 4, stderr);
   assert.match(stderr, /WARNING: \/run\/docker.sock already exists/);
 });
 

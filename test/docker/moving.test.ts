@@ -73,6 +73,8 @@ test("the guide moves a stack with its secret, config, data and port", { skip: !
 
   const copyAgain = steps.find((step) => step.includes("cp -a"));
   assert.doesNotMatch(await sh(`${copyAgain}\ntrue`), /copied/, "a second copy must not overwrite the data");
+  await sh("docker volume create -o type=none -o o=bind -o device=/srv bound");
+  assert.doesNotMatch(await sh(`${copyAgain?.replace("=shop_data", "=bound")}\ntrue`), /copied/);
 
   let isUpdating = true;
   const updated = sh("tsswarm service update --force shop_web").finally(() => (isUpdating = false));

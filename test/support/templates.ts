@@ -22,7 +22,7 @@ export const TEMPLATES: readonly (readonly [text: string, result: string])[] = [
     '007|a   |   b|-0004|ff|6A|+1|1.50|A|"q"|03|%',
   ],
   ['{{or "" "a" .Service.Name}} {{and 1 0 2}} {{not 0}} {{"b" | and 1}} {{or 1 (len 3)}}', "a 0 true b 1"],
-  ['{{lt "a" "b"}} {{lt "10" "9"}} {{ge 10 9}} {{eq 1 2 1}} {{ne "a" "a"}}', "true true true true false"],
+  ['{{lt "a" "b"}} {{lt "10" "9a"}} {{ge 10 9}} {{eq 1 2 1}} {{ne "a" "a"}}', "true true true true false"],
   ['{{len "é"}} {{slice "éab" 2}} {{slice "abc" 1 2}} {{index "a" 0}}', "2 ab b 97"],
   [
     `{{html "<a href='x'>&"}} {{urlquery "a b/é~"}} {{js "a'<="}}`,

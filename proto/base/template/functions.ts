@@ -74,8 +74,9 @@ function isSame(first: unknown, second: unknown): boolean {
   return first === second || (first === undefined && !isTrue(second)) || (second === undefined && !isTrue(first));
 }
 
-/** Compares two strings by their bytes, and anything else as numbers. */
+/** Compares strings by their bytes. Unlike in Go, strings that are both numbers, such as slots, compare as numbers. */
 function order([first, second]: readonly unknown[]): number {
-  if (typeof first !== "string" || typeof second !== "string") return Number(first) - Number(second);
+  const difference = Number(first) - Number(second);
+  if (typeof first !== "string" || typeof second !== "string" || !Number.isNaN(difference)) return difference;
   return Buffer.compare(Buffer.from(first), Buffer.from(second));
 }

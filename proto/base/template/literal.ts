@@ -13,6 +13,7 @@ const ESCAPES: Readonly<Record<string, string>> = {
   "\\": "\\",
   '"': '"',
   "'": "'",
+  "/": "/",
 };
 /** Consecutive byte escapes match together, because they may form one UTF-8 character. */
 const ESCAPE =

@@ -12,7 +12,7 @@ import {
 } from "./syntax.ts";
 import { field, formatValue, isTrue, itemsOf } from "./values.ts";
 
-/** A node is one step. */
+/** A node or an iteration is one step. */
 const STEPS_PER_EXPRESSION = 0.1;
 const STEPS_PER_CHARACTER = 0.001;
 
@@ -92,7 +92,7 @@ function renderRange({ body, otherwise, pipeline }: Block, scope: Scope): Jump {
   let isEmpty = true;
   for (const [key, item] of itemsOf(evaluate(pipeline.expression, scope))) {
     isEmpty = false;
-    charge(scope, STEPS_PER_EXPRESSION);
+    charge(scope, 1);
     const inner = inside(scope, item);
     assign(pipeline, pipeline.names.length === 2 ? [key, item] : [item], inner);
     if (render(body, inner) === "break") break;

@@ -1,6 +1,7 @@
 // Templates in a service's environment, hostname and mounts, with Docker's field names. Managers validate them and
 // nodes render them.
 
+import { cached } from "../../base/cached.ts";
 import { SwarmError, isSwarmError } from "../../base/errors.ts";
 import { type Template, compileFileTemplateText } from "../../base/template.ts";
 
@@ -70,8 +71,15 @@ export function isWithin(field: string, parent: string): boolean {
   return parent === "" || field === parent || field.startsWith(`${parent}.`);
 }
 
+/** The scheduler reads the same few templates for every task. */
+const compiled = new Map<string, Template>();
+const COMPILED_MAX = 256;
+const COMPILED_LENGTH_MAX = 4_096;
+
 function compile(text: string): Template {
-  return compileFileTemplateText(text, {});
+  if (text.length > COMPILED_LENGTH_MAX) return compileFileTemplateText(text, {});
+  if (compiled.size > COMPILED_MAX) compiled.clear();
+  return cached(compiled, text, () => compileFileTemplateText(text, {}));
 }
 
 /** Throws InvalidArgument if rendering fails or the result is too long. */

@@ -6,7 +6,9 @@ fail() {
   exit 1
 }
 
-context=${DOCKER_CONTEXT:-default}
+# Docker's configuration outlives its package.
+saved=$(sed -n 's/.*"currentContext" *: *"\([^"]*\)".*/\1/p' "${DOCKER_CONFIG:-$HOME/.docker}/config.json" 2> /dev/null)
+context=${DOCKER_CONTEXT:-${saved:-default}}
 host=${DOCKER_HOST-}
 while :; do
   case ${1-} in
@@ -23,7 +25,7 @@ while :; do
 done
 
 case $host in
-  "") [ "$context" = default ] || fail "the context $context" ;;
+  "") [ "$context" = default ] || fail "the context $context (to override it, set DOCKER_CONTEXT=default)" ;;
   unix:///var/run/docker.sock | unix:///run/docker.sock) ;;
   unix://*) set -- --host "$host" "$@" ;;
   *) fail "the daemon at $host" ;;

@@ -50,6 +50,10 @@ test("templates render as on Docker", () => {
   }
 });
 
+test("slots compare as numbers", () => {
+  assert.equal(renderTemplate('{{lt .Task.Slot "10"}} {{gt .Task.Slot 2}}', FACTS), "true true");
+});
+
 test("a volume's options and labels are expanded, unless they are not valid templates", () => {
   const volumeOptions = { device: "//nas/db-{{.Task.Slot}}", o: "password=a{{b" };
   const volume = { type: Mount_Type.VOLUME, volumeOptions, volumeLabels: { node: "{{.Node.Hostname}}" } };
