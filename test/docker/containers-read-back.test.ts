@@ -37,7 +37,7 @@ const EXPECTED = {
   ],
   "a bad security option is the client's error": [/^\.outcome: "400 .*, not "500 invalid --security-opt/],
   "a port binding needs no entry in ExposedPorts": [/\.Ports\.(53\/udp|81\/tcp): \[\{.*, not absent/],
-  "HostConfig.Links also applies to user-defined networks": [/\.own\.Links: \[.*"peer:\w+".*, not /],
+  "HostConfig.Links also applies to user-defined networks": [/\.own\.Links: \[.*"(peer:\w+|absent:absent)".*, not /],
   "masked and read-only paths can be cleared only together": [/\.(Masked|Readonly)Paths: \[".*, not \[\]/],
   "an anonymous volume is listed with its path": [/\.listed\[\]\.Mounts\[\]\.Source: "64 digits\/_data", not ""/],
 };

@@ -76,6 +76,7 @@ async function networkOf(
 ): Promise<Pick<ContainerConfig, "networkMode" | "places" | "ports">> {
   const { requested, config, mac } = creation;
   if (config.networkMode.startsWith("container:")) {
+    if (requested.links.length > 0) throw linkConflict("container type network");
     if (config.ports.length === 0 && !requested.publishAll)
       return { networkMode: config.networkMode, places: [], ports: [] };
     throw new SwarmError("InvalidArgument", "conflicting options: port publishing and the container type network mode");
@@ -84,10 +85,7 @@ async function networkOf(
   const { id, name } = await networks.resolve(config.networkMode, signal);
   const named = await networks.check(config.places, signal);
   const given = named.find((attachment) => attachment.network === id) ?? NetworkPlace.create({ network: id });
-  if (name === "host" && requested.links.length > 0)
-    throw invalid(
-      "conflicting options: host type networking can't be used with links. This would result in undefined behavior",
-    );
+  if (name === "host" && requested.links.length > 0) throw linkConflict("host type networking");
   const links = requested.links.map(linkOf).map((link) => (name === "bridge" ? resolveLink(link, components) : link));
   const first = {
     ...given,
@@ -99,6 +97,10 @@ async function networkOf(
     places: await networks.check([first, ...named.filter((attachment) => attachment !== given)], signal),
     ports: name === "host" || name === "none" ? [] : await portsOf(creation, components),
   };
+}
+
+function linkConflict(what: string): SwarmError {
+  return invalid(`conflicting options: ${what} can't be used with links. This would result in undefined behavior`);
 }
 
 /** A link on the default bridge needs an existing container, and may refer to it by ID. */
