@@ -90,7 +90,7 @@ const SUITES = { dockerd: "forky" };
 const TOOLS = {
   cluster: ["prometheus", "postgresql"],
   network: ["image-peers", "firewalls"],
-  images: ["registry-tools", "build-peers"],
+  images: ["registry-tools", "build-peers", "dockerd", "runc"],
   docker: ["dockerd", "log-collectors", "runc", "ansible", "postgresql"],
   stateful: ["postgresql", "etcd", "rabbitmq"],
   vm: ["postgresql"],
