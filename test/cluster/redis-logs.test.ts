@@ -100,7 +100,8 @@ test("a node's logs, capsules and events stay readable when it is down or remove
 test("the docker CLI finds each line's task even after the store has deleted it", async () => {
   const { text } = await api.call("GET /services/brief/logs?stdout=1&details=1");
   const [, id] = /task\.id=(\w+) bye\n.* oops\n$/s.exec(text) ?? assert.fail(text);
-  assert.match((await api.call(`GET /tasks/${id}`)).text, /"CreatedAt":"2.*"Slot":1.*"Timestamp":"2/);
+  const task = await api.call(`GET /tasks/${id}`);
+  for (const field of [/"CreatedAt":"2/, /"Slot":1\b/, /"Timestamp":"2/]) assert.match(task.text, field);
 });
 
 test("no value of a specification is anywhere in Redis", async () => {
