@@ -6,7 +6,7 @@
 //   <container's directory>/output.log    text, for the local and redis drivers and for older releases
 
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
-import { mkdir, rm, writeFile } from "node:fs/promises";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { type LogOptions, checkLogAttrs, readExitFile } from "../../../native/index.ts";
 import { errorText } from "../../../proto/base/errors.ts";
@@ -112,8 +112,9 @@ export class ContainerLogs {
     if (!this.#writesJson && !this.#json.has(id)) return { path: join(dir, LOG_FILE), ...limits };
     this.#json.add(id);
     const path = this.pathOf(container);
-    await mkdir(this.#jsonDir(id), { recursive: true, mode: 0o750 });
-    await writeFile(join(this.#jsonDir(id), "config.v2.json"), this.#description(container, spec), { mode: 0o640 });
+    // Round trips through the thread pool would delay each start by more than these calls take.
+    mkdirSync(this.#jsonDir(id), { recursive: true, mode: 0o750 });
+    writeFileSync(join(this.#jsonDir(id), "config.v2.json"), this.#description(container, spec), { mode: 0o640 });
     return { path, ...limits, json: { attrs } };
   }
 
