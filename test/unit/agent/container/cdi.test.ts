@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after, test } from "node:test";
 import { requestedEdits } from "../../../../agent/container/cdi/requests.ts";
+import { parseYaml } from "../../../../agent/container/cdi/yaml.ts";
 import { type DeviceFlags, deviceFields } from "../../../../deploy/cli/container/flags/devices.ts";
 import { deviceRequestsJson, readDeviceRequests } from "../../../../deploy/docker/json/container/device-requests.ts";
 import { Fields } from "../../../../deploy/docker/json/fields.ts";
@@ -92,4 +93,8 @@ test("a node declares a CDI device only once, even under two kinds", () => {
     { kind: "gpu", count: 0, names: ["a.com/b=0", "a.com/b=1"] },
   ]);
   assert.throws(() => parseNodeResources(["gpu=a.com/b=0", "card=a.com/b=0"]), /a.com\/b=0 is declared twice/);
+});
+
+test("a YAML number with a leading zero is octal, as in Go", () => {
+  assert.deepEqual(parseYaml("[0666, 0o666, 438, 0, '0666']"), [0o666, 0o666, 0o666, 0, "0666"]);
 });
