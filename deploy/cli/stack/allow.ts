@@ -1,5 +1,5 @@
-// What a missing `stack deploy --allow` means for services that already exist: they neither lose a privilege nor
-// restart because of a key that earlier deploys ignored.
+// What a missing `stack deploy --allow` means: existing services neither lose a privilege nor restart because of a
+// setting that earlier deploys ignored, and such a setting does not fail a deploy while a manager is too old for it.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { CONTAINER } from "../../../proto/fields/container.ts";
@@ -12,6 +12,8 @@ import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import type { ConvertedStack } from "../../docker/compose/stack/stack.ts";
 import { type Context, warn } from "../context.ts";
+import { type NewerSetting, newerSettings } from "./newer-settings.ts";
+import { areManagersUpgraded } from "./older-managers.ts";
 import { withRetries } from "./retry.ts";
 
 /** By service name. */
@@ -23,19 +25,29 @@ export async function allowedStack(
   { spec: stack, withheld }: ConvertedStack,
   allowed: readonly Allowance[] = [],
 ): Promise<StackSpec> {
-  const isSized = (spec: ServiceSpec | undefined): spec is ServiceSpec =>
-    !allowed.includes("shm_size") && (spec?.task?.container?.shmBytes ?? 0) > 0;
-  if ([...withheld.values()].flat().length === 0 && !stack.services.some(({ spec }) => isSized(spec))) return stack;
+  const pending = (spec: ServiceSpec | undefined, had?: ContainerSpec): readonly NewerSetting[] =>
+    newerSettings(spec?.task?.container ?? CONTAINER.empty, had).filter(
+      ({ allowance }) => !allowed.includes(allowance),
+    );
+  const hasPending = stack.services.some(({ spec }) => pending(spec).length > 0);
+  if ([...withheld.values()].flat().length === 0 && !hasPending) return stack;
   const deployed = await deployedContainers(context, stack.name);
   checkNoneLost(withheld, deployed);
+  if (!hasPending) return stack;
+  const isUpgraded = await withRetries(context, () => areManagersUpgraded(context));
   const services = stack.services.map((service) => {
     const { spec } = service;
-    if (!isSized(spec) || deployed.get(spec.name)?.shmBytes !== 0) return service;
-    warn(
-      context,
-      `shm_size is ignored: service ${spec.name} runs without it; deploy once with --allow shm_size to replace its tasks`,
-    );
-    return { ...service, spec: CONTAINER.set(normalizeServiceSpec(spec), { shmBytes: 0 }) };
+    const ignored = pending(spec, deployed.get(spec?.name ?? "")).filter(({ isApplied }) => !(isApplied ?? isUpgraded));
+    if (spec === undefined || ignored.length === 0) return service;
+    const whole = normalizeServiceSpec(spec);
+    const first = isUpgraded ? "" : "upgrade all managers, then ";
+    for (const { allowance, title } of ignored)
+      warn(
+        context,
+        `${title} is ignored: service ${spec.name} runs without it; ${first}deploy once with --allow ${allowance} to replace its tasks`,
+      );
+    const container = ignored.reduce((rest, { without }) => without(rest), whole.task.container);
+    return { ...service, spec: { ...whole, task: { ...whole.task, container } } };
   });
   return { ...stack, services };
 }

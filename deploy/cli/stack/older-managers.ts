@@ -18,15 +18,18 @@ export async function withStorableOptions(context: Context, stack: StackSpec): P
     services: stack.services.map((service) => ({ ...service, spec: withoutDriverOptions(service.spec) })),
   };
   if (equalValues(plain, stack)) return stack;
+  if (await areManagersUpgraded(context)) return stack;
+  warn(context, "driver options that have no effect are not stored until every manager is upgraded");
+  return plain;
+}
+
+export async function areManagersUpgraded(context: Context): Promise<boolean> {
   const control = await context.control();
   const { nodes } = await collectPages(control.listNodes({ filters: [] }, { signal: context.signal }));
-  const isUpgraded = nodes.every(
+  return nodes.every(
     ({ description, role }) =>
       role !== NodeRole.MANAGER || levelOfVersion(description?.engineVersion ?? "") >= STORES_OPTIONS_LEVEL,
   );
-  if (isUpgraded) return stack;
-  warn(context, "driver options that have no effect are not stored until every manager is upgraded");
-  return plain;
 }
 
 function withoutDriverOptions(spec: ServiceSpec | undefined): ServiceSpec | undefined {

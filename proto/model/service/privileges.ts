@@ -11,7 +11,9 @@ export const PRIVILEGES = {
 
 export type Privilege = keyof typeof PRIVILEGES;
 
-/** "shm_size" is no privilege. It allows replacing the tasks of a service that was deployed without that key's effect. */
-export type Allowance = Privilege | "shm_size";
+/** Settings that earlier releases ignored. Allowing one replaces the tasks of a service that was deployed without it. */
+const FORMERLY_IGNORED = ["shm_size", "mount_options"] as const;
 
-export const ALLOWANCES: readonly Allowance[] = [...(Object.keys(PRIVILEGES) as Privilege[]), "shm_size"];
+export type Allowance = Privilege | (typeof FORMERLY_IGNORED)[number];
+
+export const ALLOWANCES: readonly Allowance[] = [...(Object.keys(PRIVILEGES) as Privilege[]), ...FORMERLY_IGNORED];

@@ -15,7 +15,7 @@ import type { Json } from "../../../docker/json/value.ts";
 import { apiServiceJson } from "../../../docker/json/swarm/api-json.ts";
 import { withDockerForm } from "../../../docker/json/swarm/api-spec.ts";
 import { mergeJson } from "../../../docker/json/swarm/json-paths.ts";
-import { serviceWarnings } from "../../../docker/json/swarm/read-container.ts";
+import { outputOnlyWarnings, serviceWarnings } from "../../../docker/json/swarm/read-container.ts";
 import { readServiceSpec } from "../../../docker/json/swarm/read-service.ts";
 import { withKnownSeccomp } from "../../../docker/json/swarm/seccomp.ts";
 import { type ApiResponse, empty, json } from "../server/response.ts";
@@ -63,7 +63,7 @@ function listedJson(counted: ServiceWithCounts, { query }: ApiRequest): Json {
 async function create(request: ApiRequest, backend: Backend): Promise<ApiResponse> {
   const body = await request.json();
   const { spec: requested, warnings: ofImage } = await withImagePinned(readServiceSpec(body), { request, backend });
-  const ignored = [...serviceWarnings(body), ...ofImage];
+  const ignored = [...serviceWarnings(body), ...outputOnlyWarnings(body), ...ofImage];
   const offered = await offerRequestCredentials(requested, request, backend);
   const spec = withDockerForm({ ...requested, name: requested.name || randomName(systemRandom) }, body);
   const imageVolumes = await imageVolumesOf(spec, { request, backend, isChanged: true });

@@ -43,6 +43,14 @@ export function serviceWarnings(service: Fields): readonly string[] {
   ];
 }
 
+/** Warnings for the settings that inspect shows and a create does not read. An update keeps them. */
+export function outputOnlyWarnings(service: Fields): readonly string[] {
+  const container = service.object("TaskTemplate").object("ContainerSpec");
+  return ["Privileged", "Devices", "PidMode", "IpcMode", "ShmSize"]
+    .filter((key) => container.has(key))
+    .map((key) => `${key} is ignored: Docker's API cannot set it for a service; use "tsswarm service update"`);
+}
+
 /** Clients pin an image by appending its digest to the tag. The spec stores the two separately. */
 function readImage(image: string): Pick<ContainerSpec, "image" | "imageDigest"> {
   const imageDigest = imageDigestOf({ image }) ?? "";
