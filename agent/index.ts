@@ -6,7 +6,7 @@ export { RedisSink } from "./redis/sink.ts";
 export { LogShipper } from "./task/shipping/shipper.ts";
 export { MASKED_PATHS, READ_ONLY_PATHS } from "./container/spec/spec.ts";
 export { directoryBytes } from "./volume/size.ts";
-export { isDockerdInstalled } from "./container/docker-paths.ts";
+export { type DockerHost, whyLiteral } from "./container/docker-paths.ts";
 export { createPreparer } from "./container/prepare.ts";
 export { containerUsage } from "./container/disk-usage.ts";
 export { killOrphans } from "./container/orphans.ts";

@@ -1,5 +1,6 @@
 // Redirects mapped binds of Docker's data directory to this node's volumes and logs, each time a container is created.
-// Invariant: nothing else in the state directory is reachable through them.
+// Invariant: they show nothing else in the state directory, and the logs are read-only. A writable bind of the volumes
+// is still root on the node, because it can change any volume's options.
 
 import { existsSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
@@ -7,22 +8,38 @@ import { dirname, join, posix } from "node:path";
 import { invalid } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
-import { dockerPathOf, dockerdWarning } from "../../proto/model/volume/docker-paths.ts";
+import { dockerPathOf, literalWarning } from "../../proto/model/volume/docker-paths.ts";
 import { BOOKKEEPING_DIRS } from "../volume/local.ts";
 
-export interface DockerPaths {
+/** What there is of Docker on this node. */
+export interface DockerHost {
+  /** Docker's own directory of volumes, which remains when it is uninstalled. */
+  readonly literalVolumes: string;
+  hasDockerd(): boolean;
+}
+
+export interface DockerPaths extends DockerHost {
   /** The equivalents of Docker's directories of these names. */
   readonly volumes: string;
   readonly containers: string;
   /** A directory that stands for /var/lib/docker itself. It holds only the mount points of those two. */
   readonly root: string;
-  hasDockerd(): boolean;
 }
 
 const PROGRAM_DIRS: readonly string[] = ["/usr/bin", "/usr/sbin", "/usr/local/bin", "/usr/local/sbin", "/opt/bin"];
 
-export function isDockerdInstalled(): boolean {
-  return PROGRAM_DIRS.some((dir) => existsSync(join(dir, "dockerd")));
+const THIS_HOST: DockerHost = {
+  literalVolumes: "/var/lib/docker/volumes",
+  hasDockerd: () => PROGRAM_DIRS.some((dir) => existsSync(join(dir, "dockerd"))),
+};
+
+/** Returns a warning if this node does not redirect the mapped bind. */
+export function whyLiteral(mount: Mount, host: DockerHost = THIS_HOST): string | undefined {
+  if (host.hasDockerd()) return literalWarning(mount, "dockerd is installed");
+  const found = dockerPathOf(mount);
+  if (found?.dir !== "volumes" || found.below === "") return undefined;
+  const volume = join(host.literalVolumes, found.below.split("/")[0] ?? "");
+  return existsSync(volume) ? literalWarning(mount, `${volume} exists`) : undefined;
 }
 
 function pathsIn(stateDir: string): DockerPaths {
@@ -30,7 +47,7 @@ function pathsIn(stateDir: string): DockerPaths {
     volumes: join(stateDir, "volumes"),
     containers: join(stateDir, "logs"),
     root: join(stateDir, "docker-root"),
-    hasDockerd: isDockerdInstalled,
+    ...THIS_HOST,
   };
 }
 
@@ -43,18 +60,19 @@ export async function withDockerPaths(
     logger,
   }: { readonly dir: string; readonly dockerPaths?: DockerPaths | undefined; readonly logger: Logger },
 ): Promise<readonly Mount[]> {
-  const mapped = mounts.filter(({ bindMapped }) => bindMapped);
-  if (mapped.length === 0) return mounts;
   const paths = dockerPaths ?? pathsIn(dirname(containersDir));
-  if (paths.hasDockerd()) {
-    for (const mount of mapped) logger.warn(dockerdWarning(mount));
-    return mounts;
+  const mapped = new Set<Mount>();
+  for (const mount of mounts.filter(({ bindMapped }) => bindMapped)) {
+    const warning = whyLiteral(mount, paths);
+    if (warning === undefined) mapped.add(mount);
+    else logger.warn(warning);
   }
+  if (mapped.size === 0) return mounts;
   for (const dir of ["volumes", "containers"]) await mkdir(join(paths.root, dir), { recursive: true, mode: 0o755 });
   await mkdir(paths.containers, { recursive: true, mode: 0o750 });
   const requested = new Set(mounts.map(({ target }) => posix.resolve(target)));
   const isFree = (dir: string): boolean => !requested.has(posix.resolve(dir));
-  return mounts.flatMap((mount) => (mount.bindMapped ? redirected(mount, { isFree, paths }) : mount));
+  return mounts.flatMap((mount) => (mapped.has(mount) ? redirected(mount, { isFree, paths }) : mount));
 }
 
 /** The bind, and the mounts that it needs below it unless the container has its own there. */
@@ -67,12 +85,14 @@ function redirected(
   if (found === undefined) return [mount];
   // A slave sees volumes that are mounted later, and the mounts below it cannot hide anything on the host.
   const bindPropagation = mount.bindPropagation.endsWith("private") ? mount.bindPropagation : "rslave";
-  const bind = { ...mount, bindPropagation, bindCreateSrc: false };
+  // The daemon writes to the logs' directories as root, and would follow a symlink that a container put there.
+  const readOnly = mount.readOnly || found.dir !== "volumes";
+  const bind = { ...mount, bindPropagation, bindCreateSrc: false, readOnly };
   const below = (name: string): string => posix.join(mount.target, name);
   if (found.dir === "root") {
     const parts = ["volumes", "containers"].filter((name) => isFree(below(name)));
     const binds = parts.map((name) => ({ ...mount, source: posix.join(mount.source, name), target: below(name) }));
-    return [{ ...bind, source: paths.root, readOnly: true }, ...binds.flatMap((each) => redirected(each, context))];
+    return [{ ...bind, source: paths.root }, ...binds.flatMap((each) => redirected(each, context))];
   }
   const source = paths[found.dir];
   const hidden = found.dir === "volumes" ? BOOKKEEPING_DIRS : [];

@@ -225,7 +225,7 @@ export const MOUNT_OPTIONS: Feature = {
 };
 
 /** Older nodes bind the literal path. */
-const DOCKER_PATHS: Feature = {
+export const DOCKER_PATHS: Feature = {
   level: 3,
   what: "mapping a bind of /var/lib/docker",
   fields: mountFields("bindMapped"),

@@ -1,7 +1,7 @@
 // Binds of Docker's data directory on the real kernel. The host's own is never mounted.
 
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, readFileSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { withDockerPaths } from "../../agent/container/docker-paths.ts";
@@ -10,7 +10,7 @@ import { mountWarnings } from "../../deploy/daemon/http/containers/mount-warning
 import { openCgroups } from "../../native/index.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { silentLogger as logger } from "../../proto/base/log.ts";
-import { ContainerSpec, Mount } from "../../proto/gen/specs.ts";
+import { ContainerSpec, Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { NEVER, exec, logOf, openEngine } from "./support/engine.ts";
 import { makeTestBed } from "./support/tiny-root.ts";
 
@@ -20,6 +20,7 @@ const dockerPaths = {
   volumes: join(state, "volumes"),
   containers: join(state, "logs"),
   root: join(bed.base, "docker-root"),
+  literalVolumes: join(bed.base, "docker-volumes"),
   hasDockerd: () => false,
 };
 const deps = { dir: join(state, "engine"), dockerPaths, logger };
@@ -96,6 +97,40 @@ test("a bind is literal with the label, from an earlier release, and with a warn
   const hasDockerd = (): boolean => true;
   assert.deepEqual(await withDockerPaths(mapped, { ...deps, dockerPaths: { ...dockerPaths, hasDockerd } }), mapped);
   const spec = { ...ContainerSpec.create(), mounts };
-  assert.match(mountWarnings(spec, hasDockerd).join(), /docker\/volumes shows Docker's data and none of tsswarm's/);
-  assert.deepEqual(mountWarnings(spec, dockerPaths.hasDockerd), []);
+  assert.match(
+    mountWarnings(spec, { ...dockerPaths, hasDockerd }).join(),
+    /volumes shows Docker's data and none of tsswarm's/,
+  );
+  assert.deepEqual(mountWarnings({ ...spec, labels: { "tsswarm.docker-paths": "literal" } }, dockerPaths), []);
+});
+
+test("a volume that an uninstalled Docker left behind is bound literally, and a container is told which it gets", async () => {
+  await createVolume("shop");
+  const mounts = [{ ...bind("/volumes/shop/_data"), bindMapped: true }];
+  const warnings = (): string => mountWarnings({ ...ContainerSpec.create(), mounts }, dockerPaths).join();
+  mkdirSync(join(dockerPaths.literalVolumes, "shop"), { recursive: true });
+  assert.deepEqual(await withDockerPaths(mounts, deps), mounts);
+  assert.match(warnings(), /shows Docker's data and none of tsswarm's, because .*docker-volumes\/shop exists/);
+  rmSync(join(dockerPaths.literalVolumes, "shop"), { recursive: true });
+  assert.equal((await withDockerPaths(mounts, deps))[0]?.source, dockerPaths.volumes);
+  assert.match(warnings(), /shop\/_data gets tsswarm's volumes: .*tsswarm.docker-paths=literal/);
+});
+
+test("the logs are read-only even in a writable bind", async () => {
+  const mounts = [bind(""), bind("/containers", "/logs"), bind("/containers/abc", "/one")];
+  const container = await run("exec sleep 600", { container: { mounts } });
+  for (const dir of ["/d/containers", "/logs/abc", "/one"])
+    assert.match(await exec(container, "sh", "-c", `touch ${dir}/new`), /Read-only/, dir);
+  assert.match(
+    mountWarnings({ ...ContainerSpec.create(), mounts }, dockerPaths).join(),
+    /container logs \(read-only\)/,
+  );
+});
+
+test("a volume whose _data is a symlink is not mounted", async () => {
+  const dir = await createVolume("linked");
+  rmSync(dir, { recursive: true });
+  symlinkSync(data, dir);
+  const mounts = [Mount.create({ type: Mount_Type.VOLUME, source: "linked", target: "/v" })];
+  await assert.rejects(run("true", { container: { mounts } }), /linked\/_data is a symbolic link/);
 });

@@ -40,7 +40,7 @@ export async function planService(
   const view = deps.store.view();
   const before = request.id === "" ? undefined : findService(view, request.id);
   const requested = withFileVersions(view, mergeVolumePolicy(checkedSpec(request), before?.spec), before?.spec);
-  const mounted = withEffectiveMounts(requested, { before: before?.spec });
+  const mounted = withEffectiveMounts(requested, { before: before?.spec, store: deps.store });
   const spec = withNetworkIds(view, withEffectiveDigest(mounted, { before: before?.spec, isResolved: true }));
   if (before === undefined && liveServiceNamed(view, spec.name) !== undefined)
     throw new SwarmError(

@@ -2,15 +2,20 @@
 // know: which binds of Docker's paths are mapped, and the digests of mounted images.
 
 import type { Mount } from "../../../proto/gen/specs.ts";
+import { DOCKER_PATHS } from "../../../proto/model/features.ts";
 import { earlierImageMount, withMounts } from "../../../proto/model/image/mounted-images.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { withMappedBinds } from "../../../proto/model/volume/docker-paths.ts";
+import type { Store } from "../../store/store.ts";
 
 export function withEffectiveMounts(
   requested: NormalizedServiceSpec,
-  { before }: { readonly before: NormalizedServiceSpec | undefined },
+  { before, store }: { readonly before: NormalizedServiceSpec | undefined; readonly store: Pick<Store, "supports"> },
 ): NormalizedServiceSpec {
-  const mounts = withMappedBinds(requested.task.container, before?.task.container);
+  const { container } = requested.task;
+  const mounts = store.supports(DOCKER_PATHS)
+    ? withMappedBinds(container, before?.task.container)
+    : container.mounts.map((mount) => ({ ...mount, bindMapped: false }));
   return withMounts(
     requested,
     mounts.map((mount) => withEarlierDigest(mount, before)),

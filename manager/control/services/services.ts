@@ -66,7 +66,10 @@ export async function createService(
   request: CreateServiceRequest,
   context: CallContext,
 ): Promise<CreateServiceResponse> {
-  const requested = withEffectiveMounts(mergeVolumePolicy(checkedSpec(request), undefined), { before: undefined });
+  const requested = withEffectiveMounts(mergeVolumePolicy(checkedSpec(request), undefined), {
+    before: undefined,
+    store: deps.store,
+  });
   const logins = checkedCredentials(request.login === undefined ? [] : [request.login], deps.random);
   const id = newId(deps.random);
   const revisionId = newId(deps.random);

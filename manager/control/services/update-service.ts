@@ -65,7 +65,10 @@ export async function updateService(
         ? rollbackChange(tx, service, request)
         : forward(
             withEffectiveDigest(
-              withEffectiveMounts(mergeVolumePolicy(requested, service.spec), { before: service.spec }),
+              withEffectiveMounts(mergeVolumePolicy(requested, service.spec), {
+                before: service.spec,
+                store: deps.store,
+              }),
               {
                 before: service.spec,
                 isResolved: request.imageResolved === true,

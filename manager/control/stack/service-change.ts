@@ -34,14 +34,14 @@ export interface ServiceChange extends OrderedService {
 
 /** The returned spec still refers to networks, secrets and configs by name, because new ones have no IDs yet. */
 export function changeOf(draft: Draft, requested: OrderedService): ServiceChange {
-  const { view, stack } = draft;
+  const { view, stack, store } = draft;
   const before = liveServiceNamed(view, requested.spec.name);
   const meant = mergeVolumePolicy(labelled(requested.spec, stack), before?.spec);
   validateServiceSpec(meant);
   checkImageVolumes(requested.imageVolumes);
   checkExternal(view, meant);
   if (before !== undefined) checkSuccessor(before.spec, { spec: meant, stack });
-  const pinned = withEffectiveDigest(withEffectiveMounts(meant, { before: before?.spec }), {
+  const pinned = withEffectiveDigest(withEffectiveMounts(meant, { before: before?.spec, store }), {
     before: before?.spec,
     isResolved: true,
   });

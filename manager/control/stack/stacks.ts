@@ -62,7 +62,7 @@ export async function* deployStack(
   const logins = checkedCredentials(options.logins?.logins ?? [], deps.random);
   const info = deploymentMetadata(deps, options, context);
   const deployment = nextDeployment(real, { ...info, noRollback });
-  const draft = new Draft({ real, deployment, clock: deps.clock, signal: context.signal });
+  const draft = new Draft({ real, store: deps.store, deployment, clock: deps.clock, signal: context.signal });
   if (dryRun) await planStack(draft, stack, options);
   else if (deploymentOf(real, info) === undefined) {
     checkIdle(real, stack.name);

@@ -14,7 +14,11 @@ type Binds = Pick<ContainerSpec, "labels" | "mounts">;
 /** Docker's data directory or a path in one of the two subdirectories that have an equivalent. */
 export type DockerPath = { readonly dir: "root" } | { readonly dir: "volumes" | "containers"; readonly below: string };
 
-const CONTENTS = { root: "volumes and container logs", volumes: "volumes", containers: "container logs" } as const;
+const CONTENTS = {
+  root: "volumes and container logs (read-only)",
+  volumes: "volumes",
+  containers: "container logs (read-only)",
+} as const;
 
 export function dockerPathOf(mount: Mount): DockerPath | undefined {
   const path = hostPathOf(mount);
@@ -26,22 +30,23 @@ export function dockerPathOf(mount: Mount): DockerPath | undefined {
 
 /**
  * Returns the mounts with `bindMapped` decided. Without the label, a new bind is mapped, and one that `before` got from
- * an earlier release stays literal.
+ * an earlier release stays literal. Only setting the label maps that one: a label from before the upgrade must not
+ * replace tasks at some later, unrelated update.
  */
 export function withMappedBinds({ labels, mounts }: Binds, before?: Binds): readonly Mount[] {
   const choice = labels[DOCKER_PATHS_LABEL];
   const earlier = before?.labels[DOCKER_PATHS_LABEL] === "literal" ? [] : (before?.mounts ?? []);
   const literal = new Set(earlier.filter(({ bindMapped }) => !bindMapped).map(hostPathOf));
+  const isRequested = choice === "mapped" && before?.labels[DOCKER_PATHS_LABEL] !== "mapped";
   const isMapped = (mount: Mount): boolean =>
-    dockerPathOf(mount) !== undefined &&
-    (choice === "mapped" || (choice !== "literal" && !literal.has(hostPathOf(mount))));
+    dockerPathOf(mount) !== undefined && (isRequested || (choice !== "literal" && !literal.has(hostPathOf(mount))));
   return mounts.map((mount) => ({ ...mount, bindMapped: isMapped(mount) }));
 }
 
 /** Says what a service's binds of Docker's paths will find on a node. */
 export function dockerPathWarnings({ labels, mounts }: Binds): string[] {
   const choice = labels[DOCKER_PATHS_LABEL];
-  const ofBinds = choice === "literal" ? [] : mounts.flatMap((mount) => bindWarning(mount) ?? []);
+  const ofBinds = choice === "literal" ? [] : mounts.flatMap((mount) => bindWarning(mount, choice) ?? []);
   return [...new Set([...labelWarnings(labels), ...ofBinds])];
 }
 
@@ -52,11 +57,17 @@ export function labelWarnings(labels: Binds["labels"]): string[] {
 }
 
 /** The warning for a mapped bind on a node where it is not redirected. */
-export function dockerdWarning(mount: Mount): string {
-  return `bind mount ${hostPathOf(mount)} shows Docker's data and none of tsswarm's, because dockerd is installed on this node`;
+export function literalWarning(mount: Mount, reason: string): string {
+  return `bind mount ${hostPathOf(mount)} shows Docker's data and none of tsswarm's, because ${reason} on this node`;
 }
 
-function bindWarning(mount: Mount): string | undefined {
+/** The warning for a bind that is redirected. */
+export function mappedWarning(mount: Mount, exceptions = ""): string {
+  const contents = CONTENTS[dockerPathOf(mount)?.dir ?? "root"];
+  return `bind mount ${hostPathOf(mount)} gets tsswarm's ${contents}${exceptions}: to always bind the path itself, set the container label ${DOCKER_PATHS_LABEL}=literal`;
+}
+
+function bindWarning(mount: Mount, choice: string | undefined): string | undefined {
   const path = hostPathOf(mount);
   if (SOCKET_DIRS.includes(path))
     return `bind mount ${path} has tsswarm's docker.sock only on nodes with the optional package tsswarm-docker: install it, or bind ${path}/docker.sock itself`;
@@ -65,10 +76,13 @@ function bindWarning(mount: Mount): string | undefined {
     return path.startsWith(`${ROOT}/`)
       ? `bind mount ${path} is Docker's own directory: tsswarm has no equivalent`
       : undefined;
-  const contents = CONTENTS[found.dir];
-  if (!mount.bindMapped)
-    return `bind mount ${path} stays Docker's own directory, without tsswarm's ${contents}: to get those, set the container label ${DOCKER_PATHS_LABEL}=mapped once all managers are upgraded`;
-  return `bind mount ${path} gets tsswarm's ${contents}, except on nodes where dockerd is installed, where it shows only Docker's: to always bind the path itself, set the container label ${DOCKER_PATHS_LABEL}=literal`;
+  if (mount.bindMapped) {
+    const leftover = found.dir === "volumes" && found.below !== "" ? " or Docker's volume of that name" : "";
+    return mappedWarning(mount, `, except on nodes that have dockerd${leftover} or are older than 0.3.0`);
+  }
+  const label = `the container label ${DOCKER_PATHS_LABEL}=mapped`;
+  const fix = choice === "mapped" ? `remove ${label} and set it again` : `set ${label}`;
+  return `bind mount ${path} stays Docker's own directory, without tsswarm's ${CONTENTS[found.dir]}: to get those, ${fix} once all managers are upgraded`;
 }
 
 /** The normalized source. Empty unless it is a bind. */

@@ -1,10 +1,17 @@
-// Warns about a new container's binds of Docker's data directory that will not show tsswarm's data.
+// Says whose data a new container's binds of Docker's data directory will show.
 
-import { isDockerdInstalled } from "../../../../agent/index.ts";
+import { type DockerHost, whyLiteral } from "../../../../agent/index.ts";
 import type { ContainerSpec } from "../../../../proto/gen/specs.ts";
-import { dockerdWarning, labelWarnings, withMappedBinds } from "../../../../proto/model/volume/docker-paths.ts";
+import {
+  DOCKER_PATHS_LABEL,
+  labelWarnings,
+  mappedWarning,
+  withMappedBinds,
+} from "../../../../proto/model/volume/docker-paths.ts";
 
-export function mountWarnings(container: ContainerSpec, hasDockerd: () => boolean = isDockerdInstalled): string[] {
-  const literal = withMappedBinds(container).filter(({ bindMapped }) => bindMapped && hasDockerd());
-  return [...labelWarnings(container.labels), ...literal.map(dockerdWarning)];
+export function mountWarnings(container: ContainerSpec, host?: DockerHost): string[] {
+  const mapped = withMappedBinds(container).filter(({ bindMapped }) => bindMapped);
+  const isChosen = container.labels[DOCKER_PATHS_LABEL] === "mapped";
+  const ofBinds = mapped.flatMap((mount) => whyLiteral(mount, host) ?? (isChosen ? [] : mappedWarning(mount)));
+  return [...labelWarnings(container.labels), ...ofBinds];
 }
