@@ -52,6 +52,18 @@ test("scaling a service created by the tsswarm CLI replaces no task, keeps its s
   );
 });
 
+test("tsswarm inspect shows effective values that Docker's API omits", async () => {
+  const TaskTemplate = { ContainerSpec: { Image: DEMO, Args: ["sleep", "1000"] } };
+  await api.ok("POST /services/create", { Name: "plain", TaskTemplate, EndpointSpec: { Ports: [{ TargetPort: 80 }] } });
+  const [task] = await lab.untilRunning("plain", 1);
+  const container = "{{.Init}} {{.Isolation}} {{.Privileges.NoNewPrivileges}}";
+  const ofService = `{{with .Spec.TaskTemplate.ContainerSpec}}${container}{{end}}`;
+  assert.equal(await lab.run("inspect", "-f", ofService, "plain"), "false default false\n");
+  const ofTask = `{{with .Spec.ContainerSpec}}${container}{{end}} {{len (index .NetworksAttachments 0).Addresses}}`;
+  assert.equal(await lab.run("inspect", "-f", ofTask, task?.id ?? ""), "false default false 2\n");
+  await lab.run("service", "rm", "plain");
+});
+
 test("a job has an iteration as soon as it is created or updated", async () => {
   const TaskTemplate = { ContainerSpec: { Image: DEMO, Args: ["sleep", "1000"] } };
   await api.ok("POST /services/create", { Name: "job", Mode: { ReplicatedJob: {} }, TaskTemplate });

@@ -12,7 +12,7 @@ import { imageWithDigest } from "../../../../proto/model/image/service-image.ts"
 import { type OfferedCredentials, offerCredentials } from "../../../../proto/rpc/service-credentials.ts";
 import { effectiveSettingsJson } from "../../../docker/json/objects.ts";
 import type { Json } from "../../../docker/json/value.ts";
-import { apiServiceJson } from "../../../docker/json/swarm/api-json.ts";
+import { apiServiceJson, ownServiceJson } from "../../../docker/json/swarm/api-json.ts";
 import { withDockerForm } from "../../../docker/json/swarm/api-spec.ts";
 import { mergeJson } from "../../../docker/json/swarm/json-paths.ts";
 import { outputOnlyWarnings, serviceWarnings } from "../../../docker/json/swarm/read-container.ts";
@@ -38,8 +38,11 @@ export const SERVICE_ROUTES: Routes = {
   "GET /services/{ref}": async (request, backend) => {
     const service = withoutPastUpdate(await settledService(request, backend));
     const { spec: cluster } = await backend.control.getCluster({}, request);
-    const shown = apiServiceJson(service, { withDefaults: request.query.boolean("insertDefaults") });
-    return json(mergeJson(withUnsetOrders(shown, service.spec, request), effectiveSettingsJson(service, cluster)));
+    const withDefaults = request.query.boolean("insertDefaults");
+    const shown = request.query.boolean("tsswarm-form")
+      ? ownServiceJson(service)
+      : withUnsetOrders(apiServiceJson(service, { withDefaults }), service.spec, request);
+    return json(mergeJson(shown, effectiveSettingsJson(service, cluster)));
   },
   "POST /services/create": mutationRoute(create),
   "POST /services/{ref}/update": mutationRoute((request, backend) =>

@@ -4,7 +4,7 @@ import { isSwarmError } from "../../../../proto/base/errors.ts";
 import type { Task } from "../../../../proto/gen/objects.ts";
 import { byLabels, compileFilters, takeBoolean } from "../../../../proto/model/filters.ts";
 import { normalizeTask } from "../../../../proto/model/objects.ts";
-import { apiTaskJson } from "../../../docker/json/swarm/api-json.ts";
+import { apiTaskJson, ownTaskJson } from "../../../docker/json/swarm/api-json.ts";
 import { type ApiResponse, json } from "../server/response.ts";
 import { jsonList } from "../server/json-list.ts";
 import type { ApiRequest } from "../server/request.ts";
@@ -17,7 +17,10 @@ export const TASK_ROUTES: Routes = {
   "GET /tasks": list,
   "GET /tasks/{ref}": async (request, backend) => {
     const task = normalizeTask(await find(request, backend));
-    return json(apiTaskJson(task, await contextOf([{ key: "service", values: [task.serviceId] }], request, backend)));
+    const context = await contextOf([{ key: "service", values: [task.serviceId] }], request, backend);
+    return json(
+      request.query.boolean("tsswarm-form") ? ownTaskJson(task, context.networks) : apiTaskJson(task, context),
+    );
   },
 };
 

@@ -1,7 +1,9 @@
 // Services, tasks and nodes as the Engine API returns them: the output of `inspect`, adapted to what Docker's
 // clients expect. Pure.
 
+import { NS_PER_MS } from "../../../../proto/base/units.ts";
 import { EndpointSpec_Mode, type IpamConfig } from "../../../../proto/gen/specs.ts";
+import { DEFAULTS } from "../../../../proto/model/defaults.ts";
 import { LOG_DRIVERS } from "../../../../proto/model/task/log-driver.ts";
 import {
   BRIDGE_DRIVER,
@@ -14,11 +16,14 @@ import type {
   NormalizedNetwork,
   NormalizedNode,
   NormalizedService,
+  NormalizedServiceSpec,
   NormalizedTask,
+  NormalizedTaskSpec,
 } from "../../../../proto/model/objects.ts";
 import { VOLUME_DRIVER } from "../../../../proto/model/volume/volume.ts";
 import { VNI_OPTION } from "../network.ts";
 import { metaFields, nodeJson, serviceJson, taskJson } from "../objects.ts";
+import { serviceSpecJson } from "../spec.ts";
 import { type Json, compact } from "../value.ts";
 import { apiSpecJson, apiTaskSpecJson, withInsertedDefaults } from "./api-spec.ts";
 import type { DockerForm } from "./docker-form.ts";
@@ -43,9 +48,39 @@ export function apiServiceJson(
   const hasEndpoint = ports.length > 0 || (mode === EndpointSpec_Mode.VIP && spec.task.networks.length > 0);
   return mergeJson(
     withValueAt(json, ["Endpoint", "Spec"], hasEndpoint ? (Spec["EndpointSpec"] ?? {}) : {}),
-    // Go cannot parse an empty time, which a scheduled job has before its first run.
-    service.jobStatus?.startedAtMs === 0 ? { JobStatus: { LastExecution: "0001-01-01T00:00:00Z" } } : {},
+    jobFields(service),
   ) as JsonObject;
+}
+
+/** Go cannot parse an empty time, which a scheduled job has before its first run. */
+function jobFields({ jobStatus }: NormalizedService): Json {
+  return jobStatus?.startedAtMs === 0 ? { JobStatus: { LastExecution: "0001-01-01T00:00:00Z" } } : {};
+}
+
+/** For `tsswarm inspect`, which shows every setting with its effective value. */
+export function ownServiceJson(service: NormalizedService): Json {
+  const specJson = (spec: NormalizedServiceSpec): Json =>
+    mergeJson(serviceSpecJson(spec), { TaskTemplate: ownTemplateFields(spec.task) });
+  return mergeJson(serviceJson(service, specJson), jobFields(service));
+}
+
+/** For `tsswarm inspect`. */
+export function ownTaskJson(task: NormalizedTask, networks: TaskContext["networks"]): Json {
+  const fields = taskFields(task, networks, (addresses) => addresses);
+  return mergeJson(mergeJson(taskJson(task), { Spec: ownTemplateFields(task.spec) }), fields);
+}
+
+function ownTemplateFields({ container }: NormalizedTaskSpec): Json {
+  return {
+    ContainerSpec: {
+      Init: container.init,
+      StopGracePeriod: (container.stopGraceMs ?? DEFAULTS.stopGraceMs) * NS_PER_MS,
+      DNSConfig: {},
+      Isolation: "default",
+      Privileges: { CredentialSpec: null, SELinuxContext: null, NoNewPrivileges: container.noNewPrivileges },
+    },
+    Runtime: "container",
+  };
 }
 
 /** The objects that tasks refer to, keyed by network or service ID. */
@@ -55,23 +90,29 @@ export interface TaskContext {
 }
 
 export function apiTaskJson(task: NormalizedTask, { forms, networks }: TaskContext): Json {
+  const edits = forms.get(task.serviceId)?.edits ?? [];
+  const { NodeID, Slot, ...json } = taskJson(task, (spec) => apiTaskSpecJson(spec, edits)) as JsonObject;
+  // The ingress network always has IPv6, and monitors would count a task once for each address.
+  const fields = taskFields(task, networks, (addresses) => addresses.slice(0, 1));
+  return mergeJson({ ...json, ...compact({ Slot, NodeID }) }, fields);
+}
+
+function taskFields(
+  task: NormalizedTask,
+  networks: TaskContext["networks"],
+  onIngress: (addresses: readonly string[]) => readonly string[],
+): Json {
   const attachments = task.networks.map(({ addresses, networkId }) => {
     const network = networks.get(networkId);
     if (network === undefined) return { Network: { ID: networkId }, Addresses: addresses };
-    // The ingress network has IPv6 unasked, and monitors would count a task once for each address.
-    return { Network: attachedJson(network), Addresses: network.spec.ingress ? addresses.slice(0, 1) : addresses };
+    return { Network: attachedJson(network), Addresses: network.spec.ingress ? onIngress(addresses) : addresses };
   });
-  const edits = forms.get(task.serviceId)?.edits ?? [];
-  const { NodeID, Slot, ...json } = taskJson(task, (spec) => apiTaskSpecJson(spec, edits)) as JsonObject;
-  return mergeJson(
-    { ...json, ...compact({ Slot, NodeID }) },
-    {
-      Labels: {},
-      Status: { Message: task.status.message, PortStatus: {} },
-      ...(attachments.length === 0 ? {} : { NetworksAttachments: attachments }),
-      Volumes: null,
-    },
-  );
+  return {
+    Labels: {},
+    Status: { Message: task.status.message, PortStatus: {} },
+    ...(attachments.length === 0 ? {} : { NetworksAttachments: attachments }),
+    Volumes: null,
+  };
 }
 
 function attachedJson({ id, ipam, meta, spec, vni }: NormalizedNetwork): Json {
