@@ -71,6 +71,7 @@ test("its subdirectories and paths in them are mapped, also for copying from a s
   assert.deepEqual(await logOf(container), ["new", "line"]);
   await using root = await new Roots(systemClock).open(container, NEVER);
   assert.equal(readFileSync(`${root.whole}/one/file`, "utf8"), "data\n");
+  assert.throws(() => writeFileSync(`${root.whole}/logs/new`, ""), { code: "EROFS" });
   assert.deepEqual(readdirSync(join(state, "volumes/.users")), ["abc"]);
 });
 
