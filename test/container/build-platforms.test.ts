@@ -81,6 +81,16 @@ test("a foreign image is still recognized after a push, on any node", async () =
   assert.partialDeepStrictEqual(await reader.images.find(name), { from: "registry", crossBuiltFor: OTHER });
 });
 
+test("a build pushes its own image, even if its tag has moved meanwhile", async () => {
+  const name = `${registry.host}/app:moved`;
+  const login = () => node.images.tag(BASE, name).then(() => undefined);
+  const output = { kind: "image", tags: [name], pushes: true } as const;
+  const { id } = await node.build("FROM scratch\nLABEL own=1", { login, output });
+  await reader.build(`FROM ${name}`);
+  assert.equal((await reader.images.inspect(name)).id, id);
+  assert.equal((await node.images.inspect(name)).id, (await node.images.inspect(BASE)).id);
+});
+
 test("the layers of a foreign base image stay in the build cache until it is pruned", async () => {
   const { build, builder, dir } = await openBuildNode("borrowed");
   const downloads = (): number => registry.calls(new RegExp(`^GET .*${runtimes[1]?.blobs[1]?.digest}`)).length;

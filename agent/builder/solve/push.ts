@@ -14,7 +14,7 @@ export async function pushTags(
     const reference = parseImageReference(tag);
     await progress.internal(`pushing ${fullReference(reference)}`, async ({ report }) => {
       const login = await request.login?.(reference.domain, signal);
-      const lines = new Transfers(job).push({ reference: tag, login, allTags: false }, signal);
+      const lines = new Transfers(job).push({ reference: tag, imageId: id, login, allTags: false }, signal);
       for await (const { doneBytes, layer, status, totalBytes } of lines) {
         if (layer === "") report({ text: status, isDone: true });
         else

@@ -60,9 +60,12 @@ export class Transfers {
     yield* warnings.map(line);
   }
 
-  /** Pushes an image, or every local tag of its repository. Throws NotFound if there is none. */
+  /**
+   * Pushes an image, or every local tag of its repository. With `imageId`, pushes that image under the reference,
+   * whatever the local tag refers to. Throws NotFound if there is none.
+   */
   async *push(
-    { allTags, login, reference: text }: PushImageRequest,
+    { allTags, imageId, login, reference: text }: PushImageRequest & { readonly imageId?: string },
     signal: AbortSignal,
   ): AsyncGenerator<ImageProgress> {
     const { images, registries } = this.#options;
@@ -71,11 +74,11 @@ export class Transfers {
     const repository = familiarRepository(reference);
     const names = allTags ? await this.#tagsHere(repository) : [familiarReference(reference)];
     const [first] = names;
-    if (first === undefined || (await images.find(first)) === undefined)
+    if (first === undefined || (await images.find(imageId ?? first)) === undefined)
       throw new SwarmError("NotFound", `An image does not exist locally with the tag: ${repository}`);
     yield line(`The push refers to repository [${reference.domain}/${reference.path}]`);
     for (const name of names) {
-      const image = await images.outgoing(name, signal);
+      const image = await images.outgoing(imageId ?? name, signal);
       for (const note of image.notes ?? []) yield line(note);
       const target = { reference: parseImageReference(name), login: own };
       const layers = new Set(image.blobs.filter(isLayer).map(({ descriptor }) => descriptor.digest));
@@ -87,9 +90,10 @@ export class Transfers {
       };
       const until = childSignal(signal);
       try {
-        const work = registries
-          .push(target, image, report, until.signal)
-          .then(({ digest }) => images.pushed(name, target.reference, digest));
+        const work = registries.push(target, image, report, until.signal).then(async ({ digest }) => {
+          const hasMoved = imageId !== undefined && (await images.find(name))?.id !== imageId;
+          await images.pushed(hasMoved ? imageId : name, target.reference, digest);
+        });
         yield* feed.until(work, () => until.abort(new SwarmError("Cancelled", "the push is no longer needed")));
       } finally {
         until.release();
