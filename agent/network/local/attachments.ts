@@ -1,9 +1,11 @@
 // Resolves a container's requested attachments to local or cluster networks, and allocates and releases their
 // addresses. Does not touch the kernel.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { overlaps, toIpRange } from "../../../proto/base/ip.ts";
 import { NetworkPlace } from "../../../proto/gen/containers.ts";
+import type { NetworkEntry } from "../../../proto/gen/networks.ts";
+import { isId } from "../../../proto/model/ids.ts";
 import { isValidAlias } from "../../../proto/model/network/driver.ts";
 import type { DefaultBridge } from "../bridge/default-bridge.ts";
 import { isMacvlan } from "../device/macvlan.ts";
@@ -41,11 +43,12 @@ export class LocalAttachments {
   }
 
   async find(attachment: NetworkPlace, signal: AbortSignal): Promise<ResolvedAttachment> {
-    const { catalog, cluster, members } = this.#options;
+    const { catalog } = this.#options;
     const ref = attachment.network === "default" ? BRIDGE.id : attachment.network;
     const own = catalog.get(ref);
-    if (own !== undefined) return { place: attachment, network: entryOf(own), scope: "local" };
-    const shared = members.on(ref)[0]?.network ?? (await cluster.find(ref, signal));
+    if (own !== undefined && (own.id === ref || !(await this.#isClusterId(ref, signal))))
+      return { place: attachment, network: entryOf(own), scope: "local" };
+    const shared = await this.#inCluster(ref, signal);
     if (shared !== undefined) return { place: attachment, network: shared, scope: "swarm" };
     return { place: attachment, network: entryOf(catalog.byPrefix(ref)), scope: "local" };
   }
@@ -82,6 +85,22 @@ export class LocalAttachments {
     for (const member of to) members.put(member);
     for (const member of gone) members.drop(member);
     await Promise.all(gone.filter(({ scope }) => scope === "swarm").map(({ id }) => cluster.release(id, signal)));
+  }
+
+  async #inCluster(ref: string, signal: AbortSignal): Promise<NetworkEntry | undefined> {
+    const { cluster, members } = this.#options;
+    return members.on(ref)[0]?.network ?? (await cluster.find(ref, signal));
+  }
+
+  /** A full ID beats a local name. */
+  async #isClusterId(ref: string, signal: AbortSignal): Promise<boolean> {
+    try {
+      return isId(ref) && (await this.#inCluster(ref, signal))?.id === ref;
+    } catch (error) {
+      // Local networks stay usable while the cluster has no leader.
+      if (isSwarmError(error, "Unavailable", "NotLeader", "DeadlineExceeded")) return false;
+      throw error;
+    }
   }
 
   async #join(

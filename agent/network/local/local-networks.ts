@@ -135,8 +135,8 @@ export class LocalNetworks implements EngineNetworks {
   }
 
   #known(networkId: string): { readonly name: string; readonly driver: string } | undefined {
-    const own = [BRIDGE, HOST, NONE].find(({ id }) => id === networkId) ?? this.#catalog.get(networkId);
-    return own?.spec ?? this.#options.node.networks.get(networkId);
+    const predefined = [BRIDGE, HOST, NONE].find(({ id }) => id === networkId);
+    return predefined?.spec ?? this.#options.node.networks.get(networkId) ?? this.#catalog.get(networkId)?.spec;
   }
 
   async reserve(
