@@ -13,9 +13,9 @@ export interface RealmContext {
 }
 
 /**
- * Returns the URL to request. Accepts the registry's own origin, and any https URL that is not another loopback or
- * link-local address. Another plain HTTP server must be listed as insecure, unless it is on the registry's host and
- * gets no credentials. Throws RegistryError.
+ * Returns the URL to request. Accepts the registry's own origin, any loopback server for a loopback registry, and any
+ * https URL that is not another loopback or link-local address. Another plain HTTP server must be listed as insecure,
+ * unless it is on the registry's host and gets no credentials. Throws RegistryError.
  */
 export async function checkRealm(realm: string, { registry, hasCredentials, isListed }: RealmContext): Promise<URL> {
   // Omit the query, which names the account after a redirect.
