@@ -92,6 +92,25 @@ for (const scope of SCOPES) {
   });
 }
 
+test("a cluster network's ID beats a local network's name in connect and disconnect", async () => {
+  const create = async (body: object): Promise<string> =>
+    (await api.ok<{ Id: string }>("POST /networks/create", body)).Id;
+  const shared = await create({ Name: "front", Driver: "overlay", Attachable: true });
+  const local = await create({ Name: shared, Driver: "bridge" });
+  await api.ok("POST /containers/create?name=both", { Image: DEMO, HostConfig: { NetworkMode: local } });
+  const after = async (action: string): Promise<readonly string[]> => {
+    await api.ok(`POST /networks/${shared}/${action}`, { Container: "both" });
+    const { NetworkSettings } = await api.ok<{ NetworkSettings: { Networks: Fields } }>("GET /containers/both/json");
+    return Object.keys(NetworkSettings.Networks)
+      .map((name) => (name === shared ? "local" : name))
+      .sort();
+  };
+  assert.deepEqual(await after("connect"), ["front", "local"]);
+  assert.deepEqual(await after("disconnect"), ["local"]);
+  await api.ok("DELETE /containers/both");
+  for (const id of [local, shared]) await api.ok(`DELETE /networks/${id}`);
+});
+
 test("missing and predefined networks are not removed", async () => {
   await rejectedByBoth(removeNetwork("absent"), /^network absent not found$/);
   for (const name of ["bridge", "host", "ingress"]) await rejectedByBoth(removeNetwork(name), /pre-defined network/);

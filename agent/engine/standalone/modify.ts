@@ -71,7 +71,8 @@ export async function connect(container: StandaloneContainer, attachment: Networ
 export async function disconnect(container: StandaloneContainer, ref: string): Promise<void> {
   const { live, deps, stored } = container;
   const name = deps.network.nameOf(ref) ?? ref;
-  const left = container.view().networks.find((each) => each.networkId === ref || each.name === name);
+  const { networks } = container.view();
+  const left = networks.find((each) => each.networkId === ref) ?? networks.find((each) => each.name === name);
   if (left === undefined) throw conflict(`container ${stored.id} is not connected to network ${name}`);
   const attachments = stored.config.places.filter(({ network }) => network !== left.networkId);
   await rewriteFiles(

@@ -68,7 +68,9 @@ export const NETWORK_ROUTES: Routes = {
   "POST /networks/{ref}/disconnect": async (request, backend) => {
     const container = backend.components.engine.find((await request.json()).string("Container"));
     // Check the container's own attachments first, because the network may no longer exist.
-    const known = container.view().networks.find(({ name, networkId }) => [name, networkId].includes(request.ref));
+    const { networks } = container.view();
+    const known =
+      networks.find(({ networkId }) => networkId === request.ref) ?? networks.find(({ name }) => name === request.ref);
     await container.disconnect(known?.networkId ?? (await findNetwork(backend, lookupOf(request), request)).id);
     return empty(200);
   },
