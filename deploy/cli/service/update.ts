@@ -9,6 +9,7 @@ import { type NormalizedService, type NormalizedServiceSpec, normalizeService } 
 import { imageWithDigest, withPinnedImage } from "../../../proto/model/image/service-image.ts";
 import { VOLUME_POLICIES } from "../../../proto/model/volume/policy.ts";
 import { splitWords } from "../../../proto/parse/words.ts";
+import { withoutStaleEdits } from "../../docker/json/swarm/api-spec.ts";
 import { type Context, print, warn } from "../context.ts";
 import { checkIsolationKnown } from "../daemon-feature.ts";
 import { parseIntegerFlag } from "../options.ts";
@@ -106,7 +107,7 @@ async function requestFor(
   await checkIsolationKnown(context, [updated]);
   const mode = given["mountAdd"] === undefined || given["resolveImage"] === false ? "never" : "always";
   const mounted = await pinnedMounts(context, updated, { before: service, mode });
-  const spec = pinned === undefined ? mounted : withPinnedImage(mounted, pinned);
+  const spec = withoutStaleEdits(pinned === undefined ? mounted : withPinnedImage(mounted, pinned));
   const { container } = before.task;
   const domain = registryOfImage(container.image);
   // Removing a mount can expose a VOLUME of the image, so query the registry even though the image is unchanged.

@@ -49,8 +49,11 @@ export function changeOf(draft: Draft, requested: OrderedService): ServiceChange
   const stored = resolveReferences(view, spec);
   const change = { ...requested, spec, before, differences: [] };
   if (before === undefined) return { ...change, action: Action.CREATE };
-  if (!equalValues(before.spec, stored))
-    return { ...change, action: Action.UPDATE, differences: differencesOf(view, before, stored) };
+  if (!equalValues(before.spec, stored)) {
+    // The Docker form can hold copies of values that the file has removed.
+    const withoutForm = { ...spec, dockerForm: undefined };
+    return { ...change, spec: withoutForm, action: Action.UPDATE, differences: differencesOf(view, before, stored) };
+  }
   if (!isHalfUpdated(draft.real, before)) return { ...change, action: Action.KEEP };
   return { ...change, action: Action.UPDATE, differences: ["its unfinished update continues"] };
 }

@@ -10,7 +10,7 @@ import type { NormalizedServiceSpec, NormalizedTaskSpec } from "../../../../prot
 import { Fields } from "../fields.ts";
 import { serviceSpecJson, taskSpecJson } from "../spec.ts";
 import type { Json } from "../value.ts";
-import { type DockerForm, decodeForm, editsBetween, encodeForm, withEdits } from "./docker-form.ts";
+import { type DockerForm, currentEdits, decodeForm, editsBetween, encodeForm, withEdits } from "./docker-form.ts";
 import { reencoded } from "./go-struct.ts";
 import { type JsonObject, mergeJson, valueAt, withValueAt } from "./json-paths.ts";
 import { SERVICE_STRUCT, TASK_STRUCT } from "./service-struct.ts";
@@ -78,6 +78,13 @@ export function withDockerForm(spec: NormalizedServiceSpec, body: Fields): Norma
   const dockerForm = encodeForm({ edits: editsBetween({ stored, plain, sent }), hasOuterNetworks });
   const bytes = Buffer.byteLength(JSON.stringify(stored) + (dockerForm ?? ""));
   return { ...spec, dockerForm: bytes > WITH_FORM_BYTES_MAX ? undefined : dockerForm };
+}
+
+/** An edit can hold a copy of a whole list, so a stale one would keep a password that was removed from the spec. */
+export function withoutStaleEdits(spec: NormalizedServiceSpec): NormalizedServiceSpec {
+  if (spec.dockerForm === undefined) return spec;
+  const form = decodeForm(spec.dockerForm);
+  return { ...spec, dockerForm: encodeForm({ ...form, edits: currentEdits(storedJson(spec), form.edits) }) };
 }
 
 /** The parts that read back as stored, because the cluster completes them or keeps them despite the request. */

@@ -38,9 +38,12 @@ export function editsBetween({ plain, sent, stored }: Versions, path: readonly s
 }
 
 export function withEdits(stored: JsonObject, edits: readonly Edit[]): JsonObject {
-  return edits
-    .filter(([path, replaces]) => fingerprint(valueAt(stored, path)) === replaces)
-    .reduce((json, [path, , value]) => withValueAt(json, path, value), stored);
+  return currentEdits(stored, edits).reduce((json, [path, , value]) => withValueAt(json, path, value), stored);
+}
+
+/** The edits that still apply. */
+export function currentEdits(stored: JsonObject, edits: readonly Edit[]): readonly Edit[] {
+  return edits.filter(([path, replaces]) => fingerprint(valueAt(stored, path)) === replaces);
 }
 
 /** FNV-1a of the value, whatever the order of its keys. */
