@@ -43,9 +43,35 @@ test("an unset order stays unset when its read-back is returned, and is set by a
   assert.partialDeepStrictEqual(inspected, { UpdateConfig: { Order: "stop-first" } });
   await cluster.updateThroughApi({ api: inspected });
   assert.equal(cluster.spec.update.order, undefined);
+  assert.match(cluster.warnings, /update order stays unset.*--update-order stop-first/);
   await cluster.updateThroughApi({ api: { UpdateConfig: { Parallelism: 2, Order: "stop-first" } } });
   assert.equal(cluster.spec.update.order, UpdateConfig_Order.STOP_FIRST);
 });
+
+test("stop-first takes effect in update settings that a client has read and edited", async () => {
+  const cluster = await ServiceCluster.start();
+  await cluster.create("api", { api: { UpdateConfig: { Parallelism: 2 } } });
+  const UpdateConfig = { Parallelism: 1, Order: "stop-first" };
+  await cluster.updateThroughApi({ api: { ...apiSpecJson(cluster.service("shop_web").spec), UpdateConfig } });
+  assert.equal(cluster.spec.update.order, UpdateConfig_Order.STOP_FIRST);
+  assert.doesNotMatch(cluster.warnings, /order/);
+});
+
+for (const frontEnd of ["cli", "stack"] as const)
+  test(`a variable that is removed through the ${frontEnd} does not survive in the form`, async () => {
+    const cluster = await ServiceCluster.start();
+    const deploy = { replicas: 0 };
+    await cluster.create("stack", { stack: { deploy, environment: ["A=1", "PW=old"] } });
+    cluster.finish();
+    const stored = (): string => JSON.stringify(cluster.service("shop_web").spec);
+    const ContainerSpec = { Env: ["PW=old", "A=1"], Labels: cluster.service("shop_web").spec.task.container.labels };
+    await cluster.updateThroughApi({ api: { TaskTemplate: { ContainerSpec }, Mode: { Replicated: { Replicas: 0 } } } });
+    assert.match(cluster.service("shop_web").spec.dockerForm ?? "", /PW=old/);
+    if (frontEnd === "cli") await cluster.run(["service", "update", "-d", "--env-rm", "PW", "shop_web"]);
+    else await cluster.submitStack({ stack: { deploy, environment: ["A=1"] } });
+    cluster.finish();
+    assert.doesNotMatch(stored(), /PW=old/);
+  });
 
 for (const mode of ["Replicated", "ReplicatedJob"])
   test(`a ${mode} service that was read with its defaults can be sent back, which replaces no task`, async () => {

@@ -31,7 +31,12 @@ test("an unset order is empty only where the Docker CLI reads a service to updat
 test("stop-first in a returned spec is a request from the Docker CLI, and an echo from other clients", () => {
   const body = Fields.of(apiSpecJson(UNORDERED));
   const orderFrom = (agent: string): unknown =>
-    withRequestedOrders(UNORDERED, { request: requestOf(agent), body, requested: readServiceSpec(body) }).update.order;
+    withRequestedOrders(UNORDERED, {
+      request: requestOf(agent),
+      body,
+      requested: readServiceSpec(body),
+      stored: UNORDERED,
+    }).update.order;
   assert.deepEqual([CLI, SDK].map(orderFrom), [UpdateConfig_Order.STOP_FIRST, undefined]);
 });
 
