@@ -8,35 +8,56 @@ const MATCH_MS_MAX = 1_000;
 const CLASSES: Readonly<Record<string, string>> = {
   alnum: "0-9A-Za-z",
   alpha: "A-Za-z",
+  ascii: "\\x00-\\x7f",
+  blank: " \\t",
+  cntrl: "\\x00-\\x1f\\x7f",
   digit: "0-9",
+  graph: "!-~",
   lower: "a-z",
+  print: " -~",
+  punct: "!-/:-@\\[-`{-~",
+  space: " \\t-\\r",
   upper: "A-Z",
   word: "\\w",
   xdigit: "0-9A-Fa-f",
 };
 const SPELLINGS: Readonly<Record<string, string>> = { "\\A": "^", "\\z": "$", "(?P<": "(?<" };
+/** Go syntax that is not translated, and that JavaScript would accept with another meaning. */
+const UNSUPPORTED = /^(?:\\[pPQCa]|\\x\{|\[:.*)$/;
 
 /** The texts that equal or match one of the patterns; undefined if that takes too long. An invalid pattern only matches itself. */
-export function matchingTexts(texts: readonly string[], patterns: readonly string[]): ReadonlySet<string> | undefined {
+export function matchingTexts(
+  texts: readonly string[],
+  patterns: readonly string[],
+  timeoutMs: number = MATCH_MS_MAX,
+): ReadonlySet<string> | undefined {
   const forms = patterns.flatMap((pattern) => compile(pattern) ?? []);
   const select = (): ReadonlySet<string> =>
     new Set(texts.filter((text) => patterns.includes(text) || forms.some((form) => form.test(text))));
   if (!patterns.some((pattern) => /[*+?{(]/.test(pattern))) return select();
   try {
-    return runInNewContext("select()", { select }, { timeout: MATCH_MS_MAX }) as ReadonlySet<string>;
+    return runInNewContext("select()", { select }, { timeout: timeoutMs }) as ReadonlySet<string>;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "ERR_SCRIPT_EXECUTION_TIMEOUT") throw error;
     return undefined;
   }
 }
 
+export function isValidPattern(pattern: string): boolean {
+  return compile(pattern) !== undefined;
+}
+
 function compile(pattern: string): RegExp | undefined {
   const ignoresCase = pattern.startsWith("(?i)");
+  const tokens: string[] = [];
   const source = pattern
     .slice(ignoresCase ? "(?i)".length : 0)
-    .replace(/\\.|\(\?P<|\[:([a-z]+):\]/g, (text, name?: string) =>
-      name !== undefined && Object.hasOwn(CLASSES, name) ? (CLASSES[name] ?? text) : (SPELLINGS[text] ?? text),
-    );
+    .replace(/\\x\{|\\.|\(\?P<|\[:(\^?[a-z]+):\]/g, (text, name?: string) => {
+      if (name !== undefined && Object.hasOwn(CLASSES, name)) return CLASSES[name] ?? text;
+      tokens.push(text);
+      return SPELLINGS[text] ?? text;
+    });
+  if (tokens.some((token) => UNSUPPORTED.test(token))) return undefined;
   try {
     return new RegExp(source, ignoresCase ? "i" : "");
   } catch (error) {

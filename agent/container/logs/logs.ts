@@ -101,7 +101,9 @@ export class ContainerLogs {
     const config = logConfigOf(spec);
     const isText = config.driver === "local" || config.driver === REDIS_DRIVER;
     if (isText || existsSync(join(dir, LOG_FILE))) return { path: join(dir, LOG_FILE), ...limits };
-    const attrs = jsonAttributes(config.options, container);
+    const attrs = jsonAttributes(config.options, container, (warning) =>
+      this.#options.logger.warn(warning, { container: id }),
+    );
     checkLogAttrs(attrs);
     const collector = collectorOf(config, container);
     if (collector !== undefined) {

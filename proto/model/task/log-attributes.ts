@@ -1,14 +1,21 @@
 // The log options tag, labels and env, which describe a container in each of its log lines.
 
 import { invalid, isSwarmError } from "../../base/errors.ts";
+import { isValidPattern, matchingTexts } from "../../base/go-pattern.ts";
 import { compileFileTemplateText } from "../../base/template.ts";
 import type { LogConfig } from "../../gen/specs.ts";
 
 type Options = LogConfig["options"];
+type Warn = (warning: string) => void;
 
 export const ATTRIBUTE_OPTIONS: readonly string[] = ["tag", "labels", "labels-regex", "env", "env-regex"];
 const TAG_LENGTH_MAX = 1_024;
 const TAG_STEPS_MAX = 10_000;
+/** Matching blocks the daemon at every start of a container. */
+const MATCH_MS_MAX = 100;
+const TIMED_OUT = "matching timed out; avoid nested repetition such as (a+)*";
+/** Common keys, long enough to expose most patterns that backtrack exponentially. */
+const SAMPLE_KEYS = ["org.opencontainers.image.documentation", "OTEL_EXPORTER_OTLP_TRACES_CLIENT_CERTIFICATE"];
 
 export interface LoggedContainer {
   readonly id: string;
@@ -35,12 +42,19 @@ export function logTag({ tag = "" }: Options, container: LoggedContainer): strin
 }
 
 /** The selected labels and environment variables. A variable wins over a label of the same name. */
-export function logAttributes(options: Options, container: Pick<LoggedContainer, "labels" | "env">): Options {
+export function logAttributes(
+  options: Options,
+  container: Pick<LoggedContainer, "labels" | "env">,
+  warn?: Warn,
+): Options {
   const select = (option: string, entries: () => (readonly [string, string])[]): (readonly [string, string])[] => {
     const { [option]: names = "", [`${option}-regex`]: pattern = "" } = options;
     if (names === "" && pattern === "") return [];
-    const regex = pattern === "" ? undefined : unlessInvalid(() => regexOf(pattern));
-    return entries().filter(([key]) => names.split(",").includes(key) || regex?.test(key) === true);
+    const all = entries();
+    const keys = all.map(([key]) => key);
+    const matching = matchingTexts(keys, pattern === "" ? [] : [pattern], MATCH_MS_MAX);
+    if (matching === undefined) warn?.(`log option ${option}-regex is ignored: ${TIMED_OUT}`);
+    return all.filter(([key]) => names.split(",").includes(key) || matching?.has(key) === true);
   };
   return Object.fromEntries([
     ...select("labels", () => Object.entries(container.labels)),
@@ -49,15 +63,15 @@ export function logAttributes(options: Options, container: Pick<LoggedContainer,
 }
 
 /** The attributes of a json-file line, which include the tag. */
-export function jsonAttributes(options: Options, container: LoggedContainer): Options {
+export function jsonAttributes(options: Options, container: LoggedContainer, warn?: Warn): Options {
   const tag = logTag(options, container);
-  return { ...logAttributes(options, container), ...(tag === undefined ? {} : { tag }) };
+  return { ...logAttributes(options, container, warn), ...(tag === undefined ? {} : { tag }) };
 }
 
 /** Throws InvalidArgument if the option's template or pattern is unusable. */
 export function checkAttributeOption({ key, value }: { readonly key: string; readonly value: string }): void {
   if (key === "tag") renderTag(value, SAMPLE);
-  else if (key.endsWith("-regex")) regexOf(value);
+  else if (key.endsWith("-regex")) checkPattern(value);
 }
 
 function variablesOf(env: readonly string[]): (readonly [string, string])[] {
@@ -81,13 +95,9 @@ function renderTag(tag: string, container: LoggedContainer): string {
   return template(fields, TAG_STEPS_MAX).slice(0, TAG_LENGTH_MAX);
 }
 
-/** Go writes the flag for ignoring case as a prefix. */
-function regexOf(pattern: string): RegExp {
-  try {
-    return pattern.startsWith("(?i)") ? new RegExp(pattern.slice(4), "i") : new RegExp(pattern);
-  } catch (cause) {
-    throw invalid(cause instanceof Error ? cause.message : "invalid regular expression");
-  }
+function checkPattern(pattern: string): void {
+  if (!isValidPattern(pattern)) throw invalid("invalid or unsupported regular expression");
+  if (matchingTexts(SAMPLE_KEYS, [pattern], MATCH_MS_MAX) === undefined) throw invalid(TIMED_OUT);
 }
 
 export function unlessInvalid<T>(compute: () => T): T | undefined {
