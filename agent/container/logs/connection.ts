@@ -5,7 +5,7 @@ import { lookup } from "node:dns/promises";
 import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 import { type Socket, connect, isIP } from "node:net";
-import { connect as connectTls } from "node:tls";
+import { TLSSocket, connect as connectTls } from "node:tls";
 import { connectDatagram } from "../../../native/index.ts";
 import { abortable, withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
@@ -15,6 +15,8 @@ import type { Collector, TlsFiles } from "./collector.ts";
 export interface Connection {
   /** Sends at least one of the messages, in order, and returns how many. If it rejects, the connection is unusable. */
   send(messages: readonly Buffer[], signal: AbortSignal): Promise<number>;
+  /** Waits briefly for the collector to take what was sent. Closing sooner can make the kernel discard it. */
+  end?(signal: AbortSignal): Promise<void>;
   close(): void;
 }
 
@@ -25,6 +27,9 @@ interface Endpoint {
 
 const JOURNAL_SOCKET = "/run/systemd/journal/socket";
 const CONNECT_TIMEOUT_MS = 10_000;
+/** A TLS 1.3 server rejects a client only after the client's handshake, and never confirms that it accepts one. */
+const TLS_REJECTION_MS = 1_000;
+const END_TIMEOUT_MS = 5_000;
 const FULL_QUEUE_DELAY_MS_MAX = 250;
 const KEEP_ALIVE_MS = 30_000;
 /** UDP has no flow control, so it is sent in bursts that fit a default receive buffer, with a pause after each. */
@@ -40,13 +45,13 @@ export function openConnection(collector: Collector, clock: Clock, parent: Abort
         case "unixgram":
           return datagrams(address.path, clock);
         case "unix":
-          return stream(connect(address.path), "connect", signal);
+          return stream(connect(address.path), clock, signal);
         case "udp":
           return udp(address, clock, signal);
         case "tcp":
-          return stream(connect(address), "connect", signal);
+          return stream(connect(address), clock, signal);
         case "tcp+tls":
-          return stream(await tlsSocket(address, tls, signal), "secureConnect", signal);
+          return stream(await tlsSocket(address, tls, signal), clock, signal);
       }
     },
   );
@@ -109,13 +114,31 @@ async function tlsSocket({ host, port }: Endpoint, files: TlsFiles, signal: Abor
   return connectTls({ host, port, servername, ca, cert, key, rejectUnauthorized: !files.skipsVerify });
 }
 
-async function stream(socket: Socket, event: string, signal: AbortSignal): Promise<Connection> {
+/** Resolves when the socket closes or the time is up. Rejects on a socket error or on abort. */
+async function untilClosed(
+  socket: Socket,
+  options: { readonly clock: Clock; readonly ms: number },
+  parent: AbortSignal,
+): Promise<void> {
+  if (socket.destroyed) return;
+  await withDeadline({ ...options, what: "closing", parent }, (signal) =>
+    once(socket, "close", { signal }).catch((error: unknown) => {
+      if (parent.aborted || !signal.aborted) throw error;
+    }),
+  );
+}
+
+async function stream(socket: Socket, clock: Clock, signal: AbortSignal): Promise<Connection> {
   // Errors reach `once` and the write callback. Reading makes the socket notice that the collector has closed it.
   socket.on("error", () => undefined).resume();
-  await once(socket, event, { signal }).catch((error: unknown) => {
+  try {
+    await once(socket, socket instanceof TLSSocket ? "secureConnect" : "connect", { signal });
+    if (socket instanceof TLSSocket) await untilClosed(socket, { clock, ms: TLS_REJECTION_MS }, signal);
+    if (socket.destroyed) throw new SwarmError("Unavailable", "the collector closed the connection");
+  } catch (error) {
     socket.destroy();
     throw error;
-  });
+  }
   socket.setKeepAlive(true, KEEP_ALIVE_MS);
   return {
     send(messages, until) {
@@ -127,6 +150,7 @@ async function stream(socket: Socket, event: string, signal: AbortSignal): Promi
       });
       return abortable(written, until);
     },
+    end: (until) => untilClosed(socket.end(), { clock, ms: END_TIMEOUT_MS }, until),
     close: () => void socket.destroy(),
   };
 }

@@ -114,6 +114,7 @@ export class Forwarding {
       // Connect first, so that an absent collector costs no reading.
       if (this.#backoff.tries > 0) await this.#connect(signal);
       while (await this.#round(reader, signal)) await this.#deps.clock.sleep(GATHER_MS, signal);
+      await this.#connection?.end?.(signal);
       this.#progress = { ...this.#progress, isDone: true };
     } finally {
       this.#connection?.close();
