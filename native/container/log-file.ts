@@ -24,14 +24,27 @@ export class LogFile {
   readonly sizeBytes: number;
   readonly #handle: FileHandle;
   readonly #inode: number;
+  /** The first bytes, as last seen. They change only if the file is truncated. */
+  #head: Buffer;
+  #wasTruncated = false;
   #position = 0;
   #rest: Buffer = Buffer.alloc(0);
 
-  constructor(options: { readonly handle: FileHandle } & Readonly<Record<"inode" | "first" | "sizeBytes", number>>) {
+  constructor(
+    options: { readonly handle: FileHandle; readonly head: Buffer } & Readonly<
+      Record<"inode" | "first" | "sizeBytes", number>
+    >,
+  ) {
     this.#handle = options.handle;
+    this.#head = options.head;
     this.#inode = options.inode;
     this.first = options.first;
     this.sizeBytes = options.sizeBytes;
+  }
+
+  /** Whether `read` has started over. `first` and earlier offsets then no longer describe the file. */
+  get wasTruncated(): boolean {
+    return this.#wasTruncated;
   }
 
   /** Whether `path` now refers to a different file. */
@@ -42,6 +55,13 @@ export class LogFile {
   /** Reads the next complete lines before offset `end`. Returns undefined at `end` or at the end of the file. */
   async read(end: number): Promise<StoredLine[] | undefined> {
     const chunk = await this.#chunk({ from: this.#position, to: Math.min(end, this.#position + CHUNK_BYTES) });
+    // The size would not tell, because the file may have grown back.
+    const [before, head] = [this.#head, await this.#chunk({ from: 0, to: HEAD_BYTES })];
+    this.#head = head;
+    if (!head.subarray(0, before.length).equals(before)) {
+      [this.#wasTruncated, this.#position, this.#rest] = [true, 0, Buffer.alloc(0)];
+      return [];
+    }
     if (chunk.length === 0) return undefined;
     const { lines, rest } = split(Buffer.concat([this.#rest, chunk]), this.#position - this.#rest.length);
     this.#position += chunk.length;
@@ -109,7 +129,8 @@ async function openOne(path: string): Promise<LogFile | "missing" | "empty"> {
   const { bytesRead } = await handle.read(head, 0, head.length, 0);
   const { ino, size } = await handle.stat();
   const first = firstNumber(head.subarray(0, bytesRead));
-  if (first !== undefined) return new LogFile({ handle, inode: ino, first, sizeBytes: size });
+  if (first !== undefined)
+    return new LogFile({ handle, head: head.subarray(0, bytesRead), inode: ino, first, sizeBytes: size });
   await handle.close();
   return "empty";
 }

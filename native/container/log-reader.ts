@@ -127,11 +127,11 @@ export class LogReader {
 
   #select(file: LogFile, lines: readonly StoredLine[]): LogLineRecord[] {
     const records: LogLineRecord[] = [];
-    const tail = this.#tail;
+    const tail = file.wasTruncated ? undefined : this.#tail;
     for (const { bytes, offset } of lines) {
       const position = { file: file.first, offset };
       const isSkipped = tail !== undefined && isBefore(position, tail.start);
-      const stated = offset === 0 ? file.first : statedNumber(bytes);
+      const stated = offset === 0 && !file.wasTruncated ? file.first : statedNumber(bytes);
       if (stated !== undefined) {
         const lost = stated - this.#expected;
         // A gap before the first line of a tail is not part of it.

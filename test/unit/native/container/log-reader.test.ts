@@ -112,3 +112,21 @@ test("the tail of any log is the records of its last lines, with their numbers",
   });
   await fc.assert(property, { numRuns: 100 });
 });
+
+test("follows a file that is truncated, and counts the lines that it missed", async (t) => {
+  const line = (text: string, head = ""): string =>
+    `{${head}"log":"${text}\\n","stream":"stdout","time":"2026-01-02T03:04:05.000000000Z"}\n`;
+  const cases = [
+    [line("c", '"tsswarmLine":3,'), "b c"],
+    [line("e", '"tsswarmLine":5,') + line("f") + line("g"), "b lost 2 e f g"],
+    // The shim was already writing when the file was truncated.
+    [line("c") + line("d", '"tsswarmLine":4,'), "b c d"],
+  ] as const;
+  for (const [text, wanted] of cases) {
+    const path = logWith(t, line("a") + line("b"));
+    const seen: string[] = [];
+    for await (const record of read(path, { follow: true, tail: 1, ended: () => true }))
+      if (seen.push(shown(record)) === 1) writeFileSync(path, text);
+    assert.equal(seen.join(" "), wanted);
+  }
+});
